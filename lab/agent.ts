@@ -13,8 +13,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
  * `interruption` is set if an HTTP request failed on an established connection: `reset` if the other side reset or closed it,
  * `stalled` if it timed out. It is absent if no connection was established, and for HTTP errors.
  */
-export type Answer = { ok: true; body: string } | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
-export type Question =
+export type AgentResponse =
+  | { ok: true; body: string }
+  | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
+export type AgentRequest =
   | { id: number; type: 'fetch'; url: string; timeoutMs: number }
   /**
    * Starts the download if it is not running, and responds with the total byte count once `moreBytes` more have
@@ -32,16 +34,16 @@ const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPI
 const resolver = new Resolver({ timeout: 300, tries: 2 })
 resolver.setServers(['127.0.0.1'])
 const lookup: LookupFunction = (name, _options, callback) => {
-  resolver.resolve4(name, (error, found) => {
+  resolver.resolve4(name, (error, addresses) => {
     callback(
       error,
-      (found ?? []).map((address) => ({ address, family: 4 })),
+      (addresses ?? []).map((address) => ({ address, family: 4 })),
     )
   })
 }
 
-function fetchOnce(url: string, timeoutMs: number): Promise<Answer> {
-  const { promise, resolve } = Promise.withResolvers<Answer>()
+function fetchOnce(url: string, timeoutMs: number): Promise<AgentResponse> {
+  const { promise, resolve } = Promise.withResolvers<AgentResponse>()
   const fail = ({ code, message: reason }: NodeJS.ErrnoException) =>
     resolve({ ok: false, reason, ...(RESET_CODES.has(code) && { interruption: 'reset' }) })
   const request = http.get(url, { agent: false, timeout: timeoutMs, lookup }, (response) => {
@@ -61,27 +63,27 @@ function fetchOnce(url: string, timeoutMs: number): Promise<Answer> {
   return promise
 }
 
-const STALLED_MS = 5000
-const downloads = new Map<string, { bytes: number; fault: string | null }>()
+const STALL_TIMEOUT_MS = 5000
+const downloads = new Map<string, { bytes: number; error: string | null }>()
 
-async function download(url: string, moreBytes: number): Promise<Answer> {
-  const state = downloads.get(url) ?? { bytes: 0, fault: null }
+async function download(url: string, moreBytes: number): Promise<AgentResponse> {
+  const state = downloads.get(url) ?? { bytes: 0, error: null }
   if (!downloads.has(url)) {
     downloads.set(url, state)
-    const fail = (error: Error) => (state.fault ??= error.message)
-    const request = http.get(url, { agent: false, timeout: STALLED_MS }, (response) => {
+    const fail = (error: Error) => (state.error ??= error.message)
+    const request = http.get(url, { agent: false, timeout: STALL_TIMEOUT_MS }, (response) => {
       response.on('data', (bytes: Buffer) => (state.bytes += bytes.length)).on('error', fail)
       response.on('end', () => fail(new Error('it has ended')))
     })
-    request.on('timeout', () => request.destroy(new Error(`nothing came for ${STALLED_MS} ms`))).on('error', fail)
+    request.on('timeout', () => request.destroy(new Error(`nothing came for ${STALL_TIMEOUT_MS} ms`))).on('error', fail)
   }
-  const wanted = state.bytes + moreBytes
-  while (state.fault === null && state.bytes < wanted) await sleep(10)
-  return state.fault === null ? { ok: true, body: String(state.bytes) } : { ok: false, reason: state.fault }
+  const targetBytes = state.bytes + moreBytes
+  while (state.error === null && state.bytes < targetBytes) await sleep(10)
+  return state.error === null ? { ok: true, body: String(state.bytes) } : { ok: false, reason: state.error }
 }
 
-function poke(ip: string): Promise<Answer> {
-  const { promise, resolve } = Promise.withResolvers<Answer>()
+function triggerNeighborLookup(ip: string): Promise<AgentResponse> {
+  const { promise, resolve } = Promise.withResolvers<AgentResponse>()
   const socket = createSocket('udp4')
   socket.send('', DISCARD_PORT, ip, (error) => {
     socket.close()
@@ -90,12 +92,12 @@ function poke(ip: string): Promise<Answer> {
   return promise
 }
 
-function answerTo(question: Question): Promise<Answer> {
-  if (question.type === 'download') return download(question.url, question.moreBytes)
-  return question.type === 'fetch' ? fetchOnce(question.url, question.timeoutMs) : poke(question.ip)
+function handleRequest(request: AgentRequest): Promise<AgentResponse> {
+  if (request.type === 'download') return download(request.url, request.moreBytes)
+  return request.type === 'fetch' ? fetchOnce(request.url, request.timeoutMs) : triggerNeighborLookup(request.ip)
 }
 
-process.on('message', (question: Question) => {
-  void answerTo(question).then((found) => process.send?.({ id: question.id, ...found }))
+process.on('message', (request: AgentRequest) => {
+  void handleRequest(request).then((result) => process.send?.({ id: request.id, ...result }))
 })
 process.on('disconnect', () => process.exit())

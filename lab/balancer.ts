@@ -4,12 +4,12 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { deadlineOf } from '../src/fleet/balancer-port.ts'
-import { CONTROL_SETTINGS, type ControlPlan, startHaproxy } from './control-port.ts'
-import type { Program } from './program.ts'
-import { until } from './wait.ts'
+import { formatDeadlineVariable } from '../src/fleet/balancer-port.ts'
+import { CONTROL_PORT_CONFIG, type ControlPortOptions, startHaproxy } from './control-port.ts'
+import type { LoggedProcess } from './program.ts'
+import { pollUntil } from './wait.ts'
 
-export type BalancerPlan = ControlPlan &
+export type BalancerOptions = ControlPortOptions &
   Readonly<{
     /** Maps each listen address, such as `*:80`, to its backend name, such as `80:default:shop`. */
     ports: Readonly<Record<string, string>>
@@ -19,20 +19,20 @@ export type BalancerPlan = ControlPlan &
 export type BalancerServer = Readonly<{ name: string; weight: number; isUp: boolean }>
 
 const SOCKET_FILE = 'runtime.sock'
-const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/haproxy.cfg')
+const CHART_CONFIG_FILE = join(import.meta.dirname, '../deploy/helm/metallb/files/haproxy.cfg')
 /** Port of HAProxy's readiness probe endpoint. */
 export const READINESS_PORT = 17_474
 
 /** Renders haproxy.cfg for the given listen ports. A test checks that it matches the Helm chart's output. */
-export function balancerConfiguration(ports: BalancerPlan['ports']): string {
+export function renderBalancerConfig(ports: BalancerOptions['ports']): string {
   const sections = Object.entries(ports).map(
-    ([place, backend]) => `listen ${backend}
-  bind ${place}
+    ([bindAddress, backend]) => `listen ${backend}
+  bind ${bindAddress}
   server-template active 100 0.0.0.0:80 disabled
   server-template backup 100 0.0.0.0:80 backup disabled
   server waiting 127.0.0.1:1 backup no-check
   server own 0.0.0.0:80 weight 0 disabled
-  use-server own if { var(${deadlineOf(backend)}) -m found } { date,sub(${deadlineOf(backend)}) lt 0 }
+  use-server own if { var(${formatDeadlineVariable(backend)}) -m found } { date,sub(${formatDeadlineVariable(backend)}) lt 0 }
 `,
   )
   const waiting = Object.values(ports).map((backend) => `{ srv_is_up(${backend}/waiting) }`)
@@ -43,16 +43,16 @@ export function balancerConfiguration(ports: BalancerPlan['ports']): string {
   monitor-uri /readyz
   monitor fail if ${waiting.join(' ')}
 `
-  return [CONTROL_SETTINGS, readFileSync(SETTINGS, 'utf8'), ...sections, readiness].join('')
+  return [CONTROL_PORT_CONFIG, readFileSync(CHART_CONFIG_FILE, 'utf8'), ...sections, readiness].join('')
 }
 
 /** Starts HAProxy and resolves once its runtime API socket accepts connections. */
-export async function startBalancer(plan: BalancerPlan): Promise<Program> {
-  const socket = join(plan.directory, SOCKET_FILE)
-  const program = startHaproxy(plan, socket, balancerConfiguration(plan.ports))
+export async function startBalancer(options: BalancerOptions): Promise<LoggedProcess> {
+  const socket = join(options.directory, SOCKET_FILE)
+  const haproxy = startHaproxy(options, socket, renderBalancerConfig(options.ports))
   const accepts = async () => (await isListening(socket)) || undefined
-  await until(accepts, () => `HAProxy does not start. ${program.describe()}`)
-  return program
+  await pollUntil(accepts, () => `HAProxy does not start. ${haproxy.describe()}`)
+  return haproxy
 }
 
 /**

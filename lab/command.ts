@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs external commands to completion. */
 import { spawn } from 'node:child_process'
-import { Fault } from '../src/lib/fault.ts'
+import { OperationalError } from '../src/lib/fault.ts'
 
-export type CommandFault = Fault<{ code: 'commandFailed' }>
+export type CommandError = OperationalError<{ code: 'commandFailed' }>
 
 /** PATH plus the sbin directories, because Debian installs `ip` and `nft` outside a non-root user's PATH. */
 export const SEARCH_PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`
 
 /** Runs a command and returns its stdout. Throws a `CommandError` with its stderr if it fails or is not installed. */
 export async function run(command: readonly string[], input = ''): Promise<string> {
-  const [program = '', ...args] = command
-  const child = spawn(program, args, { env: { ...process.env, PATH: SEARCH_PATH } })
+  const [executable = '', ...args] = command
+  const child = spawn(executable, args, { env: { ...process.env, PATH: SEARCH_PATH } })
   const outputs = { stdout: '', stderr: '' }
   child.stdout.setEncoding('utf8').on('data', (text: string) => (outputs.stdout += text))
   child.stderr.setEncoding('utf8').on('data', (text: string) => (outputs.stderr += text))
@@ -23,6 +23,6 @@ export async function run(command: readonly string[], input = ''): Promise<strin
     resolve(code === 0 ? '' : outputs.stderr.trim() || `ended by ${signal ?? code}\n${outputs.stdout}`.trim()),
   )
   const failure = await promise
-  if (failure !== '') throw new Fault({ code: 'commandFailed' }, `${command.join(' ')}: ${failure}`)
+  if (failure !== '') throw new OperationalError({ code: 'commandFailed' }, `${command.join(' ')}: ${failure}`)
   return outputs.stdout
 }

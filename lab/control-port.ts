@@ -5,13 +5,13 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeControlKeys } from '../src/lib/control-keys.ts'
+import { generateMtlsKeys } from '../src/lib/control-keys.ts'
 import type { ApiClient, Manifest } from './cluster/api-client.ts'
 import { NAMESPACE } from './cluster/credentials.ts'
-import type { Host } from './host.ts'
-import { Program } from './program.ts'
+import type { NetnsHost } from './host.ts'
+import { LoggedProcess } from './program.ts'
 
-export type ControlPlan = Readonly<{
+export type ControlPortOptions = Readonly<{
   /** Working directory for generated files. */
   directory: string
   /** Directory that contains the files of the key Secret. */
@@ -19,11 +19,11 @@ export type ControlPlan = Readonly<{
   /** IP address on which the control port listens. */
   podIp: string
   /** Host to run on. Defaults to the current network namespace. */
-  host?: Host
+  host?: NetnsHost
 }>
 
 /** HAProxy configuration for the control port, read from the Helm chart. */
-export const CONTROL_SETTINGS = readFileSync(
+export const CONTROL_PORT_CONFIG = readFileSync(
   join(import.meta.dirname, '../deploy/helm/metallb/files/control.cfg'),
   'utf8',
 )
@@ -34,26 +34,30 @@ export const CONTROL_SETTINGS = readFileSync(
  */
 export async function mountControlKeys(directory: string, files?: Readonly<Record<string, string>>): Promise<string> {
   mkdirSync(directory, { recursive: true })
-  for (const [name, text] of Object.entries(files ?? (await makeControlKeys()))) {
+  for (const [name, text] of Object.entries(files ?? (await generateMtlsKeys()))) {
     writeFileSync(join(directory, name), text, { mode: 0o600 })
   }
   return directory
 }
 
 /** Starts an HAProxy whose control port proxies to `upstream`, which is either address:port or a Unix socket path. */
-export function startHaproxy(plan: ControlPlan, controlled: string, settings: string = CONTROL_SETTINGS): Program {
-  const { directory, keys, podIp, host } = plan
+export function startHaproxy(
+  options: ControlPortOptions,
+  upstream: string,
+  settings: string = CONTROL_PORT_CONFIG,
+): LoggedProcess {
+  const { directory, keys, podIp, host } = options
   mkdirSync(directory, { recursive: true })
   const file = join(directory, 'haproxy.cfg')
   writeFileSync(file, settings.replaceAll('/etc/metallb/control', keys))
-  const mode = controlled.startsWith('/') ? 'tcp' : 'http'
-  const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${controlled}`]
+  const mode = upstream.startsWith('/') ? 'tcp' : 'http'
+  const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${upstream}`]
   const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
-  return new Program({ name: 'haproxy', command, ...(host && { host }) }, directory)
+  return new LoggedProcess({ name: 'haproxy', command, ...(host && { getHost: host }) }, directory)
 }
 
 /** Creates the ready Pod object through which the fleet controller discovers a DNS or balancer server. */
-export async function showServerPod(client: ApiClient, server: 'dns' | 'balancer', podIP: string): Promise<void> {
+export async function createServerPod(client: ApiClient, server: 'dns' | 'balancer', podIP: string): Promise<void> {
   await client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: NAMESPACE } })
   const metadata = { name: `${server}-${podIP}`, namespace: NAMESPACE, labels: { 'fleet.metallb.io/server': server } }
   const spec = { containers: [{ name: server, image: 'none' }] }
@@ -64,6 +68,6 @@ export async function showServerPod(client: ApiClient, server: 'dns' | 'balancer
 }
 
 /** Returns a static list of ready server Pods, for testing a fleet controller component without an API server. */
-export function serversAt(keyDirectory: string, ...hosts: readonly string[]) {
+export function createStaticServerPods(keyDirectory: string, ...hosts: readonly string[]) {
   return { keyDirectory, pods: () => hosts.map((host, index) => ({ name: `server-${index}`, host, isReady: true })) }
 }

@@ -2,7 +2,7 @@
 /** Extracts the queries of a Grafana dashboard and interpolates their variables as Grafana does. */
 
 type Target = Readonly<{ refId?: string; expr: string; instant?: boolean }>
-export type Panel = Readonly<{
+export type GrafanaPanel = Readonly<{
   id?: number
   title: string
   description?: string
@@ -10,22 +10,22 @@ export type Panel = Readonly<{
   targets: readonly Target[]
 }>
 type Variable = Readonly<{ name: string; type: string; query: string | Readonly<{ query: string }> }>
-export type Dashboard = Readonly<{
+export type GrafanaDashboard = Readonly<{
   uid?: string
   title: string
   links?: readonly Readonly<{ url: string }>[]
   templating?: Readonly<{ list: readonly Variable[] }>
-  panels: readonly Panel[]
+  panels: readonly GrafanaPanel[]
 }>
 
 /** Parses dashboard JSON, either in import format or wrapped in a `dashboard` field as Grafana's API expects. */
-export function readDashboard(text: string): Dashboard {
-  const content: Dashboard | Readonly<{ dashboard: Dashboard }> = JSON.parse(text)
+export function parseDashboard(text: string): GrafanaDashboard {
+  const content: GrafanaDashboard | Readonly<{ dashboard: GrafanaDashboard }> = JSON.parse(text)
   return 'dashboard' in content ? content.dashboard : content
 }
 
 /** Returns the dashboard variables that are defined as `label_values(series, label)`. */
-export function labelQueries({ templating }: Dashboard): { name: string; series: string; label: string }[] {
+export function listLabelQueries({ templating }: GrafanaDashboard): { name: string; series: string; label: string }[] {
   return (templating?.list ?? []).flatMap(({ name, query }) => {
     const text = typeof query === 'string' ? query : query.query
     const [, series = '', label = ''] = /^label_values\((.*), *(\w+)\)$/.exec(text) ?? []
@@ -34,18 +34,22 @@ export function labelQueries({ templating }: Dashboard): { name: string; series:
 }
 
 /** Returns Grafana's built-in time variables for the given time range, step and scrape interval, all in seconds. */
-export function timeVariables({ rangeS, stepS, scrapeS }: Record<'rangeS' | 'stepS' | 'scrapeS', number>): Values {
+export function buildTimeVariables({
+  rangeS,
+  stepS,
+  scrapeS,
+}: Record<'rangeS' | 'stepS' | 'scrapeS', number>): VariableValues {
   const rateS = Math.max(stepS + scrapeS, 4 * scrapeS)
   return { __range: `${rangeS}s`, __interval: `${stepS}s`, __rate_interval: `${rateS}s` }
 }
 
-type Values = Readonly<Record<string, string>>
+type VariableValues = Readonly<Record<string, string>>
 
 /**
  * Replaces `$name` and `${name}` in a query, but not regular expression references such as `$1`. Throws if a variable
  * has no value.
  */
-export function filledIn(expr: string, values: Values): string {
+export function interpolateVariables(expr: string, values: VariableValues): string {
   return expr.replaceAll(/\$(?:([a-z_]\w*)|\{(\w+)\})/g, (_, plain?: string, braced?: string) => {
     const name = plain ?? braced ?? ''
     const value = values[name]

@@ -4,7 +4,7 @@
  * assigned.
  */
 
-export type ObjectsPlan = Readonly<{
+export type FailoverManifestOptions = Readonly<{
   nodes: readonly Readonly<{ name: string; address: string }>[]
   /** One Service is created for each address. */
   addresses: readonly string[]
@@ -22,38 +22,44 @@ const POOL = ['198.18.0.0/15', '10.0.0.0/8', '2001:db8:1::/64']
 const ROLE = 'example.com/role'
 
 /** Returns `count` consecutive Service addresses from 198.18.0.0/16 (at most 65,536). */
-export function someAddresses(count: number): string[] {
+export function generateServiceAddresses(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `198.18.${index >> 8}.${index & 255}`)
 }
 
 /**
  * Returns all failover test objects as one JSON List. Service statuses are prefilled, because no controller is running.
  */
-export function objectsOf({ nodes, addresses, preferred, interfaces, outOfService }: ObjectsPlan): string {
+export function renderFailoverManifests({
+  nodes,
+  addresses,
+  preferred,
+  interfaces,
+  outOfService,
+}: FailoverManifestOptions): string {
   const items = [
     ...nodes.map(({ name, address }) => ({
-      ...nodeOf(name, address, name === preferred),
+      ...buildNode(name, address, name === preferred),
       ...(name === outOfService && OUT_OF_SERVICE),
     })),
-    metallb('IPAddressPool', { addresses: POOL }),
-    metallb('L2Advertisement', { ...(preferred !== undefined && PREFERENCE), interfaces }),
+    buildMetallbObject('IPAddressPool', { addresses: POOL }),
+    buildMetallbObject('L2Advertisement', { ...(preferred !== undefined && PREFERENCE), interfaces }),
   ]
-  return listOf([...items, ...servicesWith(addresses)])
+  return serializeList([...items, ...buildServices(addresses)])
 }
 
 /** Returns a JSON List with one Service and its EndpointSlice for each address. */
-export function servicesOf(addresses: readonly string[]): string {
-  return listOf(servicesWith(addresses))
+export function renderServiceManifests(addresses: readonly string[]): string {
+  return serializeList(buildServices(addresses))
 }
 
-function listOf(items: readonly Manifest[]): string {
+function serializeList(items: readonly Manifest[]): string {
   return JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
 }
 
-function servicesWith(addresses: readonly string[]): Manifest[] {
+function buildServices(addresses: readonly string[]): Manifest[] {
   return addresses.flatMap((ip) => {
     const name = `service-${ip.replaceAll(/[.:]/g, '-')}`
-    return [serviceOf(name, ip), sliceOf(name)]
+    return [buildService(name, ip), buildEndpointSlice(name)]
   })
 }
 
@@ -66,17 +72,17 @@ const OUT_OF_SERVICE = {
   status: { conditions: [{ type: 'Ready', status: 'Unknown' }] },
 }
 
-function nodeOf(name: string, address: string, isPreferred: boolean): Manifest {
+function buildNode(name: string, address: string, isPreferred: boolean): Manifest {
   const labels = isPreferred ? { [ROLE]: 'preferred' } : {}
   const status = { addresses: [{ type: 'InternalIP', address }] }
   return { apiVersion: 'v1', kind: 'Node', metadata: { name, labels }, status }
 }
 
-function metallb(kind: string, spec: object): Manifest {
+function buildMetallbObject(kind: string, spec: object): Manifest {
   return { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name: 'lab', namespace: 'metallb-system' }, spec }
 }
 
-function serviceOf(name: string, ip: string): Manifest {
+function buildService(name: string, ip: string): Manifest {
   return {
     apiVersion: 'v1',
     kind: 'Service',
@@ -86,7 +92,7 @@ function serviceOf(name: string, ip: string): Manifest {
   }
 }
 
-function sliceOf(name: string): Manifest {
+function buildEndpointSlice(name: string): Manifest {
   return {
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',

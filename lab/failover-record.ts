@@ -8,10 +8,10 @@
  * An observed ARP packet that maps an IP to a MAC address: a reply to the client's request (`answer`) or a gratuitous
  * ARP (`told`).
  */
-export type HeardClaim = Readonly<{ ip: string; mac: string; kind: 'answer' | 'told'; atMs: number }>
+export type ArpClaim = Readonly<{ ip: string; mac: string; kind: 'answer' | 'told'; atMs: number }>
 
 /** Time interval in CLOCK_MONOTONIC milliseconds. */
-export type Span = Readonly<{ fromMs: number; toMs: number }>
+export type TimeSpan = Readonly<{ fromMs: number; toMs: number }>
 
 /** Returns the current CLOCK_MONOTONIC time in milliseconds. */
 export function monotonicMs(): number {
@@ -19,49 +19,49 @@ export function monotonicMs(): number {
 }
 
 /** Parses one line of arp-prober output. Returns undefined if the line is not an ARP claim. */
-export function parseClaim(line: string): HeardClaim | undefined {
+export function parseArpClaim(line: string): ArpClaim | undefined {
   const [ip = '', mac = '', kind, ns] = line.split(' ')
   if (ns === undefined || (kind !== 'answer' && kind !== 'told')) return undefined
   return { ip, mac, kind, atMs: Number(ns) / 1e6 }
 }
 
-export class ClaimsRecord {
-  readonly #byAddress = new Map<string, HeardClaim[]>()
+export class ArpClaimLog {
+  readonly #byAddress = new Map<string, ArpClaim[]>()
 
-  add(claim: HeardClaim): void {
+  add(claim: ArpClaim): void {
     const claims = this.#byAddress.get(claim.ip)
     if (claims) claims.push(claim)
     else this.#byAddress.set(claim.ip, [claim])
   }
 
   /** Returns the claims for an address since `sinceMs`, in order of arrival. */
-  of(ip: string, sinceMs = 0): readonly HeardClaim[] {
+  listClaims(ip: string, sinceMs = 0): readonly ArpClaim[] {
     const claims = this.#byAddress.get(ip) ?? []
     return claims.slice(claims.findLastIndex(({ atMs }) => atMs < sinceMs) + 1)
   }
 
   /** Returns the most recent ARP reply for an address. */
-  latestAnswer(ip: string): HeardClaim | undefined {
-    return this.#byAddress.get(ip)?.findLast(isAnswer)
+  findLastReply(ip: string): ArpClaim | undefined {
+    return this.#byAddress.get(ip)?.findLast(isReply)
   }
 
   /** Returns the first ARP reply since `sinceMs` from a MAC address other than `mac`. */
-  firstByAnother(ip: string, mac: string, sinceMs: number): HeardClaim | undefined {
-    return this.of(ip, sinceMs).find((claim) => isAnswer(claim) && claim.mac !== mac)
+  findFirstReplyFromOther(ip: string, mac: string, sinceMs: number): ArpClaim | undefined {
+    return this.listClaims(ip, sinceMs).find((claim) => isReply(claim) && claim.mac !== mac)
   }
 
   /** Returns the first ARP reply or gratuitous ARP since `sinceMs` from a MAC address other than `mac`. */
-  firstClaimByAnother(ip: string, mac: string, sinceMs: number): HeardClaim | undefined {
-    return this.of(ip, sinceMs).find((claim) => claim.mac !== mac)
+  findFirstClaimFromOther(ip: string, mac: string, sinceMs: number): ArpClaim | undefined {
+    return this.listClaims(ip, sinceMs).find((claim) => claim.mac !== mac)
   }
 
   /** Returns the longest gap between ARP replies in a time span, including the gaps at its start and end. */
-  longestSilenceMs(ip: string, { fromMs, toMs }: Span): number {
+  measureMaxReplyGapMs(ip: string, { fromMs, toMs }: TimeSpan): number {
     let longest = 0
     let lastMs = fromMs
-    for (const claim of this.of(ip, fromMs)) {
+    for (const claim of this.listClaims(ip, fromMs)) {
       if (claim.atMs > toMs) break
-      if (!isAnswer(claim)) continue
+      if (!isReply(claim)) continue
       longest = Math.max(longest, claim.atMs - lastMs)
       lastMs = claim.atMs
     }
@@ -69,9 +69,9 @@ export class ClaimsRecord {
   }
 
   /** Returns the time of the last claim in the span by a host other than the final owner, or null if there is none. */
-  lastDissentMs(ip: string, { fromMs, toMs }: Span): number | null {
-    const claims = this.of(ip, fromMs).filter(({ atMs }) => atMs <= toMs)
-    const owner = claims.findLast(isAnswer)?.mac
+  findLastNonOwnerClaimMs(ip: string, { fromMs, toMs }: TimeSpan): number | null {
+    const claims = this.listClaims(ip, fromMs).filter(({ atMs }) => atMs <= toMs)
+    const owner = claims.findLast(isReply)?.mac
     return claims.findLast(({ mac }) => mac !== owner)?.atMs ?? null
   }
 
@@ -79,28 +79,28 @@ export class ClaimsRecord {
    * Returns how long two hosts both claimed the address in the span, counting alternating claims less than `windowMs`
    * apart.
    */
-  doublyOwnedMs(ip: string, { fromMs, toMs }: Span, windowMs: number): number {
+  measureDualOwnershipMs(ip: string, { fromMs, toMs }: TimeSpan, windowMs: number): number {
     let total = 0
-    let before: HeardClaim | undefined
-    for (const claim of this.of(ip, fromMs)) {
+    let previous: ArpClaim | undefined
+    for (const claim of this.listClaims(ip, fromMs)) {
       if (claim.atMs > toMs) break
-      const apartMs = before && before.mac !== claim.mac ? claim.atMs - before.atMs : windowMs
+      const apartMs = previous && previous.mac !== claim.mac ? claim.atMs - previous.atMs : windowMs
       if (apartMs < windowMs) total += apartMs
-      before = claim
+      previous = claim
     }
     return total
   }
 
   /** Returns the MAC addresses of all hosts that claimed the address in the span. */
-  claimants(ip: string, { fromMs, toMs }: Span): ReadonlySet<string> {
+  listClaimants(ip: string, { fromMs, toMs }: TimeSpan): ReadonlySet<string> {
     return new Set(
-      this.of(ip, fromMs)
+      this.listClaims(ip, fromMs)
         .filter(({ atMs }) => atMs <= toMs)
         .map(({ mac }) => mac),
     )
   }
 }
 
-function isAnswer({ kind }: HeardClaim): boolean {
+function isReply({ kind }: ArpClaim): boolean {
   return kind === 'answer'
 }

@@ -6,14 +6,19 @@
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankingOf } from '../src/plan/election.ts'
+import { rankCandidates } from '../src/plan/election.ts'
 import { run } from './command.ts'
-import { type ObjectsPlan, objectsOf, servicesOf, someAddresses } from './failover-objects.ts'
-import type { Host, HostPlan } from './host.ts'
-import { buildNetwork, cutSwitch, healSwitch, ISLAND } from './network.ts'
-import { Program } from './program.ts'
+import {
+  type FailoverManifestOptions,
+  generateServiceAddresses,
+  renderFailoverManifests,
+  renderServiceManifests,
+} from './failover-objects.ts'
+import type { HostConfig, NetnsHost } from './host.ts'
+import { buildNetwork, healSwitch, PARTITION_SWITCH, partitionSwitch } from './network.ts'
+import { LoggedProcess } from './program.ts'
 
-export type ScenePlan = Readonly<{
+export type FailoverFixtureOptions = Readonly<{
   /** Working directory of the sandbox. */
   directory: string
   /** Node names. Defaults to node-1 to node-3. */
@@ -30,68 +35,68 @@ export type ScenePlan = Readonly<{
   /** Command that runs `metallb`. Defaults to bin/metallb of this checkout. */
   launcher?: readonly string[]
 }> &
-  Pick<ObjectsPlan, 'interfaces' | 'outOfService'>
+  Pick<FailoverManifestOptions, 'interfaces' | 'outOfService'>
 
-export type SpeakerPlan = Readonly<{
+export type SpeakerLaunchOptions = Readonly<{
   /** Value of `--node-name`. Defaults to the host's name. */
-  as?: string
+  nodeName?: string
   /** Memberlist bind address. Defaults to the host's address. */
   address?: string
   /** If false, the speaker runs without memberlist and treats every Node as alive. */
-  isInRing?: boolean
+  joinsMemberlist?: boolean
   /** Directory that contains the memberlist secret key. */
   secret?: string
   /**
    * Command prefix that limits the speaker's resources, for example with a cgroup. It runs outside the node's
    * namespaces.
    */
-  within?: readonly string[]
+  wrapperCommand?: readonly string[]
   /** Keeps /sys/fs/cgroup visible, as in a container. `ip netns exec` hides it. */
-  seesCgroups?: boolean
+  exposeCgroups?: boolean
   /** Additional speaker flags. */
   flags?: readonly string[]
 }>
 
 const LAUNCHER = [join(import.meta.dirname, '../bin/metallb')]
-const THREE = ['node-1', 'node-2', 'node-3']
+const DEFAULT_NODES = ['node-1', 'node-2', 'node-3']
 /** Startup is slow with 2,000 Services and a CPU limit of 0.2 cores. */
-const READY_MS = 60_000
+const READY_TIMEOUT_MS = 60_000
 const CLIENTS = ['client', 'visitor']
 /** Command prefix that drops all capabilities except CAP_NET_RAW, even for root. */
-const NARROW = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
+const NET_RAW_ONLY = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
 
-export class FailoverScene {
+export class FailoverFixture {
   readonly nodes: readonly string[]
   readonly addresses: readonly string[]
-  readonly #plan: ScenePlan
-  readonly #hosts: ReadonlyMap<string, Host>
+  readonly #options: FailoverFixtureOptions
+  readonly #hosts: ReadonlyMap<string, NetnsHost>
   readonly #directory: string
-  readonly #speakers = new Map<string, Program>()
-  readonly #started: Program[] = []
+  readonly #speakers = new Map<string, LoggedProcess>()
+  readonly #started: LoggedProcess[] = []
 
   /** Writes the manifests for existing hosts. Use `build` to create a fixture together with its network. */
-  constructor(plan: ScenePlan, hosts: readonly Host[]) {
-    const { nodes = THREE, addresses = someAddresses(30), example } = plan
-    this.#plan = plan
+  constructor(options: FailoverFixtureOptions, hosts: readonly NetnsHost[]) {
+    const { nodes = DEFAULT_NODES, addresses = generateServiceAddresses(30), example } = options
+    this.#options = options
     this.nodes = nodes
     this.addresses = addresses
     this.#hosts = new Map(hosts.map((host) => [host.name, host]))
-    this.#directory = mkdtempSync(join(plan.directory, 'scene-'))
+    this.#directory = mkdtempSync(join(options.directory, 'scene-'))
     mkdirSync(this.manifests)
     if (example !== undefined) {
       cpSync(example, this.manifests, { recursive: true })
       return
     }
-    const known = nodes.map((name) => ({ name, address: this.host(name).plan.address }))
-    const objects = objectsOf({ ...plan, nodes: known, addresses })
+    const nodeAddresses = nodes.map((name) => ({ name, address: this.host(name).config.address }))
+    const objects = renderFailoverManifests({ ...options, nodes: nodeAddresses, addresses })
     writeFileSync(join(this.manifests, 'objects.json'), objects)
   }
 
   /** Creates the network and the manifests, without starting any speaker. */
-  static async build(plan: ScenePlan): Promise<FailoverScene> {
-    const nodes = (plan.nodes ?? THREE).map((name, index) => hostPlan(name, 11 + index))
-    const clients = CLIENTS.map((name, index) => hostPlan(name, 200 + index))
-    return new FailoverScene(plan, await buildNetwork([...clients, ...nodes]))
+  static async build(options: FailoverFixtureOptions): Promise<FailoverFixture> {
+    const nodes = (options.nodes ?? DEFAULT_NODES).map((name, index) => buildHostConfig(name, 11 + index))
+    const clients = CLIENTS.map((name, index) => buildHostConfig(name, 200 + index))
+    return new FailoverFixture(options, await buildNetwork([...clients, ...nodes]))
   }
 
   get manifests(): string {
@@ -99,80 +104,83 @@ export class FailoverScene {
   }
 
   /** Adds one Service for each address. Call it only once, because it always writes the same file. */
-  add(addresses: readonly string[]): void {
-    writeFileSync(join(this.manifests, 'added.json'), servicesOf(addresses))
+  addServices(addresses: readonly string[]): void {
+    writeFileSync(join(this.manifests, 'added.json'), renderServiceManifests(addresses))
   }
 
-  host(name: string): Host {
+  host(name: string): NetnsHost {
     const host = this.#hosts.get(name)
     assert(host, `there is no host ${name}`)
     return host
   }
 
   /** Returns the most recently started speaker of a node, whether or not it is still running. */
-  speaker(node: string): Program {
+  speaker(node: string): LoggedProcess {
     const speaker = this.#speakers.get(node)
     assert(speaker, `there was no speaker on ${node}`)
     return speaker
   }
 
   /** Returns the directory that contains the admin socket of a node's speaker. */
-  runDirectoryOf(node: string): string {
+  getRunDirectory(node: string): string {
     return join(this.#directory, `run-${node}`)
   }
 
-  macOf(node: string): string {
-    return this.host(node).plan.mac
+  getMac(node: string): string {
+    return this.host(node).config.mac
   }
 
   /** Starts a node's speaker and waits until it is ready. */
-  async start(node: string, plan: SpeakerPlan = {}): Promise<Program> {
-    const speaker = this.launch(node, plan)
-    await speaker.said('"msg":"ready"', READY_MS)
+  async start(node: string, options: SpeakerLaunchOptions = {}): Promise<LoggedProcess> {
+    const speaker = this.launch(node, options)
+    await speaker.waitForLog('"msg":"ready"', READY_TIMEOUT_MS)
     return speaker
   }
 
   /** Starts a node's speaker without waiting for it to become ready. */
-  launch(node: string, plan: SpeakerPlan = {}): Program {
+  launch(node: string, options: SpeakerLaunchOptions = {}): LoggedProcess {
     const host = this.host(node)
     const name = `${node}-${this.#started.length}`
-    const namespace = plan.seesCgroups ? ['nsenter', `--net=/run/netns/${node}`] : ['ip', 'netns', 'exec', node]
-    const enter = [...(plan.within ?? []), ...namespace]
-    const speaker = new Program({ name, command: [...enter, ...this.#command(host, plan)] }, this.#directory)
+    const namespace = options.exposeCgroups ? ['nsenter', `--net=/run/netns/${node}`] : ['ip', 'netns', 'exec', node]
+    const enter = [...(options.wrapperCommand ?? []), ...namespace]
+    const speaker = new LoggedProcess(
+      { name, command: [...enter, ...this.#buildSpeakerCommand(host, options)] },
+      this.#directory,
+    )
     this.#speakers.set(node, speaker)
     this.#started.push(speaker)
     return speaker
   }
 
-  async startAll(plan: SpeakerPlan = {}): Promise<void> {
-    await Promise.all(this.nodes.map((node) => this.start(node, plan)))
+  async startAll(options: SpeakerLaunchOptions = {}): Promise<void> {
+    await Promise.all(this.nodes.map((node) => this.start(node, options)))
   }
 
   /** Starts another process on a node, such as a third-party memberlist member. It logs to NAME.log. */
-  startOther(node: string, name: string, command: readonly string[]): Program {
-    const program = new Program({ name, command, host: this.host(node) }, this.#directory)
-    this.#started.push(program)
-    return program
+  startProcess(node: string, name: string, command: readonly string[]): LoggedProcess {
+    const child = new LoggedProcess({ name, command, getHost: this.host(node) }, this.#directory)
+    this.#started.push(child)
+    return child
   }
 
   /** Returns the first `count` addresses whose election ranking starts with the nodes in `order`. */
-  addressesOf(order: readonly string[], count: number): string[] {
+  findAddressesByRanking(order: readonly string[], count: number): string[] {
     const found = this.addresses.filter((ip) => {
-      const ranking = rankingOf({ candidates: this.nodes, ads: [], ip })
-      return order.every((node, place) => ranking[place] === node)
+      const ranking = rankCandidates({ candidates: this.nodes, ads: [], ip })
+      return order.every((node, rank) => ranking[rank] === node)
     })
     assert(found.length >= count, `${found.length} addresses would go to ${order.join(', ')}; ${count} are wanted`)
     return found.slice(0, count)
   }
 
   /** Sets a host's switch port down or up, which simulates unplugging or reconnecting its cable. */
-  async setCable(name: string, state: 'up' | 'down'): Promise<void> {
+  async setLinkState(name: string, state: 'up' | 'down'): Promise<void> {
     await run(['ip', 'link', 'set', name, state])
   }
 
   /** Partitions the network by moving the given hosts to a separate switch. */
-  async cut(names: readonly string[]): Promise<void> {
-    await cutSwitch(names)
+  async partition(names: readonly string[]): Promise<void> {
+    await partitionSwitch(names)
   }
 
   /** Heals the partition by moving the given hosts back to the main switch. */
@@ -181,32 +189,42 @@ export class FailoverScene {
   }
 
   /** Kills all started processes and deletes the network, so that another fixture can be built. */
-  async dismantle(): Promise<void> {
-    for (const program of this.#started) program.signal('SIGKILL')
-    await Promise.all(this.#started.map((program) => program.ended()))
+  async tearDown(): Promise<void> {
+    for (const child of this.#started) child.signal('SIGKILL')
+    await Promise.all(this.#started.map((child) => child.waitForExit()))
     const names = [...this.#hosts.keys()]
     await run(
       ['ip', '-force', '-batch', '-'],
-      [...names, ISLAND, 'switch'].map((name) => `link del ${name}`).join('\n'),
+      [...names, PARTITION_SWITCH, 'switch'].map((name) => `link del ${name}`).join('\n'),
     ).catch(() => {
       // The second switch exists only while the network is partitioned.
     })
     await run(['ip', '-batch', '-'], names.map((name) => `netns del ${name}`).join('\n'))
   }
 
-  #command(
-    { name, plan }: Host,
-    { as = name, address = plan.address, isInRing = true, secret, flags = [] }: SpeakerPlan,
+  #buildSpeakerCommand(
+    { name, config }: NetnsHost,
+    { nodeName = name, address = config.address, joinsMemberlist = true, secret, flags = [] }: SpeakerLaunchOptions,
   ): string[] {
-    const { launcher = LAUNCHER } = this.#plan
-    const place = ['--node-name', as, '--run-dir', this.runDirectoryOf(name)]
-    const ring = isInRing ? ['--ml-bindaddr', address] : []
+    const { launcher = LAUNCHER } = this.#options
+    const nodeFlags = ['--node-name', nodeName, '--run-dir', this.getRunDirectory(name)]
+    const memberlistFlags = joinsMemberlist ? ['--ml-bindaddr', address] : []
     const key = secret === undefined ? [] : ['--ml-secret-key-path', secret]
-    return [...NARROW, ...launcher, 'speaker', '--manifests', this.manifests, ...place, ...ring, ...key, ...flags]
+    return [
+      ...NET_RAW_ONLY,
+      ...launcher,
+      'speaker',
+      '--manifests',
+      this.manifests,
+      ...nodeFlags,
+      ...memberlistFlags,
+      ...key,
+      ...flags,
+    ]
   }
 }
 
-function hostPlan(name: string, last: number): HostPlan {
-  const mac = `02:00:00:00:00:${last.toString(16).padStart(2, '0')}`
-  return { name, address: `192.168.1.${last}`, mac, ownAddresses: [], routes: [], settings: {} }
+function buildHostConfig(name: string, lastOctet: number): HostConfig {
+  const mac = `02:00:00:00:00:${lastOctet.toString(16).padStart(2, '0')}`
+  return { name, address: `192.168.1.${lastOctet}`, mac, loopbackAddresses: [], routes: [], sysctls: {} }
 }

@@ -6,36 +6,36 @@
 import { globSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { supervise } from '../src/lib/supervise.ts'
-import type { Host } from './host.ts'
-import { type Backend, readServices } from './manifests.ts'
+import { runInBackground } from '../src/lib/supervise.ts'
+import type { NetnsHost } from './host.ts'
+import { type BackendPod, readServices } from './manifests.ts'
 import { readServiceStatus } from './status.ts'
 
 /** A Service address and port whose traffic is distributed round-robin across its backends. */
-export type Frontend = Readonly<{ ip: string; protocol: string; port: number; backends: readonly Backend[] }>
+export type ServiceFrontend = Readonly<{ ip: string; protocol: string; port: number; backends: readonly BackendPod[] }>
 
-export const TABLE = 'stands_in_for_kube_proxy'
-const POLL_MS = 10
+export const KUBE_PROXY_TABLE = 'stands_in_for_kube_proxy'
+const POLL_INTERVAL_MS = 10
 
 /** Keeps the nftables rules of all nodes in sync with the manifest directory until the process exits. */
-export function startForwarding(nodes: readonly Host[], directory: string): void {
-  supervise('forwarding', follow(nodes, directory))
+export function startFakeKubeProxy(nodes: readonly NetnsHost[], directory: string): void {
+  runInBackground('forwarding', syncRulesForever(nodes, directory))
 }
 
-async function follow(nodes: readonly Host[], directory: string): Promise<never> {
+async function syncRulesForever(nodes: readonly NetnsHost[], directory: string): Promise<never> {
   let loaded = ''
-  let seen = ''
+  let lastFingerprint = ''
   for (;;) {
-    const now = fingerprint(directory)
-    const rules = now === seen ? loaded : forwardingRules(readFrontends(directory))
+    const current = fingerprintManifests(directory)
+    const rules = current === lastFingerprint ? loaded : renderKubeProxyRules(readFrontends(directory))
     if (rules !== loaded) await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], rules)))
     loaded = rules
-    seen = now
-    await sleep(POLL_MS)
+    lastFingerprint = current
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 
-function readFrontends(directory: string): Frontend[] {
+function readFrontends(directory: string): ServiceFrontend[] {
   return readServices(directory).flatMap(({ namespace, name, ports }) => {
     const { addresses } = readServiceStatus(directory, namespace, name)
     // The test network is IPv4-only.
@@ -47,40 +47,40 @@ function readFrontends(directory: string): Frontend[] {
  * Returns a string that changes whenever a manifest or status does. It covers file names, inodes (files are replaced
  * atomically) and modification times.
  */
-function fingerprint(directory: string): string {
+function fingerprintManifests(directory: string): string {
   const files = globSync(['*.yaml', '.status/services/*.json'], { cwd: directory }).toSorted()
-  return files.map((file) => stamp(join(directory, file))).join('\n')
+  return files.map((file) => fingerprintFile(join(directory, file))).join('\n')
 }
 
-function stamp(file: string): string {
+function fingerprintFile(file: string): string {
   const stats = statSync(file, { throwIfNoEntry: false })
   return `${file} ${stats?.ino} ${stats?.mtimeMs}`
 }
 
 /** Renders a node's nftables rules as one transaction that replaces the previous rules. */
-export function forwardingRules(frontends: readonly Frontend[]): string {
+export function renderKubeProxyRules(frontends: readonly ServiceFrontend[]): string {
   const served = frontends.filter(({ backends }) => backends.length > 0)
   const addresses = [...new Set(frontends.map(({ ip }) => ip))].join(', ')
   // A packet that still has a Service address after DNAT targets a port that no Service exposes.
-  const refused = addresses === '' ? [] : [`ip daddr { ${addresses} } meta l4proto tcp reject with tcp reset`]
+  const rejectRules = addresses === '' ? [] : [`ip daddr { ${addresses} } meta l4proto tcp reject with tcp reset`]
   return [
-    `add table ip ${TABLE}`,
-    `delete table ip ${TABLE}`,
-    `table ip ${TABLE} {`,
-    ...chain('to_pods', 'type nat hook prerouting priority dstnat', served.map(toPods)),
-    ...chain('no_such_port', 'type filter hook forward priority filter', refused),
+    `add table ip ${KUBE_PROXY_TABLE}`,
+    `delete table ip ${KUBE_PROXY_TABLE}`,
+    `table ip ${KUBE_PROXY_TABLE} {`,
+    ...renderChain('to_pods', 'type nat hook prerouting priority dstnat', served.map(renderDnatRule)),
+    ...renderChain('no_such_port', 'type filter hook forward priority filter', rejectRules),
     // Masquerade so that a Pod on another node replies through this node. The client does not know Pod addresses.
-    ...chain('way_back', 'type nat hook postrouting priority srcnat', ['ct status dnat masquerade']),
+    ...renderChain('way_back', 'type nat hook postrouting priority srcnat', ['ct status dnat masquerade']),
     '}\n',
   ].join('\n')
 }
 
-function chain(name: string, hook: string, rules: readonly string[]): string[] {
+function renderChain(name: string, hook: string, rules: readonly string[]): string[] {
   return [`  chain ${name} {`, `    ${hook}; policy accept;`, ...rules.map((rule) => `    ${rule}`), '  }']
 }
 
-function toPods({ ip, protocol, port, backends }: Frontend): string {
+function renderDnatRule({ ip, protocol, port, backends }: ServiceFrontend): string {
   const choices = backends.map((backend, index) => `${index} : ${backend.ip} . ${backend.port}`).join(', ')
-  const oneOf = `numgen inc mod ${backends.length} map { ${choices} }`
-  return `ip daddr ${ip} ${protocol.toLowerCase()} dport ${port} dnat ip to ${oneOf}`
+  const roundRobin = `numgen inc mod ${backends.length} map { ${choices} }`
+  return `ip daddr ${ip} ${protocol.toLowerCase()} dport ${port} dnat ip to ${roundRobin}`
 }

@@ -2,36 +2,36 @@
 /** A host on the test network, implemented as a named network namespace (`ip netns`). */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
-import type { Answer, Question } from './agent.ts'
+import type { AgentRequest, AgentResponse } from './agent.ts'
 import { run } from './command.ts'
 
-export type HostPlan = Readonly<{
+export type HostConfig = Readonly<{
   name: string
   /** IPv4 address of eth0, in the network's /24. */
   address: string
   mac: string
   /** Additional addresses on the loopback interface, such as the Pod addresses of a node. */
-  ownAddresses: readonly string[]
+  loopbackAddresses: readonly string[]
   routes: readonly Readonly<{ to: string; via: string }>[]
   /** Values of sysctls, keyed by their path under /proc/sys/net/ipv4. */
-  settings: Readonly<Record<string, number>>
+  sysctls: Readonly<Record<string, number>>
 }>
 
-type Reply = Answer & { id: number }
-type Distributive<T> = T extends unknown ? Omit<T, 'id'> : never
+type Reply = AgentResponse & { id: number }
+type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never
 
-export class Host {
-  readonly plan: HostPlan
+export class NetnsHost {
+  readonly config: HostConfig
   #agent: ChildProcess | undefined
-  #waiting = new Map<number, (answer: Answer) => void>()
+  #pending = new Map<number, (response: AgentResponse) => void>()
   #nextId = 0
 
-  constructor(plan: HostPlan) {
-    this.plan = plan
+  constructor(config: HostConfig) {
+    this.config = config
   }
 
   get name(): string {
-    return this.plan.name
+    return this.config.name
   }
 
   /**
@@ -50,46 +50,46 @@ export class Host {
   }
 
   /** Sends an HTTP GET request from this host over a new connection. */
-  async fetch(url: string, timeoutMs = 250): Promise<Answer> {
-    return await this.#ask({ type: 'fetch', url, timeoutMs })
+  async fetch(url: string, timeoutMs = 250): Promise<AgentResponse> {
+    return await this.#sendToAgent({ type: 'fetch', url, timeoutMs })
   }
 
   /**
    * Starts a download if it is not running, and resolves with the total byte count once `moreBytes` more have arrived.
    */
-  async download(url: string, moreBytes: number): Promise<Answer> {
-    return await this.#ask({ type: 'download', url, moreBytes })
+  async download(url: string, moreBytes: number): Promise<AgentResponse> {
+    return await this.#sendToAgent({ type: 'download', url, moreBytes })
   }
 
   /** Makes the host's kernel send an ARP request for an on-link address. */
-  async poke(ip: string): Promise<Answer> {
-    return await this.#ask({ type: 'poke', ip })
+  async triggerNeighborLookup(ip: string): Promise<AgentResponse> {
+    return await this.#sendToAgent({ type: 'poke', ip })
   }
 
   /**
    * Stops the agent process that serves this host's network requests, which would otherwise keep the test process
    * alive.
    */
-  dismiss(): void {
+  stopAgent(): void {
     if (this.#agent?.connected === true) this.#agent.disconnect()
     this.#agent = undefined
   }
 
-  #ask(question: Distributive<Question>): Promise<Answer> {
+  #sendToAgent(request: WithoutId<AgentRequest>): Promise<AgentResponse> {
     const id = this.#nextId++
-    const { promise, resolve } = Promise.withResolvers<Answer>()
-    this.#waiting.set(id, resolve)
+    const { promise, resolve } = Promise.withResolvers<AgentResponse>()
+    this.#pending.set(id, resolve)
     this.#agent ??= this.#startAgent()
-    this.#agent.send({ id, ...question })
+    this.#agent.send({ id, ...request })
     return promise
   }
 
   #startAgent(): ChildProcess {
     const command = ['netns', 'exec', this.name, process.execPath, join(import.meta.dirname, 'agent.ts')]
     const agent = spawn('ip', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-    agent.on('message', ({ id, ...answer }: Reply) => {
-      this.#waiting.get(id)?.(answer)
-      this.#waiting.delete(id)
+    agent.on('message', ({ id, ...response }: Reply) => {
+      this.#pending.get(id)?.(response)
+      this.#pending.delete(id)
     })
     return agent
   }

@@ -4,57 +4,57 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { apply, readServices } from './manifests.ts'
+import { applyManifestFile, readServices } from './manifests.ts'
 
-const service = (ports: string, type = 'LoadBalancer') =>
+const renderService = (ports: string, type = 'LoadBalancer') =>
   `{kind: Service, metadata: {name: web}, spec: {type: ${type}, ports: ${ports}}}`
-const slice = (ports: string, ready: boolean | null, namespace = 'default') =>
+const renderSlice = (ports: string, ready: boolean | null, namespace = 'default') =>
   `{kind: EndpointSlice, metadata: {name: web-1, namespace: ${namespace}, labels: {kubernetes.io/service-name: web}},
     ports: ${ports}, endpoints: [{addresses: [10.0.0.1], nodeName: node-1, conditions: {ready: ${ready}}, targetRef: {name: pod}}]}`
-const pod = (port: number) => ({ pod: 'pod', node: 'node-1', ip: '10.0.0.1', port })
+const buildBackend = (port: number) => ({ pod: 'pod', node: 'node-1', ip: '10.0.0.1', port })
 const NAMED = '[{name: a, port: 80}, {name: b, port: 53, protocol: UDP}]'
 
 const CASES: [string, string[], { protocol: string; port: number; backends: object[] }[] | undefined][] = [
   [
     'readServices matches a single unnamed port',
-    [service('[{port: 80}]'), slice('[{port: 8080}]', true)],
-    [{ protocol: 'TCP', port: 80, backends: [pod(8080)] }],
+    [renderService('[{port: 80}]'), renderSlice('[{port: 8080}]', true)],
+    [{ protocol: 'TCP', port: 80, backends: [buildBackend(8080)] }],
   ],
   [
     'readServices matches multiple ports by name',
-    [service(NAMED), slice('[{name: b, port: 5353}, {name: a, port: 8080}]', null)],
+    [renderService(NAMED), renderSlice('[{name: b, port: 5353}, {name: a, port: 8080}]', null)],
     [
-      { protocol: 'TCP', port: 80, backends: [pod(8080)] },
-      { protocol: 'UDP', port: 53, backends: [pod(5353)] },
+      { protocol: 'TCP', port: 80, backends: [buildBackend(8080)] },
+      { protocol: 'UDP', port: 53, backends: [buildBackend(5353)] },
     ],
   ],
   [
     'readServices excludes a Pod that is not ready',
-    [service('[{port: 80}]'), slice('[{port: 80}]', false)],
+    [renderService('[{port: 80}]'), renderSlice('[{port: 80}]', false)],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
   [
     'readServices ignores an EndpointSlice in another namespace',
-    [service('[{port: 80}]'), slice('[{port: 80}]', true, 'shop')],
+    [renderService('[{port: 80}]'), renderSlice('[{port: 80}]', true, 'shop')],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
   [
     'readServices ignores a Service that is not of type LoadBalancer',
-    [service('[{port: 80}]', 'ClusterIP')],
+    [renderService('[{port: 80}]', 'ClusterIP')],
     undefined,
   ],
   [
     'readServices names an endpoint without a targetRef after its address',
     [
-      service('[{port: 80}]'),
+      renderService('[{port: 80}]'),
       '{kind: EndpointSlice, metadata: {name: web-1, labels: {kubernetes.io/service-name: web}}, ports: [{port: 80}], endpoints: [{addresses: [10.0.0.1], nodeName: node-1}]}',
     ],
-    [{ protocol: 'TCP', port: 80, backends: [{ ...pod(80), pod: '10.0.0.1' }] }],
+    [{ protocol: 'TCP', port: 80, backends: [{ ...buildBackend(80), pod: '10.0.0.1' }] }],
   ],
   [
     'readServices skips objects with missing required fields',
     [
-      service('[{port: 80}]'),
+      renderService('[{port: 80}]'),
       '{kind: EndpointSlice}',
       '{kind: EndpointSlice, metadata: {labels: {kubernetes.io/service-name: web}}, ports: [{port: 80}], endpoints: [{}, null]}',
       '[]',
@@ -63,7 +63,7 @@ const CASES: [string, string[], { protocol: string; port: number; backends: obje
   ],
   [
     'readServices skips invalid YAML',
-    ['{kind: Service', service('[{port: 80}]')],
+    ['{kind: Service', renderService('[{port: 80}]')],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
 ]
@@ -80,9 +80,9 @@ test('applyManifestFile copies a manifest into the watched directory', (context)
   const parent = mkdtempSync(join(tmpdir(), 'lab-manifests-'))
   context.after(() => rmSync(parent, { recursive: true }))
   const source = join(parent, 'web.yaml')
-  writeFileSync(source, service('[{port: 80}]'))
+  writeFileSync(source, renderService('[{port: 80}]'))
   const directory = mkdtempSync(join(parent, 'd'))
-  apply(source, directory)
+  applyManifestFile(source, directory)
   assert.deepEqual(
     readServices(directory).map((found) => found.name),
     ['web'],

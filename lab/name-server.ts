@@ -2,10 +2,10 @@
 /** Runs a real PowerDNS (the Debian package) with the configuration from the Helm chart. */
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from './host.ts'
-import { Program } from './program.ts'
+import type { NetnsHost } from './host.ts'
+import { LoggedProcess } from './program.ts'
 
-export type NameServerPlan = Readonly<{
+export type NameServerOptions = Readonly<{
   /** Working directory. Data from an earlier run is reused. */
   directory: string
   /** IP address on which DNS is served. */
@@ -16,17 +16,17 @@ export type NameServerPlan = Readonly<{
   /** Directory that contains the pdns.conf with the API key. */
   keys: string
   /** Host to run on. Defaults to the current network namespace. */
-  host?: Host
+  host?: NetnsHost
 }>
 
-const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/pdns.conf')
-const READY = 'Creating backend connection for TCP'
+const CHART_CONFIG_FILE = join(import.meta.dirname, '../deploy/helm/metallb/files/pdns.conf')
+const READY_LOG_LINE = 'Creating backend connection for TCP'
 
 /** Starts PowerDNS and resolves once it serves queries. */
-export async function startNameServer(plan: NameServerPlan): Promise<Program> {
-  const { directory, address, port, apiPort, keys, host } = plan
+export async function startNameServer(options: NameServerOptions): Promise<LoggedProcess> {
+  const { directory, address, port, apiPort, keys, host } = options
   mkdirSync(directory, { recursive: true })
-  const own = [
+  const overrides = [
     `config-dir=${keys}`,
     `socket-dir=${directory}`,
     `lmdb-filename=${join(directory, 'zones')}`,
@@ -34,10 +34,10 @@ export async function startNameServer(plan: NameServerPlan): Promise<Program> {
     `local-port=${port}`,
     `webserver-port=${apiPort}`,
   ]
-  const shipped = readFileSync(SETTINGS, 'utf8').matchAll(/^[a-z].*$/gm)
-  const flags = [...[...shipped].map(([line]) => line), ...own].map((setting) => `--${setting}`)
+  const shipped = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
+  const flags = [...[...shipped].map(([line]) => line), ...overrides].map((setting) => `--${setting}`)
   const command = ['setpriv', '--pdeathsig', 'KILL', 'pdns_server', ...flags]
-  const program = new Program({ name: 'pdns_server', command, ...(host && { host }) }, directory)
-  await program.said(READY)
-  return program
+  const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { getHost: host }) }, directory)
+  await server.waitForLog(READY_LOG_LINE)
+  return server
 }

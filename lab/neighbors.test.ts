@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseSighting } from './neighbors.ts'
+import { parseNeighborEvent } from './neighbors.ts'
 
 const MAC = '02:00:00:00:00:12'
 
@@ -35,6 +35,6 @@ const CASES: [string, string, { ip: string; mac: string; state: string } | undef
   ['IPv6', `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`, undefined],
   ['parseNeighborEvent ignores an empty line', '', undefined],
 ]
-for (const [name, line, sighting] of CASES) {
-  test(name, () => assert.deepEqual(parseSighting(line, 7), sighting && { ...sighting, atMs: 7 }))
+for (const [name, line, event] of CASES) {
+  test(name, () => assert.deepEqual(parseNeighborEvent(line, 7), event && { ...event, atMs: 7 }))
 }

@@ -8,23 +8,23 @@
  */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
-import type { Host } from './host.ts'
-import { type Otherwise, until } from './wait.ts'
+import type { NetnsHost } from './host.ts'
+import { type FailureDescriber, pollUntil } from './wait.ts'
 
 /**
  * A change in the kernel's neighbor table. `state` is the kernel's state name or DELETED, and `mac` is empty if
  * unresolved.
  */
-export type Sighting = Readonly<{ ip: string; mac: string; state: string; atMs: number }>
+export type NeighborEvent = Readonly<{ ip: string; mac: string; state: string; atMs: number }>
 
 /** Unused address that is added to the neighbor table only to verify that the monitor is running. */
 const SENTINEL = { ip: '192.168.1.254', mac: '02:00:00:00:ff:ff' }
 
-export class Neighbors {
-  readonly #host: Host
-  readonly #sightings: Sighting[] = []
+export class NeighborMonitor {
+  readonly #host: NetnsHost
+  readonly #events: NeighborEvent[] = []
 
-  constructor(host: Host) {
+  constructor(host: NetnsHost) {
     this.#host = host
   }
 
@@ -33,14 +33,14 @@ export class Neighbors {
     const monitor = this.#host.spawn(['ip', 'monitor', 'neigh'], 'pipe')
     assert(monitor.stdout)
     createInterface({ input: monitor.stdout }).on('line', (line) => {
-      const sighting = parseSighting(line, performance.now())
-      if (sighting) this.#sightings.push(sighting)
+      const event = parseNeighborEvent(line, performance.now())
+      if (event) this.#events.push(event)
     })
-    await until(
+    await pollUntil(
       async () => {
-        await this.#forgetQuietly(SENTINEL.ip) // The kernel reports only changes.
+        await this.#deleteEntry(SENTINEL.ip) // The kernel reports only changes.
         await this.#host.run(['ip', 'neigh', 'add', SENTINEL.ip, 'lladdr', SENTINEL.mac, 'dev', 'eth0'])
-        return this.#sightings.length > 0 ? true : undefined
+        return this.#events.length > 0 ? true : undefined
       },
       () => `${this.#host.name}: 'ip monitor neigh' prints nothing, so the lab cannot see what this host learns.`,
     )
@@ -48,41 +48,44 @@ export class Neighbors {
 
   /** Returns the current position in the event log, for querying later events. */
   mark(): number {
-    return this.#sightings.length
+    return this.#events.length
   }
 
   /** Waits for a gratuitous ARP for the address, received after `mark`. */
-  async announced(ip: string, mark: number, otherwise: Otherwise): Promise<Sighting> {
-    return await until(() => this.announcement(ip, mark), otherwise)
+  async waitForAnnouncement(ip: string, mark: number, describeFailure: FailureDescriber): Promise<NeighborEvent> {
+    return await pollUntil(() => this.findAnnouncement(ip, mark), describeFailure)
   }
 
   /** Returns the first gratuitous ARP for the address received after `mark`, if any. */
-  announcement(ip: string, mark: number): Sighting | undefined {
-    return this.#since(ip, mark).find(({ state }) => state === 'STALE')
+  findAnnouncement(ip: string, mark: number): NeighborEvent | undefined {
+    return this.#listEventsSince(ip, mark).find(({ state }) => state === 'STALE')
   }
 
   /** Resolves an address by ARP. Returns the reply, or null if three requests got no reply. */
-  async ask(ip: string): Promise<Sighting | null> {
-    const silent = () => `${this.#host.name} asked who has ${ip}, and its kernel came to no verdict.`
-    return await until(async () => {
-      const mark = await this.#forget(ip)
-      await this.#host.poke(ip)
-      const heard = await until(() => this.#since(ip, mark).find(({ state }) => state in VERDICTS), silent)
-      return VERDICTS[heard.state]?.(heard)
-    }, silent)
+  async resolve(ip: string): Promise<NeighborEvent | null> {
+    const describeTimeout = () => `${this.#host.name} asked who has ${ip}, and its kernel came to no verdict.`
+    return await pollUntil(async () => {
+      const mark = await this.#flushEntry(ip)
+      await this.#host.triggerNeighborLookup(ip)
+      const event = await pollUntil(
+        () => this.#listEventsSince(ip, mark).find(({ state }) => state in RESULT_BY_STATE),
+        describeTimeout,
+      )
+      return RESULT_BY_STATE[event.state]?.(event)
+    }, describeTimeout)
   }
 
   /** Returns the MAC addresses of all hosts that claimed the address after `mark`. */
-  claimants(ip: string, mark: number): Set<string> {
-    const macs = this.#since(ip, mark).map(({ mac }) => mac)
+  listClaimants(ip: string, mark: number): Set<string> {
+    const macs = this.#listEventsSince(ip, mark).map(({ mac }) => mac)
     return new Set(macs.filter((mac) => mac !== ''))
   }
 
   /** Returns the times after `mark` at which the address was mapped to a different MAC address. */
-  moves(ip: string, mark: number): number[] {
-    const known = this.#sightings.filter((sighting) => sighting.ip === ip && sighting.mac !== '')
-    const later = new Set(this.#sightings.slice(mark))
-    const isMove = (sighting: Sighting, at: number) => later.has(sighting) && sighting.mac !== known[at - 1]?.mac
+  listMacChangeTimes(ip: string, mark: number): number[] {
+    const known = this.#events.filter((event) => event.ip === ip && event.mac !== '')
+    const later = new Set(this.#events.slice(mark))
+    const isMove = (event: NeighborEvent, at: number) => later.has(event) && event.mac !== known[at - 1]?.mac
     return known.filter(isMove).map(({ atMs }) => atMs)
   }
 
@@ -90,30 +93,28 @@ export class Neighbors {
    * Deletes the neighbor entry and returns the log position after the deletion. Events are ordered, so all later ones
    * are new. Some may already be present if another caller on this host resolves the address concurrently.
    */
-  async #forget(ip: string): Promise<number> {
+  async #flushEntry(ip: string): Promise<number> {
     const mark = this.mark()
-    const existed = await this.#forgetQuietly(ip)
+    const existed = await this.#deleteEntry(ip)
     if (!existed) return mark
-    return await until(
+    return await pollUntil(
       () => {
-        const index = this.#sightings.findIndex(
-          (sighting, at) => at >= mark && sighting.ip === ip && sighting.state === 'DELETED',
-        )
+        const index = this.#events.findIndex((event, at) => at >= mark && event.ip === ip && event.state === 'DELETED')
         return index === -1 ? undefined : index + 1
       },
       () => `${this.#host.name}: the kernel did not report that it forgot ${ip}.`,
     )
   }
 
-  async #forgetQuietly(ip: string): Promise<boolean> {
+  async #deleteEntry(ip: string): Promise<boolean> {
     return await this.#host.run(['ip', 'neigh', 'del', ip, 'dev', 'eth0']).then(
       () => true,
       () => false, // The entry did not exist.
     )
   }
 
-  #since(ip: string, mark: number): Sighting[] {
-    return this.#sightings.slice(mark).filter((sighting) => sighting.ip === ip)
+  #listEventsSince(ip: string, mark: number): NeighborEvent[] {
+    return this.#events.slice(mark).filter((event) => event.ip === ip)
   }
 }
 
@@ -121,14 +122,14 @@ export class Neighbors {
  * Maps each final neighbor state to the result of an ARP lookup. STALE means that a gratuitous ARP arrived first, and
  * undefined causes a retry.
  */
-const VERDICTS: Readonly<Record<string, (heard: Sighting) => Sighting | null | undefined>> = {
-  REACHABLE: (heard) => heard,
+const RESULT_BY_STATE: Readonly<Record<string, (event: NeighborEvent) => NeighborEvent | null | undefined>> = {
+  REACHABLE: (event) => event,
   FAILED: () => null,
   STALE: () => undefined,
 }
 
 /** Parses one line of `ip monitor neigh`. Returns undefined if it is not an IPv4 neighbor event. */
-export function parseSighting(line: string, atMs: number): Sighting | undefined {
+export function parseNeighborEvent(line: string, atMs: number): NeighborEvent | undefined {
   const [, deleted, ip = '', mac = '', state = ''] = LINE.exec(line) ?? []
   if (ip === '') return undefined
   return { ip, mac, state: deleted === undefined ? state : 'DELETED', atMs }

@@ -4,56 +4,57 @@
  * holds.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Page } from './backends.ts'
+import type { BackendResponse } from './backends.ts'
 import { run } from './command.ts'
-import type { SeenRoute } from './routers/router.ts'
-import { METALLB, runDirectory, type Stage } from './stage.ts'
-import { OWN_AS } from './uplink-plans.ts'
-import type { Uplink } from './uplinks.ts'
-import { type Otherwise, until } from './wait.ts'
+import type { ReceivedRoute } from './routers/router.ts'
+import { type DemoFixture, getRunDirectory, METALLB_BINARY } from './stage.ts'
+import { CLUSTER_ASN } from './uplink-plans.ts'
+import type { UplinkRouter } from './uplinks.ts'
+import { type FailureDescriber, pollUntil } from './wait.ts'
 
 /** Allows for a second connection attempt and for a busy machine. */
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 /** Each router query spawns a process, so polling is slow. */
-const PAUSE_MS = 50
+const POLL_INTERVAL_MS = 50
 
 /** BGP and BFD state of a peer as reported by a speaker, with the last error. */
-export type PeerState = Readonly<{ state: string; bfd: string; why: string }>
+export type SpeakerPeerState = Readonly<{ state: string; bfd: string; why: string }>
 
 /** Waits until the router has an established BGP session and a BFD session with every node. */
-export async function sessionsUp({ nodes, speakers }: Stage, uplink: Uplink): Promise<void> {
+export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink: UplinkRouter): Promise<void> {
   let last = ''
-  const isSo = async (): Promise<true | undefined> => {
-    const bfd = await uplink.bfdPeers()
+  const checkSessions = async (): Promise<true | undefined> => {
+    const bfd = await uplink.listBfdPeers()
     const states = await Promise.all(
-      nodes.map(async ({ name, plan }) => {
-        const { isUp, state } = await uplink.router.session(plan.address)
-        return { isUp: isUp && bfd.includes(plan.address), text: `${name} ${state}` }
+      nodes.map(async ({ name, config }) => {
+        const { isUp, state } = await uplink.router.getSession(config.address)
+        return { isUp: isUp && bfd.includes(config.address), text: `${name} ${state}` }
       }),
     )
     last = `${states.map(({ text }) => text).join(', ')}; BFD is up with ${bfd.join(', ') || 'nobody'}`
     return states.every(({ isUp }) => isUp) ? true : undefined
   }
-  const looks = () =>
-    [uplink.router, ...speakers].map((one) => one.describe().replaceAll(/\n */g, '\n    ')).join('\n    ')
-  await slowly(
-    isSo,
-    () => `${uplink.name} should have sessions with all nodes, and shows: ${last}. Look at\n    ${looks()}`,
+  const describeComponents = () =>
+    [uplink.router, ...speakers].map((component) => component.describe().replaceAll(/\n */g, '\n    ')).join('\n    ')
+  await pollSlowly(
+    checkSessions,
+    () =>
+      `${uplink.name} should have sessions with all nodes, and shows: ${last}. Look at\n    ${describeComponents()}`,
   )
 }
 
 /** Waits until the router's paths for a prefix satisfy the predicate, and returns them. */
-export async function pathsAt(
-  uplink: Uplink,
+export async function waitForPaths(
+  uplink: UplinkRouter,
   prefix: string,
-  expected: (paths: readonly SeenRoute[]) => boolean,
-): Promise<readonly SeenRoute[]> {
+  isExpected: (paths: readonly ReceivedRoute[]) => boolean,
+): Promise<readonly ReceivedRoute[]> {
   let last = ''
-  return await slowly(
+  return await pollSlowly(
     async () => {
-      const paths = (await uplink.router.routes()).filter((route) => route.prefix === prefix)
+      const paths = (await uplink.router.listRoutes()).filter((route) => route.prefix === prefix)
       last = paths.map((path) => `from ${path.peer} ${describePath(uplink, path)}`).join('; ')
-      return expected(paths) ? paths : undefined
+      return isExpected(paths) ? paths : undefined
     },
     () =>
       `${uplink.name} shows ${prefix} otherwise than it should: ${last || 'not at all'}. ${uplink.router.describe()}`,
@@ -61,24 +62,24 @@ export async function pathsAt(
 }
 
 /** Formats the attributes of a path, for example `AS path 64500, med 50, communities 64500:100`. */
-export function describePath({ plan }: Uplink, { asPath, med, localPref, communities }: SeenRoute): string {
+export function describePath({ config }: UplinkRouter, { asPath, med, localPref, communities }: ReceivedRoute): string {
   // LOCAL_PREF is not sent over eBGP, so an external router shows a value that it assigned locally.
-  const maker = plan.asn === OWN_AS ? '' : ' of its own'
+  const localSuffix = config.asn === CLUSTER_ASN ? '' : ' of its own'
 
   return [
     asPath.length === 0 ? 'empty AS path' : `AS path ${asPath.join(' ')}`,
     ...(med === null ? [] : [`med ${med}`]),
-    ...(localPref === null ? [] : [`localPref ${localPref}${maker}`]),
+    ...(localPref === null ? [] : [`localPref ${localPref}${localSuffix}`]),
     communities.length === 0 ? 'no community' : `communities ${communities.join(' ')}`,
   ].join(', ')
 }
 
 /** Waits until the router's kernel has `count` next hops for a prefix. */
-export async function forwarding(uplink: Uplink, prefix: string, count: number): Promise<void> {
+export async function waitForNextHops(uplink: UplinkRouter, prefix: string, count: number): Promise<void> {
   let last: readonly string[] = []
-  await slowly(
+  await pollSlowly(
     async () => {
-      last = await uplink.nextHops(prefix)
+      last = await uplink.listNextHops(prefix)
       return last.length === count ? true : undefined
     },
     () =>
@@ -87,24 +88,24 @@ export async function forwarding(uplink: Uplink, prefix: string, count: number):
 }
 
 /** Waits until a node's speaker reports a state for the router that satisfies the predicate, and returns it. */
-export async function peerOf(
-  { manifests }: Stage,
+export async function waitForPeerState(
+  { manifests }: DemoFixture,
   [node, router]: readonly [string, string],
-  expected: (peer: PeerState) => boolean,
-): Promise<PeerState> {
+  isExpected: (peer: SpeakerPeerState) => boolean,
+): Promise<SpeakerPeerState> {
   let last = ''
-  const command = [METALLB, 'peers', router, '-o', 'json', '--run-dir', runDirectory(manifests, node)]
-  return await slowly(
+  const command = [METALLB_BINARY, 'peers', router, '-o', 'json', '--run-dir', getRunDirectory(manifests, node)]
+  return await pollSlowly(
     async () => {
-      const peer = peerIn(await run(command))
+      const peer = parsePeerState(await run(command))
       last = peer ? `${peer.state}, BFD ${peer.bfd}` : 'nothing'
-      return peer && expected(peer) ? peer : undefined
+      return peer && isExpected(peer) ? peer : undefined
     },
     () => `The speaker of ${node} should know by now what became of ${router}, and says: ${last}.`,
   )
 }
 
-function peerIn(text: string): PeerState | undefined {
+function parsePeerState(text: string): SpeakerPeerState | undefined {
   type Peer = { state: string; bfd: { state: string } | null; lastError: { why: string } | null }
   const { peers = [] }: { peers?: Peer[] } = JSON.parse(text)
   const [peer] = peers
@@ -115,21 +116,21 @@ function peerIn(text: string): PeerState | undefined {
  * Returns the node through which a request entered the cluster. Pods on other nodes see that node's address, and local
  * Pods see the client's.
  */
-export function entranceOf({ nodes }: Stage, { client, node }: Page): string {
-  return nodes.find(({ plan }) => plan.address === client)?.name ?? node
+export function findIngressNode({ nodes }: DemoFixture, { client, node }: BackendResponse): string {
+  return nodes.find(({ config }) => config.address === client)?.name ?? node
 }
 
 /** Returns the name of the router that the client uses as its next hop for an address. */
-export async function gatewayOf({ client, uplinks }: Stage, address: string): Promise<string> {
+export async function findGateway({ client, uplinks }: DemoFixture, address: string): Promise<string> {
   const routes: { gateway?: string }[] = JSON.parse(await client.run(['ip', '-j', 'route', 'get', address]))
-  return uplinks.find(({ plan }) => plan.cable?.router === routes[0]?.gateway)?.name ?? 'nobody'
+  return uplinks.find(({ config }) => config.clientLink?.router === routes[0]?.gateway)?.name ?? 'nobody'
 }
 
-async function slowly<T>(probe: () => Promise<T | undefined>, otherwise: Otherwise): Promise<T> {
-  const unhurried = async (): Promise<T | undefined> => {
-    const answer = await probe()
-    if (answer === undefined) await sleep(PAUSE_MS)
-    return answer
+async function pollSlowly<T>(probe: () => Promise<T | undefined>, describeFailure: FailureDescriber): Promise<T> {
+  const probeWithDelay = async (): Promise<T | undefined> => {
+    const result = await probe()
+    if (result === undefined) await sleep(POLL_INTERVAL_MS)
+    return result
   }
-  return await until(unhurried, otherwise, PATIENCE_MS)
+  return await pollUntil(probeWithDelay, describeFailure, TIMEOUT_MS)
 }

@@ -3,104 +3,108 @@
  * Waits for Service state as seen by the client. Each function polls until its condition holds. On timeout, it checks
  * the components along the request path and names the responsible one in the error.
  */
-import type { Page } from './backends.ts'
-import { lookAlongTheWay, lookAtController, lookAtForwarding, lookAtResponder } from './diagnose.ts'
-import { nodeOf, type Stage } from './stage.ts'
+import type { BackendResponse } from './backends.ts'
+import { diagnoseController, diagnoseKubeProxy, diagnoseRequestPath, diagnoseResponder } from './diagnose.ts'
+import { type DemoFixture, findNodeByMac } from './stage.ts'
 import { type Condition, readServiceEvents, readServiceStatus, type ServiceEvent } from './status.ts'
-import { DEADLINE_MS, until } from './wait.ts'
+import { DEFAULT_TIMEOUT_MS, pollUntil } from './wait.ts'
 
-const PATIENCE = `in ${DEADLINE_MS / 1000} s`
+const WITHIN_TIMEOUT = `in ${DEFAULT_TIMEOUT_MS / 1000} s`
 
 /** Waits until the controller assigns an address to a Service in the default namespace, and returns it. */
-export async function addressOf(stage: Stage, service: string): Promise<string> {
-  return await until(
-    () => readServiceStatus(stage.manifests, 'default', service).addresses[0],
-    () => `Service default/${service} got no address ${PATIENCE}. ${lookAtController(stage)}`,
+export async function waitForServiceAddress(fixture: DemoFixture, service: string): Promise<string> {
+  return await pollUntil(
+    () => readServiceStatus(fixture.manifests, 'default', service).addresses[0],
+    () => `Service default/${service} got no address ${WITHIN_TIMEOUT}. ${diagnoseController(fixture)}`,
   )
 }
 
 /** Waits for the condition and the Warning event that explain why a Service has no address, and returns both. */
-export async function refusalOf(
-  stage: Stage,
+export async function waitForAllocationFailure(
+  fixture: DemoFixture,
   service: string,
 ): Promise<Readonly<{ condition: Condition; event: ServiceEvent }>> {
-  return await until(
+  return await pollUntil(
     () => {
-      const condition = readServiceStatus(stage.manifests, 'default', service).conditions.find(isRefusal)
-      const event = readServiceEvents(stage.manifests, 'default', service).find(({ type }) => type === 'Warning')
+      const condition = readServiceStatus(fixture.manifests, 'default', service).conditions.find(isAllocationFailure)
+      const event = readServiceEvents(fixture.manifests, 'default', service).find(({ type }) => type === 'Warning')
       return condition && event && { condition, event }
     },
     () =>
       `Service default/${service} has no address, and its condition metallb.io/AddressAssigned and a Warning event ` +
-      `should say why; they do not. ${lookAtController(stage)}`,
+      `should say why; they do not. ${diagnoseController(fixture)}`,
   )
 }
 
 /**
  * Waits until the client receives a gratuitous ARP for the address after `mark`, and returns the sender's MAC address.
  */
-export async function announcerOf(stage: Stage, ip: string, mark: number): Promise<string> {
-  const { mac } = await stage.neighbors.announced(
+export async function waitForGratuitousArp(fixture: DemoFixture, ip: string, mark: number): Promise<string> {
+  const { mac } = await fixture.neighbors.waitForAnnouncement(
     ip,
     mark,
-    () => `No gratuitous announcement of ${ip} reached the client ${PATIENCE}. ${lookAtResponder(stage)}`,
+    () => `No gratuitous announcement of ${ip} reached the client ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
   )
   return mac
 }
 
 /** Waits until a node replies to the client's ARP request, and returns its MAC address. */
-export async function answererOf(stage: Stage, ip: string): Promise<string> {
-  const { mac } = await until(
-    async () => (await stage.neighbors.ask(ip)) ?? undefined,
-    () => `The client asked who has ${ip}, and no node answered ${PATIENCE}. ${lookAtResponder(stage)}`,
+export async function waitForArpReply(fixture: DemoFixture, ip: string): Promise<string> {
+  const { mac } = await pollUntil(
+    async () => (await fixture.neighbors.resolve(ip)) ?? undefined,
+    () => `The client asked who has ${ip}, and no node answered ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
   )
   return mac
 }
 
 /** Waits until the client's ARP requests for the address get no reply. */
-export async function silence(stage: Stage, ip: string): Promise<void> {
-  let answerer = ''
-  await until(
+export async function waitForNoArpReply(fixture: DemoFixture, ip: string): Promise<void> {
+  let responder = ''
+  await pollUntil(
     async () => {
-      const answer = await stage.neighbors.ask(ip)
-      answerer = answer ? nodeOf(stage, answer.mac) : ''
-      return answer ? undefined : true
+      const response = await fixture.neighbors.resolve(ip)
+      responder = response ? findNodeByMac(fixture, response.mac) : ''
+      return response ? undefined : true
     },
-    () => `Nobody should have ${ip}, and ${answerer} still answers for it. ${lookAtResponder(stage)}`,
+    () => `Nobody should have ${ip}, and ${responder} still answers for it. ${diagnoseResponder(fixture)}`,
   )
 }
 
 /** Requests `ip:port` from the client until a Pod's response satisfies the predicate, and returns that response. */
-export async function pageAt(stage: Stage, at: string, expected: (page: Page) => boolean = () => true): Promise<Page> {
+export async function waitForBackendResponse(
+  fixture: DemoFixture,
+  endpoint: string,
+  isExpected: (body: BackendResponse) => boolean = () => true,
+): Promise<BackendResponse> {
   let last = ''
-  return await until(
+  return await pollUntil(
     async () => {
-      const answer = await stage.client.fetch(`http://${at}/`)
-      last = answer.ok ? `an answer of ${answer.body.trim()}` : answer.reason
-      const page: Page | undefined = answer.ok ? JSON.parse(answer.body) : undefined
-      return page && expected(page) ? page : undefined
+      const response = await fixture.client.fetch(`http://${endpoint}/`)
+      last = response.ok ? `an answer of ${response.body.trim()}` : response.reason
+      const body: BackendResponse | undefined = response.ok ? JSON.parse(response.body) : undefined
+      return body && isExpected(body) ? body : undefined
     },
     async () =>
-      `The client asked for http://${at}/ and got no page of the right Pod ${PATIENCE}, but: ${last}. ` +
-      (await lookAlongTheWay(stage, at)),
+      `The client asked for http://${endpoint}/ and got no page of the right Pod ${WITHIN_TIMEOUT}, but: ${last}. ` +
+      (await diagnoseRequestPath(fixture, endpoint)),
   )
 }
 
 /** Waits until the client's connections to `ip:port` are refused. */
-export async function refusedAt(stage: Stage, at: string): Promise<void> {
+export async function waitForConnectionRefused(fixture: DemoFixture, endpoint: string): Promise<void> {
   let last = ''
-  await until(
+  await pollUntil(
     async () => {
-      const answer = await stage.client.fetch(`http://${at}/`)
-      last = answer.ok ? answer.body.trim() : answer.reason
+      const response = await fixture.client.fetch(`http://${endpoint}/`)
+      last = response.ok ? response.body.trim() : response.reason
       return last.includes('ECONNREFUSED') ? true : undefined
     },
     async () =>
-      `No Service has ${at} any more, and the client still gets: ${last}. ` +
-      (await Promise.all(stage.nodes.map((node) => lookAtForwarding(node)))).join(' '),
+      `No Service has ${endpoint} any more, and the client still gets: ${last}. ` +
+      (await Promise.all(fixture.nodes.map((node) => diagnoseKubeProxy(node)))).join(' '),
   )
 }
 
-function isRefusal({ type, status }: Condition): boolean {
+function isAllocationFailure({ type, status }: Condition): boolean {
   return type === 'metallb.io/AddressAssigned' && status === 'False'
 }

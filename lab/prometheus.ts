@@ -4,17 +4,17 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Program } from './program.ts'
+import { LoggedProcess } from './program.ts'
 
 /** A sample in the format of the Prometheus HTTP API: Unix time in seconds and the value as a string. */
 type Point = readonly [atS: number, value: string]
-export type Series = Readonly<{ metric: Readonly<Record<string, string>>; values: readonly Point[] }>
-export type Alert = Readonly<{
+export type PrometheusSeries = Readonly<{ metric: Readonly<Record<string, string>>; values: readonly Point[] }>
+export type PrometheusAlert = Readonly<{
   labels: Readonly<Record<string, string>>
   annotations: Readonly<Record<string, string>>
   state: 'pending' | 'firing'
 }>
-export type PrometheusPlan = Readonly<{
+export type PrometheusOptions = Readonly<{
   /** Empty working directory. */
   directory: string
   port: number
@@ -24,31 +24,31 @@ export type PrometheusPlan = Readonly<{
   config: object
 }>
 
-const READY = 'Server is ready to receive web requests'
+const READY_LOG_LINE = 'Server is ready to receive web requests'
 
 /**
  * Starts Prometheus in the current network namespace and resolves once it serves queries. The first scrape follows
  * within 5 s.
  */
-export async function startPrometheus({ directory, port, config, ...plan }: PrometheusPlan): Promise<Prometheus> {
+export async function startPrometheus({ directory, port, config, ...options }: PrometheusOptions): Promise<Prometheus> {
   const file = join(directory, 'prometheus.yml')
   const data = join(directory, 'data')
   mkdirSync(data)
   writeFileSync(file, JSON.stringify(config))
-  const address = `${plan.address ?? '127.0.0.1'}:${port}`
+  const address = `${options.address ?? '127.0.0.1'}:${port}`
   const flags = [`--config.file=${file}`, `--storage.tsdb.path=${data}`, `--web.listen-address=${address}`]
   const command = ['setpriv', '--pdeathsig', 'KILL', 'prometheus', ...flags]
-  const program = new Program({ name: 'prometheus', command }, directory)
-  await program.said(READY)
-  return new Prometheus(program, `http://${address}`)
+  const server = new LoggedProcess({ name: 'prometheus', command }, directory)
+  await server.waitForLog(READY_LOG_LINE)
+  return new Prometheus(server, `http://${address}`)
 }
 
 export class Prometheus {
-  readonly #program: Program
+  readonly #process: LoggedProcess
   readonly #url: string
 
-  constructor(program: Program, url: string) {
-    this.#program = program
+  constructor(server: LoggedProcess, url: string) {
+    this.#process = server
     this.#url = url
   }
 
@@ -56,8 +56,8 @@ export class Prometheus {
    * Runs an instant query at `atS` (Unix seconds, default now). Throws with Prometheus's error message if the query
    * fails.
    */
-  async query(expr: string, atS?: number): Promise<Series[]> {
-    const { result } = await this.#get<{ result: { metric: Series['metric']; value: Point }[] }>('query', {
+  async query(expr: string, atS?: number): Promise<PrometheusSeries[]> {
+    const { result } = await this.#get<{ result: { metric: PrometheusSeries['metric']; value: Point }[] }>('query', {
       query: expr,
       ...(atS !== undefined && { time: String(atS) }),
     })
@@ -65,26 +65,29 @@ export class Prometheus {
   }
 
   /** Runs a range query with one sample every `stepS` seconds. Start and end are Unix seconds. */
-  async range(expr: string, { startS, endS, stepS }: Record<'startS' | 'endS' | 'stepS', number>): Promise<Series[]> {
+  async queryRange(
+    expr: string,
+    { startS, endS, stepS }: Record<'startS' | 'endS' | 'stepS', number>,
+  ): Promise<PrometheusSeries[]> {
     const times = { start: String(startS), end: String(endS), step: String(stepS) }
-    const { result } = await this.#get<{ result: Series[] }>('query_range', { query: expr, ...times })
+    const { result } = await this.#get<{ result: PrometheusSeries[] }>('query_range', { query: expr, ...times })
     return result
   }
 
   /** Returns the values of a label across the series that match the selector. */
-  async labelValues(series: string, label: string): Promise<string[]> {
+  async listLabelValues(series: string, label: string): Promise<string[]> {
     return await this.#get(`label/${label}/values`, { 'match[]': series })
   }
 
   /** Returns the pending and firing alerts. */
-  async alerts(): Promise<Alert[]> {
-    const { alerts } = await this.#get<{ alerts: Alert[] }>('alerts', {})
+  async listAlerts(): Promise<PrometheusAlert[]> {
+    const { alerts } = await this.#get<{ alerts: PrometheusAlert[] }>('alerts', {})
     return alerts
   }
 
-  async end(): Promise<void> {
-    this.#program.signal('SIGTERM')
-    await this.#program.ended()
+  async stop(): Promise<void> {
+    this.#process.signal('SIGTERM')
+    await this.#process.waitForExit()
   }
 
   async #get<T>(path: string, query: Record<string, string>): Promise<T> {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { inputSeries, timeline, tryRules } from './promtool.ts'
+import { formatSeriesValues, testAlertRules, toInputSeries } from './promtool.ts'
 
 const TIMELINES: [title: string, values: (number | string | undefined)[], text: string][] = [
   ['values', [1, '2.5', '+Inf'], '1 2.5 +Inf'],
@@ -11,7 +11,7 @@ const TIMELINES: [title: string, values: (number | string | undefined)[], text: 
   ['a series without samples', [undefined], '_'],
 ]
 for (const [title, values, text] of TIMELINES) {
-  test(`formatSeriesValues formats ${title}`, () => assert.equal(timeline(values), text))
+  test(`formatSeriesValues formats ${title}`, () => assert.equal(formatSeriesValues(values), text))
 }
 
 test('toInputSeries keeps only the samples at the given times and quotes labels as PromQL does', () => {
@@ -22,7 +22,7 @@ test('toInputSeries keeps only the samples at the given times and quotes labels 
     [100.6000001, '1'],
   ] as const
   const expected = [{ series: 'up{job="a \\"b\\"\\n"}', values: '1 1 stale' }]
-  assert.deepEqual(inputSeries([{ metric, values }], [100.2, 100.6, 100.8]), expected)
+  assert.deepEqual(toInputSeries([{ metric, values }], [100.2, 100.6, 100.8]), expected)
 })
 
 const rules = { groups: [{ name: 'a', rules: [{ alert: 'Down', expr: 'up == 0', for: '2m' }] }] }
@@ -30,10 +30,10 @@ const series = [{ series: 'up{}', values: '1 0 0 0 1' }]
 
 test('testAlertRules passes for an alert that fires after its `for` duration and then resolves', async () => {
   const moments = [2, 3, 4].map((at) => ({ at, alerts: at === 3 ? ['Down'] : [] }))
-  await tryRules({ rules, series, moments })
+  await testAlertRules({ rules, series, moments })
 })
 
 test('testAlertRules fails for an unexpected alert, naming it, and for a missing alert', async () => {
-  await assert.rejects(tryRules({ rules, series, moments: [{ at: 3, alerts: [] }] }), /got: .*alertname="Down"/)
-  await assert.rejects(tryRules({ rules, series, moments: [{ at: 2, alerts: ['Down'] }] }), /got: nil/)
+  await assert.rejects(testAlertRules({ rules, series, moments: [{ at: 3, alerts: [] }] }), /got: .*alertname="Down"/)
+  await assert.rejects(testAlertRules({ rules, series, moments: [{ at: 2, alerts: ['Down'] }] }), /got: nil/)
 })

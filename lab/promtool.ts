@@ -11,17 +11,17 @@ import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Series } from './prometheus.ts'
+import type { PrometheusSeries } from './prometheus.ts'
 
 /** An input series in promtool's notation. */
 export type InputSeries = Readonly<{ series: string; values: string }>
 /** Names of all alerts that are expected to fire at the sample with index `at`. */
-export type Moment = Readonly<{ at: number; alerts: readonly string[] }>
-export type Trial = Readonly<{
+export type AlertExpectation = Readonly<{ at: number; alerts: readonly string[] }>
+export type AlertRuleTest = Readonly<{
   /** Content of a rule file, which is the spec of a PrometheusRule. */
   rules: object
   series: readonly InputSeries[]
-  moments: readonly Moment[]
+  moments: readonly AlertExpectation[]
   /** Interval between samples, and also between rule evaluations. Defaults to one minute. */
   step?: 'minute' | 'hour'
 }>
@@ -29,21 +29,24 @@ export type Trial = Readonly<{
 const NAME = '__name__'
 const ABSENT = '_'
 /** Staleness marker. It ends a series, so that queries do not return the last value for five more minutes. */
-const ENDED = 'stale'
+const STALE_MARKER = 'stale'
 
 /** Converts recorded series to promtool input, keeping only the samples at the given times (Unix seconds). */
-export function inputSeries(recorded: readonly Series[], timesS: readonly number[]): InputSeries[] {
+export function toInputSeries(recorded: readonly PrometheusSeries[], timesS: readonly number[]): InputSeries[] {
   return recorded.map(({ metric, values }) => {
-    const found = new Map(values.map(([atS, value]) => [milliseconds(atS), value]))
-    return { series: notation(metric), values: timeline(timesS.map((atS) => found.get(milliseconds(atS)))) }
+    const valuesByTime = new Map(values.map(([atS, value]) => [toMilliseconds(atS), value]))
+    return {
+      series: formatSeriesSelector(metric),
+      values: formatSeriesValues(timesS.map((atS) => valuesByTime.get(toMilliseconds(atS)))),
+    }
   })
 }
 
 /** Formats sample values in promtool's notation. An undefined value is a missing sample. */
-export function timeline(values: readonly (number | string | undefined)[]): string {
+export function formatSeriesValues(values: readonly (number | string | undefined)[]): string {
   const texts = values.map((value, at) => {
     if (value !== undefined) return String(value)
-    return at > 0 && values[at - 1] !== undefined ? ENDED : ABSENT
+    return at > 0 && values[at - 1] !== undefined ? STALE_MARKER : ABSENT
   })
   return texts.join(' ')
 }
@@ -52,14 +55,17 @@ export function timeline(values: readonly (number | string | undefined)[]): stri
  * Runs `promtool test rules`. Rejects with promtool's report unless exactly the expected alerts fire at each checked
  * time.
  */
-export async function tryRules({ rules, series, moments, step = 'minute' }: Trial): Promise<void> {
+export async function testAlertRules({ rules, series, moments, step = 'minute' }: AlertRuleTest): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'promtool-'))
   const [ruleFile, testFile] = [join(directory, 'rules.json'), join(directory, 'test.json')]
   const unit = step === 'hour' ? 'h' : 'm'
-  const expected = moments.map(({ at, alerts }) => expectation(`${at}${unit}`, alerts))
-  const trial = { interval: `1${unit}`, input_series: series, promql_expr_test: expected }
+  const expected = moments.map(({ at, alerts }) => buildExpectation(`${at}${unit}`, alerts))
+  const testGroup = { interval: `1${unit}`, input_series: series, promql_expr_test: expected }
   writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is valid YAML.
-  writeFileSync(testFile, JSON.stringify({ rule_files: [ruleFile], evaluation_interval: `1${unit}`, tests: [trial] }))
+  writeFileSync(
+    testFile,
+    JSON.stringify({ rule_files: [ruleFile], evaluation_interval: `1${unit}`, tests: [testGroup] }),
+  )
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   execFile('promtool', ['test', 'rules', testFile], { maxBuffer: 1 << 24 }, (error, stdout, stderr) => {
     rmSync(directory, { recursive: true })
@@ -69,20 +75,20 @@ export async function tryRules({ rules, series, moments, step = 'minute' }: Tria
   await promise
 }
 
-function expectation(time: string, alerts: readonly string[]): object {
+function buildExpectation(time: string, alerts: readonly string[]): object {
   return {
     expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
     eval_time: time,
-    exp_samples: alerts.map((alertname) => ({ labels: notation({ alertname }), value: 1 })),
+    exp_samples: alerts.map((alertname) => ({ labels: formatSeriesSelector({ alertname }), value: 1 })),
   }
 }
 
-function notation({ [NAME]: name = '', ...labels }: Series['metric']): string {
+function formatSeriesSelector({ [NAME]: name = '', ...labels }: PrometheusSeries['metric']): string {
   // PromQL strings use Go's escape sequences, which include those of JSON.
   const pairs = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(value)}`)
   return `${name}{${pairs.join(',')}}`
 }
 
-function milliseconds(timeS: number): number {
+function toMilliseconds(timeS: number): number {
   return Math.round(timeS * 1000)
 }

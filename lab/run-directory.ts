@@ -5,15 +5,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 /** Name prefix of everything that a run creates outside its sandbox. The PID follows it. */
-export const RUN_PREFIX = 'metallb-lab-'
+export const RUN_DIRECTORY_PREFIX = 'metallb-lab-'
 
 /**
  * Creates the directory for this run. Its name contains the PID, so that later runs can detect whether the owner is
  * still alive.
  */
 export function createRunDirectory(): string {
-  removeLeftovers()
-  const directory = join(tmpdir(), `${RUN_PREFIX}${process.pid}`)
+  removeStaleDirectories()
+  const directory = join(tmpdir(), `${RUN_DIRECTORY_PREFIX}${process.pid}`)
   mkdirSync(directory, { mode: 0o700 })
   return directory
 }
@@ -23,10 +23,10 @@ export function removeRunDirectory(directory: string): void {
 }
 
 /** Removes the directories of dead processes, since a run killed with SIGKILL cannot clean up after itself. */
-function removeLeftovers(): void {
+function removeStaleDirectories(): void {
   for (const name of readdirSync(tmpdir())) {
-    const pid = name.startsWith(RUN_PREFIX) ? Number(name.slice(RUN_PREFIX.length)) : Number.NaN
-    if (!Number.isInteger(pid) || (pid !== process.pid && isAlive(pid))) continue
+    const pid = name.startsWith(RUN_DIRECTORY_PREFIX) ? Number(name.slice(RUN_DIRECTORY_PREFIX.length)) : Number.NaN
+    if (!Number.isInteger(pid) || (pid !== process.pid && isProcessAlive(pid))) continue
     try {
       removeRunDirectory(join(tmpdir(), name))
     } catch {
@@ -36,7 +36,7 @@ function removeLeftovers(): void {
 }
 
 /** Returns whether a process with this PID exists, regardless of its owner. */
-export function isAlive(pid: number): boolean {
+export function isProcessAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)
     return true

@@ -11,24 +11,24 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
-import { Fault } from '../src/lib/fault.ts'
+import { OperationalError } from '../src/lib/fault.ts'
 import { run, SEARCH_PATH } from './command.ts'
 import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
 
-export type SandboxFault = Fault<{ code: 'toolMissing' | 'noNamespaces' }>
+export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespaces' }>
 
 /** Maps each required command to its Debian package. */
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
-const DIRECTORY = 'METALLB_LAB_DIRECTORY'
-const STOPPED_BY = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** Returns the run directory if this process is inside the sandbox, and undefined otherwise. */
-export function sandboxDirectory(): string | undefined {
-  return process.env[DIRECTORY]
+export function getSandboxDirectory(): string | undefined {
+  return process.env[DIRECTORY_ENV]
 }
 
 /** Initializes the sandbox from the inside. Mounts a private /run, where `ip netns` stores namespace names. */
-export async function settleIn(): Promise<void> {
+export async function initSandbox(): Promise<void> {
   process.on('disconnect', () => process.exit(1)) // The launcher received a stop signal.
   if (!process.connected) process.exit(1)
   await run(['mount', '-t', 'tmpfs', 'lab', '/run'])
@@ -37,7 +37,7 @@ export async function settleIn(): Promise<void> {
 }
 
 /** Sends the final exit code to the launcher, for a sandboxed script that keeps running until it is stopped. */
-export function reportOutcome(exitCode: number): void {
+export function reportExitCode(exitCode: number): void {
   process.send?.(exitCode)
 }
 
@@ -47,25 +47,25 @@ export function reportOutcome(exitCode: number): void {
  */
 export async function runInSandbox(script: string, args: readonly string[]): Promise<number> {
   checkTools()
-  const namespaces = await namespaceFlags()
+  const namespaces = await detectUnshareFlags()
   const directory = createRunDirectory()
   process.on('exit', () => removeRunDirectory(directory))
   const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, process.execPath, script, ...args]
   const child = spawn('setpriv', command, {
-    env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY]: directory },
+    env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY_ENV]: directory },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     detached: true, // Only the launcher receives Ctrl-C, and it stops the whole sandbox.
   })
-  return await watch(child)
+  return await superviseChild(child)
 }
 
-async function watch(child: ChildProcess): Promise<number> {
+async function superviseChild(child: ChildProcess): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>()
-  let outcome: number | undefined
-  let stoppedBy: (typeof STOPPED_BY)[number] | undefined
-  child.on('message', (message) => (outcome = Number(message)))
+  let reportedExitCode: number | undefined
+  let stoppedBy: (typeof STOP_SIGNALS)[number] | undefined
+  child.on('message', (message) => (reportedExitCode = Number(message)))
   child.on('error', reject)
-  for (const signal of STOPPED_BY) {
+  for (const signal of STOP_SIGNALS) {
     process.on(signal, () => {
       if (child.connected) child.disconnect()
       else child.kill('SIGKILL') // This is a repeated stop signal.
@@ -76,7 +76,7 @@ async function watch(child: ChildProcess): Promise<number> {
   child.on('exit', (code) => {
     if (stoppedBy === undefined) return resolve(code ?? 1)
     process.stdout.write('\nStopped: the namespaces, processes and files of this run are gone.\n')
-    return resolve(outcome ?? 128 + constants.signals[stoppedBy])
+    return resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
   })
   return await promise
 }
@@ -85,8 +85,8 @@ function checkTools(): void {
   const missing = Object.entries(TOOLS).filter(([tool]) => !isInstalled(tool))
   if (missing.length === 0) return
   const packages = [...new Set(missing.map(([, name]) => name))].join(' ')
-  const sentence = `The lab needs programs that are missing here: apt-get install ${packages}`
-  throw new Fault({ code: 'toolMissing' }, sentence)
+  const message = `The lab needs programs that are missing here: apt-get install ${packages}`
+  throw new OperationalError({ code: 'toolMissing' }, message)
 }
 
 function isInstalled(tool: string): boolean {
@@ -97,7 +97,7 @@ function isInstalled(tool: string): boolean {
  * Returns unshare flags that work on this machine: without a user namespace if possible, otherwise mapped to root in
  * one.
  */
-async function namespaceFlags(): Promise<readonly string[]> {
+async function detectUnshareFlags(): Promise<readonly string[]> {
   for (const users of [[], ['--user', '--map-root-user']]) {
     const flags = [...users, '--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
     const works = await run(['unshare', ...flags, 'true']).then(
@@ -106,7 +106,7 @@ async function namespaceFlags(): Promise<readonly string[]> {
     )
     if (works) return flags
   }
-  throw new Fault({ code: 'noNamespaces' }, NO_NAMESPACES)
+  throw new OperationalError({ code: 'noNamespaces' }, NO_NAMESPACES)
 }
 
 const NO_NAMESPACES =

@@ -2,24 +2,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { type Monitored, scrapeConfigs } from './service-monitors.ts'
+import { buildScrapeConfigs, type MonitoredPod } from './service-monitors.ts'
 
-const service = (name: string, fields: object) => ({
+const buildService = (name: string, fields: object) => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: { name, namespace: 'home', labels: { app: 'a', of: name } },
   spec: { selector: { program: name }, ports: [{ name: 'metrics', port: 7472 }], ...fields },
 })
-const pod = (name: string, program: string, namespace = 'home'): Monitored => ({
+const buildPod = (name: string, component: string, namespace = 'home'): MonitoredPod => ({
   name,
   namespace,
   ip: '192.0.2.1',
-  container: program,
-  labels: { program },
+  container: component,
+  labels: { program: component },
 })
 const cluster = {
-  services: [service('one', {}), service('other', {}), service('closed', { ports: [{ name: 'web', port: 80 }] })],
-  pods: [pod('one-1', 'one'), pod('one-2', 'one'), pod('closed-1', 'closed'), pod('foreign', 'one', 'elsewhere')],
+  services: [
+    buildService('one', {}),
+    buildService('other', {}),
+    buildService('closed', { ports: [{ name: 'web', port: 80 }] }),
+  ],
+  pods: [
+    buildPod('one-1', 'one'),
+    buildPod('one-2', 'one'),
+    buildPod('closed-1', 'closed'),
+    buildPod('foreign', 'one', 'elsewhere'),
+  ],
 }
 
 const MONITORS: [title: string, spec: string, targets: string[]][] = [
@@ -44,7 +53,7 @@ for (const [title, text, expected] of MONITORS) {
   test(`buildScrapeConfigs ${title}`, () => {
     const spec = { namespaceSelector: { matchNames: ['home'] }, endpoints: [{ port: 'metrics' }], ...parse(text) }
     const monitor = { apiVersion: 'v1', kind: 'ServiceMonitor', metadata: { name: 'm', namespace: 'n' }, spec }
-    const targets = scrapeConfigs([monitor], cluster).flatMap(({ static_configs }) => static_configs)
+    const targets = buildScrapeConfigs([monitor], cluster).flatMap(({ static_configs }) => static_configs)
     assert.deepEqual(
       targets.map(({ labels }) => `${labels['job']} ${labels['pod']}`),
       expected,
@@ -57,7 +66,7 @@ test('buildScrapeConfigs converts endpoint settings to Prometheus field names', 
   const relabeling = { sourceLabels: ['a'], targetLabel: 'b' }
   const endpoint = { port: 'metrics', interval: '30s', honorLabels: true, metricRelabelings: [relabeling] }
   const metadata = { name: 'm', namespace: 'n' }
-  const [config] = scrapeConfigs(
+  const [config] = buildScrapeConfigs(
     [{ apiVersion: 'v1', kind: 'ServiceMonitor', metadata, spec: { endpoints: [endpoint] } }],
     cluster,
   )

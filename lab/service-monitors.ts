@@ -4,18 +4,18 @@
  * (https://prometheus-operator.dev/docs/api-reference/api/). Debian's Prometheus lacks Kubernetes service discovery, so
  * static targets are computed from the Services and Pods.
  */
-import { fieldAt, fieldsOf, listAt, textAt } from '../src/lib/unchecked.ts'
+import { asRecord, getNestedField, getNestedList, getNestedString } from '../src/lib/unchecked.ts'
 import type { Manifest } from './cluster/api-client.ts'
 
 /** A running Pod with one container, whose port names and numbers match those of its Service. */
-export type Monitored = Readonly<{
+export type MonitoredPod = Readonly<{
   name: string
   namespace: string
   ip: string
   container: string
   labels: Readonly<Record<string, string>>
 }>
-export type Cluster = Readonly<{ services: readonly Manifest[]; pods: readonly Monitored[] }>
+export type MonitoredCluster = Readonly<{ services: readonly Manifest[]; pods: readonly MonitoredPod[] }>
 type Targets = Readonly<{ targets: readonly string[]; labels: Readonly<Record<string, string>> }>
 
 /** One entry of Prometheus's `scrape_configs`. */
@@ -26,67 +26,69 @@ export type ScrapeConfig = Readonly<{
 }>
 
 /** Returns one scrape config for each endpoint of the given ServiceMonitors. */
-export function scrapeConfigs(monitors: readonly Manifest[], cluster: Cluster): ScrapeConfig[] {
+export function buildScrapeConfigs(monitors: readonly Manifest[], cluster: MonitoredCluster): ScrapeConfig[] {
   return monitors.flatMap((monitor) =>
-    listAt(monitor, 'spec', 'endpoints').map((endpoint, at) => ({
+    getNestedList(monitor, 'spec', 'endpoints').map((endpoint, at) => ({
       job_name: `serviceMonitor/${monitor.metadata.namespace}/${monitor.metadata.name}/${at}`,
-      ...settingsOf(endpoint),
-      static_configs: targetsOf(monitor, textAt(endpoint, 'port'), cluster),
+      ...buildEndpointSettings(endpoint),
+      static_configs: buildTargets(monitor, getNestedString(endpoint, 'port'), cluster),
     })),
   )
 }
 
 /** Converts the settings of a ServiceMonitor endpoint to the field names of the Prometheus configuration. */
-function settingsOf(endpoint: unknown): object {
-  const interval = textAt(endpoint, 'interval') || undefined
-  const timeout = textAt(endpoint, 'scrapeTimeout') || undefined
+function buildEndpointSettings(endpoint: unknown): object {
+  const interval = getNestedString(endpoint, 'interval') || undefined
+  const timeout = getNestedString(endpoint, 'scrapeTimeout') || undefined
   return {
-    honor_labels: fieldAt(endpoint, 'honorLabels') === true,
-    metrics_path: textAt(endpoint, 'path') || '/metrics',
-    scheme: textAt(endpoint, 'scheme') || 'http',
+    honor_labels: getNestedField(endpoint, 'honorLabels') === true,
+    metrics_path: getNestedString(endpoint, 'path') || '/metrics',
+    scheme: getNestedString(endpoint, 'scheme') || 'http',
     ...(interval && { scrape_interval: interval }),
     ...(timeout && { scrape_timeout: timeout }),
-    metric_relabel_configs: listAt(endpoint, 'metricRelabelings').map(snakeCased),
+    metric_relabel_configs: getNestedList(endpoint, 'metricRelabelings').map(toSnakeCaseKeys),
   }
 }
 
 /** Returns the Pods behind the named port, for each selected Service that has this port. */
-function targetsOf(monitor: Manifest, port: string, { services, pods }: Cluster): Targets[] {
-  const namespaces = listAt(monitor, 'spec', 'namespaceSelector', 'matchNames')
+function buildTargets(monitor: Manifest, port: string, { services, pods }: MonitoredCluster): Targets[] {
+  const namespaces = getNestedList(monitor, 'spec', 'namespaceSelector', 'matchNames')
   const selected = services.filter(
     ({ metadata }) =>
       namespaces.includes(metadata.namespace) &&
-      matches(metadata.labels, fieldAt(monitor, 'spec', 'selector', 'matchLabels')),
+      matchesSelector(metadata.labels, getNestedField(monitor, 'spec', 'selector', 'matchLabels')),
   )
   return selected.flatMap((service) => {
-    const named = (name: string) => listAt(service, 'spec', 'ports').find((each) => textAt(each, 'name') === name)
-    const target = named(textAt(named(port), 'targetPort') || port) ?? named(port)
-    const behind = pods.filter(
+    const findPort = (name: string) =>
+      getNestedList(service, 'spec', 'ports').find((each) => getNestedString(each, 'name') === name)
+    const target = findPort(getNestedString(findPort(port), 'targetPort') || port) ?? findPort(port)
+    const selectedPods = pods.filter(
       ({ namespace, labels }) =>
-        namespace === service.metadata.namespace && matches(labels, fieldAt(service, 'spec', 'selector')),
+        namespace === service.metadata.namespace &&
+        matchesSelector(labels, getNestedField(service, 'spec', 'selector')),
     )
     if (target === undefined) return []
-    return behind.map((pod) => ({
-      targets: [`${pod.ip}:${String(fieldAt(target, 'port'))}`],
-      labels: labelsOf(monitor, service, { pod, port }),
+    return selectedPods.map((pod) => ({
+      targets: [`${pod.ip}:${String(getNestedField(target, 'port'))}`],
+      labels: buildTargetLabels(monitor, service, { pod, port }),
     }))
   })
 }
 
-function labelsOf(monitor: Manifest, service: Manifest, { pod, port }: { pod: Monitored; port: string }) {
+function buildTargetLabels(monitor: Manifest, service: Manifest, { pod, port }: { pod: MonitoredPod; port: string }) {
   const { name, namespace = '', labels } = service.metadata
-  const job = labels?.[textAt(monitor, 'spec', 'jobLabel')] ?? name
+  const job = labels?.[getNestedString(monitor, 'spec', 'jobLabel')] ?? name
   return { job, namespace, service: name, endpoint: port, pod: pod.name, container: pod.container }
 }
 
-function matches(labels: Readonly<Record<string, string>> = {}, selector: unknown): boolean {
-  return Object.entries(fieldsOf(selector)).every(([name, value]) => labels[name] === value)
+function matchesSelector(labels: Readonly<Record<string, string>> = {}, selector: unknown): boolean {
+  return Object.entries(asRecord(selector)).every(([name, value]) => labels[name] === value)
 }
 
-function snakeCased(settings: unknown): object {
-  return Object.fromEntries(Object.entries(fieldsOf(settings)).map(([name, value]) => [withUnderscores(name), value]))
+function toSnakeCaseKeys(settings: unknown): object {
+  return Object.fromEntries(Object.entries(asRecord(settings)).map(([name, value]) => [toSnakeCase(name), value]))
 }
 
-function withUnderscores(name: string): string {
+function toSnakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 }

@@ -8,142 +8,165 @@ import { mkdirSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { listAt } from '../src/lib/unchecked.ts'
-import { startForwarding } from './forwarding.ts'
-import type { Host, HostPlan } from './host.ts'
-import { apply, type Backend, readServices } from './manifests.ts'
-import { Neighbors } from './neighbors.ts'
+import { getNestedList } from '../src/lib/unchecked.ts'
+import { startFakeKubeProxy } from './forwarding.ts'
+import type { HostConfig, NetnsHost } from './host.ts'
+import { applyManifestFile, type BackendPod, readServices } from './manifests.ts'
+import { NeighborMonitor } from './neighbors.ts'
 import { buildNetwork } from './network.ts'
-import { Program } from './program.ts'
-import { UPLINK_PLANS, type UplinkKind, uplinkHost } from './uplink-plans.ts'
-import { prepareUplinks, type Uplink } from './uplinks.ts'
-import { until } from './wait.ts'
+import { LoggedProcess } from './program.ts'
+import { buildUplinkHostConfig, UPLINK_ROUTER_CONFIGS, type UplinkRouterKind } from './uplink-plans.ts'
+import { createDemoUplinks, type UplinkRouter } from './uplinks.ts'
+import { pollUntil } from './wait.ts'
 
-export const BREAKABLE = ['controller', 'responder', 'forwarding', 'sessions'] as const
-export type Breakable = (typeof BREAKABLE)[number]
+export const BREAKABLE_COMPONENTS = ['controller', 'responder', 'forwarding', 'sessions'] as const
+export type BreakableComponent = (typeof BREAKABLE_COMPONENTS)[number]
 
-export type Stage = Readonly<{
+export type DemoFixture = Readonly<{
   /** Working directory of this run. */
   directory: string
   /** Manifest directory that the controller and speakers watch. It is a copy that the demo steps modify. */
   manifests: string
-  client: Host
-  nodes: readonly Host[]
+  client: NetnsHost
+  nodes: readonly NetnsHost[]
   /** Monitor of the client's neighbor table. */
-  neighbors: Neighbors
-  controller: Program
+  neighbors: NeighborMonitor
+  controller: LoggedProcess
   /** Speakers in the same order as `nodes`. A killed speaker may be replaced. */
-  speakers: Program[]
+  speakers: LoggedProcess[]
   /** The routers, which are not started yet. */
-  uplinks: readonly Uplink[]
+  uplinks: readonly UplinkRouter[]
   /** Whether each node runs the connection forwarding agent and its speaker has connection forwarding enabled. */
-  finds: boolean
+  hasConnectionForwarding: boolean
 }>
 
-export type StageOptions = Readonly<{
-  broken?: Breakable | undefined
-  routers?: UplinkKind | undefined
-  finds?: boolean
+export type DemoFixtureOptions = Readonly<{
+  broken?: BreakableComponent | undefined
+  routers?: UplinkRouterKind | undefined
+  hasConnectionForwarding?: boolean
 }>
 
 const ROOT = join(import.meta.dirname, '..')
-export const BASICS = join(ROOT, 'examples', 'basics')
-export const SHARE = join(import.meta.dirname, 'manifests', 'share')
-export const FULL = join(import.meta.dirname, 'manifests', 'full')
-export const ROUTERS = join(ROOT, 'examples', 'bgp-multi-router')
-export const METALLB = join(ROOT, 'bin', 'metallb')
+export const BASICS_EXAMPLE_DIR = join(ROOT, 'examples', 'basics')
+export const SHARED_IP_MANIFESTS_DIR = join(import.meta.dirname, 'manifests', 'share')
+export const FULL_POOL_MANIFESTS_DIR = join(import.meta.dirname, 'manifests', 'full')
+export const BGP_EXAMPLE_DIR = join(ROOT, 'examples', 'bgp-multi-router')
+export const METALLB_BINARY = join(ROOT, 'bin', 'metallb')
 /** Firewall rules that drop outgoing BGP traffic. */
-const NO_SESSIONS = 'table ip firewall { chain out { type filter hook output priority 0; tcp dport bgp drop; }; }\n'
+const DROP_BGP_RULES = 'table ip firewall { chain out { type filter hook output priority 0; tcp dport bgp drop; }; }\n'
 /** Allows for seven processes starting at once on a machine that may be busy. */
-const READY_MS = 20_000
+const READY_TIMEOUT_MS = 20_000
 
 /** Builds the demo network and starts its components, optionally disabling one. Resolves once they are ready. */
-export async function buildStage(
+export async function buildDemoFixture(
   directory: string,
-  { broken, routers, finds = false }: StageOptions = {},
-): Promise<Stage> {
+  { broken, routers, hasConnectionForwarding = false }: DemoFixtureOptions = {},
+): Promise<DemoFixture> {
   const manifests = join(directory, 'manifests')
   mkdirSync(manifests)
-  apply(join(BASICS, 'machines.yaml'), manifests)
-  const pods = allPods()
-  const plans = [CLIENT, ...NODES.map((node) => withPods(node, pods)), ...UPLINK_PLANS.map(uplinkHost)]
-  const [client, ...others] = await buildNetwork(plans)
+  applyManifestFile(join(BASICS_EXAMPLE_DIR, 'machines.yaml'), manifests)
+  const pods = listAllPods()
+  const hostConfigs = [
+    CLIENT,
+    ...NODES.map((node) => buildNodeConfig(node, pods)),
+    ...UPLINK_ROUTER_CONFIGS.map(buildUplinkHostConfig),
+  ]
+  const [client, ...others] = await buildNetwork(hostConfigs)
   assert(client)
   const nodes = others.slice(0, NODES.length)
-  const uplinks = await prepareUplinks(others.slice(NODES.length), nodes, routers)
-  const neighbors = new Neighbors(client)
-  const controller = new Program({ name: 'controller', command: controllerCommand(manifests) }, directory)
-  if (finds) for (const host of nodes) connectionsOn(host, directory)
-  const speakers = nodes.map((host) => speakerOn(host, { directory, manifests, finds }))
+  const uplinks = await createDemoUplinks(others.slice(NODES.length), nodes, routers)
+  const neighbors = new NeighborMonitor(client)
+  const controller = new LoggedProcess({ name: 'controller', command: buildControllerCommand(manifests) }, directory)
+  if (hasConnectionForwarding) for (const host of nodes) startForwardingAgent(host, directory)
+  const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, hasConnectionForwarding }))
   const backends = nodes.map(
-    (host) => new Program({ name: `pods-${host.name}`, host, command: podsCommand(pods, host) }, directory),
+    (host) =>
+      new LoggedProcess({ name: `pods-${host.name}`, getHost: host, command: buildPodsCommand(pods, host) }, directory),
   )
-  const daemons = [controller, ...speakers].map((program) => program.said('"msg":"ready"', READY_MS))
-  await Promise.all([neighbors.start(), ...daemons, ...backends.map((program) => program.said('ready', READY_MS))])
-  await Promise.all(nodes.map(({ name }) => countsOnAll(name, manifests)))
+  const daemons = [controller, ...speakers].map((child) => child.waitForLog('"msg":"ready"', READY_TIMEOUT_MS))
+  await Promise.all([
+    neighbors.start(),
+    ...daemons,
+    ...backends.map((child) => child.waitForLog('ready', READY_TIMEOUT_MS)),
+  ])
+  await Promise.all(nodes.map(({ name }) => waitForFullMembership(name, manifests)))
   if (broken === 'controller') controller.signal('SIGSTOP')
   if (broken === 'responder') for (const speaker of speakers) speaker.signal('SIGSTOP')
-  if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], NO_SESSIONS)))
-  if (broken !== 'forwarding') startForwarding(nodes, manifests)
-  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds }
+  if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], DROP_BGP_RULES)))
+  if (broken !== 'forwarding') startFakeKubeProxy(nodes, manifests)
+  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, hasConnectionForwarding }
 }
 
 /**
  * Waits until a speaker sees all speakers as ready. Speakers that start together become ready just before they learn
  * this about each other, and two of them could announce the same address in that window.
  */
-async function countsOnAll(node: string, manifests: string): Promise<void> {
-  const socketPath = join(runDirectory(manifests, node), 'speaker.sock')
-  const countsAll = async () => {
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+async function waitForFullMembership(node: string, manifests: string): Promise<void> {
+  const socketPath = join(getRunDirectory(manifests, node), 'speaker.sock')
+  const checkMembership = async () => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       get({ socketPath, path: '/api/v1/members', agent: false }, resolve).on('error', reject)
     })
-    const announcing = listAt(await json(answer), 'announcing')
+    const announcing = getNestedList(await json(response), 'announcing')
     return announcing.length === NODES.length ? true : undefined
   }
-  await until(countsAll, () => `The speaker of ${node} does not count on all other speakers.`, READY_MS)
+  await pollUntil(
+    checkMembership,
+    () => `The speaker of ${node} does not count on all other speakers.`,
+    READY_TIMEOUT_MS,
+  )
 }
 
 /** Restarts the speakers that have exited, waits until they are ready, and returns their node names. */
-export async function reviveSpeakers({ nodes, speakers, ...place }: Stage): Promise<string[]> {
-  const ended = nodes.filter((_, index) => speakers[index]?.hasEnded)
-  for (const host of ended) speakers[nodes.indexOf(host)] = speakerOn(host, place)
-  await Promise.all(speakers.map((speaker) => speaker.said('"msg":"ready"', READY_MS)))
-  return ended.map(({ name }) => name)
+export async function restartExitedSpeakers({ nodes, speakers, ...options }: DemoFixture): Promise<string[]> {
+  const exited = nodes.filter((_, index) => speakers[index]?.hasExited)
+  for (const host of exited) speakers[nodes.indexOf(host)] = startSpeaker(host, options)
+  await Promise.all(speakers.map((speaker) => speaker.waitForLog('"msg":"ready"', READY_TIMEOUT_MS)))
+  return exited.map(({ name }) => name)
 }
 
-function speakerOn(
-  host: Host,
-  { directory, manifests, finds }: Pick<Stage, 'directory' | 'manifests' | 'finds'>,
-): Program {
-  const finding = finds ? ['--connections=find', `--connections-socket=${socketOf(host, directory)}`] : []
-  const command = [...speakerCommand(manifests, host), ...finding]
-  return new Program({ name: `speaker-${host.name}`, host, command }, directory)
+function startSpeaker(
+  host: NetnsHost,
+  {
+    directory,
+    manifests,
+    hasConnectionForwarding,
+  }: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding'>,
+): LoggedProcess {
+  const forwardingFlags = hasConnectionForwarding
+    ? ['--connections=find', `--connections-socket=${getAgentSocketPath(host, directory)}`]
+    : []
+  const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
+  return new LoggedProcess({ name: `speaker-${host.name}`, getHost: host, command }, directory)
 }
 
 /** Starts the connection forwarding agent on a node, with CAP_NET_ADMIN as its only capability. */
-function connectionsOn(host: Host, directory: string): Program {
+function startForwardingAgent(host: NetnsHost, directory: string): LoggedProcess {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_admin', '--inh-caps', '-all,+net_admin']
-  const command = [...capabilities, join(ROOT, 'build/native/connections'), `--socket=${socketOf(host, directory)}`]
-  return new Program({ name: `connections-${host.name}`, host, command }, directory)
+  const command = [
+    ...capabilities,
+    join(ROOT, 'build/native/connections'),
+    `--socket=${getAgentSocketPath(host, directory)}`,
+  ]
+  return new LoggedProcess({ name: `connections-${host.name}`, getHost: host, command }, directory)
 }
 
-function socketOf({ name }: Host, directory: string): string {
+function getAgentSocketPath({ name }: NetnsHost, directory: string): string {
   return join(directory, `connections-${name}.socket`)
 }
 
 /** Returns the name of the node with this MAC address, or a placeholder if there is none. */
-export function nodeOf({ nodes }: Stage, mac: string): string {
-  return nodes.find(({ plan }) => plan.mac === mac)?.name ?? 'no node of the lab'
+export function findNodeByMac({ nodes }: DemoFixture, mac: string): string {
+  return nodes.find(({ config }) => config.mac === mac)?.name ?? 'no node of the lab'
 }
 
-const CLIENT: HostPlan = {
+const CLIENT: HostConfig = {
   name: 'client',
   address: '192.168.1.100',
   mac: '02:00:00:00:01:00',
-  ownAddresses: [],
+  loopbackAddresses: [],
   routes: [],
-  settings: {
+  sysctls: {
     'conf/eth0/arp_accept': 1, // Accept gratuitous ARP.
     'neigh/eth0/locktime': 0, // Accept the latest reply even immediately after another one.
     'neigh/eth0/retrans_time_ms': 100, // Three ARP requests take 300 ms instead of 3 s.
@@ -158,49 +181,68 @@ const NODES = [1, 2, 3].map((number) => ({
 }))
 
 /** Routes to the client's subnets behind the routers. */
-const BEHIND_ROUTERS = UPLINK_PLANS.flatMap(({ address, cable }) => (cable ? { to: cable.range, via: address } : []))
+const CLIENT_ROUTES = UPLINK_ROUTER_CONFIGS.flatMap(({ address, clientLink }) =>
+  clientLink ? { to: clientLink.range, via: address } : [],
+)
 
-function withPods({ name, address, mac }: (typeof NODES)[number], pods: readonly Backend[]): HostPlan {
-  const own = new Set(pods.filter(({ node }) => node === name).map(({ ip }) => ip))
+function buildNodeConfig({ name, address, mac }: (typeof NODES)[number], pods: readonly BackendPod[]): HostConfig {
+  const local = new Set(pods.filter(({ node }) => node === name).map(({ ip }) => ip))
   const others = NODES.filter((other) => other.name !== name)
   return {
     name,
     address,
     mac,
-    ownAddresses: [...own],
-    routes: [...others.map((other) => ({ to: other.podRange, via: other.address })), ...BEHIND_ROUTERS],
-    settings: { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 },
+    loopbackAddresses: [...local],
+    routes: [...others.map((other) => ({ to: other.podRange, via: other.address })), ...CLIENT_ROUTES],
+    sysctls: { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 },
   }
 }
 
 /** Returns the backend Pods of all demo Services. A Pod with two ports is listed twice. */
-function allPods(): Backend[] {
-  const services = [BASICS, SHARE, FULL, ROUTERS].flatMap((directory) => readServices(directory))
+function listAllPods(): BackendPod[] {
+  const services = [BASICS_EXAMPLE_DIR, SHARED_IP_MANIFESTS_DIR, FULL_POOL_MANIFESTS_DIR, BGP_EXAMPLE_DIR].flatMap(
+    (directory) => readServices(directory),
+  )
   const backends = services.flatMap(({ ports }) => ports.flatMap((port) => port.backends))
   return [...new Map(backends.map((backend) => [`${backend.ip}:${backend.port}`, backend])).values()]
 }
 
-function controllerCommand(manifests: string): string[] {
+function buildControllerCommand(manifests: string): string[] {
   const capabilities = ['setpriv', '--bounding-set', '-all', '--inh-caps', '-all']
-  return [...capabilities, METALLB, 'controller', '--manifests', manifests, '--run-dir', runDirectory(manifests)]
+  return [
+    ...capabilities,
+    METALLB_BINARY,
+    'controller',
+    '--manifests',
+    manifests,
+    '--run-dir',
+    getRunDirectory(manifests),
+  ]
 }
 
 /** Returns the command that runs a speaker with CAP_NET_RAW as its only capability, even as root. */
-function speakerCommand(manifests: string, { name, plan }: Host): string[] {
+function buildSpeakerCommand(manifests: string, { name, config }: NetnsHost): string[] {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
-  const place = ['--node-name', name, '--ml-bindaddr', plan.address, '--run-dir', runDirectory(manifests, name)]
-  return [...capabilities, METALLB, 'speaker', '--manifests', manifests, ...place]
+  const nodeFlags = [
+    '--node-name',
+    name,
+    '--ml-bindaddr',
+    config.address,
+    '--run-dir',
+    getRunDirectory(manifests, name),
+  ]
+  return [...capabilities, METALLB_BINARY, 'speaker', '--manifests', manifests, ...nodeFlags]
 }
 
 /**
  * Returns a host's `--run-dir`, next to the manifest directory. Each host needs a separate one because they share a
  * file system.
  */
-export function runDirectory(manifests: string, host = 'controller'): string {
+export function getRunDirectory(manifests: string, host = 'controller'): string {
   return join(dirname(manifests), `run-${host}`)
 }
 
-function podsCommand(pods: readonly Backend[], { name }: Host): string[] {
-  const own = pods.filter(({ node }) => node === name)
-  return [process.execPath, join(import.meta.dirname, 'backends.ts'), JSON.stringify(own)]
+function buildPodsCommand(pods: readonly BackendPod[], { name }: NetnsHost): string[] {
+  const local = pods.filter(({ node }) => node === name)
+  return [process.execPath, join(import.meta.dirname, 'backends.ts'), JSON.stringify(local)]
 }

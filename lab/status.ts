@@ -2,21 +2,21 @@
 /** Reads the Service status and events that the controller writes to DIR/.status when it runs without Kubernetes. */
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
-import { readText } from './read-text.ts'
+import { readFileIfExists } from './read-text.ts'
 
 export type Condition = Readonly<{ type: string; status: string; reason: string; message: string }>
 export type ServiceStatus = Readonly<{ addresses: readonly string[]; conditions: readonly Condition[] }>
 
 export type ServiceEvent = Readonly<{ type: string; reason: string; message: string }>
 
-type Written = { status?: { loadBalancer?: { ingress?: { ip: string }[] }; conditions?: Condition[] } }
+type StatusFile = { status?: { loadBalancer?: { ingress?: { ip: string }[] }; conditions?: Condition[] } }
 
 /**
  * Returns a Service's addresses and conditions. Both lists are empty if the Service has no status or does not exist.
  */
 export function readServiceStatus(directory: string, namespace: string, name: string): ServiceStatus {
-  const text = readText(join(directory, '.status', 'services', `${namespace}.${name}.json`))
-  const { status }: Written = JSON.parse(text ?? '{}')
+  const text = readFileIfExists(join(directory, '.status', 'services', `${namespace}.${name}.json`))
+  const { status }: StatusFile = JSON.parse(text ?? '{}')
   return {
     addresses: (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip),
     conditions: status?.conditions ?? [],
@@ -26,7 +26,7 @@ export function readServiceStatus(directory: string, namespace: string, name: st
 export function readServiceEvents(directory: string, namespace: string, name: string): ServiceEvent[] {
   const folder = join(directory, '.status', 'events')
   return globSync(`${namespace}.${name}.*.json`, { cwd: folder }).flatMap((file): ServiceEvent[] => {
-    const text = readText(join(folder, file))
+    const text = readFileIfExists(join(folder, file))
     return text === undefined ? [] : [JSON.parse(text)]
   })
 }

@@ -4,101 +4,113 @@
  * down.
  */
 import assert from 'node:assert/strict'
-import { describePath, forwarding, gatewayOf, type PeerState, pathsAt, peerOf } from './observe-routers.ts'
-import type { Tell } from './play.ts'
-import { ADDRESS, keepsPromise, PAGE, PREFIX } from './promised-routes.ts'
-import type { SeenRoute } from './routers/router.ts'
-import type { Stage } from './stage.ts'
-import { OWN_AS } from './uplink-plans.ts'
-import type { Uplink } from './uplinks.ts'
-import { describeVisits, noneLost, Visits } from './visits.ts'
-import { notObserved, until } from './wait.ts'
+import {
+  describePath,
+  findGateway,
+  type SpeakerPeerState,
+  waitForNextHops,
+  waitForPaths,
+  waitForPeerState,
+} from './observe-routers.ts'
+import type { DemoLogger } from './play.ts'
+import { BGP_SERVICE_ADDRESS, BGP_SERVICE_PREFIX, BGP_SERVICE_URL, hasExpectedPaths } from './promised-routes.ts'
+import type { ReceivedRoute } from './routers/router.ts'
+import type { DemoFixture } from './stage.ts'
+import { CLUSTER_ASN } from './uplink-plans.ts'
+import type { UplinkRouter } from './uplinks.ts'
+import { assertNoRequestsLost, formatTrafficStats, TrafficGenerator } from './visits.ts'
+import { createExpectationError, pollUntil } from './wait.ts'
 
 /** The well-known GRACEFUL_SHUTDOWN community (RFC 8326). */
 const GRACEFUL_SHUTDOWN = '65535:0'
 /** Longest interruption that is accepted as a successful failover. */
-const MOST_GAP_MS = 2000
+const MAX_OUTAGE_MS = 2000
 
-export async function killRouter(stage: Stage, tell: Tell): Promise<string> {
-  const { uplinks, client, nodes } = stage
+export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const { uplinks, client, nodes } = fixture
   const [first, second] = uplinks
   assert(first && second)
-  const visits = new Visits(client, PAGE)
-  await visits.start()
-  await first.cutOff()
-  tell(`killed: ${first.name}, all processes by SIGKILL, and its cables are dark`)
-  await until(
-    async () => ((await gatewayOf(stage, ADDRESS)) === second.name ? true : undefined),
+  const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
+  await traffic.start()
+  await first.powerOff()
+  log(`killed: ${first.name}, all processes by SIGKILL, and its cables are dark`)
+  await pollUntil(
+    async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === second.name ? true : undefined),
     () => `The client should go by ${second.name} now. ${second.router.describe()}`,
   )
-  await visits.answered(10)
-  const outcome = await visits.stop()
-  tell(
-    `client: goes on by ${second.name}; ${describeVisits(outcome)}, longest time without an answer ${outcome.gapMs} ms`,
+  await traffic.waitForResponses(10)
+  const stats = await traffic.stop()
+  log(
+    `client: goes on by ${second.name}; ${formatTrafficStats(stats)}, longest time without an answer ${stats.maxGapMs} ms`,
   )
-  if (outcome.gapMs > MOST_GAP_MS) throw notObserved(`The client had no answer for ${outcome.gapMs} ms.`)
-  const views = await Promise.all(nodes.map(({ name }) => peerOf(stage, [name, first.name], isGone)))
-  for (const [index, { state, bfd, why }] of views.entries())
-    tell(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${why}`)
-  return `${second.name} carries; no answer for ${outcome.gapMs} ms at most`
+  if (stats.maxGapMs > MAX_OUTAGE_MS) throw createExpectationError(`The client had no answer for ${stats.maxGapMs} ms.`)
+  const peerStates = await Promise.all(
+    nodes.map(({ name }) => waitForPeerState(fixture, [name, first.name], isPeerDown)),
+  )
+  for (const [index, { state, bfd, why }] of peerStates.entries())
+    log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${why}`)
+  return `${second.name} carries; no answer for ${stats.maxGapMs} ms at most`
 }
 
-export async function bringBack(stage: Stage, tell: Tell): Promise<string> {
-  const { uplinks, client, nodes } = stage
+export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const { uplinks, client, nodes } = fixture
   const [first] = uplinks
   assert(first)
-  const visits = new Visits(client, PAGE)
-  await visits.start()
+  const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
+  await traffic.start()
   const startMs = performance.now()
   await first.restart()
   const readyMs = performance.now()
-  tell(`${first.name}: starts again, knows nothing, and keeps its port to the client closed`)
-  const paths = await pathsAt(first, PREFIX, (found) => keepsPromise(stage, first, found))
-  await forwarding(first, PREFIX, nodes.length)
+  log(`${first.name}: starts again, knows nothing, and keeps its port to the client closed`)
+  const paths = await waitForPaths(first, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, first, found))
+  await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length)
   const ms = Math.round(performance.now() - readyMs)
-  tell(`${first.name}: after ${ms} ms has ${PREFIX} from ${paths.length} nodes again, and opens the port`)
-  await first.openPort()
-  await until(
-    async () => ((await gatewayOf(stage, ADDRESS)) === first.name ? true : undefined),
+  log(`${first.name}: after ${ms} ms has ${BGP_SERVICE_PREFIX} from ${paths.length} nodes again, and opens the port`)
+  await first.enableClientLink()
+  await pollUntil(
+    async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === first.name ? true : undefined),
     () => `The client should go by ${first.name} again. ${first.router.describe()}`,
   )
-  await visits.answered(10)
-  const outcome = await visits.stop()
-  tell(`client: goes by ${first.name} again; ${describeVisits(outcome)}`)
-  noneLost(outcome, `while ${first.name} came back`)
-  return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after its start; ${describeVisits(outcome)}`
+  await traffic.waitForResponses(10)
+  const stats = await traffic.stop()
+  log(`client: goes by ${first.name} again; ${formatTrafficStats(stats)}`)
+  assertNoRequestsLost(stats, `while ${first.name} came back`)
+  return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after its start; ${formatTrafficStats(stats)}`
 }
 
-export async function leavePolitely(stage: Stage, tell: Tell): Promise<string> {
-  const { uplinks, client, nodes, speakers } = stage
+export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const { uplinks, client, nodes, speakers } = fixture
   const [node, speaker, first] = [nodes[0], speakers[0], uplinks[0]]
   assert(node && speaker && first)
-  const visits = new Visits(client, PAGE)
-  await visits.start()
+  const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
+  await traffic.start()
   speaker.signal('SIGTERM')
-  tell(`stopped: the speaker of ${node.name}, by SIGTERM`)
-  const own = (paths: readonly SeenRoute[]) => paths.filter(({ peer }) => peer === node.plan.address)
+  log(`stopped: the speaker of ${node.name}, by SIGTERM`)
+  const filterNodePaths = (paths: readonly ReceivedRoute[]) => paths.filter(({ peer }) => peer === node.config.address)
   await Promise.all(
     uplinks.map(async (uplink) => {
-      const isLast = isLastResort(uplink)
-      const path = own(await pathsAt(uplink, PREFIX, (paths) => own(paths).some(isLast))).find(isLast)
+      const isDraining = matchGracefulShutdownPath(uplink)
+      const path = filterNodePaths(
+        await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).some(isDraining)),
+      ).find(isDraining)
       assert(path)
-      tell(`${uplink.name}: ${PREFIX} from ${node.name} now with ${describePath(uplink, path)}`)
-      const left = await pathsAt(uplink, PREFIX, (paths) => own(paths).length === 0)
-      tell(`${uplink.name}: withdrawn; ${left.length} paths are left`)
+      log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${node.name} now with ${describePath(uplink, path)}`)
+      const remaining = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).length === 0)
+      log(`${uplink.name}: withdrawn; ${remaining.length} paths are left`)
     }),
   )
-  await forwarding(first, PREFIX, nodes.length - 1)
-  const status = await speaker.ended()
-  await visits.answered(10)
-  const outcome = await visits.stop()
-  tell(`client: ${describeVisits(outcome)}`)
-  noneLost(outcome, `while the speaker of ${node.name} left`)
-  if (status !== 0) throw notObserved(`The speaker of ${node.name} ended with ${status}. ${speaker.describe()}`)
-  return `${GRACEFUL_SHUTDOWN} first, then withdrawn; ${describeVisits(outcome)}`
+  await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length - 1)
+  const status = await speaker.waitForExit()
+  await traffic.waitForResponses(10)
+  const stats = await traffic.stop()
+  log(`client: ${formatTrafficStats(stats)}`)
+  assertNoRequestsLost(stats, `while the speaker of ${node.name} left`)
+  if (status !== 0)
+    throw createExpectationError(`The speaker of ${node.name} ended with ${status}. ${speaker.describe()}`)
+  return `${GRACEFUL_SHUTDOWN} first, then withdrawn; ${formatTrafficStats(stats)}`
 }
 
-function isGone({ state, bfd }: PeerState): boolean {
+function isPeerDown({ state, bfd }: SpeakerPeerState): boolean {
   return state !== 'Established' && bfd !== 'Up'
 }
 
@@ -106,7 +118,7 @@ function isGone({ state, bfd }: PeerState): boolean {
  * Returns a predicate that matches paths marked for graceful shutdown (RFC 8326): the community and, over iBGP,
  * localPref 0.
  */
-function isLastResort({ plan }: Uplink): (path: SeenRoute) => boolean {
+function matchGracefulShutdownPath({ config }: UplinkRouter): (path: ReceivedRoute) => boolean {
   return ({ communities, localPref }) =>
-    communities.includes(GRACEFUL_SHUTDOWN) && (plan.asn !== OWN_AS || localPref === 0)
+    communities.includes(GRACEFUL_SHUTDOWN) && (config.asn !== CLUSTER_ASN || localPref === 0)
 }

@@ -3,80 +3,90 @@
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
-import { apply } from './manifests.ts'
-import { addressOf, pageAt } from './observe.ts'
-import { describePath, entranceOf, forwarding, gatewayOf, pathsAt, sessionsUp } from './observe-routers.ts'
-import type { Step, Tell } from './play.ts'
-import { ADDRESS, keepsPromise, PAGE, PREFIX } from './promised-routes.ts'
-import type { SeenRoute } from './routers/router.ts'
-import { ROUTERS, reviveSpeakers, type Stage } from './stage.ts'
-import { bringBack, killRouter, leavePolitely } from './story-bgp-changes.ts'
+import { applyManifestFile } from './manifests.ts'
+import { waitForBackendResponse, waitForServiceAddress } from './observe.ts'
+import {
+  describePath,
+  findGateway,
+  findIngressNode,
+  waitForNextHops,
+  waitForPaths,
+  waitForSessionsUp,
+} from './observe-routers.ts'
+import type { DemoLogger, DemoStep } from './play.ts'
+import { BGP_SERVICE_ADDRESS, BGP_SERVICE_PREFIX, BGP_SERVICE_URL, hasExpectedPaths } from './promised-routes.ts'
+import type { ReceivedRoute } from './routers/router.ts'
+import { BGP_EXAMPLE_DIR, type DemoFixture, restartExitedSpeakers } from './stage.ts'
+import { killRouter, restartRouter, stopSpeakerGracefully } from './story-bgp-changes.ts'
 import { startUplinks } from './uplinks.ts'
-import { notObserved } from './wait.ts'
+import { createExpectationError } from './wait.ts'
 
-const APPLIED =
+const APPLIED_MESSAGE =
   'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, an advertisement for each, critical-service'
 /** With this many requests, the probability that one of three nodes receives none is below one in a billion. */
-const MOST_REQUESTS = 60
+const MAX_REQUESTS = 60
 
-export const BGP_STORY: readonly Step<Stage>[] = [
-  { name: 'routers get sessions', play: startRouters },
-  { name: 'each router is told its own', play: compareRouters },
-  { name: 'requests spread over the nodes', play: spreadRequests },
-  { name: 'a router dies, another carries', play: killRouter },
-  { name: 'it comes back with all routes', play: bringBack },
-  { name: 'a speaker leaves politely', play: leavePolitely },
+export const BGP_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
+  { name: 'routers get sessions', run: startRouters },
+  { name: 'each router is told its own', run: compareRouters },
+  { name: 'requests spread over the nodes', run: spreadRequests },
+  { name: 'a router dies, another carries', run: killRouter },
+  { name: 'it comes back with all routes', run: restartRouter },
+  { name: 'a speaker leaves politely', run: stopSpeakerGracefully },
 ]
 
-async function startRouters(stage: Stage, tell: Tell): Promise<string> {
-  const { uplinks, client, nodes } = stage
-  const [revived] = await Promise.all([reviveSpeakers(stage), startUplinks(uplinks, client)])
+async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const { uplinks, client, nodes } = fixture
+  const [restarted] = await Promise.all([restartExitedSpeakers(fixture), startUplinks(uplinks, client)])
   for (const uplink of uplinks) {
-    const { name, plan } = uplink
-    const way = plan.cable ? ', with a cable to the client' : ''
-    tell(`${name}: ${await uplink.version()}, AS ${plan.asn}, ${plan.address}${way}`)
+    const { name, config } = uplink
+    const linkNote = config.clientLink ? ', with a cable to the client' : ''
+    log(`${name}: ${await uplink.readVersion()}, AS ${config.asn}, ${config.address}${linkNote}`)
   }
-  if (revived.length > 0) tell(`started again: the speaker of ${revived.join(', ')}`)
-  tell(APPLIED)
-  for (const file of globSync('*.yaml', { cwd: ROUTERS }).toSorted()) apply(join(ROUTERS, file), stage.manifests)
-  await Promise.all(uplinks.map((uplink) => sessionsUp(stage, uplink)))
+  if (restarted.length > 0) log(`started again: the speaker of ${restarted.join(', ')}`)
+  log(APPLIED_MESSAGE)
+  for (const file of globSync('*.yaml', { cwd: BGP_EXAMPLE_DIR }).toSorted())
+    applyManifestFile(join(BGP_EXAMPLE_DIR, file), fixture.manifests)
+  await Promise.all(uplinks.map((uplink) => waitForSessionsUp(fixture, uplink)))
   const names = nodes.map(({ name }) => name).join(', ')
-  for (const { name } of uplinks) tell(`${name}: BGP is Established and BFD is Up with ${names}`)
+  for (const { name } of uplinks) log(`${name}: BGP is Established and BFD is Up with ${names}`)
   return `${uplinks.length * nodes.length} sessions, and BFD beside each`
 }
 
-async function compareRouters(stage: Stage, tell: Tell): Promise<string> {
-  const address = await addressOf(stage, 'critical-service')
-  tell(`controller: default/critical-service has EXTERNAL-IP ${address}`)
-  if (address !== ADDRESS) throw notObserved(`The first address of the pool is ${ADDRESS}, not ${address}.`)
-  const seen: SeenRoute[] = []
-  for (const uplink of stage.uplinks) {
-    const paths = await pathsAt(uplink, PREFIX, (found) => keepsPromise(stage, uplink, found))
+async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const address = await waitForServiceAddress(fixture, 'critical-service')
+  log(`controller: default/critical-service has EXTERNAL-IP ${address}`)
+  if (address !== BGP_SERVICE_ADDRESS)
+    throw createExpectationError(`The first address of the pool is ${BGP_SERVICE_ADDRESS}, not ${address}.`)
+  const firstPaths: ReceivedRoute[] = []
+  for (const uplink of fixture.uplinks) {
+    const paths = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, uplink, found))
     const [first] = paths
     assert(first)
-    tell(`${uplink.name}: ${PREFIX} from ${paths.length} nodes, ${describePath(uplink, first)}`)
-    seen.push(first)
+    log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${paths.length} nodes, ${describePath(uplink, first)}`)
+    firstPaths.push(first)
   }
-  const [plain, second, inner] = seen
+  const [plain, second, ibgp] = firstPaths
   const longer = (second?.asPath.length ?? 0) - (plain?.asPath.length ?? 0)
-  return `router-2 has an AS path longer by ${longer} and med ${second?.med}, router-3 localPref ${inner?.localPref}`
+  return `router-2 has an AS path longer by ${longer} and med ${second?.med}, router-3 localPref ${ibgp?.localPref}`
 }
 
-async function spreadRequests(stage: Stage, tell: Tell): Promise<string> {
-  const [first] = stage.uplinks
+async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const [first] = fixture.uplinks
   assert(first)
-  await forwarding(first, PREFIX, stage.nodes.length)
-  const hops = await first.nextHops(PREFIX)
-  tell(`${first.name}: its kernel sends packets for ${PREFIX} to ${hops.toSorted().join(', ')}`)
-  const gateway = await gatewayOf(stage, ADDRESS)
-  const counts = new Map(stage.nodes.map(({ name }) => [name, 0]))
-  const seen = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
-  let asked = 0
-  for (; [...counts.values()].includes(0) || asked < 12; asked++) {
-    if (asked === MOST_REQUESTS) throw notObserved(`${asked} requests do not meet all nodes: ${seen()}.`)
-    const entrance = entranceOf(stage, await pageAt(stage, `${ADDRESS}:80`))
-    counts.set(entrance, (counts.get(entrance) ?? 0) + 1)
+  await waitForNextHops(first, BGP_SERVICE_PREFIX, fixture.nodes.length)
+  const hops = await first.listNextHops(BGP_SERVICE_PREFIX)
+  log(`${first.name}: its kernel sends packets for ${BGP_SERVICE_PREFIX} to ${hops.toSorted().join(', ')}`)
+  const gateway = await findGateway(fixture, BGP_SERVICE_ADDRESS)
+  const counts = new Map(fixture.nodes.map(({ name }) => [name, 0]))
+  const formatCounts = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
+  let requests = 0
+  for (; [...counts.values()].includes(0) || requests < 12; requests++) {
+    if (requests === MAX_REQUESTS)
+      throw createExpectationError(`${requests} requests do not meet all nodes: ${formatCounts()}.`)
+    const ingressNode = findIngressNode(fixture, await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`))
+    counts.set(ingressNode, (counts.get(ingressNode) ?? 0) + 1)
   }
-  tell(`client: ${asked} times GET ${PAGE} by ${gateway}, which gave them to ${seen()}`)
-  return `${asked} requests by ${gateway}: ${seen()}`
+  log(`client: ${requests} times GET ${BGP_SERVICE_URL} by ${gateway}, which gave them to ${formatCounts()}`)
+  return `${requests} requests by ${gateway}: ${formatCounts()}`
 }

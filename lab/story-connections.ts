@@ -2,41 +2,45 @@
 /** Connection forwarding steps of the demo: a download continues after its address moves to another node. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { apply } from './manifests.ts'
-import { announcerOf, answererOf } from './observe.ts'
-import type { Tell } from './play.ts'
-import { BASICS, nodeOf, type Stage } from './stage.ts'
-import { notObserved } from './wait.ts'
+import { applyManifestFile } from './manifests.ts'
+import { waitForArpReply, waitForGratuitousArp } from './observe.ts'
+import type { DemoLogger } from './play.ts'
+import { BASICS_EXAMPLE_DIR, type DemoFixture, findNodeByMac } from './stage.ts'
+import { createExpectationError } from './wait.ts'
 
 /**
  * Exceeds what a server sends without an acknowledgement, so receiving this much proves that the connection is alive.
  */
-const MORE_BYTES = 400_000
+const PROGRESS_BYTES = 400_000
 
 /** Starts or continues the download `name` from the address, and returns its formatted size so far. */
-export async function download({ client }: Stage, address: string, name: string): Promise<string> {
-  const answer = await client.download(`http://${address}/download/${name}`, MORE_BYTES)
-  if (answer.ok) return `${(Number(answer.body) / 1e6).toFixed(1)} MB`
-  throw notObserved(`The download from ${address} broke: ${answer.reason}. Look at the logs connections-node-*.log.`)
+export async function continueDownload({ client }: DemoFixture, address: string, name: string): Promise<string> {
+  const response = await client.download(`http://${address}/download/${name}`, PROGRESS_BYTES)
+  if (response.ok) return `${(Number(response.body) / 1e6).toFixed(1)} MB`
+  throw createExpectationError(
+    `The download from ${address} broke: ${response.reason}. Look at the logs connections-node-*.log.`,
+  )
 }
 
 /** Drains the announcing node during a download, verifies that the download continues, and then undoes the drain. */
-export async function drainUnderDownload(stage: Stage, address: string, tell: Tell): Promise<string> {
-  const before = await answererOf(stage, address)
-  const owner = nodeOf(stage, before)
-  tell(`client: has ${await download(stage, address, 'second')} of a second download, which began at ${owner}`)
-  const machines = join(BASICS, 'machines.yaml')
-  const drained = join(stage.directory, 'machines.yaml')
+export async function drainDuringDownload(fixture: DemoFixture, address: string, log: DemoLogger): Promise<string> {
+  const before = await waitForArpReply(fixture, address)
+  const owner = findNodeByMac(fixture, before)
+  log(`client: has ${await continueDownload(fixture, address, 'second')} of a second download, which began at ${owner}`)
+  const machines = join(BASICS_EXAMPLE_DIR, 'machines.yaml')
+  const drained = join(fixture.directory, 'machines.yaml')
   writeFileSync(
     drained,
     readFileSync(machines, 'utf8').replace(`name: ${owner}\n`, '$&  annotations: { metallb.io/drain: demo }\n'),
   )
-  apply(drained, stage.manifests)
-  tell(`applied: the annotation metallb.io/drain on ${owner}`)
+  applyManifestFile(drained, fixture.manifests)
+  log(`applied: the annotation metallb.io/drain on ${owner}`)
   let mac = before
-  while (mac === before) mac = await announcerOf(stage, address, stage.neighbors.mark())
-  const heir = nodeOf(stage, mac)
-  tell(`client: sends to ${heir} now, and the download goes on: ${await download(stage, address, 'second')}`)
-  apply(machines, stage.manifests)
-  return `${owner} is drained; ${heir} passes its packets on`
+  while (mac === before) mac = await waitForGratuitousArp(fixture, address, fixture.neighbors.mark())
+  const successor = findNodeByMac(fixture, mac)
+  log(
+    `client: sends to ${successor} now, and the download goes on: ${await continueDownload(fixture, address, 'second')}`,
+  )
+  applyManifestFile(machines, fixture.manifests)
+  return `${owner} is drained; ${successor} passes its packets on`
 }

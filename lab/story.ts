@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the steps of the demo, which run on one network: first Layer 2, then BGP. */
-import type { Step } from './play.ts'
-import type { Stage } from './stage.ts'
-import { BGP_STORY } from './story-bgp.ts'
-import { LAYER2_STORY } from './story-layer2.ts'
+import type { DemoStep } from './play.ts'
+import type { DemoFixture } from './stage.ts'
+import { BGP_DEMO_STEPS } from './story-bgp.ts'
+import { LAYER2_DEMO_STEPS } from './story-layer2.ts'
 
-export const STORY: readonly Step<Stage>[] = [...LAYER2_STORY, ...BGP_STORY]
+export const DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [...LAYER2_DEMO_STEPS, ...BGP_DEMO_STEPS]
 /** Demo steps without those that need the connection forwarding agent, which requires root. */
-export const STORY_WITHOUT_ROOT = STORY.filter(({ name }) => !name.startsWith('a download outlives'))
+export const ROOTLESS_DEMO_STEPS = DEMO_STEPS.filter(({ name }) => !name.startsWith('a download outlives'))

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Result of one demo step. `ms` is the duration of the step. */
-export type Row = Readonly<{ name: string; observed: string; ms: number; outcome: 'ok' | 'FAILED' | 'not tried' }>
+export type StepResult = Readonly<{
+  name: string
+  observed: string
+  ms: number
+  outcome: 'ok' | 'FAILED' | 'not tried'
+}>
 
 /** Formats step results as a table with aligned columns. */
-export function table(rows: readonly Row[]): string {
+export function formatResultTable(rows: readonly StepResult[]): string {
   const cells = rows.map(({ name, observed, ms, outcome }) => [name, observed, ms.toFixed(0), outcome])
   const lines = [['step', 'what was seen', 'ms', ''], ...cells]
   const widths = [0, 1, 2, 3].map((column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)))

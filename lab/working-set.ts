@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { readText } from './read-text.ts'
+import { readFileIfExists } from './read-text.ts'
 
 /** The fields of /proc/PID/status (proc(5)) for memory that the kernel charges to the cgroup and cannot drop. */
 const CHARGED_FIELDS = ['RssAnon', 'RssShmem', 'VmPTE']
@@ -13,7 +13,7 @@ const CHARGED_FIELDS = ['RssAnon', 'RssShmem', 'VmPTE']
  * first to read. test/bench-cluster/quota.bench.ts reports both values for the same processes.
  */
 export function estimateWorkingSetMb(pid: number | undefined): number {
-  const status = readText(`/proc/${pid}/status`) ?? ''
+  const status = readFileIfExists(`/proc/${pid}/status`) ?? ''
   const sizesKib = CHARGED_FIELDS.map((field) => Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]))
   return (sizesKib.reduce((sum, size) => sum + size) * 1024) / 1e6
 }

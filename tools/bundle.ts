@@ -9,23 +9,23 @@ import { chmod, copyFile, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
-import { reasonOf } from '../src/lib/fault.ts'
-import { buildPage } from './page.ts'
+import { getErrorMessage } from '../src/lib/fault.ts'
+import { buildWebUi } from './page.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 /**
  * Oldest Node major version on which the standalone bundle runs; `check` and `simulate` need no other files. Images use
  * the pinned Node version. The version check uses old JavaScript syntax, so that older versions can print the error.
  */
-const OLDEST_NODE = 22
+const MIN_NODE_VERSION = 22
 const BANNER = `#!/usr/bin/env node
-if (parseInt(process.versions.node) < ${OLDEST_NODE}) {
-  console.error('metallb: needs Node ${OLDEST_NODE} or newer; this is ' + process.version);
+if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
+  console.error('metallb: needs Node ${MIN_NODE_VERSION} or newer; this is ' + process.version);
   process.exit(1);
 }`
 
 /** Recreates dist/. Requires build/native/metallb.node (tools/build-native). Throws esbuild and file system errors. */
-export async function bundle(directory: string = join(ROOT, 'dist')): Promise<void> {
+export async function buildBundle(directory: string = join(ROOT, 'dist')): Promise<void> {
   await rm(directory, { recursive: true, force: true })
   await mkdir(directory, { recursive: true })
   await build({
@@ -34,7 +34,7 @@ export async function bundle(directory: string = join(ROOT, 'dist')): Promise<vo
     bundle: true,
     minify: true,
     platform: 'node',
-    target: `node${OLDEST_NODE}`,
+    target: `node${MIN_NODE_VERSION}`,
     banner: { js: BANNER },
     format: 'cjs',
     sourcemap: 'external',
@@ -50,13 +50,13 @@ export async function bundle(directory: string = join(ROOT, 'dist')): Promise<vo
   await chmod(join(directory, 'metallb'), 0o755)
   await copyFile(join(ROOT, 'bin/start.cjs'), join(directory, 'start.cjs'))
   await copyFile(join(ROOT, 'docs/errors.md'), join(directory, 'errors.md')) // Read by `metallb explain`.
-  await copyFile(await buildPage(), join(directory, 'page.html'))
+  await copyFile(await buildWebUi(), join(directory, 'page.html'))
   await promisify(execFile)(join(ROOT, 'tools/compile-bundle'), [directory, process.execPath])
 }
 
 if (import.meta.main) {
-  await bundle().catch((error: unknown) => {
-    process.stderr.write(`build: ${reasonOf(error)}\n`)
+  await buildBundle().catch((error: unknown) => {
+    process.stderr.write(`build: ${getErrorMessage(error)}\n`)
     process.exitCode = 1
   })
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { parse, stringify } from 'yaml'
-import { type Descriptor, digestOf, type Layout, tarOf } from './oci.ts'
+import { computeDigest, createReproducibleTar, type OciDescriptor, type OciLayout } from './oci.ts'
 
 export type ChartPackage = Readonly<{ metadata: Chart; content: Buffer }>
 type Chart = Readonly<{ name: string; version: string; annotations?: Readonly<Record<string, string>> }>
@@ -31,7 +31,7 @@ export function packChart(directory: string, registry: string, images: readonly 
     writeFileSync(join(copy, 'Chart.yaml'), stringify(metadata))
     const values = readFileSync(join(copy, 'values.yaml'), 'utf8')
     writeFileSync(join(copy, 'values.yaml'), values.replace(/^( {2}registry:) localhost$/m, `$1 ${registry}`))
-    return { metadata, content: gzipSync(tarOf(work)) }
+    return { metadata, content: gzipSync(createReproducibleTar(work)) }
   } finally {
     rmSync(work, { recursive: true })
   }
@@ -41,12 +41,12 @@ export function packChart(directory: string, registry: string, images: readonly 
  * Renders the index.yaml of a Helm repository that contains only this package, in the same directory. `created` is an
  * ISO 8601 time.
  */
-export function indexOf({ metadata, content }: ChartPackage, file: string, created: string): string {
-  const entry = { ...metadata, created, digest: digestOf(content).replace('sha256:', ''), urls: [basename(file)] }
+export function renderRepositoryIndex({ metadata, content }: ChartPackage, file: string, created: string): string {
+  const entry = { ...metadata, created, digest: computeDigest(content).replace('sha256:', ''), urls: [basename(file)] }
   return stringify({ apiVersion: 'v1', entries: { [metadata.name]: [entry] }, generated: created })
 }
 
 /** Adds the package to an OCI layout in the format that `helm push` uses. */
-export function addChart(layout: Layout, { metadata, content }: ChartPackage): Descriptor {
-  return layout.addManifest({ config: layout.add(CONFIG, metadata), layers: [layout.add(CONTENT, content)] })
+export function addChartToLayout(layout: OciLayout, { metadata, content }: ChartPackage): OciDescriptor {
+  return layout.addManifest({ config: layout.addBlob(CONFIG, metadata), layers: [layout.addBlob(CONTENT, content)] })
 }

@@ -11,11 +11,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse, parseAllDocuments, stringify } from 'yaml'
-import { reasonOf } from '../src/lib/fault.ts'
-import { fieldsOf } from '../src/lib/unchecked.ts'
+import { getErrorMessage } from '../src/lib/fault.ts'
+import { asRecord } from '../src/lib/unchecked.ts'
 
 const ROOT = join(import.meta.dirname, '..')
-export const CHART = join(ROOT, 'deploy/helm/metallb')
+export const CHART_DIRECTORY = join(ROOT, 'deploy/helm/metallb')
 const SAMPLES = 'test/build/chart'
 const DEFAULTS = 'deploy/helm/metallb/files/defaults.yaml'
 const KEYS = 'deploy/helm/metallb/files/keys.yaml'
@@ -50,37 +50,37 @@ const EXAMPLES: readonly [name: string, file: string, ...path: string[]][] = [
 ]
 
 /** Returns the path of the Helm binary, building it first if necessary. */
-export function helmProgram(): string {
+export function ensureHelmBinary(): string {
   const stdio = ['ignore', 'pipe', 'inherit'] as const
   return execFileSync(join(ROOT, 'tools/build-helm'), { encoding: 'utf8', stdio: [...stdio] }).trimEnd()
 }
 
 /** Runs Helm and returns its stdout. Throws with its error output on failure. */
-export function helm(args: readonly string[], input = ''): string {
-  return execFileSync(helmProgram(), args, { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 24 })
+export function runHelm(args: readonly string[], input = ''): string {
+  return execFileSync(ensureHelmBinary(), args, { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 24 })
 }
 
 /** Runs `helm template` for the release `metallb` in metallb-system, with the given values as YAML. */
-export function render(values: string, ...flags: readonly string[]): string {
+export function renderChart(values: string, ...flags: readonly string[]): string {
   const where = ['--namespace', 'metallb-system']
-  const text = helm(['template', 'metallb', CHART, ...where, '--values', '-', ...flags], values)
+  const text = runHelm(['template', 'metallb', CHART_DIRECTORY, ...where, '--values', '-', ...flags], values)
   return text.replaceAll('\n\n---\n', '\n---\n') // Helm 4 adds these blank lines and Helm 3 does not.
 }
 
 /** Returns the content of all checked-in files generated from the chart, keyed by repository-relative path. */
-export function keptOutputs(): ReadonlyMap<string, string> {
-  const normal = sample('')
-  const plain = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
+export function generateChartOutputs(): ReadonlyMap<string, string> {
+  const normal = renderSnapshot('')
+  const manifestValues = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
   return new Map([
-    ...readByTemplates(),
-    ['deploy/manifests/metallb-native.yaml', BANNER + render(plain)],
-    ['deploy/manifests/monitoring/monitoring.yaml', BANNER + monitoring(plain)],
-    ['deploy/manifests/monitoring/dashboards.yaml', BANNER + dashboards(plain)],
-    ['deploy/manifests/fleet/fleet.yaml', BANNER + fleet(plain)],
+    ...generateTemplateInputs(),
+    ['deploy/manifests/metallb-native.yaml', BANNER + renderChart(manifestValues)],
+    ['deploy/manifests/monitoring/monitoring.yaml', BANNER + renderMonitoring(manifestValues)],
+    ['deploy/manifests/monitoring/dashboards.yaml', BANNER + renderDashboards(manifestValues)],
+    ['deploy/manifests/fleet/fleet.yaml', BANNER + renderFleet(manifestValues)],
     [`${SAMPLES}/default.yaml`, normal],
     ...EXAMPLES.map(([name, file, ...path]): [string, string] => [
       `${SAMPLES}/${name}.diff`,
-      difference(normal, sample(valuesIn(file, path))),
+      computeDiff(normal, renderSnapshot(readValues(file, path))),
     ]),
   ])
 }
@@ -89,60 +89,60 @@ export function keptOutputs(): ReadonlyMap<string, string> {
 type Keys = { readonly [key: string]: Keys } | null
 
 /** Returns the tree of all keys in values.schema.json. */
-function keys(): Keys {
-  const schema: Schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
-  const within = ({ $ref = '', properties }: Schema): Keys => {
+function readSchemaKeys(): Keys {
+  const schema: Schema = JSON.parse(readFileSync(join(CHART_DIRECTORY, 'values.schema.json'), 'utf8'))
+  const collectKeys = ({ $ref = '', properties }: Schema): Keys => {
     const named = properties ?? schema.definitions?.[$ref.replace('#/definitions/', '')]?.properties
-    return named ? Object.fromEntries(Object.entries(named).map(([key, inner]) => [key, within(inner)])) : null
+    return named ? Object.fromEntries(Object.entries(named).map(([key, inner]) => [key, collectKeys(inner)])) : null
   }
-  return within(schema)
+  return collectKeys(schema)
 }
 
 /** Returns the path and default of each chart value that has one, such as controller.replicas. */
-export function defaults(): [path: string, value: unknown][] {
-  const within = (path: string, value: unknown, known: Keys): [string, unknown][] => {
+export function listChartDefaults(): [path: string, value: unknown][] {
+  const flatten = (path: string, value: unknown, known: Keys): [string, unknown][] => {
     if (known === null) return [[path, value]]
-    return Object.entries(fieldsOf(value)).flatMap(([key, inner]) =>
-      within(path === '' ? key : `${path}.${key}`, inner, known[key] ?? null),
+    return Object.entries(asRecord(value)).flatMap(([key, inner]) =>
+      flatten(path === '' ? key : `${path}.${key}`, inner, known[key] ?? null),
     )
   }
-  return within('', parse(readFileSync(join(CHART, 'values.yaml'), 'utf8')), keys())
+  return flatten('', parse(readFileSync(join(CHART_DIRECTORY, 'values.yaml'), 'utf8')), readSchemaKeys())
 }
 
 /**
  * Generates files with the chart's defaults and keys, because templates can read neither values.yaml nor the schema.
  */
-function readByTemplates(): [file: string, text: string][] {
+function generateTemplateInputs(): [file: string, text: string][] {
   return [
-    [DEFAULTS, BANNER + stringify(Object.fromEntries(defaults()))],
-    [KEYS, BANNER + stringify(keys(), { nullStr: '' })],
+    [DEFAULTS, BANNER + stringify(Object.fromEntries(listChartDefaults()))],
+    [KEYS, BANNER + stringify(readSchemaKeys(), { nullStr: '' })],
   ]
 }
 
 /** Renders the Prometheus operator resources, without the Services, which are already in metallb-native.yaml. */
-function monitoring(plain: string): string {
+function renderMonitoring(manifestValues: string): string {
   const shown = ['monitoring', 'alerts'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
   const set = MONITORING.trim()
     .split(' ')
     .flatMap((value) => ['--set', `prometheus.${value}`])
-  const documents = render(plain, ...shown, ...set, ...FLEET).split(/^(?=---\n)/m)
+  const documents = renderChart(manifestValues, ...shown, ...set, ...FLEET).split(/^(?=---\n)/m)
   return documents.flatMap((text) => (/^kind: Service$/m.test(text) ? [] : `${text.trimEnd()}\n`)).join('')
 }
 
-function dashboards(plain: string): string {
-  return render(plain, '--show-only', 'templates/dashboards.yaml', '--set', DASHBOARDS)
+function renderDashboards(manifestValues: string): string {
+  return renderChart(manifestValues, '--show-only', 'templates/dashboards.yaml', '--set', DASHBOARDS)
 }
 
 /** Renders only the objects that `fleet.enabled` adds. */
-function fleet(plain: string): string {
+function renderFleet(manifestValues: string): string {
   const [without, all] = ['false', 'true'].map((value) => {
-    return render(plain, '--set', `fleet.enabled=${value}`).split(/^(?=---\n)/m)
+    return renderChart(manifestValues, '--set', `fleet.enabled=${value}`).split(/^(?=---\n)/m)
   })
   const known = new Set(without?.map((text) => text.trimEnd()))
   return (all ?? []).flatMap((text) => (known.has(text.trimEnd()) ? [] : `${text.trimEnd()}\n`)).join('')
 }
 
-function valuesIn(file: string, path: readonly string[]): string {
+function readValues(file: string, path: readonly string[]): string {
   const documents = parseAllDocuments(readFileSync(join(ROOT, file), 'utf8'))
   const values = documents.map((document) => document.getIn(path)).find((found) => found !== undefined)
   return stringify(values)
@@ -152,8 +152,8 @@ function valuesIn(file: string, path: readonly string[]): string {
  * Renders the chart for a snapshot. Documents are sorted, because Helm versions order them differently, and CRDs are
  * truncated, because they duplicate files/crds.
  */
-function sample(values: string): string {
-  const documents = render(values)
+function renderSnapshot(values: string): string {
+  const documents = renderChart(values)
     .split(/^---\n/m)
     .slice(1)
   const short = documents.map((text) => text.replace(/(kind: CustomResourceDefinition\n[^]*?)\nspec:[^]*/, '$1'))
@@ -164,7 +164,7 @@ function sample(values: string): string {
 }
 
 /** Returns a unified diff between two renderings. */
-function difference(before: string, now: string): string {
+function computeDiff(before: string, now: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-chart-'))
   const file = join(directory, 'default.yaml')
   writeFileSync(file, before)
@@ -177,10 +177,10 @@ function difference(before: string, now: string): string {
 if (import.meta.main) {
   try {
     // Helm reads these files, so they are written first.
-    for (const [file, text] of readByTemplates()) writeFileSync(join(ROOT, file), text)
-    for (const [file, text] of keptOutputs()) writeFileSync(join(ROOT, file), text)
+    for (const [file, text] of generateTemplateInputs()) writeFileSync(join(ROOT, file), text)
+    for (const [file, text] of generateChartOutputs()) writeFileSync(join(ROOT, file), text)
   } catch (error) {
-    process.stderr.write(`chart: ${reasonOf(error)}\n`)
+    process.stderr.write(`chart: ${getErrorMessage(error)}\n`)
     process.exitCode = 1
   }
 }

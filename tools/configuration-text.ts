@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Hand-written parts of docs/configuration.md, which is otherwise generated from the CRDs. */
-import type { AnnotationName, WRITTEN } from '../src/model/annotations.ts'
+import type { ALLOCATED_FROM_POOL_NAME, AnnotationName } from '../src/model/annotations.ts'
 
-export const INTRODUCTION = `<!-- Generated from the CRDs and docs/configuration.yaml by tools/generate.ts: do not edit. -->
+export const REFERENCE_INTRODUCTION = `<!-- Generated from the CRDs and docs/configuration.yaml by tools/generate.ts: do not edit. -->
 
 # Configuration
 
@@ -30,38 +30,38 @@ You need a pool and at least one advertisement. Changes take effect at once, wit
 enough.
 `
 
-type Annotation = Readonly<{ meaning: string; initial: string }>
+type Annotation = Readonly<{ description: string; defaultText: string }>
 
 /**
  * Documentation of each Service annotation, keyed by name without the prefix. The type ensures that none is missing.
  */
-export const ANNOTATIONS: Readonly<Record<AnnotationName | typeof WRITTEN, Annotation>> = {
+export const SERVICE_ANNOTATION_DOCS: Readonly<Record<AnnotationName | typeof ALLOCATED_FROM_POOL_NAME, Annotation>> = {
   'address-pool': {
-    meaning: 'Name of the IPAddressPool that gives the address.',
-    initial: 'any pool that is for this Service',
+    description: 'Name of the IPAddressPool that gives the address.',
+    defaultText: 'any pool that is for this Service',
   },
   loadBalancerIPs: {
-    meaning:
+    description:
       'The address that the Service gets, or an IPv4 and an IPv6 address with a comma between them. A pool must have them.',
-    initial: 'a free address',
+    defaultText: 'a free address',
   },
   'allow-shared-ip': {
-    meaning:
+    description:
       'Services with the same text here may share an address, if they use different ports. With `externalTrafficPolicy: Local` they must also select the same Pods.',
-    initial: 'an address of its own',
+    defaultText: 'an address of its own',
   },
   healthCheckNodePort: {
-    meaning:
+    description:
       'Each node sends `GET /` to this port of its own. A node that does not answer 200 does not announce the Service, while another one does ([details](guides/layer2.md#health-checks)).',
-    initial: 'no health check',
+    defaultText: 'no health check',
   },
   'ip-allocated-from-pool': {
-    meaning: 'Name of the pool that gave the address. Do not set it.',
-    initial: 'the controller adds it',
+    description: 'Name of the pool that gave the address. Do not set it.',
+    defaultText: 'the controller adds it',
   },
 }
 
-export const AROUND_SERVICES = `The older prefix \`metallb.universe.tf/\` works, too. If clusters share a Service, their fleet controllers add
+export const SERVICE_AND_NODE_SECTIONS = `The older prefix \`metallb.universe.tf/\` works, too. If clusters share a Service, their fleet controllers add
 \`fleet.metallb.io/address\`, \`fleet.metallb.io/rank\` and \`fleet.metallb.io/permits\`. Do not set these: from Kubernetes 1.30 on, an admission
 policy refuses the first two from users who may not write the status of GlobalServices.
 

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Counting, outcomeOf, reasonsOf, withoutPassed } from './counts.ts'
+import { type CountingMode, evaluateStageOutput, extractTestFailures, stripPassedTests } from './counts.ts'
 
-const closing = (tests: number, pass: number, fail: number, skipped = 0, todo = 0) =>
+const formatSummary = (tests: number, pass: number, fail: number, skipped = 0, todo = 0) =>
   `✔ a\nℹ tests ${tests}\nℹ suites 0\nℹ pass ${pass}\nℹ fail ${fail}\nℹ cancelled 0\nℹ skipped ${skipped}\nℹ todo ${todo}\n` +
   'ℹ duration_ms 12.5\n'
 
-const CASES: [string, Counting, string, number, number, number, string[]][] = [
+const CASES: [string, CountingMode, string, number, number, number, string[]][] = [
   ['evaluateStageOutput passes a single check that exits with 0', 'one', '', 0, 1, 0, []],
   ['evaluateStageOutput fails a single check that exits with an error', 'one', 'src/x.ts: no', 1, 0, 1, []],
-  ['evaluateStageOutput counts passed tests', 'tests', closing(7, 7, 0), 0, 7, 0, []],
-  ['evaluateStageOutput counts a failed test', 'tests', closing(7, 6, 1), 1, 6, 1, []],
-  ['evaluateStageOutput counts a cancelled test as failed', 'tests', closing(7, 5, 1), 1, 5, 2, []],
-  ['evaluateStageOutput fails a run without tests', 'tests', closing(0, 0, 0), 0, 0, 1, ['it ran no tests']],
+  ['evaluateStageOutput counts passed tests', 'tests', formatSummary(7, 7, 0), 0, 7, 0, []],
+  ['evaluateStageOutput counts a failed test', 'tests', formatSummary(7, 6, 1), 1, 6, 1, []],
+  ['evaluateStageOutput counts a cancelled test as failed', 'tests', formatSummary(7, 5, 1), 1, 5, 2, []],
+  ['evaluateStageOutput fails a run without tests', 'tests', formatSummary(0, 0, 0), 0, 0, 1, ['it ran no tests']],
   [
     'evaluateStageOutput fails a run with a skipped test',
     'tests',
-    closing(7, 6, 0, 1),
+    formatSummary(7, 6, 0, 1),
     0,
     6,
     1,
@@ -26,7 +26,7 @@ const CASES: [string, Counting, string, number, number, number, string[]][] = [
   [
     'evaluateStageOutput fails a run with todo tests',
     'tests',
-    closing(7, 5, 0, 0, 2),
+    formatSummary(7, 5, 0, 0, 2),
     0,
     5,
     1,
@@ -44,7 +44,7 @@ const CASES: [string, Counting, string, number, number, number, string[]][] = [
   [
     'evaluateStageOutput fails on a non-zero exit code without failed tests',
     'tests',
-    closing(7, 7, 0),
+    formatSummary(7, 7, 0),
     1,
     7,
     1,
@@ -53,7 +53,7 @@ const CASES: [string, Counting, string, number, number, number, string[]][] = [
   [
     'evaluateStageOutput ignores summary lines printed by a test',
     'tests',
-    closing(1, 1, 0) + closing(7, 6, 1),
+    formatSummary(1, 1, 0) + formatSummary(7, 6, 1),
     1,
     6,
     1,
@@ -88,12 +88,12 @@ const CASES: [string, Counting, string, number, number, number, string[]][] = [
     ['it exited without printing a summary'],
   ],
 ]
-for (const [name, counting, output, code, passed, failed, complaints] of CASES) {
-  test(name, () => assert.deepEqual(outcomeOf(counting, output, code), { counts: { passed, failed }, complaints }))
+for (const [name, mode, output, code, passed, failed, problems] of CASES) {
+  test(name, () => assert.deepEqual(evaluateStageOutput(mode, output, code), { counts: { passed, failed }, problems }))
 }
 
 test('stripPassedTests removes passed tests and suite headers from the output', () => {
-  assert.equal(withoutPassed('✔ a\n▶ suite\n  ✔ inner\n✖ b\nℹ tests 3'), '✖ b\nℹ tests 3')
+  assert.equal(stripPassedTests('✔ a\n▶ suite\n  ✔ inner\n✖ b\nℹ tests 3'), '✖ b\nℹ tests 3')
 })
 
 test('extractTestFailures returns the error of each failed test, including nested runs, and shortens long errors', () => {
@@ -112,7 +112,7 @@ test('extractTestFailures returns the error of each failed test, including neste
     '✖ in a sandbox (99.5ms)',
     '  Error: inner.ts failed in its sandbox:',
   ]
-  assert.deepEqual(reasonsOf(['✖ failing tests:', '', ...outer, ...inner].join('\n')), [
+  assert.deepEqual(extractTestFailures(['✖ failing tests:', '', ...outer, ...inner].join('\n')), [
     '✖ it answers (12.5ms) test/inner.ts:9',
     '    AssertionError [ERR_ASSERTION]: 3 packets a second',
     '    0 !== 1',
@@ -123,14 +123,14 @@ test('extractTestFailures returns the error of each failed test, including neste
     '  Error: a was not done after 290 s in its sandbox:',
     '  ✔ first',
   ]
-  assert.deepEqual(reasonsOf([...late, '      at run (a.ts:1)'].join('\n')), [
+  assert.deepEqual(extractTestFailures([...late, '      at run (a.ts:1)'].join('\n')), [
     '✖ late test/a.test.ts:8',
     '    Error: a was not done after 290 s in its sandbox:',
     '    ✔ first',
   ])
-  assert.deepEqual(reasonsOf('✔ a\nℹ tests 1'), [])
+  assert.deepEqual(extractTestFailures('✔ a\nℹ tests 1'), [])
   const seen = Array.from({ length: 20 }, (_, at) => `    line ${at}`)
-  const long = reasonsOf(['test at test/a.test.ts:9:3', '✖ a', ...seen, '  at b.ts'].join('\n'))
+  const long = extractTestFailures(['test at test/a.test.ts:9:3', '✖ a', ...seen, '  at b.ts'].join('\n'))
   const expected = [0, 1, 2, 3, 4, undefined, 12, 13, 14, 15, 16, 17, 18, 19]
   assert.deepEqual(
     long.slice(1),

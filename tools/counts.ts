@@ -1,74 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
-export type Counts = Readonly<{ passed: number; failed: number }>
-export type Outcome = Readonly<{ counts: Counts; complaints: readonly string[] }>
+export type StageCounts = Readonly<{ passed: number; failed: number }>
+export type StageResult = Readonly<{ counts: StageCounts; problems: readonly string[] }>
 
 /**
  * How a CI stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
  * on the exit code.
  */
-export type Counting = 'tests' | 'figures' | 'one'
+export type CountingMode = 'tests' | 'figures' | 'one'
 
 /**
  * Evaluates a CI stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
  * summary, no tests run, skipped tests, and a non-zero exit code without a counted failure.
  */
-export function outcomeOf(counting: Counting, output: string, code: number): Outcome {
-  switch (counting) {
+export function evaluateStageOutput(mode: CountingMode, output: string, code: number): StageResult {
+  switch (mode) {
     case 'one':
-      return judge({ passed: code === 0 ? 1 : 0, failed: code === 0 ? 0 : 1 }, code, [])
+      return buildResult({ passed: code === 0 ? 1 : 0, failed: code === 0 ? 0 : 1 }, code, [])
     case 'figures':
-      return judge(figureCounts(output), code, [])
+      return buildResult(parseBenchmarkCounts(output), code, [])
     case 'tests':
-      return judge(testCounts(output), code, leftOut(output))
+      return buildResult(parseTestCounts(output), code, findSkippedTests(output))
   }
 }
 
 /** Combines the results of a CI stage's commands. */
-export function sumOf(outcomes: readonly Outcome[]): Outcome {
-  const sum = (count: keyof Counts) => outcomes.reduce((total, { counts }) => total + counts[count], 0)
+export function sumStageResults(results: readonly StageResult[]): StageResult {
+  const sum = (count: keyof StageCounts) => results.reduce((total, { counts }) => total + counts[count], 0)
   return {
     counts: { passed: sum('passed'), failed: sum('failed') },
-    complaints: outcomes.flatMap(({ complaints }) => complaints),
+    problems: results.flatMap(({ problems }) => problems),
   }
 }
 
-function judge(counts: Counts | undefined, code: number, leftOuts: readonly string[]): Outcome {
-  const complaints = [...leftOuts]
-  if (counts === undefined) complaints.push('it ended without its closing lines')
-  else if (counts.passed + counts.failed === 0) complaints.push('it ran nothing')
-  else if (code !== 0 && counts.failed === 0) complaints.push(`it exited with status ${code}`)
+function buildResult(counts: StageCounts | undefined, code: number, skippedProblems: readonly string[]): StageResult {
+  const problems = [...skippedProblems]
+  if (counts === undefined) problems.push('it ended without its closing lines')
+  else if (counts.passed + counts.failed === 0) problems.push('it ran nothing')
+  else if (code !== 0 && counts.failed === 0) problems.push(`it exited with status ${code}`)
   const { passed, failed } = counts ?? { passed: 0, failed: 0 }
-  return { counts: { passed, failed: failed + complaints.length }, complaints }
+  return { counts: { passed, failed: failed + problems.length }, problems }
 }
 
-function testCounts(output: string): Counts | undefined {
-  const [tests, passed] = [closing(output, 'tests'), closing(output, 'pass')]
-  const left = (closing(output, 'skipped') ?? 0) + (closing(output, 'todo') ?? 0)
-  return tests === undefined || passed === undefined ? undefined : { passed, failed: tests - passed - left }
+function parseTestCounts(output: string): StageCounts | undefined {
+  const [tests, passed] = [parseSummaryCount(output, 'tests'), parseSummaryCount(output, 'pass')]
+  const notRun = (parseSummaryCount(output, 'skipped') ?? 0) + (parseSummaryCount(output, 'todo') ?? 0)
+  return tests === undefined || passed === undefined ? undefined : { passed, failed: tests - passed - notRun }
 }
 
 /** Reports skipped and todo tests, which this project forbids both locally and in CI. */
-function leftOut(output: string): string[] {
+function findSkippedTests(output: string): string[] {
   return ['skipped', 'todo'].flatMap((name) => {
-    const count = closing(output, name) ?? 0
+    const count = parseSummaryCount(output, name) ?? 0
     return count === 0 ? [] : [`${count} marked ${name}: every test has to run`]
   })
 }
 
-function figureCounts(output: string): Counts | undefined {
+function parseBenchmarkCounts(output: string): StageCounts | undefined {
   // Use the last summary, because a benchmark that is retried first prints the failed attempt.
   const line = [...output.matchAll(/^(\d+) within bounds, (\d+) beyond$/gm)].at(-1)
   return line ? { passed: Number(line[1]), failed: Number(line[2]) } : undefined
 }
 
 /** Returns N from the last `ℹ name N` line. A test may print such a line too, but node's summary comes last. */
-function closing(output: string, name: string): number | undefined {
+function parseSummaryCount(output: string, name: string): number | undefined {
   const last = [...output.matchAll(new RegExp(`^ℹ ${name} (\\d+)$`, 'gm'))].at(-1)
   return last ? Number(last[1]) : undefined
 }
 
 /** Removes the lines of passed tests from test output, leaving what explains a failure. */
-export function withoutPassed(output: string): string {
+export function stripPassedTests(output: string): string {
   return output
     .split('\n')
     .filter((line) => !/^\s*[✔▶]/u.test(line))
@@ -86,11 +86,11 @@ const LAST_LINES = 8
  * Returns each failed test with the first and last lines of its error. Wrapper tests that run other tests in a child
  * process are omitted, because the failed inner tests are listed.
  */
-export function reasonsOf(output: string): string[] {
+export function extractTestFailures(output: string): string[] {
   const lines = output.split('\n').map((line) => line.trim())
   return lines.flatMap((line, index) => {
-    const place = /^test at (\S+?):\d+$/.exec(line)?.[1]
-    if (place === undefined) return []
+    const location = /^test at (\S+?):\d+$/.exec(line)?.[1]
+    if (location === undefined) return []
     const after = lines.slice(index + 2)
     const end = after.findIndex((text) => /^(?:at |test at |✖)/u.test(text))
     const reason = (end < 0 ? after : after.slice(0, end)).filter((text) => text !== '')
@@ -99,6 +99,6 @@ export function reasonsOf(output: string): string[] {
     const isListed =
       /^(?:test at |✖)/u.test(after[end] ?? '') && /in (?:its sandbox|a namespace):$/.test(reason[0] ?? '')
     if (isListed || /subtests? failed/.test(reason[0] ?? '')) return []
-    return [`${lines[index + 1]} ${place}`, ...shown.map((text) => `    ${text}`)]
+    return [`${lines[index + 1]} ${location}`, ...shown.map((text) => `    ${text}`)]
   })
 }

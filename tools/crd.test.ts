@@ -8,8 +8,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import type { Structural } from '../src/manifests/structural.ts'
-import { CRDS, isLabelSelector, readCrds } from './crd.ts'
+import type { StructuralSchema } from '../src/manifests/structural.ts'
+import { CRD_SOURCE_DIRECTORY, isLabelSelector, readCrds } from './crd.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const METALLB = 'metallb.io'
@@ -308,48 +308,48 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-function* fieldsOf(schema: Structural, path: string): Generator<string> {
+function* describeFields(schema: StructuralSchema, path: string): Generator<string> {
   if (isLabelSelector(schema)) return
   const owner = schema.items ?? schema
   const inner = schema.items ? `${path}[].` : path === '' ? '' : `${path}.`
   for (const [name, field] of Object.entries(isLabelSelector(owner) ? {} : (owner.properties ?? {}))) {
     if (path === '' && ['apiVersion', 'kind', 'metadata'].includes(name)) continue
     const required = owner.required?.includes(name) ? '!' : ''
-    yield `${inner}${name}${required}: ${summary(field)}`
-    yield* fieldsOf(field, `${inner}${name}`)
+    yield `${inner}${name}${required}: ${summarizeField(field)}`
+    yield* describeFields(field, `${inner}${name}`)
   }
 }
 
-function summary(field: Structural): string {
+function summarizeField(field: StructuralSchema): string {
   const { minimum, maximum, minItems } = field
   const range = minimum === undefined && maximum === undefined ? '' : ` ${minimum ?? ''}..${maximum ?? ''}`
-  const words = field.enum ? ` ${field.enum.join('|')}` : ''
+  const enumValues = field.enum ? ` ${field.enum.join('|')}` : ''
   const items = minItems === undefined ? '' : ` minItems ${minItems}`
-  return `${typeOf(field)}${range}${words}${items}${field.default === undefined ? '' : ` = ${field.default}`}`
+  return `${formatFieldType(field)}${range}${enumValues}${items}${field.default === undefined ? '' : ` = ${field.default}`}`
 }
 
-function typeOf(field: Structural): string {
+function formatFieldType(field: StructuralSchema): string {
   if (isLabelSelector(field)) return 'selector'
-  if (field.items) return `[]${typeOf(field.items)}`
+  if (field.items) return `[]${formatFieldType(field.items)}`
   if (field.additionalProperties) return 'map'
   return field.format ?? (field.type === 'integer' ? 'int' : field.type)
 }
 
 test('every CRD kind and version has exactly the expected fields', () => {
   const crds = readCrds(ROOT)
-  const found = crds.map(({ kind, version, schema }) => [`${kind} ${version}`, [...fieldsOf(schema, '')]])
+  const found = crds.map(({ kind, version, schema }) => [`${kind} ${version}`, [...describeFields(schema, '')]])
   assert.deepEqual(Object.fromEntries(found), FIELDS)
 })
 
 test('every CRD field has a description', () => {
-  const silent: string[] = []
-  const visit = (schema: Structural, path: string): void => {
-    if (!schema.description && !path.endsWith('metadata') && !path.endsWith('[]')) silent.push(path)
+  const undocumented: string[] = []
+  const visit = (schema: StructuralSchema, path: string): void => {
+    if (!schema.description && !path.endsWith('metadata') && !path.endsWith('[]')) undocumented.push(path)
     for (const [name, field] of Object.entries(schema.properties ?? {})) visit(field, `${path}.${name}`)
     if (schema.items) visit(schema.items, `${path}[]`)
   }
   for (const { kind, schema } of readCrds(ROOT)) visit(schema, kind)
-  assert.deepEqual(silent, [])
+  assert.deepEqual(undocumented, [])
 })
 
 type Column = Readonly<{ name: string; jsonPath: string; type: string; priority?: number }>
@@ -366,8 +366,8 @@ type Crd = Readonly<{
   }>
 }>
 
-function load(file: string): Crd {
-  const crd: Crd = parse(readFileSync(join(ROOT, CRDS, file), 'utf8'))
+function loadCrd(file: string): Crd {
+  const crd: Crd = parse(readFileSync(join(ROOT, CRD_SOURCE_DIRECTORY, file), 'utf8'))
   return crd
 }
 
@@ -500,7 +500,7 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
 ]
 for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
   test(`the ${plural} CRD has the expected names, versions and printer columns`, () => {
-    const { metadata, spec } = load(`${plural}.${group}.yaml`)
+    const { metadata, spec } = loadCrd(`${plural}.${group}.yaml`)
     assert.equal(metadata.name, `${plural}.${group}`)
     assert.deepEqual([spec.group, spec.scope, spec.names['plural']], [group, 'Namespaced', plural])
     assert.deepEqual(Object.keys(spec.names).toSorted(), ['kind', 'listKind', 'plural', 'singular'])
@@ -514,22 +514,22 @@ for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
       const subresources = plural === 'addressreservations' ? undefined : { status: {} }
       assert.deepEqual([version['served'], version['subresources']], [true, subresources])
       assert.equal(version['storage'], version.name === versions.at(-1))
-      assert.deepEqual((version.additionalPrinterColumns ?? []).map(columnText), columns)
+      assert.deepEqual((version.additionalPrinterColumns ?? []).map(formatColumn), columns)
     }
   })
 }
 
-function columnText({ name, jsonPath, type, priority }: Column): string {
+function formatColumn({ name, jsonPath, type, priority }: Column): string {
   return `${name} ${jsonPath} ${type}${priority === 10 ? ' wide' : ''}`
 }
 
 test('the CRD directory contains exactly one file per kind', () => {
   const kinds = COLUMNS.map(([plural, , , group = METALLB]) => `${plural}.${group}.yaml`)
-  assert.deepEqual(readdirSync(join(ROOT, CRDS)), kinds)
+  assert.deepEqual(readdirSync(join(ROOT, CRD_SOURCE_DIRECTORY)), kinds)
 })
 
 test('BGPPeer v1beta1 has a deprecation warning and a conversion webhook', () => {
-  const { spec } = load('bgppeers.metallb.io.yaml')
+  const { spec } = loadCrd('bgppeers.metallb.io.yaml')
   const old = spec.versions.find((version) => version.name === 'v1beta1')
   assert.deepEqual(
     [old?.['deprecated'], old?.['deprecationWarning']],
@@ -578,7 +578,7 @@ const CEL: [plural: string, messages: string[]][] = [
 ]
 test('the CRDs have exactly the expected CEL rules, and none makes enableGracefulRestart immutable', () => {
   const found = COLUMNS.map(([plural, , , group = METALLB]): [string, string[]] => {
-    const text = readFileSync(join(ROOT, CRDS, `${plural}.${group}.yaml`), 'utf8')
+    const text = readFileSync(join(ROOT, CRD_SOURCE_DIRECTORY, `${plural}.${group}.yaml`), 'utf8')
     const messages: string[] = []
     parse(text, (key, value: unknown) => {
       if (key === 'message' && typeof value === 'string') messages.push(value)

@@ -4,17 +4,17 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
-import type { Structural } from '../src/manifests/structural.ts'
+import type { StructuralSchema } from '../src/manifests/structural.ts'
 
 /** Directory of the CRDs, relative to the repository root. */
-export const CRDS = 'deploy/helm/metallb/files/crds'
+export const CRD_SOURCE_DIRECTORY = 'deploy/helm/metallb/files/crds'
 
 export type CrdVersion = Readonly<{
   group: string
   kind: string
   version: string
   storage: boolean
-  schema: Structural
+  schema: StructuralSchema
 }>
 
 type Manifest = Readonly<{
@@ -24,56 +24,57 @@ type Manifest = Readonly<{
     versions: readonly Readonly<{
       name: string
       storage: boolean
-      schema: Readonly<{ openAPIV3Schema: Structural }>
+      schema: Readonly<{ openAPIV3Schema: StructuralSchema }>
     }>[]
   }>
 }>
 
 /** Returns every kind and version of the CRDs, ordered by file name and then as listed in each file. */
 export function readCrds(root: string): CrdVersion[] {
-  const folder = join(root, CRDS)
+  const folder = join(root, CRD_SOURCE_DIRECTORY)
   const files = readdirSync(folder).filter((file) => file.endsWith('.metallb.io.yaml'))
   return files.toSorted().flatMap((file) => {
     const { spec }: Manifest = parse(readFileSync(join(folder, file), 'utf8'))
     return spec.versions.map(({ name, storage, schema }) => {
-      requireKnownWords(schema.openAPIV3Schema, `${file}, ${name}`)
+      assertSupportedKeywords(schema.openAPIV3Schema, `${file}, ${name}`)
       return { group: spec.group, kind: spec.names.kind, version: name, storage, schema: schema.openAPIV3Schema }
     })
   })
 }
 
 /** Schema keywords that offline validation supports. Any other keyword in a CRD would be silently ignored by it. */
-const WORDS = new Set(
+const SUPPORTED_KEYWORDS = new Set(
   'type description properties additionalProperties required items default nullable enum format minimum maximum minItems maxItems minLength maxLength pattern'.split(
     ' ',
   ),
 )
 
-function requireKnownWords(schema: Structural, where: string): void {
-  for (const word of Object.keys(schema)) {
-    if (WORDS.has(word) || word.startsWith('x-kubernetes-')) continue
-    throw new Error(`${where}: offline validation does not know "${word}": teach src/manifests/mismatches.ts first`)
+function assertSupportedKeywords(schema: StructuralSchema, where: string): void {
+  for (const keyword of Object.keys(schema)) {
+    if (SUPPORTED_KEYWORDS.has(keyword) || keyword.startsWith('x-kubernetes-')) continue
+    throw new Error(`${where}: offline validation does not know "${keyword}": teach src/manifests/mismatches.ts first`)
   }
   if (typeof schema.default === 'object') throw new Error(`${where}: only scalar defaults are filled in offline`)
-  for (const [name, field] of Object.entries(schema.properties ?? {})) requireKnownWords(field, `${where}, ${name}`)
-  for (const part of [schema.items, schema.additionalProperties]) if (part) requireKnownWords(part, where)
+  for (const [name, field] of Object.entries(schema.properties ?? {}))
+    assertSupportedKeywords(field, `${where}, ${name}`)
+  for (const part of [schema.items, schema.additionalProperties]) if (part) assertSupportedKeywords(part, where)
 }
 
 /**
  * Returns a copy of a schema without descriptions and `x-kubernetes-` extensions, which offline validation does not
  * use.
  */
-export function bare(schema: unknown): unknown {
-  return JSON.parse(JSON.stringify(schema, dropWords))
+export function stripSchemaAnnotations(schema: unknown): unknown {
+  return JSON.parse(JSON.stringify(schema, dropAnnotationKeys))
 }
 
-function dropWords(key: string, value: unknown): unknown {
-  const word = key === 'description' && typeof value === 'string'
-  return word || key.startsWith('x-kubernetes-') ? undefined : value
+function dropAnnotationKeys(key: string, value: unknown): unknown {
+  const isDescription = key === 'description' && typeof value === 'string'
+  return isDescription || key.startsWith('x-kubernetes-') ? undefined : value
 }
 
-const STRING: Structural = { type: 'string' }
-const LABEL_SELECTOR: Structural = {
+const STRING: StructuralSchema = { type: 'string' }
+const LABEL_SELECTOR: StructuralSchema = {
   type: 'object',
   properties: {
     matchExpressions: {
@@ -93,5 +94,5 @@ const LABEL_SELECTOR: Structural = {
  * copies.
  */
 export function isLabelSelector(schema: unknown): boolean {
-  return typeof schema === 'object' && isDeepStrictEqual(bare(schema), LABEL_SELECTOR)
+  return typeof schema === 'object' && isDeepStrictEqual(stripSchemaAnnotations(schema), LABEL_SELECTOR)
 }

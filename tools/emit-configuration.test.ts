@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCrds } from './crd.ts'
-import { emitConfiguration } from './emit-configuration.ts'
+import { emitConfigurationReference } from './emit-configuration.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const EXAMPLES = 'docs/configuration.yaml'
@@ -35,8 +35,8 @@ const REQUIRED = [
   'clusters[].name',
 ]
 
-const page = emitConfiguration(readCrds(ROOT), readFileSync(join(ROOT, EXAMPLES), 'utf8'))
-const rows = page
+const reference = emitConfigurationReference(readCrds(ROOT), readFileSync(join(ROOT, EXAMPLES), 'utf8'))
+const rows = reference
   .split('\n')
   .filter((line) => /^\| `.* \| .* \| .* \| .* \|$/.test(line))
   .map((line) => line.slice(2, -2).split(' | '))
@@ -58,7 +58,7 @@ test('the configuration reference has an example for every field that users norm
 
 test('the configuration reference documents a default for every optional field', () => {
   const required = rows
-    .filter(([, , initial]) => initial === '*required*')
+    .filter(([, , defaultText]) => defaultText === '*required*')
     .map(([name = '']) => name.replaceAll('`', ''))
   assert.deepEqual(required, REQUIRED)
 })

@@ -5,8 +5,8 @@
  */
 import { parse, stringify } from 'yaml'
 import { isRecord } from '../src/lib/unchecked.ts'
-import type { FieldPath, Structural } from '../src/manifests/structural.ts'
-import { ANNOTATIONS, AROUND_SERVICES, INTRODUCTION } from './configuration-text.ts'
+import type { FieldPath, StructuralSchema } from '../src/manifests/structural.ts'
+import { REFERENCE_INTRODUCTION, SERVICE_AND_NODE_SECTIONS, SERVICE_ANNOTATION_DOCS } from './configuration-text.ts'
 import { type CrdVersion, isLabelSelector } from './crd.ts'
 
 /** Kinds that users create, in the order in which they typically need them. */
@@ -25,19 +25,19 @@ const KINDS = [
 type Example = Readonly<{ title: string; text: string; value: unknown; kind: string }>
 
 /** Renders docs/configuration.md. `examples` is the content of docs/configuration.yaml. */
-export function emitConfiguration(crds: readonly CrdVersion[], examples: string): string {
-  const given = readExamples(examples)
+export function emitConfigurationReference(crds: readonly CrdVersion[], examples: string): string {
+  const parsedExamples = parseExamples(examples)
   const sections = KINDS.map((kind) => {
-    const crd = crds.find((one) => one.kind === kind && one.storage)
+    const crd = crds.find((candidate) => candidate.kind === kind && candidate.storage)
     if (!crd) throw new Error(`there is no CRD of ${kind}`)
-    return sectionOf(crd, given)
+    return renderKindSection(crd, parsedExamples)
   })
-  const services = given.filter(({ kind }) => kind === 'Service')
-  return [INTRODUCTION, ...sections, serviceSection(services)].join('\n')
+  const services = parsedExamples.filter(({ kind }) => kind === 'Service')
+  return [REFERENCE_INTRODUCTION, ...sections, renderServiceSection(services)].join('\n')
 }
 
 /** Parses the documents of the examples file, except the first, which is the file header. */
-function readExamples(file: string): readonly Example[] {
+function parseExamples(file: string): readonly Example[] {
   let last = ''
   return file
     .split(/^---\n/m)
@@ -52,37 +52,39 @@ function readExamples(file: string): readonly Example[] {
     })
 }
 
-function sectionOf({ kind, schema }: CrdVersion, examples: readonly Example[]): string {
-  const own = examples.filter((example) => example.kind === kind)
+function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Example[]): string {
+  const kindExamples = examples.filter((example) => example.kind === kind)
   const spec = schema.properties?.['spec']
-  const rows = fieldsOf(spec, []).map(({ path, field }) => {
-    const { meaning, initial } = splitDefault(field.description ?? '')
-    const example = own.map(({ value }) => valueAt(value, ['spec', ...path])).find((value) => value !== undefined)
-    const shown = fieldsOf(field, path).length > 0 ? 'see below' : code(example)
-    return `| \`${nameOf(path)}\` | ${marked(meaning)} | ${marked(initial)} | ${shown} |`
+  const rows = listFields(spec, []).map(({ path, field }) => {
+    const { description, defaultText } = splitDefault(field.description ?? '')
+    const example = kindExamples
+      .map(({ value }) => getValueAtPath(value, ['spec', ...path]))
+      .find((value) => value !== undefined)
+    const shown = listFields(field, path).length > 0 ? 'see below' : formatInlineYaml(example)
+    return `| \`${formatFieldPath(path)}\` | ${markCodeSpans(description)} | ${markCodeSpans(defaultText)} | ${shown} |`
   })
-  return [`## ${kind}`, schema.description, ...own.map(shownExample), fieldTable(rows)].join('\n\n')
+  return [`## ${kind}`, schema.description, ...kindExamples.map(renderExample), renderFieldTable(rows)].join('\n\n')
 }
 
-const fieldTable = (rows: readonly string[]) =>
+const renderFieldTable = (rows: readonly string[]) =>
   `| field of \`spec\` | meaning | default | example |\n|---|---|---|---|\n${rows.join('\n')}\n`
 
-const shownExample = ({ title, text }: Example) => `${title === '' ? '' : `${title}\n\n`}\`\`\`yaml\n${text}\`\`\``
+const renderExample = ({ title, text }: Example) => `${title === '' ? '' : `${title}\n\n`}\`\`\`yaml\n${text}\`\`\``
 
-type Field = Readonly<{ path: FieldPath; field: Structural }>
+type Field = Readonly<{ path: FieldPath; field: StructuralSchema }>
 
 /** Returns all fields under a schema, except those of label selectors, which are documented once. */
-function fieldsOf(schema: Structural | undefined, path: FieldPath): readonly Field[] {
+function listFields(schema: StructuralSchema | undefined, path: FieldPath): readonly Field[] {
   if (!schema || isLabelSelector(schema)) return []
-  if (schema.items) return fieldsOf(schema.items, [...path, 0])
+  if (schema.items) return listFields(schema.items, [...path, 0])
   return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
-    const own = { path: [...path, name], field }
-    return [own, ...fieldsOf(field, own.path)]
+    const entry = { path: [...path, name], field }
+    return [entry, ...listFields(field, entry.path)]
   })
 }
 
 /** Formats a field path, for example `preferredNodeSelectors[].weight`. */
-function nameOf(path: FieldPath): string {
+function formatFieldPath(path: FieldPath): string {
   return path
     .map((part) => (typeof part === 'number' ? '[]' : `.${part}`))
     .join('')
@@ -90,7 +92,7 @@ function nameOf(path: FieldPath): string {
 }
 
 /** Returns the value at a path, or undefined if there is none. */
-function valueAt(value: unknown, path: FieldPath): unknown {
+function getValueAtPath(value: unknown, path: FieldPath): unknown {
   return path.reduce<unknown>((at, part) => {
     if (typeof part === 'number') return Array.isArray(at) ? at[part] : undefined
     return isRecord(at) ? at[part] : undefined
@@ -98,26 +100,26 @@ function valueAt(value: unknown, path: FieldPath): unknown {
 }
 
 /** Formats a value as single-line YAML in a code span. */
-function code(value: unknown): string {
+function formatInlineYaml(value: unknown): string {
   if (value === undefined) return '–'
   return `\`${stringify(value, { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 }).trimEnd()}\``
 }
 
 /** Wraps the field names and flags in a description in code spans. */
-const marked = (text: string) => text.replaceAll(/(?<!\S)(?:--[a-z-]+|[a-z]+[A-Z]\w+)/g, '`$&`')
+const markCodeSpans = (text: string) => text.replaceAll(/(?<!\S)(?:--[a-z-]+|[a-z]+[A-Z]\w+)/g, '`$&`')
 
 /** Splits off the trailing `Default: …` that descriptions of optional fields include for `kubectl explain`. */
-function splitDefault(description: string): Readonly<{ meaning: string; initial: string }> {
+function splitDefault(description: string): Readonly<{ description: string; defaultText: string }> {
   const [, meaning = description, initial = '*required*'] = /^(.*?) ?Default: (.*?)\.?$/.exec(description) ?? []
-  return { meaning, initial }
+  return { description: meaning, defaultText: initial }
 }
 
-function serviceSection(examples: readonly Example[]): string {
-  const rows = Object.entries(ANNOTATIONS).map(([name, { meaning, initial }]) => {
+function renderServiceSection(examples: readonly Example[]): string {
+  const rows = Object.entries(SERVICE_ANNOTATION_DOCS).map(([name, { description, defaultText }]) => {
     const key = `metallb.io/${name}`
-    const example = examples.map(({ value }) => valueAt(value, ['metadata', 'annotations', key])).find(Boolean)
-    return `| \`${key}\` | ${meaning} | ${initial} | ${code(example)} |`
+    const example = examples.map(({ value }) => getValueAtPath(value, ['metadata', 'annotations', key])).find(Boolean)
+    return `| \`${key}\` | ${description} | ${defaultText} | ${formatInlineYaml(example)} |`
   })
   const table = `| annotation | meaning | without it | example |\n|---|---|---|---|\n${rows.join('\n')}`
-  return ['## Service', table, ...examples.map(shownExample), AROUND_SERVICES].join('\n\n')
+  return ['## Service', table, ...examples.map(renderExample), SERVICE_AND_NODE_SECTIONS].join('\n\n')
 }

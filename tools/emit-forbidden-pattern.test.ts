@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FORBIDDEN_NETWORKS } from '../src/fleet/forbidden-networks.ts'
-import { networksAround } from '../src/fleet/own-networks.ts'
-import { formatIp, type Ip, parseIp, WIDTH } from '../src/lib/ip.ts'
-import { parseCidr, rangeOf } from '../src/lib/prefix.ts'
-import { emitForbiddenPattern } from './emit-forbidden-pattern.ts'
+import { findProtectedNetworks } from '../src/fleet/own-networks.ts'
+import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../src/lib/ip.ts'
+import { cidrToRange, parseCidr } from '../src/lib/prefix.ts'
+import { emitForbiddenAddressPattern } from './emit-forbidden-pattern.ts'
 
-const PATTERN = new RegExp(emitForbiddenPattern())
+const PATTERN = new RegExp(emitForbiddenAddressPattern())
 
 /**
  * The first and last address of each forbidden network, and every address that differs from one of them in a single
@@ -16,12 +16,12 @@ const PATTERN = new RegExp(emitForbiddenPattern())
 const SAMPLES: readonly Ip[] = Object.keys(FORBIDDEN_NETWORKS).flatMap((text) => {
   const cidr = parseCidr(text)
   assert.ok(cidr, text)
-  const { family, first, last } = rangeOf(cidr)
-  const flips = [0n, ...Array.from({ length: WIDTH[family] }, (_, bit) => 1n << BigInt(bit))]
+  const { family, first, last } = cidrToRange(cidr)
+  const flips = [0n, ...Array.from({ length: ADDRESS_BITS[family] }, (_, bit) => 1n << BigInt(bit))]
   return [first, last].flatMap((bits) => flips.map((flip) => ({ family, bits: bits ^ flip })))
 })
 
-function listSpellings(ip: Ip): readonly string[] {
+function listNotations(ip: Ip): readonly string[] {
   const text = formatIp(ip)
   if (ip.family === 'ipv4') {
     const hex = `${(ip.bits >> 16n).toString(16)}:${(ip.bits & 0xffffn).toString(16)}`
@@ -44,11 +44,11 @@ test("the admission policy's pattern forbids the same addresses as the fleet con
   for (const text of SAMPLES.map(formatIp)) {
     const ip = parseIp(text)
     assert.ok(ip)
-    assert.equal(PATTERN.test(text), networksAround(ip, []).length > 0, text)
+    assert.equal(PATTERN.test(text), findProtectedNetworks(ip, []).length > 0, text)
   }
 })
 
 test("the admission policy's pattern matches every notation of a forbidden address", () => {
-  const forbidden = SAMPLES.filter((ip) => networksAround(ip, []).length > 0)
-  for (const text of forbidden.flatMap(listSpellings)) assert.ok(PATTERN.test(text), text)
+  const forbidden = SAMPLES.filter((ip) => findProtectedNetworks(ip, []).length > 0)
+  for (const text of forbidden.flatMap(listNotations)) assert.ok(PATTERN.test(text), text)
 })

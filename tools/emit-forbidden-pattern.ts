@@ -10,7 +10,7 @@ import { type Cidr, parseCidr } from '../src/lib/prefix.ts'
  * Patterns for non-canonical notation: upper case, zones, leading zeros and dotted decimal in IPv6. The controller
  * never writes these (RFC 5952).
  */
-const UNUSUAL_SPELLINGS = ['[^0-9a-f.:]', '(^|[.:])0[0-9a-f]', ':.*[.]']
+const NON_CANONICAL_PATTERNS = ['[^0-9a-f.:]', '(^|[.:])0[0-9a-f]', ':.*[.]']
 
 const NOTATIONS = {
   ipv4: { width: 32, groupBits: 8, radix: 10, separator: '[.]' },
@@ -20,13 +20,13 @@ const NOTATIONS = {
 /**
  * Returns a regular expression, valid in RE2 and JavaScript, that matches every notation of every forbidden IP address.
  */
-export function emitForbiddenPattern(): string {
+export function emitForbiddenAddressPattern(): string {
   const networks = Object.keys(FORBIDDEN_NETWORKS).map((text) => {
     const cidr = parseCidr(text)
     if (!cidr) throw new Error(`${text} in src/fleet/forbidden-networks.ts is not a CIDR; correct it`)
     return matchNetwork(cidr)
   })
-  return [...UNUSUAL_SPELLINGS, `^(${networks.join('|')})`].join('|')
+  return [...NON_CANONICAL_PATTERNS, `^(${networks.join('|')})`].join('|')
 }
 
 function matchNetwork({ family, first, prefixBits }: Cidr): string {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { BLOCKS, type Place } from '../test/cluster/guide-blocks.ts'
-import { fileOf } from '../test/cluster/guide-places.ts'
+import { GUIDE_BLOCKS, type GuideTestLocation } from '../test/cluster/guide-blocks.ts'
+import { findGuideTestFile } from '../test/cluster/guide-places.ts'
 
 /** Guide titles, indexed by the first number of their block IDs. */
 const GUIDES = [
@@ -12,7 +12,7 @@ const GUIDES = [
   'A guide for enterprises: MetalLB with BGP, zones, classes, network policies and monitoring',
 ]
 /** Describes how a code block is tested, keyed by the path prefix of the test file. The first match wins. */
-const TRIED_WITH = {
+const TEST_KIND_BY_PATH_PREFIX = {
   'test/worlds/': 'simulation',
   'test/build/': 'Helm',
   'test/cluster-whole/': 'Pods',
@@ -39,20 +39,20 @@ each guide. The last column links to the tests that show the outcome, and says w
  * Renders docs/dev/guides-tested.md, which lists the test outcome of each code block in five third-party MetalLB
  * guides.
  */
-export function emitGuides(): string {
+export function emitTestedGuidesDoc(): string {
   const guides = GUIDES.map((title, guide) => {
-    const blocks = BLOCKS.filter(([id]) => id.startsWith(`${guide}.`))
-    const rows = blocks.map(([id, what, outcome, ...places]) => {
-      return `| ${id} | ${what} | ${outcome} | ${[...new Set(places.map((place) => linkTo(id, place)))].join(', ')} |`
+    const blocks = GUIDE_BLOCKS.filter(([id]) => id.startsWith(`${guide}.`))
+    const rows = blocks.map(([id, what, outcome, ...testRefs]) => {
+      return `| ${id} | ${what} | ${outcome} | ${[...new Set(testRefs.map((testRef) => formatTestLink(id, testRef)))].join(', ')} |`
     })
     return `## ${title}\n\n| block | what | outcome | tried with |\n|---|---|---|---|\n${rows.join('\n')}\n`
   })
   return [INTRODUCTION, ...guides].join('\n')
 }
 
-function linkTo(id: string, place: Place): string {
-  if (typeof place === 'object' && 'not' in place) return place.not
-  const file = fileOf(id, place) ?? ''
-  const [, name = file] = Object.entries(TRIED_WITH).find(([beginning]) => file.startsWith(beginning)) ?? []
+function formatTestLink(id: string, testRef: GuideTestLocation): string {
+  if (typeof testRef === 'object' && 'not' in testRef) return testRef.not
+  const file = findGuideTestFile(id, testRef) ?? ''
+  const [, name = file] = Object.entries(TEST_KIND_BY_PATH_PREFIX).find(([prefix]) => file.startsWith(prefix)) ?? []
   return `[${name}](../../${file})`
 }

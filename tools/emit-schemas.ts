@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { Structural } from '../src/manifests/structural.ts'
-import { bare, type CrdVersion, isLabelSelector } from './crd.ts'
+import type { StructuralSchema } from '../src/manifests/structural.ts'
+import { type CrdVersion, isLabelSelector, stripSchemaAnnotations } from './crd.ts'
 
 const SELECTOR = 'LABEL_SELECTOR'
 
 /** Renders the CRD schemas as a TypeScript module, so that validation reads no files at run time. */
-export function emitSchemas(crds: readonly CrdVersion[], banner: string): string {
-  const selector = JSON.stringify(bare(firstSelector(crds)))
+export function emitCrdSchemas(crds: readonly CrdVersion[], banner: string): string {
+  const selector = JSON.stringify(stripSchemaAnnotations(findLabelSelector(crds)))
   const groups = Map.groupBy(crds, (crd) => crd.group)
-  const entries = [...groups].map(([group, own]) => `  '${group}': {\n${kindsOf(own)}  },\n`)
+  const entries = [...groups].map(([group, groupCrds]) => `  '${group}': {\n${renderKinds(groupCrds)}  },\n`)
   return `${banner}
 import type { Structural } from './structural.ts'
 
@@ -23,21 +23,25 @@ ${entries.join('')}}
 `
 }
 
-function kindsOf(crds: readonly CrdVersion[]): string {
+function renderKinds(crds: readonly CrdVersion[]): string {
   const kinds = [...Map.groupBy(crds, (crd) => crd.kind)].map(([kind, versions]) => {
-    const schemas = versions.map((crd) => `      ${crd.version}: ${literal(crd.schema)},\n`)
+    const schemas = versions.map((crd) => `      ${crd.version}: ${renderSchemaLiteral(crd.schema)},\n`)
     return `    ${kind}: {\n${schemas.join('')}    },\n`
   })
   return kinds.join('')
 }
 
-function literal(schema: Structural): string {
+function renderSchemaLiteral(schema: StructuralSchema): string {
   const mark = `@${SELECTOR}`
-  const text = JSON.stringify(bare(schema), (_key, part: unknown) => (isLabelSelector(part) ? mark : part), 1)
+  const text = JSON.stringify(
+    stripSchemaAnnotations(schema),
+    (_key, part: unknown) => (isLabelSelector(part) ? mark : part),
+    1,
+  )
   return text.replaceAll(`"${mark}"`, SELECTOR).replaceAll('\n', '\n      ')
 }
 
-function firstSelector(crds: readonly CrdVersion[]): Structural {
+function findLabelSelector(crds: readonly CrdVersion[]): StructuralSchema {
   const pending = crds.map((crd) => crd.schema)
   for (const schema of pending) {
     if (isLabelSelector(schema)) return schema

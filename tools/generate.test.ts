@@ -5,14 +5,14 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { CRDS } from './crd.ts'
+import { CRD_SOURCE_DIRECTORY } from './crd.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const TYPES = 'src/model/resources.generated.ts'
 const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
-const PAGE = 'docs/configuration.md'
+const REFERENCE_DOC = 'docs/configuration.md'
 const PATTERN = 'deploy/helm/metallb/files/forbidden-addresses.generated.txt'
-const GENERATED = [TYPES, SCHEMAS, PAGE, 'docs/dev/guides-tested.md', PATTERN]
+const GENERATED = [TYPES, SCHEMAS, REFERENCE_DOC, 'docs/dev/guides-tested.md', PATTERN]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {
   const argv = [join(ROOT, 'tools/generate.ts'), '--root', root, ...options]
@@ -24,11 +24,11 @@ function generate(root: string, ...options: string[]): { status: number | null; 
  * Creates a temporary checkout that contains only the generator's inputs and outputs, with the BGPPeer CRD modified by
  * `change`.
  */
-function checkout(change: (crd: string) => string): string {
+function createCheckout(change: (crd: string) => string): string {
   const root = mkdtempSync(join(tmpdir(), 'metallb-generate-'))
-  for (const path of [CRDS, 'docs/configuration.yaml', ...GENERATED])
+  for (const path of [CRD_SOURCE_DIRECTORY, 'docs/configuration.yaml', ...GENERATED])
     cpSync(join(ROOT, path), join(root, path), { recursive: true })
-  const crd = join(root, CRDS, 'bgppeers.metallb.io.yaml')
+  const crd = join(root, CRD_SOURCE_DIRECTORY, 'bgppeers.metallb.io.yaml')
   writeFileSync(crd, change(readFileSync(crd, 'utf8')))
   return root
 }
@@ -40,13 +40,13 @@ test('the checked-in generated files are up to date with the CRDs', () => {
 const CHANGES: [name: string, from: string, to: string, stale: string[]][] = [
   ['nothing', 'maximum: 254', 'maximum: 254', []],
   ['a range', 'maximum: 254', 'maximum: 253', [SCHEMAS]],
-  ['a description', 'Whether the peer is asked.', 'Whether we ask the peer.', [TYPES, PAGE]],
-  ['a field', 'ttlSecurityHops:', 'gtsmHops:', [TYPES, SCHEMAS, PAGE]],
+  ['a description', 'Whether the peer is asked.', 'Whether we ask the peer.', [TYPES, REFERENCE_DOC]],
+  ['a field', 'ttlSecurityHops:', 'gtsmHops:', [TYPES, SCHEMAS, REFERENCE_DOC]],
   ['a printer column', 'name: Multi Hops', 'name: Hops', []],
 ]
 for (const [name, from, to, stale] of CHANGES) {
   test(`generate --check reports ${stale.length} stale files after changing ${name} in a CRD, and none after regenerating`, () => {
-    const root = checkout((crd) => {
+    const root = createCheckout((crd) => {
       assert.ok(crd.includes(from))
       return crd.replace(from, to)
     })
@@ -62,7 +62,7 @@ for (const [name, from, to, stale] of CHANGES) {
   })
 }
 
-const REFUSED: [name: string, from: string, to: string, message: RegExp][] = [
+const REJECTED_CASES: [name: string, from: string, to: string, message: RegExp][] = [
   [
     'a schema keyword that offline validation does not support',
     'maximum: 254',
@@ -71,9 +71,9 @@ const REFUSED: [name: string, from: string, to: string, message: RegExp][] = [
   ],
   ['a non-scalar default', 'default: 120s', 'default: {}', /restartTime.*scalar defaults/],
 ]
-for (const [name, from, to, message] of REFUSED) {
+for (const [name, from, to, message] of REJECTED_CASES) {
   test(`generate rejects a CRD with ${name}`, () => {
-    const root = checkout((crd) => crd.replace(from, to))
+    const root = createCheckout((crd) => crd.replace(from, to))
     try {
       const { status, output } = generate(root)
       assert.equal(status, 1)

@@ -10,11 +10,11 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { readCrds } from './crd.ts'
-import { emitConfiguration } from './emit-configuration.ts'
-import { emitForbiddenPattern } from './emit-forbidden-pattern.ts'
-import { emitGuides } from './emit-guides.ts'
-import { emitSchemas } from './emit-schemas.ts'
-import { emitTypes } from './emit-types.ts'
+import { emitConfigurationReference } from './emit-configuration.ts'
+import { emitForbiddenAddressPattern } from './emit-forbidden-pattern.ts'
+import { emitTestedGuidesDoc } from './emit-guides.ts'
+import { emitCrdSchemas } from './emit-schemas.ts'
+import { emitCrdTypes } from './emit-types.ts'
 
 const BANNER = `// SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run \`make generate\`.
@@ -24,11 +24,14 @@ const BANNER = `// SPDX-License-Identifier: Apache-2.0
 function generate(root: string): ReadonlyMap<string, string> {
   const crds = readCrds(root)
   return new Map([
-    ['src/model/resources.generated.ts', emitTypes(crds, BANNER)],
-    ['src/manifests/crd-schemas.generated.ts', emitSchemas(crds, BANNER)],
-    ['docs/configuration.md', emitConfiguration(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8'))],
-    ['docs/dev/guides-tested.md', emitGuides()],
-    ['deploy/helm/metallb/files/forbidden-addresses.generated.txt', `${emitForbiddenPattern()}\n`],
+    ['src/model/resources.generated.ts', emitCrdTypes(crds, BANNER)],
+    ['src/manifests/crd-schemas.generated.ts', emitCrdSchemas(crds, BANNER)],
+    [
+      'docs/configuration.md',
+      emitConfigurationReference(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8')),
+    ],
+    ['docs/dev/guides-tested.md', emitTestedGuidesDoc()],
+    ['deploy/helm/metallb/files/forbidden-addresses.generated.txt', `${emitForbiddenAddressPattern()}\n`],
   ])
 }
 

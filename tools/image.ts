@@ -8,26 +8,26 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
-import { type Layer, Layout, type Program } from './oci.ts'
+import { type ImageRuntimeConfig, type OciLayer, OciLayout } from './oci.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const IMAGES = join(ROOT, 'build/image')
 
 export const VERSION = `v${manifest.version}`
 /** Default image repository, for images that are loaded locally instead of pulled from a registry. */
-export const HERE = 'localhost/metallb-ts'
+export const LOCAL_REPOSITORY = 'localhost/metallb-ts'
 /** Supported image platforms, with their names in `uname -m`, OCI and Node. */
 export const PLATFORMS = [
   { machine: 'x86_64', architecture: 'amd64', node: 'x64' },
   { machine: 'aarch64', architecture: 'arm64', node: 'arm64' },
 ] as const
-export type Platform = (typeof PLATFORMS)[number]
+export type ImagePlatform = (typeof PLATFORMS)[number]
 
 /** Returns the image platform of the current machine. Throws if it is unsupported. */
-export function ownPlatform(): Platform {
-  const own = PLATFORMS.find(({ node }) => node === process.arch)
-  if (!own) throw new Error(`there are no images for ${process.arch}`)
-  return own
+export function getHostPlatform(): ImagePlatform {
+  const platform = PLATFORMS.find(({ node }) => node === process.arch)
+  if (!platform) throw new Error(`there are no images for ${process.arch}`)
+  return platform
 }
 
 const labels = {
@@ -41,25 +41,29 @@ const labels = {
  * that `args` work without a `command`, as in MetalLB. Only the controller runs as non-root; the manifests limit the
  * speaker to NET_RAW and `connections` to NET_ADMIN. `folders` are outputs of tools/image-files, one per layer.
  */
-export const PROGRAMS = {
+export const IMAGE_CONFIGS = {
   controller: { entrypoint: '/controller', user: '65534:65534', labels, folders: ['system', 'metallb'] },
   speaker: { entrypoint: '/speaker', labels, folders: ['system', 'metallb'] },
   connections: { entrypoint: '/connections', labels, folders: ['connections'] },
-} as const satisfies Record<string, Program & { folders: readonly string[] }>
+} as const satisfies Record<string, ImageRuntimeConfig & { folders: readonly string[] }>
 
 /** Collects the image files for an architecture in `directory`, with one subdirectory per layer. */
-export function collectFiles(machine: Platform['machine'], directory: string, ...debug: readonly 'debug'[]): void {
+export function collectImageFiles(
+  machine: ImagePlatform['machine'],
+  directory: string,
+  ...debug: readonly 'debug'[]
+): void {
   const command = [machine, directory, ...debug]
   execFileSync(join(ROOT, 'tools/image-files'), command, { stdio: ['ignore', 'ignore', 'inherit'] })
 }
 
 /** Returns a function that converts subdirectories of `directory` to image layers, packing each only once. */
-export function packer(
-  layout: Layout,
+export function createLayerPacker(
+  layout: OciLayout,
   directory: string,
   compressed: boolean,
-): (folders: readonly string[]) => Layer[] {
-  const packed = new Map<string, Layer>()
+): (folders: readonly string[]) => OciLayer[] {
+  const packed = new Map<string, OciLayer>()
   return (folders) =>
     folders.map((folder) => {
       const layer = packed.get(folder) ?? layout.addLayer(join(directory, folder), compressed)
@@ -69,23 +73,25 @@ export function packer(
 }
 
 function main(debug: readonly 'debug'[]): void {
-  const { machine, architecture } = ownPlatform()
+  const { machine, architecture } = getHostPlatform()
   mkdirSync(IMAGES, { recursive: true })
   const work = mkdtempSync(join(IMAGES, 'work.'))
   try {
-    const layout = new Layout(join(work, 'layout'))
-    collectFiles(machine, work, ...debug)
-    const layersOf = packer(layout, work, false)
-    for (const [name, program] of Object.entries(PROGRAMS)) {
-      for (const kind of ['', ...debug.map((word) => `-${word}`)]) {
+    const layout = new OciLayout(join(work, 'layout'))
+    collectImageFiles(machine, work, ...debug)
+    const getLayers = createLayerPacker(layout, work, false)
+    for (const [name, config] of Object.entries(IMAGE_CONFIGS)) {
+      for (const kind of ['', ...debug.map((variant) => `-${variant}`)]) {
         // `connections` has NET_ADMIN, so it gets no debug tools. It still gets the tag, because `image.tag` applies to
         // all three images.
         const tools = kind && name !== 'connections' ? debug : []
-        const image = layout.addImage(architecture, layersOf([...program.folders, ...tools]), program)
-        layout.archive(image, `${HERE}/${name}:${VERSION}${kind}`, join(IMAGES, `${name}${kind}.tar`))
+        const image = layout.addImage(architecture, getLayers([...config.folders, ...tools]), config)
+        layout.writeArchive(image, `${LOCAL_REPOSITORY}/${name}:${VERSION}${kind}`, join(IMAGES, `${name}${kind}.tar`))
       }
-      const bytes = layersOf(program.folders).reduce((sum, { blob }) => sum + blob.size, 0)
-      process.stdout.write(`${HERE}/${name}:${VERSION}, ${Math.round(bytes / 2 ** 20)} MiB, in build/image/\n`)
+      const bytes = getLayers(config.folders).reduce((sum, { blob }) => sum + blob.size, 0)
+      process.stdout.write(
+        `${LOCAL_REPOSITORY}/${name}:${VERSION}, ${Math.round(bytes / 2 ** 20)} MiB, in build/image/\n`,
+      )
     }
   } finally {
     rmSync(work, { recursive: true })

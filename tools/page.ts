@@ -15,13 +15,13 @@ const SOURCES = join(ROOT, 'src/programs/page')
  * Writes the web UI's HTML file to the location used when running from a checkout, and returns its path. Throws esbuild
  * and file system errors.
  */
-export async function buildPage(): Promise<string> {
+export async function buildWebUi(): Promise<string> {
   const path = join(ROOT, 'build/page.html')
-  const [script, style] = await Promise.all([compact('main.ts'), compact('style.css')])
+  const [script, style] = await Promise.all([bundleAsset('main.ts'), bundleAsset('style.css')])
   const policy = [
     "default-src 'none'",
-    `script-src '${hashOf(script)}'`,
-    `style-src '${hashOf(style)}'`,
+    `script-src '${computeCspHash(script)}'`,
+    `style-src '${computeCspHash(style)}'`,
     "connect-src 'self'",
     'img-src data:',
     "base-uri 'none'",
@@ -35,7 +35,7 @@ export async function buildPage(): Promise<string> {
   return path
 }
 
-async function compact(file: string): Promise<string> {
+async function bundleAsset(file: string): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [join(SOURCES, file)],
     bundle: true,
@@ -52,8 +52,8 @@ async function compact(file: string): Promise<string> {
   return text
 }
 
-function hashOf(text: string): string {
+function computeCspHash(text: string): string {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`
 }
 
-if (import.meta.main) await buildPage()
+if (import.meta.main) await buildWebUi()

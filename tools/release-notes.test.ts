@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { notesOf } from './release-notes.ts'
+import { extractReleaseNotes } from './release-notes.ts'
 
 const CHANGELOG = `# Changelog
 
@@ -26,6 +26,6 @@ const CASES: [string, string, string | undefined][] = [
 ]
 for (const [name, version, notes] of CASES) {
   test(`extractReleaseNotes returns ${notes === undefined ? 'nothing' : 'the notes'} for ${name}`, () => {
-    assert.equal(notesOf(CHANGELOG, version), notes)
+    assert.equal(extractReleaseNotes(CHANGELOG, version), notes)
   })
 }

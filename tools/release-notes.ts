@@ -5,7 +5,7 @@
  * Returns the body of the changelog section for a version, such as `## 1.2.0 - 2027-01-31`, or undefined if it is
  * missing or empty. `Unreleased` is accepted as a version.
  */
-export function notesOf(changelog: string, version: string): string | undefined {
+export function extractReleaseNotes(changelog: string, version: string): string | undefined {
   const sections = changelog.split(/^## /m).slice(1)
   const section = sections.find((text) => text.split(/[\s\]]/, 1)[0]?.replace(/^\[/, '') === version)
   return section?.slice(section.indexOf('\n')).trim() || undefined

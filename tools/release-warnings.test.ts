@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { differentLibraries, newestOf, oldNode } from './release-warnings.ts'
+import { checkLibraryVersions, checkNodeVersion, findNewestVersion } from './release-warnings.ts'
 import type { ImageContents } from './sbom.ts'
 
 test('findNewestVersion compares versions numerically, not alphabetically', () => {
-  assert.equal(newestOf(['24.9.0', '24.22.1', '24.24.0', '24.23.0', '24.3.0']), '24.24.0')
+  assert.equal(findNewestVersion(['24.9.0', '24.22.1', '24.24.0', '24.23.0', '24.3.0']), '24.24.0')
 })
 
 const bin = mkdtempSync(join(tmpdir(), 'metallb-npm-'))
@@ -16,7 +16,7 @@ after(() => rmSync(bin, { recursive: true }))
 process.env['PATH'] = `${bin}:${process.env['PATH']}`
 
 /** Cases with the body of a fake npm script and the expected warning for Node 24.21.0. */
-const ANSWERS: [string, string, RegExp | null][] = [
+const NPM_CASES: [string, string, RegExp | null][] = [
   ['the pinned version is the newest', `echo '["24.21.0", "24.9.0"]'`, null],
   ['the pinned version is the only one', `echo '"24.21.0"'`, null],
   [
@@ -30,10 +30,10 @@ const ANSWERS: [string, string, RegExp | null][] = [
     /^npm does not say whether Node 24\.21\.0 .*: no network$/,
   ],
 ]
-for (const [name, body, warning] of ANSWERS) {
+for (const [name, body, warning] of NPM_CASES) {
   test(`checkNodeVersion returns ${warning ? 'a warning' : 'no warning'} if ${name}`, () => {
     writeFileSync(join(bin, 'npm'), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
-    const warnings = oldNode('24.21.0')
+    const warnings = checkNodeVersion('24.21.0')
     assert.equal(warnings.length, warning ? 1 : 0)
     if (warning) assert.match(warnings.join(''), warning)
   })
@@ -47,11 +47,11 @@ const withLibc = (Version: string): ImageContents => ({
 })
 
 test('checkLibraryVersions returns no warning if all platforms have the same libraries', () => {
-  assert.deepEqual(differentLibraries([withLibc('2.36-9'), withLibc('2.36-9')]), [])
+  assert.deepEqual(checkLibraryVersions([withLibc('2.36-9'), withLibc('2.36-9')]), [])
 })
 
 test('checkLibraryVersions returns one warning with both versions if the libraries differ', () => {
-  const [warning = '', ...others] = differentLibraries([withLibc('2.36-9'), withLibc('2.36-9+deb12u15')])
+  const [warning = '', ...others] = checkLibraryVersions([withLibc('2.36-9'), withLibc('2.36-9+deb12u15')])
   assert.match(warning, /libc6 2\.36-9; libc6 2\.36-9\+deb12u15/)
   assert.deepEqual(others, [])
 })

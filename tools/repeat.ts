@@ -5,38 +5,38 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { outcomeOf, reasonsOf } from './counts.ts'
+import { evaluateStageOutput, extractTestFailures } from './counts.ts'
 
 const RUNS = 20
 const BUSY_PROCESSES = 2
 
-function startBusy(): ChildProcess {
+function startBusyLoop(): ChildProcess {
   return spawn('setpriv', ['--pdeathsig', 'KILL', process.execPath, '-e', 'while (true);'], { stdio: 'ignore' })
 }
 
 /** Runs a test file once. Resolves to the failure details, or undefined if all tests passed. */
-async function failureOf(file: string): Promise<string | undefined> {
+async function runTestFile(file: string): Promise<string | undefined> {
   const child = spawn(process.execPath, ['--test', '--test-reporter=spec', '--test-timeout=300000', file], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   let output = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
   const [code] = await once(child, 'close')
-  const { counts, complaints } = outcomeOf('tests', output, code ?? 1)
-  return counts.failed === 0 ? undefined : [...complaints, ...reasonsOf(output)].join('\n')
+  const { counts, problems } = evaluateStageOutput('tests', output, code ?? 1)
+  return counts.failed === 0 ? undefined : [...problems, ...extractTestFailures(output)].join('\n')
 }
 
 async function repeat(file: string): Promise<boolean> {
   let failures = 0
   for (let run = 1; run <= RUNS; run += 1) {
-    const busy = run % 2 === 0 ? Array.from({ length: BUSY_PROCESSES }, startBusy) : []
+    const busy = run % 2 === 0 ? Array.from({ length: BUSY_PROCESSES }, startBusyLoop) : []
     const startMs = performance.now()
-    const failure = await failureOf(file)
+    const failure = await runTestFile(file)
     for (const child of busy) child.kill('SIGKILL')
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
-    const place = busy.length > 0 ? 'beside busy processes' : 'by itself'
+    const loadLabel = busy.length > 0 ? 'beside busy processes' : 'by itself'
     process.stdout.write(
-      `${file} ${run}/${RUNS} ${place}: ${failure === undefined ? 'passed' : 'FAILED'} in ${seconds} s\n`,
+      `${file} ${run}/${RUNS} ${loadLabel}: ${failure === undefined ? 'passed' : 'FAILED'} in ${seconds} s\n`,
     )
     if (failure === undefined) continue
     failures += 1
@@ -48,6 +48,6 @@ async function repeat(file: string): Promise<boolean> {
 
 const files = process.argv.slice(2)
 if (files.length === 0) process.stderr.write('repeat: name at least one test file\n')
-let isGood = files.length > 0
-for (const file of files) isGood = (await repeat(file)) && isGood
-process.exitCode = isGood ? 0 : 1
+let allPassed = files.length > 0
+for (const file of files) allPassed = (await repeat(file)) && allPassed
+process.exitCode = allPassed ? 0 : 1

@@ -28,26 +28,30 @@ type Component = Readonly<{
 }>
 
 /** Reads the package and OS metadata that tools/image-files wrote into the directory of an image's first layer. */
-export function readContents(architecture: Architecture, system: string): ImageContents {
+export function readImageContents(architecture: Architecture, system: string): ImageContents {
   const status = join(system, 'var/lib/dpkg/status.d')
-  const { ID, VERSION_ID } = fieldsOf(readFileSync(join(system, 'etc/os-release'), 'utf8'), '=')
+  const { ID, VERSION_ID } = parseKeyValues(readFileSync(join(system, 'etc/os-release'), 'utf8'), '=')
   return {
     architecture,
     distribution: `${ID}-${VERSION_ID}`,
     hasNode: existsSync(join(system, 'usr/lib/metallb/node')),
     system: readdirSync(status).map((name) => {
-      const { Package = name, Source = name, Version = '' } = fieldsOf(readFileSync(join(status, name), 'utf8'), ': ')
+      const {
+        Package = name,
+        Source = name,
+        Version = '',
+      } = parseKeyValues(readFileSync(join(status, name), 'utf8'), ': ')
       return { Package, Source, Version }
     }),
   }
 }
 
-function fieldsOf(text: string, separator: string): Readonly<Record<string, string>> {
+function parseKeyValues(text: string, separator: string): Readonly<Record<string, string>> {
   return Object.fromEntries(text.split('\n').map((line) => line.replaceAll('"', '').split(separator, 2)))
 }
 
 /** Builds the CycloneDX SBOM for one image. `name` has no tag. The document has no timestamp, so it is reproducible. */
-export function billOf({
+export function buildSbom({
   name,
   digest,
   contents,
@@ -59,17 +63,23 @@ export function billOf({
     specVersion: '1.6',
     version: 1,
     metadata: { component: { type: 'container', name, version: digest, purl } satisfies Component },
-    components: [...ownComponents(contents), ...systemComponents(contents)],
+    components: [...listProjectComponents(contents), ...listSystemComponents(contents)],
   }
 }
 
-function ownComponents({ hasNode }: ImageContents): Component[] {
+function listProjectComponents({ hasNode }: ImageContents): Component[] {
   const { name, version, dependencies } = manifest
-  const own = { type: 'application', name, version, purl: `pkg:generic/${name}@${version}` } as const
-  return hasNode ? [own, ...Object.entries(dependencies).map((entry) => library('npm', entry)), nodeComponent()] : [own]
+  const project = { type: 'application', name, version, purl: `pkg:generic/${name}@${version}` } as const
+  return hasNode
+    ? [
+        project,
+        ...Object.entries(dependencies).map((entry) => buildLibraryComponent('npm', entry)),
+        buildNodeComponent(),
+      ]
+    : [project]
 }
 
-function library(kind: 'npm' | 'generic', [name, version]: readonly [string, string]): Component {
+function buildLibraryComponent(kind: 'npm' | 'generic', [name, version]: readonly [string, string]): Component {
   return { type: 'library', name, version, purl: `pkg:${kind}/${name}@${version}` }
 }
 
@@ -77,18 +87,20 @@ function library(kind: 'npm' | 'generic', [name, version]: readonly [string, str
  * Describes Node and its bundled libraries, such as OpenSSL, which have separate advisories. This process runs the same
  * Node as the images.
  */
-function nodeComponent(): Component {
+function buildNodeComponent(): Component {
   const { node: version, modules: _abi, napi: _api, ...linked } = process.versions
-  const components = Object.entries(linked).flatMap(([name, its]) => (its ? [library('generic', [name, its])] : []))
+  const components = Object.entries(linked).flatMap(([name, libraryVersion]) =>
+    libraryVersion ? [buildLibraryComponent('generic', [name, libraryVersion])] : [],
+  )
   const cpe = `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`
   return { type: 'application', name: 'node', version, purl: `pkg:generic/node@${version}`, cpe, components }
 }
 
-function systemComponents({ system, distribution, architecture }: ImageContents): Component[] {
+function listSystemComponents({ system, distribution, architecture }: ImageContents): Component[] {
   const [vendor = ''] = distribution.split('-')
   return system.map(({ Package: name, Source, Version: version }) => {
-    const place = `pkg:deb/${vendor}/${encodeURIComponent(name)}@${encodeURIComponent(version)}`
-    const purl = `${place}?arch=${architecture}&distro=${distribution}&upstream=${encodeURIComponent(Source)}`
+    const basePurl = `pkg:deb/${vendor}/${encodeURIComponent(name)}@${encodeURIComponent(version)}`
+    const purl = `${basePurl}?arch=${architecture}&distro=${distribution}&upstream=${encodeURIComponent(Source)}`
     return { type: 'library', name, version, purl }
   })
 }

@@ -12,33 +12,34 @@ const NEEDED = ['npm', 'gcc', 'ip', 'nft', 'mount', 'unshare', 'bird']
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-setup-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-type Machine = Readonly<{ has: readonly string[]; uid: number; aptGet?: string; systemctl?: string }>
+type FakeMachine = Readonly<{ has: readonly string[]; uid: number; aptGet?: string; systemctl?: string }>
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string; calls: string }>
 
 /**
  * Runs tools/setup on a fake machine that has only the given commands. `aptGet` is the body of a stub script, or
  * undefined if apt-get is absent.
  */
-function setup({ has, uid, aptGet, systemctl }: Machine, ...args: readonly string[]): Result {
+function runSetup({ has, uid, aptGet, systemctl }: FakeMachine, ...args: readonly string[]): Result {
   const bin = mkdtempSync(join(scratch, 'bin-'))
   const calls = join(bin, 'calls')
-  const script = (name: string, body: string) => writeFileSync(join(bin, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
+  const writeScript = (name: string, body: string) =>
+    writeFileSync(join(bin, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
   for (const name of ['cat', 'chmod', 'mktemp', 'rm', 'sed', 'tail', 'uname'])
     symlinkSync(`/usr/bin/${name}`, join(bin, name))
-  for (const name of has) script(name, 'exit 0')
-  script('id', `echo ${uid}`)
-  if (aptGet !== undefined) script('apt-get', `echo "$DEBIAN_FRONTEND $*" >>${calls}\n${aptGet}`)
-  if (systemctl !== undefined) script('systemctl', `echo "systemctl $*" >>${calls}\n${systemctl}`)
+  for (const name of has) writeScript(name, 'exit 0')
+  writeScript('id', `echo ${uid}`)
+  if (aptGet !== undefined) writeScript('apt-get', `echo "$DEBIAN_FRONTEND $*" >>${calls}\n${aptGet}`)
+  if (systemctl !== undefined) writeScript('systemctl', `echo "systemctl $*" >>${calls}\n${systemctl}`)
   writeFileSync(calls, '')
   const env = { PATH: bin, METALLB_SETUP_POLICY: join(bin, 'policy') }
   const { status, stdout, stderr } = spawnSync('/bin/sh', [SETUP, ...args], { env, encoding: 'utf8' })
   return { status, stdout, stderr, calls: readFileSync(calls, 'utf8') }
 }
 
-const without = (name: string) => NEEDED.filter((other) => other !== name)
+const listToolsExcept = (name: string) => NEEDED.filter((other) => other !== name)
 const INSTALL = 'noninteractive install -y --no-install-recommends nftables\n'
 
-const CASES: [string, Machine, Result][] = [
+const CASES: [string, FakeMachine, Result][] = [
   [
     'tools/setup does nothing if all tools are installed',
     { has: NEEDED, uid: 1000 },
@@ -46,17 +47,21 @@ const CASES: [string, Machine, Result][] = [
   ],
   [
     'tools/setup prints the install command for a non-root user',
-    { has: without('nft'), uid: 1000, aptGet: 'exit 0' },
+    { has: listToolsExcept('nft'), uid: 1000, aptGet: 'exit 0' },
     { status: 1, stdout: '', stderr: 'setup: please run: sudo apt-get install nftables\n', calls: '' },
   ],
   [
     'tools/setup installs missing packages as root without an unnecessary apt-get update',
-    { has: without('nft'), uid: 0, aptGet: 'exit 0' },
+    { has: listToolsExcept('nft'), uid: 0, aptGet: 'exit 0' },
     { status: 0, stdout: 'setup: installing nftables\n', stderr: '', calls: INSTALL },
   ],
   [
     'tools/setup runs apt-get update and retries if the package lists are missing or stale',
-    { has: without('nft'), uid: 0, aptGet: 'case "$*" in *update*) : >"$0.updated";; *) [ -e "$0.updated" ];; esac' },
+    {
+      has: listToolsExcept('nft'),
+      uid: 0,
+      aptGet: 'case "$*" in *update*) : >"$0.updated";; *) [ -e "$0.updated" ];; esac',
+    },
     {
       status: 0,
       stdout: 'setup: installing nftables\n',
@@ -66,7 +71,7 @@ const CASES: [string, Machine, Result][] = [
   ],
   [
     'tools/setup shows the output of apt-get if the installation fails',
-    { has: without('nft'), uid: 0, aptGet: 'echo E: no network; exit 100' },
+    { has: listToolsExcept('nft'), uid: 0, aptGet: 'echo E: no network; exit 100' },
     {
       status: 1,
       stdout: 'setup: installing nftables\n',
@@ -76,7 +81,7 @@ const CASES: [string, Machine, Result][] = [
   ],
   [
     'tools/setup lists the Debian package names on a system without apt-get',
-    { has: without('nft'), uid: 0 },
+    { has: listToolsExcept('nft'), uid: 0 },
     {
       status: 1,
       stdout: '',
@@ -86,12 +91,12 @@ const CASES: [string, Machine, Result][] = [
   ],
 ]
 for (const [name, machine, expected] of CASES) {
-  test(name, () => assert.deepEqual(setup(machine, 'demo'), expected))
+  test(name, () => assert.deepEqual(runSetup(machine, 'demo'), expected))
 }
 
 test('tools/setup requires test-only packages only for the test target', () => {
-  assert.equal(setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'demo').status, 0)
-  const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
+  assert.equal(runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'demo').status, 0)
+  const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
   // Some packages are optional in the pattern, because their files may already exist on this machine.
   const cluster = 'util-linux openssl binutils containerd runc conntrack( containernetworking-plugins)?'
   const images = 'binutils iputils-ping netcat-openbsd tcpdump'
@@ -107,9 +112,12 @@ test('tools/setup requires test-only packages only for the test target', () => {
 })
 
 test('tools/setup prevents installed routers and servers from starting, without affecting other services', () => {
-  const asks =
+  const policyProbe =
     'for name in frr nginx.service cron; do "${0%apt-get}policy" "$name" start; echo "$name $?" >>"${0%apt-get}calls"; done'
-  const { status, calls } = setup({ has: without('bird'), uid: 0, aptGet: asks, systemctl: 'exit 1' }, 'test')
+  const { status, calls } = runSetup(
+    { has: listToolsExcept('bird'), uid: 0, aptGet: policyProbe, systemctl: 'exit 1' },
+    'test',
+  )
   assert.equal(status, 0)
   assert.match(
     calls,
@@ -119,22 +127,22 @@ test('tools/setup prevents installed routers and servers from starting, without 
 
 test('tools/setup leaves system services alone if it installs no router', () => {
   const aptGet = 'if [ -e "${0%apt-get}policy" ]; then exit 1; fi'
-  const { status, calls } = setup({ has: without('nft'), uid: 0, aptGet, systemctl: 'exit 0' }, 'demo')
+  const { status, calls } = runSetup({ has: listToolsExcept('nft'), uid: 0, aptGet, systemctl: 'exit 0' }, 'demo')
   assert.deepEqual({ status, calls }, { status: 0, calls: INSTALL })
 })
 
 test("tools/setup requires only the debug image's packages for the image-debug target", () => {
-  const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'image-debug')
+  const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'image-debug')
   assert.equal(stderr, 'setup: please run: sudo apt-get install binutils iputils-ping netcat-openbsd tcpdump\n')
 })
 
 test('tools/setup requires the cluster packages, but not test-only ones, for the cluster target', () => {
-  const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'cluster')
+  const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'cluster')
   assert.match(stderr, /apt-get install util-linux openssl binutils containerd runc/)
   assert.doesNotMatch(stderr, /clang/)
 })
 
 test('tools/setup lists all missing packages in one message', () => {
-  const { stderr } = setup({ has: ['npm'], uid: 1000, aptGet: '' }, 'demo')
+  const { stderr } = runSetup({ has: ['npm'], uid: 1000, aptGet: '' }, 'demo')
   assert.match(stderr, /gcc iproute2 nftables mount util-linux bird2/)
 })

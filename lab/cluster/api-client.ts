@@ -4,13 +4,13 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { Agent, request } from 'node:https'
 import { createInterface } from 'node:readline'
-import { Fault } from '../../src/lib/fault.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
 
-export type Refused = Fault<{ code: 'refused'; status: number }>
+export type ApiStatusError = OperationalError<{ code: 'refused'; status: number }>
 
-export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-export type Content = Readonly<{ body: unknown; type?: string }>
-export type Answer = Readonly<{ status: number; body: unknown }>
+export type HttpMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+export type RequestContent = Readonly<{ body: unknown; type?: string }>
+export type ApiResponse = Readonly<{ status: number; body: unknown }>
 
 /** A Kubernetes object with typed metadata and otherwise unstructured content. */
 export type Manifest = Readonly<{
@@ -27,30 +27,30 @@ export type Manifest = Readonly<{
   [section: string]: unknown
 }>
 
-export type List = Readonly<{ metadata: { resourceVersion: string }; items: Manifest[] }>
+export type ManifestList = Readonly<{ metadata: { resourceVersion: string }; items: Manifest[] }>
 
 export type WatchEvent = Readonly<{ type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'ERROR'; object: Manifest }>
 
-const CONNECTIONS = 16
+const MAX_CONNECTIONS = 16
 
 export class ApiClient {
   readonly #url: string
   readonly #token: string
   readonly #agent: Agent
-  readonly #plurals = new Map<string, Promise<Map<string, { name: string; namespaced: boolean }>>>()
+  readonly #discoveryCache = new Map<string, Promise<Map<string, { name: string; namespaced: boolean }>>>()
 
   constructor({ url, ca, token }: { url: string; ca: Buffer; token: string }) {
     this.#url = url
     this.#token = token
-    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: CONNECTIONS })
+    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: MAX_CONNECTIONS })
   }
 
   /**
    * Sends a request and returns the status and parsed body for any status code. Network errors from node:https are
    * thrown.
    */
-  async send(method: Method, path: string, content?: Content): Promise<Answer> {
-    const { status, text, isJson } = await this.#exchange(method, path, content)
+  async send(method: HttpMethod, path: string, content?: RequestContent): Promise<ApiResponse> {
+    const { status, text, isJson } = await this.#roundTrip(method, path, content)
     const body: unknown = isJson ? JSON.parse(text) : text
     return { status, body }
   }
@@ -59,8 +59,8 @@ export class ApiClient {
    * Sends a request and returns the response object. Throws an `ApiStatusError` with the server's message unless the
    * status is 2xx.
    */
-  async request(method: Method, path: string, content?: Content): Promise<Manifest> {
-    const object: Manifest = JSON.parse(await this.#accepted(method, path, content))
+  async request(method: HttpMethod, path: string, content?: RequestContent): Promise<Manifest> {
+    const object: Manifest = JSON.parse(await this.#requestText(method, path, content))
     return object
   }
 
@@ -69,8 +69,8 @@ export class ApiClient {
   }
 
   /** Lists a collection. The returned items have no `kind`. */
-  async list(path: string): Promise<List> {
-    const list: List = JSON.parse(await this.#accepted('GET', path))
+  async list(path: string): Promise<ManifestList> {
+    const list: ManifestList = JSON.parse(await this.#requestText('GET', path))
     return list
   }
 
@@ -78,33 +78,34 @@ export class ApiClient {
    * Creates or updates an object with server-side apply. `query` may contain `dryRun=All` or `fieldValidation=Strict`.
    */
   async apply(object: Manifest, query = ''): Promise<Manifest> {
-    const path = `${await this.pathOf(object)}?fieldManager=lab&force=true${query === '' ? '' : `&${query}`}`
+    const path = `${await this.resolvePath(object)}?fieldManager=lab&force=true${query === '' ? '' : `&${query}`}`
     return await this.request('PATCH', path, { body: object, type: 'application/apply-patch+yaml' })
   }
 
   async create(object: Manifest, query = ''): Promise<Manifest> {
-    const collection = (await this.pathOf(object)).replace(/\/[^/]*$/, '')
+    const collection = (await this.resolvePath(object)).replace(/\/[^/]*$/, '')
     return await this.request('POST', query === '' ? collection : `${collection}?${query}`, { body: object })
   }
 
   /** Applies a JSON merge patch to the status subresource. */
   async patchStatus(object: Manifest, status: unknown): Promise<Manifest> {
     const content = { body: { status }, type: 'application/merge-patch+json' }
-    return await this.request('PATCH', `${await this.pathOf(object)}/status`, content)
+    return await this.request('PATCH', `${await this.resolvePath(object)}/status`, content)
   }
 
   async delete(object: Manifest): Promise<void> {
-    await this.request('DELETE', await this.pathOf(object))
+    await this.request('DELETE', await this.resolvePath(object))
   }
 
   /** Yields watch events after `resourceVersion` until the signal aborts or the server closes the watch. */
   async *watch(path: string, resourceVersion: string, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${resourceVersion}`
-    const response = await this.#open('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`)
+    const response = await this.#startRequest('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`)
     const end = () => response.destroy()
     signal.addEventListener('abort', end)
     try {
-      if (response.statusCode !== 200) throw new Fault({ code: 'refused', status: response.statusCode ?? 0 }, path)
+      if (response.statusCode !== 200)
+        throw new OperationalError({ code: 'refused', status: response.statusCode ?? 0 }, path)
       const lines = createInterface({ input: response })
       // A broken connection also ends the watch normally.
       for (const event of ['error', 'close']) response.on(event, () => lines.close())
@@ -116,38 +117,39 @@ export class ApiClient {
   }
 
   /** Returns the REST path of an object, using API discovery. */
-  async pathOf({ apiVersion, kind, metadata }: Manifest): Promise<string> {
+  async resolvePath({ apiVersion, kind, metadata }: Manifest): Promise<string> {
     const root = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
     let resource = (await this.#discover(root)).get(kind)
     if (!resource) {
-      this.#plurals.delete(root) // A CRD may have been installed since discovery was cached.
+      this.#discoveryCache.delete(root) // A CRD may have been installed since discovery was cached.
       resource = (await this.#discover(root)).get(kind)
     }
-    if (!resource) throw new Fault({ code: 'refused', status: 404 }, `the API server has no ${kind} of ${apiVersion}`)
-    const within = resource.namespaced ? `/namespaces/${metadata.namespace ?? 'default'}` : ''
-    return `${root}${within}/${resource.name}/${metadata.name}`
+    if (!resource)
+      throw new OperationalError({ code: 'refused', status: 404 }, `the API server has no ${kind} of ${apiVersion}`)
+    const namespacePath = resource.namespaced ? `/namespaces/${metadata.namespace ?? 'default'}` : ''
+    return `${root}${namespacePath}/${resource.name}/${metadata.name}`
   }
 
   close(): void {
     this.#agent.destroy()
   }
 
-  async #accepted(method: Method, path: string, content?: Content): Promise<string> {
-    const { status, text, isJson } = await this.#exchange(method, path, content)
+  async #requestText(method: HttpMethod, path: string, content?: RequestContent): Promise<string> {
+    const { status, text, isJson } = await this.#roundTrip(method, path, content)
     if (status >= 200 && status < 300) return text
-    const answer: { message?: string } = isJson ? JSON.parse(text) : { message: text }
-    throw new Fault({ code: 'refused', status }, `${method} ${path}: ${status} ${answer.message}`)
+    const errorBody: { message?: string } = isJson ? JSON.parse(text) : { message: text }
+    throw new OperationalError({ code: 'refused', status }, `${method} ${path}: ${status} ${errorBody.message}`)
   }
 
-  async #exchange(method: Method, path: string, content?: Content) {
-    const response = await this.#open(method, path, content)
+  async #roundTrip(method: HttpMethod, path: string, content?: RequestContent) {
+    const response = await this.#startRequest(method, path, content)
     const chunks: Buffer[] = []
     for await (const chunk of response) chunks.push(chunk)
     const isJson = response.headers['content-type']?.startsWith('application/json') ?? false
     return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString(), isJson }
   }
 
-  async #open(method: Method, path: string, content?: Content): Promise<IncomingMessage> {
+  async #startRequest(method: HttpMethod, path: string, content?: RequestContent): Promise<IncomingMessage> {
     const headers: Record<string, string> = { Authorization: `Bearer ${this.#token}`, Accept: 'application/json' }
     const body = content === undefined ? undefined : JSON.stringify(content.body)
     if (body !== undefined) {
@@ -161,16 +163,16 @@ export class ApiClient {
   }
 
   async #discover(root: string): Promise<Map<string, { name: string; namespaced: boolean }>> {
-    const known = this.#plurals.get(root) ?? this.#resourcesOf(root)
-    this.#plurals.set(root, known)
-    return await known
+    const cached = this.#discoveryCache.get(root) ?? this.#fetchResources(root)
+    this.#discoveryCache.set(root, cached)
+    return await cached
   }
 
-  async #resourcesOf(root: string): Promise<Map<string, { name: string; namespaced: boolean }>> {
-    const { status, text } = await this.#exchange('GET', root)
-    const { resources }: { resources: Listed[] } = status === 200 ? JSON.parse(text) : { resources: [] }
-    return new Map(resources.filter(({ name }) => !name.includes('/')).map((listed) => [listed.kind, listed]))
+  async #fetchResources(root: string): Promise<Map<string, { name: string; namespaced: boolean }>> {
+    const { status, text } = await this.#roundTrip('GET', root)
+    const { resources }: { resources: ApiResource[] } = status === 200 ? JSON.parse(text) : { resources: [] }
+    return new Map(resources.filter(({ name }) => !name.includes('/')).map((resource) => [resource.kind, resource]))
   }
 }
 
-type Listed = Readonly<{ name: string; kind: string; namespaced: boolean }>
+type ApiResource = Readonly<{ name: string; kind: string; namespaced: boolean }>

@@ -8,14 +8,22 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { notObserved } from '../wait.ts'
+import { createExpectationError } from '../wait.ts'
 import { ApiClient } from './api-client.ts'
-import { type AuditEvent, parseAudit, writeAuditPolicy } from './audit.ts'
-import { Child } from './child.ts'
-import { componentDirectory } from './components.ts'
-import { ADMIN, admin, makeCertificates, serviceAccount, tokenFile, type User, writeKubeconfig } from './credentials.ts'
-import { compact } from './etcd.ts'
-import { scratchDirectory } from './scratch.ts'
+import { type AuditEvent, readAuditLog, writeAuditPolicy } from './audit.ts'
+import { ManagedChildProcess } from './child.ts'
+import { ensureKubernetesBinaries } from './components.ts'
+import {
+  ADMIN_USER,
+  type ApiServerUser,
+  createAdminUser,
+  createServiceAccountUser,
+  generateCertificates,
+  renderTokenFile,
+  writeKubeconfig,
+} from './credentials.ts'
+import { compactEtcdHistory } from './etcd.ts'
+import { createScratchDirectory } from './scratch.ts'
 
 type Flags = Readonly<Record<string, string>>
 
@@ -25,7 +33,7 @@ export type ApiServerOptions = Readonly<{
   /**
    * Users in addition to the administrator. Defaults to the controller and speaker service accounts of metallb-system.
    */
-  users?: readonly User[]
+  users?: readonly ApiServerUser[]
   /** Listen address. Defaults to a loopback address unique to this process. */
   address?: string
   /** Additional or overriding kube-apiserver flags, without leading dashes. */
@@ -33,33 +41,36 @@ export type ApiServerOptions = Readonly<{
   /** Whether to write an audit log. Defaults to true. */
   audit?: boolean
   /** Command prefix for etcd and kube-apiserver, such as `ip netns exec …`. */
-  within?: readonly string[]
+  wrapperCommand?: readonly string[]
 }>
 
 /** Allows for a busy machine. Startup takes 3 s on an idle one. */
-const READY_MS = 60_000
-const POLL_MS = 25
+const READY_TIMEOUT_MS = 60_000
+const POLL_INTERVAL_MS = 25
 /**
  * Delays Go's garbage collection until new allocations are four times the live heap, which cuts startup CPU time by a
  * quarter.
  */
-const LESS_COLLECTING = 'GOGC=400'
+const GOGC_ENV = 'GOGC=400'
 const PORT = 6443
-let servers = 0
+let serverCount = 0
 
 /**
  * Starts etcd and kube-apiserver and resolves once the API server is ready. Throws with their log tails if startup
  * fails.
  */
 export async function startApiServer(options: ApiServerOptions = {}): Promise<ApiServer> {
-  const directory = options.directory ?? scratchDirectory('api-server')
-  const { address = ownAddress(), within = [] } = options
-  const components = await componentDirectory()
-  const users = [admin(), ...(options.users ?? [serviceAccount('controller'), serviceAccount('speaker')])]
-  const certificates = await makeCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])])
+  const directory = options.directory ?? createScratchDirectory('api-server')
+  const { address = deriveLoopbackAddress(), wrapperCommand = [] } = options
+  const components = await ensureKubernetesBinaries()
+  const users = [
+    createAdminUser(),
+    ...(options.users ?? [createServiceAccountUser('controller'), createServiceAccountUser('speaker')]),
+  ]
+  const certificates = await generateCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])])
   const files = { tokens: join(directory, 'tokens.csv'), audit: join(directory, 'audit.log') }
-  writeFileSync(files.tokens, tokenFile(users), { mode: 0o600 })
-  const offset = servers++ // Servers of the same process share an address, so they need different ports.
+  writeFileSync(files.tokens, renderTokenFile(users), { mode: 0o600 })
+  const offset = serverCount++ // Servers of the same process share an address, so they need different ports.
   const url = `https://${address}:${PORT + offset}`
   const etcdUrl = `http://${address.startsWith('127.') ? address : '127.0.0.1'}:${2379 + 2 * offset}`
   const flags = {
@@ -78,7 +89,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
     'service-account-signing-key-file': certificates.serviceAccountKeyFile,
     'disable-admission-plugins': 'ServiceAccount',
     'service-cluster-ip-range': '10.96.0.0/12,fd00:96::/108',
-    ...(options.audit === false ? {} : auditFlags(directory, files.audit)),
+    ...(options.audit === false ? {} : buildAuditFlags(directory, files.audit)),
     ...options.flags,
   }
   const server = new ApiServer({
@@ -89,8 +100,8 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
     auditFile: files.audit,
     caFile: certificates.certFile,
     serviceAccountKeyFile: certificates.serviceAccountKeyFile,
-    etcd: [...within, join(components, 'etcd'), ...written(etcdFlags(directory, etcdUrl))],
-    command: [...within, 'env', LESS_COLLECTING, join(components, 'kube-apiserver'), ...written(flags)],
+    etcd: [...wrapperCommand, join(components, 'etcd'), ...formatFlags(buildEtcdFlags(directory, etcdUrl))],
+    command: [...wrapperCommand, 'env', GOGC_ENV, join(components, 'kube-apiserver'), ...formatFlags(flags)],
     kubectl: join(components, 'kubectl'),
   })
   try {
@@ -102,11 +113,11 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
   return server
 }
 
-type Plan = Readonly<{
+type ApiServerConfig = Readonly<{
   directory: string
   url: string
   etcdUrl: string
-  users: readonly User[]
+  users: readonly ApiServerUser[]
   caFile: string
   serviceAccountKeyFile: string
   auditFile: string
@@ -130,21 +141,21 @@ export class ApiServer {
   readonly serviceAccountKeyFile: string
   /** API client authenticated as the administrator. */
   readonly client: ApiClient
-  readonly #plan: Plan
-  #etcd: Child | undefined
-  #server: Child | undefined
+  readonly #config: ApiServerConfig
+  #etcd: ManagedChildProcess | undefined
+  #server: ManagedChildProcess | undefined
 
-  constructor(plan: Plan) {
-    this.#plan = plan
-    this.url = plan.url
-    this.directory = plan.directory
-    this.caFile = plan.caFile
-    this.kubectl = plan.kubectl
-    this.etcdUrl = plan.etcdUrl
-    this.serviceAccountKeyFile = plan.serviceAccountKeyFile
-    this.adminToken = this.#user(ADMIN).token
-    this.kubeconfig = this.#kubeconfigOf(ADMIN)
-    this.client = this.clientFor(ADMIN)
+  constructor(config: ApiServerConfig) {
+    this.#config = config
+    this.url = config.url
+    this.directory = config.directory
+    this.caFile = config.caFile
+    this.kubectl = config.kubectl
+    this.etcdUrl = config.etcdUrl
+    this.serviceAccountKeyFile = config.serviceAccountKeyFile
+    this.adminToken = this.#getUser(ADMIN_USER).token
+    this.kubeconfig = this.#writeUserKubeconfig(ADMIN_USER)
+    this.client = this.createClient(ADMIN_USER)
   }
 
   /** Process ID of kube-apiserver. */
@@ -153,39 +164,40 @@ export class ApiServer {
   }
 
   /** Writes a kubeconfig for a service account and returns its path. Throws if the account is not in `users`. */
-  kubeconfigFor(name: string, namespace?: string): string {
-    return this.#kubeconfigOf(serviceAccount(name, namespace).name)
+  createKubeconfig(name: string, namespace?: string): string {
+    return this.#writeUserKubeconfig(createServiceAccountUser(name, namespace).name)
   }
 
   /** Returns the bearer token of a service account. Throws if the account is not in `users`. */
-  tokenFor(name: string, namespace?: string): string {
-    return this.#user(serviceAccount(name, namespace).name).token
+  getToken(name: string, namespace?: string): string {
+    return this.#getUser(createServiceAccountUser(name, namespace).name).token
   }
 
   /** Returns an API client authenticated as the user with the given full name. */
-  clientFor(userName: string): ApiClient {
-    const { token } = this.#user(userName)
+  createClient(userName: string): ApiClient {
+    const { token } = this.#getUser(userName)
     return new ApiClient({ url: this.url, ca: readFileSync(this.caFile), token })
   }
 
   /** Starts etcd and kube-apiserver if they are not running, and waits until the API server is ready. */
   async start(): Promise<void> {
-    const { directory, etcd, command } = this.#plan
-    if (!this.#etcd || this.#etcd.hasEnded) this.#etcd = new Child('etcd', etcd, join(directory, 'etcd.log'))
-    if (!this.#server || this.#server.hasEnded) {
-      this.#server = new Child('kube-apiserver', command, join(directory, 'kube-apiserver.log'))
+    const { directory, etcd, command } = this.#config
+    if (!this.#etcd || this.#etcd.hasExited)
+      this.#etcd = new ManagedChildProcess('etcd', etcd, join(directory, 'etcd.log'))
+    if (!this.#server || this.#server.hasExited) {
+      this.#server = new ManagedChildProcess('kube-apiserver', command, join(directory, 'kube-apiserver.log'))
     }
     const [store, server] = [this.#etcd, this.#server]
-    for (const end = performance.now() + READY_MS; !(await this.#isReady()); await sleep(POLL_MS)) {
-      if (!server.hasEnded && !store.hasEnded && performance.now() < end) continue
-      const state = server.hasEnded || store.hasEnded ? 'ended before it was ready' : 'is not ready'
-      throw notObserved(`the API server ${state}\n${store.lastWords()}\n${server.lastWords()}`)
+    for (const end = performance.now() + READY_TIMEOUT_MS; !(await this.#isReady()); await sleep(POLL_INTERVAL_MS)) {
+      if (!server.hasExited && !store.hasExited && performance.now() < end) continue
+      const state = server.hasExited || store.hasExited ? 'ended before it was ready' : 'is not ready'
+      throw createExpectationError(`the API server ${state}\n${store.formatLogTail()}\n${server.formatLogTail()}`)
     }
   }
 
   /** Kills kube-apiserver to simulate a crash. etcd keeps running. */
   async kill(): Promise<void> {
-    await this.#server?.end('SIGKILL')
+    await this.#server?.terminate('SIGKILL')
   }
 
   /** Kills and restarts kube-apiserver with the same address and etcd, and waits until it is ready. */
@@ -208,7 +220,7 @@ export class ApiServer {
    * with 410 only after `restart()`.
    */
   async compactEtcd(): Promise<void> {
-    await compact(this.etcdUrl)
+    await compactEtcdHistory(this.etcdUrl)
   }
 
   /**
@@ -216,16 +228,16 @@ export class ApiServer {
    * afterwards.
    */
   async backUp(): Promise<void> {
-    await this.#end()
-    cpSync(dataOf(this.directory), backupOf(this.directory), { recursive: true })
+    await this.#killAll()
+    cpSync(getEtcdDataDir(this.directory), getEtcdBackupDir(this.directory), { recursive: true })
     await this.start()
   }
 
   /** Restores the etcd data saved by `backUp`, including resource versions, and restarts etcd and kube-apiserver. */
   async restore(): Promise<void> {
-    await this.#end()
-    rmSync(dataOf(this.directory), { recursive: true })
-    cpSync(backupOf(this.directory), dataOf(this.directory), { recursive: true })
+    await this.#killAll()
+    rmSync(getEtcdDataDir(this.directory), { recursive: true })
+    cpSync(getEtcdBackupDir(this.directory), getEtcdDataDir(this.directory), { recursive: true })
     await this.start()
   }
 
@@ -233,18 +245,18 @@ export class ApiServer {
    * Returns the audit events so far, in order. A request that is still open, such as a watch, has the stage
    * `ResponseStarted`.
    */
-  auditEvents(): AuditEvent[] {
-    return parseAudit(this.#plan.auditFile)
+  readAuditEvents(): AuditEvent[] {
+    return readAuditLog(this.#config.auditFile)
   }
 
   /** Kills etcd and kube-apiserver. Their files remain until this process exits. */
   async stop(): Promise<void> {
     this.client.close()
-    await this.#end()
+    await this.#killAll()
   }
 
-  async #end(): Promise<void> {
-    await Promise.all([this.#server?.end('SIGKILL'), this.#etcd?.end('SIGKILL')])
+  async #killAll(): Promise<void> {
+    await Promise.all([this.#server?.terminate('SIGKILL'), this.#etcd?.terminate('SIGKILL')])
   }
 
   async #isReady(): Promise<boolean> {
@@ -256,27 +268,27 @@ export class ApiServer {
     }
   }
 
-  #user(userName: string): User {
-    const user = this.#plan.users.find(({ name }) => name === userName)
+  #getUser(userName: string): ApiServerUser {
+    const user = this.#config.users.find(({ name }) => name === userName)
     if (!user) throw new Error(`the API server was started without the user ${userName}`)
     return user
   }
 
-  #kubeconfigOf(userName: string): string {
-    const user = this.#user(userName)
+  #writeUserKubeconfig(userName: string): string {
+    const user = this.#getUser(userName)
     const file = join(this.directory, `${userName.replaceAll(':', '-')}.kubeconfig`)
     writeKubeconfig(file, { url: this.url, caFile: this.caFile, user })
     return file
   }
 }
 
-const dataOf = (directory: string) => join(directory, 'etcd')
-const backupOf = (directory: string) => join(directory, 'etcd-backup')
+const getEtcdDataDir = (directory: string) => join(directory, 'etcd')
+const getEtcdBackupDir = (directory: string) => join(directory, 'etcd-backup')
 
-function etcdFlags(directory: string, url: string): Flags {
+function buildEtcdFlags(directory: string, url: string): Flags {
   const peer = url.replace(/\d+$/, (port) => String(Number(port) + 1))
   return {
-    'data-dir': dataOf(directory),
+    'data-dir': getEtcdDataDir(directory),
     'unsafe-no-fsync': 'true',
     'log-level': 'warn',
     'listen-client-urls': url,
@@ -287,19 +299,19 @@ function etcdFlags(directory: string, url: string): Flags {
   }
 }
 
-function auditFlags(directory: string, log: string): Flags {
+function buildAuditFlags(directory: string, log: string): Flags {
   const policy = join(directory, 'audit-policy.yaml')
   writeAuditPolicy(policy)
   const megabytes = '4000' // Large enough to prevent log rotation.
   return { 'audit-policy-file': policy, 'audit-log-path': log, 'audit-log-maxsize': megabytes }
 }
 
-function written(flags: Flags): string[] {
+function formatFlags(flags: Flags): string[] {
   return Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
 }
 
 /** Returns an address in 127.0.0.0/8 derived from the PID, so that concurrent runs never compete for a port. */
-function ownAddress(): string {
+function deriveLoopbackAddress(): string {
   const { pid } = process
   return `127.${64 + ((pid >> 16) & 63)}.${(pid >> 8) & 255}.${pid & 255}`
 }

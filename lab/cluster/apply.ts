@@ -4,16 +4,16 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import type { ApiClient, Manifest } from './api-client.ts'
-import { fieldAt } from './field.ts'
-import { listed, observed } from './observe.ts'
+import { getNestedField } from './field.ts'
+import { listWithRetry, waitForObject } from './observe.ts'
 
 /** Directory that contains this project's ten CRDs. */
-export const CRDS = join(import.meta.dirname, '../../deploy/helm/metallb/files/crds')
-const INSTALLATION = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
-const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
-const AT_ONCE = 8
+export const CRD_DIRECTORY = join(import.meta.dirname, '../../deploy/helm/metallb/files/crds')
+const INSTALL_MANIFEST = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
+const CRD_API_PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const APPLY_CONCURRENCY = 8
 /** Kinds that other objects depend on, and that are therefore applied first. */
-const FIRST = new Set(['Namespace', 'CustomResourceDefinition'])
+const PREREQUISITE_KINDS = new Set(['Namespace', 'CustomResourceDefinition'])
 
 /**
  * Parses the objects in YAML or JSON text, in a file, or in all files of a directory (not recursively). Lists are
@@ -36,72 +36,78 @@ function readAll(path: string): string {
 /**
  * Returns the objects that `kubectl apply -k deploy/manifests` installs, optionally only the RBAC or webhook objects.
  */
-export function installation(part?: 'rights' | 'webhooks'): Manifest[] {
+export function readInstallManifests(part?: 'rights' | 'webhooks'): Manifest[] {
   const isPartOf = {
     rights: ({ kind }: Manifest) => /^(?:ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/.test(kind),
     webhooks: ({ metadata }: Manifest) => metadata.name.startsWith('metallb-webhook-'),
   }
-  return readManifests(INSTALLATION).filter(part ? isPartOf[part] : () => true)
+  return readManifests(INSTALL_MANIFEST).filter(part ? isPartOf[part] : () => true)
 }
 
 /**
  * Applies objects, or a source accepted by `readManifests`: Namespaces and CRDs first, then the rest eight at a time.
  * Throws an `ApiStatusError` if one is rejected.
  */
-export async function apply(client: ApiClient, manifests: string | readonly Manifest[]): Promise<void> {
+export async function applyManifests(client: ApiClient, manifests: string | readonly Manifest[]): Promise<void> {
   const objects = typeof manifests === 'string' ? readManifests(manifests) : manifests
-  for (const object of objects.filter(({ kind }) => FIRST.has(kind))) await client.apply(object)
+  for (const object of objects.filter(({ kind }) => PREREQUISITE_KINDS.has(kind))) await client.apply(object)
   const crds = objects.filter(({ kind }) => kind === 'CustomResourceDefinition')
-  await Promise.all(crds.map((crd) => served(client, crd)))
-  const rest = objects.filter(({ kind }) => !FIRST.has(kind))
-  await inParallel(rest, AT_ONCE, async (object) => void (await client.apply(object)))
+  await Promise.all(crds.map((crd) => waitForCrdServed(client, crd)))
+  const rest = objects.filter(({ kind }) => !PREREQUISITE_KINDS.has(kind))
+  await forEachConcurrently(rest, APPLY_CONCURRENCY, async (object) => void (await client.apply(object)))
 }
 
 /** Installs this project's ten CRDs and waits until they are served. */
 export async function applyCrds(client: ApiClient): Promise<void> {
-  await apply(client, CRDS)
+  await applyManifests(client, CRD_DIRECTORY)
 }
 
 /** Deletes this project's installed CRDs one by one, including their objects, and waits until they are gone. */
 export async function removeCrds(client: ApiClient): Promise<void> {
-  const crds = readManifests(CRDS)
+  const crds = readManifests(CRD_DIRECTORY)
   for (const crd of crds) {
-    const path = `${DEFINITIONS}/${crd.metadata.name}`
+    const path = `${CRD_API_PATH}/${crd.metadata.name}`
     if ((await client.send('GET', path)).status === 404) continue
-    await served(client, crd) // After an API server restart, the CRD's storage may not be initialized yet.
+    await waitForCrdServed(client, crd) // After an API server restart, the CRD's storage may not be initialized yet.
     await client.send('DELETE', path)
   }
   for (const { name } of crds.map(({ metadata }) => metadata)) {
-    await observed(client, { path: DEFINITIONS, name }, (crd) => crd === undefined, `CRD ${name} is gone`)
+    await waitForObject(client, { path: CRD_API_PATH, name }, (crd) => crd === undefined, `CRD ${name} is gone`)
   }
 }
 
 /** Calls `work` for each item, with at most `concurrency` calls in progress. */
-export async function inParallel<T>(
+export async function forEachConcurrently<T>(
   items: Iterable<T>,
-  width: number,
+  concurrency: number,
   work: (item: T) => Promise<void>,
 ): Promise<void> {
   const queue = items[Symbol.iterator]()
-  const lane = async () => {
+  const runWorker = async () => {
     for (let next = queue.next(); !next.done; next = queue.next()) await work(next.value)
   }
-  await Promise.all(Array.from({ length: width }, lane))
+  await Promise.all(Array.from({ length: concurrency }, runWorker))
 }
 
 /**
  * Waits until a CRD's objects can be listed. Before that, Kubernetes 1.34 cannot delete the CRD: it lists the objects
  * once and then retries only with exponential backoff.
  */
-async function served(client: ApiClient, { spec, metadata: { name } }: Manifest): Promise<void> {
-  const place = { path: DEFINITIONS, name }
-  await observed(client, place, (crd) => hasCondition(crd, 'Established'), `CRD ${name} is established`)
-  const path = [fieldAt(spec, 'group'), fieldAt(spec, 'versions', 0, 'name'), fieldAt(spec, 'names', 'plural')]
-  await listed(client, `/apis/${path.join('/')}?limit=1`)
+async function waitForCrdServed(client: ApiClient, { spec, metadata: { name } }: Manifest): Promise<void> {
+  const ref = { path: CRD_API_PATH, name }
+  await waitForObject(client, ref, (crd) => hasCondition(crd, 'Established'), `CRD ${name} is established`)
+  const path = [
+    getNestedField(spec, 'group'),
+    getNestedField(spec, 'versions', 0, 'name'),
+    getNestedField(spec, 'names', 'plural'),
+  ]
+  await listWithRetry(client, `/apis/${path.join('/')}?limit=1`)
 }
 
 function hasCondition(object: Manifest | undefined, type: string): boolean {
-  const conditions = fieldAt(object, 'status', 'conditions')
+  const conditions = getNestedField(object, 'status', 'conditions')
   if (!Array.isArray(conditions)) return false
-  return conditions.some((condition) => fieldAt(condition, 'type') === type && fieldAt(condition, 'status') === 'True')
+  return conditions.some(
+    (condition) => getNestedField(condition, 'type') === type && getNestedField(condition, 'status') === 'True',
+  )
 }

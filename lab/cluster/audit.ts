@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Configures and reads the API server's audit log, which records each request, its user and its result. */
 import { writeFileSync } from 'node:fs'
-import { readText } from '../read-text.ts'
+import { readFileIfExists } from '../read-text.ts'
 
 export type AuditEvent = Readonly<{
   stage: string
@@ -41,7 +41,7 @@ export function writeAuditPolicy(file: string): void {
 }
 
 /** Reads the events from an audit log file, ignoring an incomplete last line. */
-export function parseAudit(file: string): AuditEvent[] {
-  const lines = (readText(file) ?? '').split('\n').slice(0, -1)
+export function readAuditLog(file: string): AuditEvent[] {
+  const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
   return lines.map((line): AuditEvent => JSON.parse(line))
 }

@@ -4,16 +4,16 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { SEARCH_PATH } from '../command.ts'
-import { readText } from '../read-text.ts'
+import { readFileIfExists } from '../read-text.ts'
 
-const LAST_LINES = 15
+const LOG_TAIL_LINES = 15
 
 /** Wraps a command so that it receives SIGKILL when its parent process dies. */
-export function bound(command: readonly string[]): string[] {
+export function withParentDeathSignal(command: readonly string[]): string[] {
   return ['setpriv', '--pdeathsig', 'KILL', ...command]
 }
 
-export class Child {
+export class ManagedChildProcess {
   readonly name: string
   readonly logFile: string
   readonly #process: ChildProcess
@@ -22,8 +22,8 @@ export class Child {
     this.name = name
     this.logFile = logFile
     const log = openSync(logFile, 'a')
-    const [program = '', ...args] = bound(command)
-    this.#process = spawn(program, args, { stdio: ['ignore', log, log], env: { ...process.env, PATH: SEARCH_PATH } })
+    const [executable = '', ...args] = withParentDeathSignal(command)
+    this.#process = spawn(executable, args, { stdio: ['ignore', log, log], env: { ...process.env, PATH: SEARCH_PATH } })
     closeSync(log)
   }
 
@@ -31,7 +31,7 @@ export class Child {
     return this.#process.pid ?? 0
   }
 
-  get hasEnded(): boolean {
+  get hasExited(): boolean {
     return this.#process.exitCode !== null || this.#process.signalCode !== null
   }
 
@@ -40,16 +40,16 @@ export class Child {
   }
 
   /** Sends the signal and waits, without a timeout, for the process to exit. */
-  async end(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
-    if (this.hasEnded) return
+  async terminate(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    if (this.hasExited) return
     const exited = once(this.#process, 'exit')
     this.#process.kill(signal)
     await exited
   }
 
   /** Returns the last lines of the log, for error messages. */
-  lastWords(): string {
-    const lines = (readText(this.logFile) ?? '').trimEnd().split('\n').slice(-LAST_LINES)
+  formatLogTail(): string {
+    const lines = (readFileIfExists(this.logFile) ?? '').trimEnd().split('\n').slice(-LOG_TAIL_LINES)
     return `${this.name}, last in ${this.logFile}:\n  ${lines.join('\n  ')}`
   }
 }

@@ -5,39 +5,39 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../command.ts'
 
-export type User = Readonly<{ name: string; groups: readonly string[]; token: string }>
+export type ApiServerUser = Readonly<{ name: string; groups: readonly string[]; token: string }>
 
-export const ADMIN = 'admin'
+export const ADMIN_USER = 'admin'
 export const NAMESPACE = 'metallb-system'
 
 /** Returns the API server user that represents a service account, with a new token. */
-export function serviceAccount(name: string, namespace: string = NAMESPACE): User {
+export function createServiceAccountUser(name: string, namespace: string = NAMESPACE): ApiServerUser {
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated']
-  return { name: `system:serviceaccount:${namespace}:${name}`, groups, token: newToken() }
+  return { name: `system:serviceaccount:${namespace}:${name}`, groups, token: generateToken() }
 }
 
 /** Returns a user in the system:masters group, with a new token. */
-export function admin(): User {
-  return { name: ADMIN, groups: ['system:masters', 'system:authenticated'], token: newToken() }
+export function createAdminUser(): ApiServerUser {
+  return { name: ADMIN_USER, groups: ['system:masters', 'system:authenticated'], token: generateToken() }
 }
 
 /** Returns a cryptographically random bearer token. */
-export function newToken(): string {
+export function generateToken(): string {
   return randomBytes(24).toString('hex')
 }
 
 /** Renders the CSV file for `--token-auth-file`. */
-export function tokenFile(users: readonly User[]): string {
+export function renderTokenFile(users: readonly ApiServerUser[]): string {
   return users.map(({ name, groups, token }) => `${token},${name},${name},"${groups.join(',')}"\n`).join('')
 }
 
-export type Certificates = Readonly<{ certFile: string; keyFile: string; serviceAccountKeyFile: string }>
+export type CertificateFiles = Readonly<{ certFile: string; keyFile: string; serviceAccountKeyFile: string }>
 
 /**
  * Generates the API server's self-signed certificate, which clients also use as their CA, and the service account
  * signing key.
  */
-export async function makeCertificates(directory: string, addresses: readonly string[]): Promise<Certificates> {
+export async function generateCertificates(directory: string, addresses: readonly string[]): Promise<CertificateFiles> {
   const [certFile, keyFile] = [join(directory, 'server.crt'), join(directory, 'server.key')]
   const serviceAccountKeyFile = join(directory, 'service-account.key')
   const names = ['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'localhost'].map((name) => `DNS:${name}`)
@@ -57,9 +57,9 @@ export async function makeCertificates(directory: string, addresses: readonly st
  */
 export function writeKubeconfig(
   file: string,
-  { url, caFile, user }: { url: string; caFile: string; user: User },
+  { url, caFile, user }: { url: string; caFile: string; user: ApiServerUser },
 ): void {
-  const namespace = user.name === ADMIN ? 'default' : NAMESPACE
+  const namespace = user.name === ADMIN_USER ? 'default' : NAMESPACE
   const config = {
     apiVersion: 'v1',
     kind: 'Config',

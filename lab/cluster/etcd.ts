@@ -4,12 +4,12 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 
 /** Compacts etcd up to the current revision, as the API server does every five minutes. */
-export async function compact(url: string): Promise<void> {
-  const { header } = await call(`${url}/v3/kv/range`, { key: 'AA==', limit: 1, keys_only: true })
-  await call(`${url}/v3/kv/compaction`, { revision: header.revision, physical: true })
+export async function compactEtcdHistory(url: string): Promise<void> {
+  const { header } = await postJson(`${url}/v3/kv/range`, { key: 'AA==', limit: 1, keys_only: true })
+  await postJson(`${url}/v3/kv/compaction`, { revision: header.revision, physical: true })
 }
 
-async function call(url: string, body: object): Promise<{ header: { revision: string } }> {
+async function postJson(url: string, body: object): Promise<{ header: { revision: string } }> {
   const sent = request(url, { method: 'POST', headers: { 'Content-Type': 'application/json' } })
   sent.end(JSON.stringify(body))
   const [response] = await once(sent, 'response')

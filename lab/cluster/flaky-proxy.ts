@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { Agent, request } from 'node:https'
 
-type Refusal = Readonly<{ status: number; headers: Readonly<Record<string, string>> }>
+type InjectedError = Readonly<{ status: number; headers: Readonly<Record<string, string>> }>
 
 export class FlakyProxy {
   readonly url: string
@@ -18,10 +18,10 @@ export class FlakyProxy {
   readonly #target: URL
   readonly #agent: Agent
   readonly #streams = new Set<IncomingMessage>()
-  readonly #held: (() => void)[] = []
-  #refusal: Refusal | null = null
-  #isSilent = false
-  #cutAfterBytes = Number.POSITIVE_INFINITY
+  readonly #stalledRequests: (() => void)[] = []
+  #injectedError: InjectedError | null = null
+  #isStalled = false
+  #maxResponseBytes = Number.POSITIVE_INFINITY
 
   /** Starts a proxy on a loopback port that forwards to the API server `target`. */
   static async start(target: Readonly<{ url: string; caFile: string }>): Promise<FlakyProxy> {
@@ -40,46 +40,46 @@ export class FlakyProxy {
   }
 
   /** Clears all injected faults and resumes stalled requests and responses. */
-  pass(): void {
-    this.#refusal = null
-    this.#isSilent = false
-    this.#cutAfterBytes = Number.POSITIVE_INFINITY
+  clearFaults(): void {
+    this.#injectedError = null
+    this.#isStalled = false
+    this.#maxResponseBytes = Number.POSITIVE_INFINITY
     for (const stream of this.#streams) stream.resume()
-    for (const go of this.#held.splice(0)) go()
+    for (const forward of this.#stalledRequests.splice(0)) forward()
   }
 
   /** Responds to every new request with the given status. Requests in progress are unaffected. */
-  refuse(status: number, headers: Readonly<Record<string, string>> = {}): void {
-    this.#refusal = { status, headers }
+  failWithStatus(status: number, headers: Readonly<Record<string, string>> = {}): void {
+    this.#injectedError = { status, headers }
   }
 
   /** Keeps accepting requests, but forwards neither requests nor response data. */
   stall(): void {
-    this.#isSilent = true
+    this.#isStalled = true
     for (const stream of this.#streams) stream.pause()
   }
 
   /** Closes all client connections. */
-  cut(): void {
+  closeConnections(): void {
     this.#server.closeAllConnections()
   }
 
   /** Closes the connection after the given number of bytes of each response body. */
-  cutAfter(bytes: number): void {
-    this.#cutAfterBytes = bytes
+  truncateResponsesAfter(bytes: number): void {
+    this.#maxResponseBytes = bytes
   }
 
   close(): void {
-    this.pass()
-    this.cut()
+    this.clearFaults()
+    this.closeConnections()
     this.#server.close()
     this.#agent.destroy()
   }
 
   #serve(incoming: IncomingMessage, response: ServerResponse): void {
     this.requests.push(`${incoming.method} ${incoming.url}`)
-    if (this.#refusal) response.writeHead(this.#refusal.status, this.#refusal.headers).end()
-    else if (this.#isSilent) this.#held.push(() => this.#forward(incoming, response))
+    if (this.#injectedError) response.writeHead(this.#injectedError.status, this.#injectedError.headers).end()
+    else if (this.#isStalled) this.#stalledRequests.push(() => this.#forward(incoming, response))
     else this.#forward(incoming, response)
   }
 
@@ -87,29 +87,29 @@ export class FlakyProxy {
     const { hostname, port } = this.#target
     const { host: _, ...headers } = incoming.headers
     const options = { hostname, port, method: incoming.method, path: incoming.url, headers, agent: this.#agent }
-    const outgoing = request(options, (answer) => this.#answer(answer, response))
+    const outgoing = request(options, (upstream) => this.#relayResponse(upstream, response))
     outgoing.on('error', () => response.destroy())
     response.on('close', () => outgoing.destroy())
     incoming.pipe(outgoing)
   }
 
-  #answer(answer: IncomingMessage, response: ServerResponse): void {
+  #relayResponse(upstream: IncomingMessage, response: ServerResponse): void {
     let bytes = 0
-    this.#streams.add(answer)
-    response.writeHead(answer.statusCode ?? 502, answer.headers)
+    this.#streams.add(upstream)
+    response.writeHead(upstream.statusCode ?? 502, upstream.headers)
     response.flushHeaders()
-    answer.on('data', (chunk: Buffer) => {
-      const left = this.#cutAfterBytes - bytes
+    upstream.on('data', (chunk: Buffer) => {
+      const left = this.#maxResponseBytes - bytes
       bytes += chunk.length
       if (chunk.length < left) response.write(chunk)
       else if (left > 0) response.write(chunk.subarray(0, left), () => response.destroy())
     })
-    answer.on('end', () => response.end())
-    answer.on('error', () => response.destroy())
-    answer.on('close', () => {
-      this.#streams.delete(answer)
-      if (!answer.complete) response.destroy()
+    upstream.on('end', () => response.end())
+    upstream.on('error', () => response.destroy())
+    upstream.on('close', () => {
+      this.#streams.delete(upstream)
+      if (!upstream.complete) response.destroy()
     })
-    if (this.#isSilent) answer.pause()
+    if (this.#isStalled) upstream.pause()
   }
 }

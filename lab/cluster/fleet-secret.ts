@@ -5,7 +5,11 @@ import type { ApiServer } from './api-server.ts'
 import { NAMESPACE } from './credentials.ts'
 
 /** Builds the Secret with which fleet controllers in other clusters read the cluster `name`, using the given token. */
-export function fleetSecret(name: string, { url, caFile }: Pick<ApiServer, 'url' | 'caFile'>, token: string): Manifest {
+export function buildFleetSecret(
+  name: string,
+  { url, caFile }: Pick<ApiServer, 'url' | 'caFile'>,
+  token: string,
+): Manifest {
   const ca = readFileSync(caFile).toString('base64')
   const kubeconfig = {
     clusters: [{ name, cluster: { server: url, 'certificate-authority-data': ca } }],

@@ -8,7 +8,7 @@ import type { Socket } from 'node:net'
  * processes may still be terminating. The helper process detects the exit as EOF on a pipe, which works for any cause
  * of death, and runs in a separate session so that signals to this process group do not reach it.
  */
-export function afterUs(command: string, ...args: readonly string[]): void {
+export function runAfterExit(command: string, ...args: readonly string[]): void {
   const script = `cat; for try in 1 2 3 4 5 6 7 8; do sleep 0.5; ${command} && exit; done`
   const guard = spawn('sh', ['-c', script, 'guard', ...args], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
   guard.unref()

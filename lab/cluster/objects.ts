@@ -3,12 +3,16 @@
 import type { ApiClient, Manifest } from './api-client.ts'
 import { NAMESPACE } from './credentials.ts'
 
-export function namespace(name: string = NAMESPACE, labels: Readonly<Record<string, string>> = {}): Manifest {
+export function buildNamespace(name: string = NAMESPACE, labels: Readonly<Record<string, string>> = {}): Manifest {
   return { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } }
 }
 
 /** Builds a Service of type LoadBalancer. `fields` are merged into its spec. */
-export function service(name: string, fields: object = {}, metadata: Partial<Manifest['metadata']> = {}): Manifest {
+export function buildService(
+  name: string,
+  fields: object = {},
+  metadata: Partial<Manifest['metadata']> = {},
+): Manifest {
   const ports = [{ name: 'http', protocol: 'TCP', port: 80 }]
   // Node ports are a limited resource, and these tests do not use them.
   const spec = { type: 'LoadBalancer', allocateLoadBalancerNodePorts: false, selector: { app: name }, ports, ...fields }
@@ -16,7 +20,7 @@ export function service(name: string, fields: object = {}, metadata: Partial<Man
 }
 
 /** Builds an EndpointSlice for a Service, with one ready endpoint on each node. */
-export function endpointSlice(serviceName: string, nodes: readonly string[]): Manifest {
+export function buildEndpointSlice(serviceName: string, nodes: readonly string[]): Manifest {
   const endpoints = nodes.map((nodeName, index) => ({
     addresses: [`10.244.${index}.10`],
     conditions: { ready: true, serving: true, terminating: false },
@@ -33,12 +37,12 @@ export function endpointSlice(serviceName: string, nodes: readonly string[]): Ma
 }
 
 /** Builds an IPAddressPool in metallb-system with the given ranges. */
-export function pool(name: string, ...addresses: readonly string[]): Manifest {
-  return metallb('IPAddressPool', name, { addresses })
+export function buildPool(name: string, ...addresses: readonly string[]): Manifest {
+  return buildMetallbObject('IPAddressPool', name, { addresses })
 }
 
 /** Builds a metallb.io object in metallb-system. The API version defaults to v1beta1. */
-export function metallb(kind: string, name: string, spec: object, version = 'v1beta1'): Manifest {
+export function buildMetallbObject(kind: string, name: string, spec: object, version = 'v1beta1'): Manifest {
   return { apiVersion: `metallb.io/${version}`, kind, metadata: { name, namespace: NAMESPACE }, spec }
 }
 

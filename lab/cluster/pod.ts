@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import type { Manifest } from './api-client.ts'
 import type { ApiServer } from './api-server.ts'
 import { NAMESPACE } from './credentials.ts'
-import { fieldAt } from './field.ts'
-import { observed } from './observe.ts'
-import { scratchDirectory } from './scratch.ts'
+import { getNestedField } from './field.ts'
+import { waitForObject } from './observe.ts'
+import { createScratchDirectory } from './scratch.ts'
 
-export type Pod = Readonly<{
-  program: 'controller' | 'speaker'
+export type EmulatedPod = Readonly<{
+  component: 'controller' | 'speaker'
   name: string
   node: string
   /** Pod IP. For speakers, which use the host network, this is the node's address. */
@@ -18,10 +18,10 @@ export type Pod = Readonly<{
 }>
 
 /** Creates the Pod object in the Running phase. */
-export async function createPod({ client }: ApiServer, { program, name, node, address }: Pod): Promise<void> {
-  const labels = { app: 'metallb', component: program, 'app.kubernetes.io/component': program }
-  const spec = { nodeName: node, serviceAccountName: program, containers: [{ name: program, image: 'none' }] }
-  const ownerReferences = program === 'speaker' ? [await daemonSet(client)] : []
+export async function createPod({ client }: ApiServer, { component, name, node, address }: EmulatedPod): Promise<void> {
+  const labels = { app: 'metallb', component, 'app.kubernetes.io/component': component }
+  const spec = { nodeName: node, serviceAccountName: component, containers: [{ name: component, image: 'none' }] }
+  const ownerReferences = component === 'speaker' ? [await getSpeakerOwnerReference(client)] : []
   const metadata = { name, namespace: NAMESPACE, labels, ownerReferences }
   const pod: Manifest = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
   await client.create(pod)
@@ -32,9 +32,12 @@ export async function createPod({ client }: ApiServer, { program, name, node, ad
  * Returns the environment variables that the install manifests set for the Pod. For a speaker, waits until the
  * controller has created the memberlist Secret.
  */
-export async function variablesOf(server: ApiServer, { program, name, node, address }: Pod): Promise<Variables> {
+export async function buildPodEnv(
+  server: ApiServer,
+  { component, name, node, address }: EmulatedPod,
+): Promise<EnvVars> {
   const common = { METALLB_NAMESPACE: NAMESPACE, METALLB_POD_NAME: name }
-  if (program === 'controller') {
+  if (component === 'controller') {
     return { ...common, METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' }
   }
   return {
@@ -43,12 +46,12 @@ export async function variablesOf(server: ApiServer, { program, name, node, addr
     METALLB_HOST: address,
     METALLB_ML_BIND_ADDR: address,
     METALLB_ML_LABELS: 'app=metallb,component=speaker',
-    METALLB_ML_SECRET_KEY_PATH: await mountedKey(server),
+    METALLB_ML_SECRET_KEY_PATH: await mountMemberlistKey(server),
   }
 }
 
 /** Builds the EndpointSlice that points the webhook Service at a controller with the given address. */
-export function webhookEndpoint(address: string): Manifest {
+export function buildWebhookEndpointSlice(address: string): Manifest {
   const labels = { 'kubernetes.io/service-name': 'metallb-webhook-service' }
   return {
     apiVersion: 'discovery.k8s.io/v1',
@@ -60,13 +63,18 @@ export function webhookEndpoint(address: string): Manifest {
   }
 }
 
-type Variables = Readonly<Record<string, string>>
+type EnvVars = Readonly<Record<string, string>>
 
 /** Waits for the speaker DaemonSet and returns an owner reference to it. */
-async function daemonSet(client: ApiServer['client']): Promise<object> {
+async function getSpeakerOwnerReference(client: ApiServer['client']): Promise<object> {
   const path = `/apis/apps/v1/namespaces/${NAMESPACE}/daemonsets`
-  const owner = await observed(client, { path, name: 'speaker' }, (one) => one !== undefined, 'the DaemonSet is there')
-  const uid = fieldAt(owner, 'metadata', 'uid')
+  const owner = await waitForObject(
+    client,
+    { path, name: 'speaker' },
+    (object) => object !== undefined,
+    'the DaemonSet is there',
+  )
+  const uid = getNestedField(owner, 'metadata', 'uid')
   return { apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid, controller: true }
 }
 
@@ -74,10 +82,13 @@ async function daemonSet(client: ApiServer['client']): Promise<object> {
  * Waits for the memberlist Secret, writes its key to a directory as a kubelet would mount it, and returns that
  * directory.
  */
-async function mountedKey({ client }: ApiServer): Promise<string> {
-  const place = { path: `/api/v1/namespaces/${NAMESPACE}/secrets`, name: 'memberlist' }
-  const secret = await observed(client, place, (object) => object !== undefined, 'the Secret of the ring is there')
-  const directory = scratchDirectory('secret')
-  writeFileSync(join(directory, 'secretkey'), Buffer.from(String(fieldAt(secret, 'data', 'secretkey')), 'base64'))
+async function mountMemberlistKey({ client }: ApiServer): Promise<string> {
+  const ref = { path: `/api/v1/namespaces/${NAMESPACE}/secrets`, name: 'memberlist' }
+  const secret = await waitForObject(client, ref, (object) => object !== undefined, 'the Secret of the ring is there')
+  const directory = createScratchDirectory('secret')
+  writeFileSync(
+    join(directory, 'secretkey'),
+    Buffer.from(String(getNestedField(secret, 'data', 'secretkey')), 'base64'),
+  )
   return directory
 }

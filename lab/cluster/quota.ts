@@ -2,37 +2,37 @@
 /** Applies Pod-like CPU and memory limits to a process with cgroup v1 or v2, as a kubelet would. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readText } from '../read-text.ts'
-import { RUN_PREFIX } from '../run-directory.ts'
-import { afterUs } from './guard.ts'
+import { readFileIfExists } from '../read-text.ts'
+import { RUN_DIRECTORY_PREFIX } from '../run-directory.ts'
+import { runAfterExit } from './guard.ts'
 
 const ROOT = '/sys/fs/cgroup'
 const PERIOD_US = 100_000
 let count = 0
 
-export type Limits = Readonly<{
+export type ResourceLimits = Readonly<{
   /** CPU limit in cores, so 0.2 is 20 % of one core. */
   cores: number
   memoryBytes: number
 }>
 
-export class Quota {
+export class ResourceCgroup {
   /** Command prefix that runs a command inside the cgroups. */
-  readonly within: readonly string[]
+  readonly wrapperCommand: readonly string[]
   readonly #memory: string
 
   /**
    * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
    */
-  constructor({ cores, memoryBytes }: Limits) {
-    const name = `${RUN_PREFIX}${process.pid}-${++count}`
+  constructor({ cores, memoryBytes }: ResourceLimits) {
+    const name = `${RUN_DIRECTORY_PREFIX}${process.pid}-${++count}`
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
     const [cpu, memory] = unified
       ? [join(ROOT, name), join(ROOT, name)]
       : [join(ROOT, 'cpu', name), join(ROOT, 'memory', name)]
     const groups = [...new Set([cpu, memory])]
     for (const group of groups) mkdirSync(group)
-    afterUs('rmdir "$@"', ...groups)
+    runAfterExit('rmdir "$@"', ...groups)
     const quotaUs = Math.round(cores * PERIOD_US)
     if (unified) {
       writeFileSync(join(cpu, 'cpu.max'), `${quotaUs} ${PERIOD_US}`)
@@ -44,22 +44,24 @@ export class Quota {
       writeFileSync(join(memory, 'memory.limit_in_bytes'), String(memoryBytes))
     }
     const enter = groups.map((group) => `echo $$ > ${group}/cgroup.procs`).join(' && ')
-    this.within = ['sh', '-c', `${enter} && exec "$@"`, 'quota']
+    this.wrapperCommand = ['sh', '-c', `${enter} && exec "$@"`, 'quota']
     this.#memory = memory
   }
 
   /** Returns the working set of the cgroup in MB (10^6 bytes), as the kubelet computes it: usage minus inactive page cache. */
   readWorkingSetMb(): number {
     const usage =
-      readText(join(this.#memory, 'memory.usage_in_bytes')) ?? readText(join(this.#memory, 'memory.current'))
+      readFileIfExists(join(this.#memory, 'memory.usage_in_bytes')) ??
+      readFileIfExists(join(this.#memory, 'memory.current'))
     const inactive = /^inactive_file (\d+)$/m.exec(readFileSync(join(this.#memory, 'memory.stat'), 'utf8'))?.[1]
     return (Number(usage ?? Number.NaN) - Number(inactive)) / 1e6
   }
 
   /** Returns the number of OOM kills in the cgroup. */
-  kills(): number {
+  countOomKills(): number {
     const text =
-      readText(join(this.#memory, 'memory.oom_control')) ?? readFileSync(join(this.#memory, 'memory.events'), 'utf8')
+      readFileIfExists(join(this.#memory, 'memory.oom_control')) ??
+      readFileSync(join(this.#memory, 'memory.events'), 'utf8')
     return Number(/^oom_kill (\d+)$/m.exec(text)?.[1])
   }
 }

@@ -3,16 +3,16 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRunDirectory } from '../run-directory.ts'
-import { afterUs } from './guard.ts'
+import { runAfterExit } from './guard.ts'
 
 let root: string | undefined
 let count = 0
 
 /** Creates a numbered directory (`NAME-1`, `NAME-2`, ...) under the run directory and returns its path. */
-export function scratchDirectory(name: string): string {
+export function createScratchDirectory(name: string): string {
   if (root === undefined) {
     root = createRunDirectory()
-    afterUs('rm -rf "$1"', root)
+    runAfterExit('rm -rf "$1"', root)
   }
   const directory = join(root, `${name}-${++count}`)
   mkdirSync(directory)

@@ -7,84 +7,90 @@ import { mkdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import type { BalancerServer } from '../balancer.ts'
 import { type ApiServer, startApiServer } from '../cluster/api-server.ts'
-import { apply, installation } from '../cluster/apply.ts'
-import { NAMESPACE, serviceAccount } from '../cluster/credentials.ts'
+import { applyManifests, readInstallManifests } from '../cluster/apply.ts'
+import { createServiceAccountUser, NAMESPACE } from '../cluster/credentials.ts'
 import { createNode } from '../cluster/objects.ts'
-import { ClusterProgram, LAUNCHER } from '../cluster/program.ts'
+import { LAUNCHER, MetallbProcess } from '../cluster/program.ts'
 import { run, SEARCH_PATH } from '../command.ts'
-import { forwardingRules } from '../forwarding.ts'
-import type { Host } from '../host.ts'
-import type { Backend } from '../manifests.ts'
-import { Program } from '../program.ts'
-import { FrontServers } from './front-servers.ts'
-import { type ClusterPlan, NODE_PORT, type NodePlan, POD_PORT, SITE_NODE_PORT } from './plans.ts'
+import { renderKubeProxyRules } from '../forwarding.ts'
+import type { NetnsHost } from '../host.ts'
+import type { BackendPod } from '../manifests.ts'
+import { LoggedProcess } from '../program.ts'
+import { DnsAndBalancerServers } from './front-servers.ts'
+import { type FleetClusterConfig, type FleetNodeConfig, NODE_PORT, POD_PORT, SITE_NODE_PORT } from './plans.ts'
 
-const READY_MS = 60_000
+const READY_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../deploy/manifests')
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 /**
  * Lowers the priority of the control plane, so that its startup does not starve routers and nodes, which would be
  * separate machines in production.
  */
-const PATIENTLY = ['nice', '-n', '10']
+const LOW_PRIORITY = ['nice', '-n', '10']
 /** Service account of each component. */
 const ACCOUNTS = { controller: 'controller', speaker: 'speaker', 'fleet-controller': 'fleet' } as const
 /** Service account with which other clusters read this one. */
-const READER = 'metallb-fleet-reader'
+const READER_ACCOUNT = 'metallb-fleet-reader'
 /** Name of both the service account and the namespace in deploy/manifests/leases.yaml. */
-const LEASES = 'metallb-leases'
+const LEASES_ACCOUNT = 'metallb-leases'
 /** Webhooks are not installed, so that objects can be applied without waiting for a controller. */
-const WEBHOOKS = 'ValidatingWebhookConfiguration'
+const WEBHOOK_KIND = 'ValidatingWebhookConfiguration'
 
 export class FleetCluster {
-  readonly plan: ClusterPlan
+  readonly config: FleetClusterConfig
   readonly server: ApiServer
-  readonly #hosts: readonly Host[]
+  readonly #hosts: readonly NetnsHost[]
   readonly #directory: string
-  readonly #programs: ClusterProgram[] = []
-  #pods: readonly Program[] = []
+  readonly #processes: MetallbProcess[] = []
+  #pods: readonly LoggedProcess[] = []
   /** Arguments of the fleet controller, or null if it is not installed. */
   #fleetArgs: readonly string[] | null = null
-  #fleetController: ClusterProgram | undefined
-  #front: FrontServers | undefined
+  #fleetController: MetallbProcess | undefined
+  #frontServers: DnsAndBalancerServers | undefined
 
-  constructor(plan: ClusterPlan, server: ApiServer, { hosts, directory }: FleetPlace) {
-    this.plan = plan
+  constructor(config: FleetClusterConfig, server: ApiServer, { hosts, directory }: FleetClusterOptions) {
+    this.config = config
     this.server = server
     this.#hosts = hosts
     this.#directory = directory
   }
 
   /** Starts all components except the fleet controller on the given hosts, and waits until they are ready. */
-  static async start(plan: ClusterPlan, place: FleetPlace): Promise<FleetCluster> {
-    const directory = join(place.directory, `cluster-${plan.name}`)
+  static async start(config: FleetClusterConfig, options: FleetClusterOptions): Promise<FleetCluster> {
+    const directory = join(options.directory, `cluster-${config.name}`)
     mkdirSync(directory)
-    const within = [...PATIENTLY, ...inside(plan.host)]
-    const users = [...Object.values(ACCOUNTS), READER].map((name) => serviceAccount(name))
-    users.push(serviceAccount(LEASES, LEASES))
-    const server = await startApiServer({ directory, address: plan.address, users, audit: false, within })
-    await apply(
+    const within = [...LOW_PRIORITY, ...enterNetns(config.host)]
+    const users = [...Object.values(ACCOUNTS), READER_ACCOUNT].map((name) => createServiceAccountUser(name))
+    users.push(createServiceAccountUser(LEASES_ACCOUNT, LEASES_ACCOUNT))
+    const server = await startApiServer({
+      directory,
+      address: config.address,
+      users,
+      audit: false,
+      wrapperCommand: within,
+    })
+    await applyManifests(
       server.client,
-      installation().filter(({ kind }) => kind !== WEBHOOKS),
+      readInstallManifests().filter(({ kind }) => kind !== WEBHOOK_KIND),
     )
-    for (const { name, address } of plan.nodes) await createNode(server.client, name, { address })
-    const cluster = new FleetCluster(plan, server, { ...place, directory })
+    for (const { name, address } of config.nodes) await createNode(server.client, name, { address })
+    const cluster = new FleetCluster(config, server, { ...options, directory })
     await cluster.#startPods()
-    await cluster.#startPrograms()
+    await cluster.#startComponents()
     return cluster
   }
 
   get name(): string {
-    return this.plan.name
+    return this.config.name
   }
 
-  get machines(): readonly string[] {
-    return [this.plan.host, ...this.plan.nodes.map(({ name }) => name)]
+  get hostNames(): readonly string[] {
+    return [this.config.host, ...this.config.nodes.map(({ name }) => name)]
   }
 
   /** Directory that contains the fleet controller's admin socket. */
   get runDirectory(): string {
-    return join(this.#directory, `run-${this.plan.host}-fleet-controller`)
+    return join(this.#directory, `run-${this.config.host}-fleet-controller`)
   }
 
   /**
@@ -104,14 +110,15 @@ export class FleetCluster {
    * to read this one. With `publishes`, also starts a DNS server and a balancer.
    */
   async joinFleet(args: readonly string[] = [], { publishes = false } = {}): Promise<string> {
-    await apply(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
+    await applyManifests(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
     await this.kubectl(['-n', NAMESPACE, 'set', 'env', 'deployment/fleet', `METALLB_CLUSTER=${this.name}`])
-    await this.fillToken(READER, NAMESPACE)
-    if (publishes) this.#front = new FrontServers(this.plan, this.#hostOf(this.plan.host), this.#directory)
-    this.#fleetArgs = [...args, ...(this.#front?.flags ?? [])]
-    const told = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
-    await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(told)])
-    await this.#front?.install(this.server.client)
+    await this.populateTokenSecret(READER_ACCOUNT, NAMESPACE)
+    if (publishes)
+      this.#frontServers = new DnsAndBalancerServers(this.config, this.#getHost(this.config.host), this.#directory)
+    this.#fleetArgs = [...args, ...(this.#frontServers?.flags ?? [])]
+    const patch = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
+    await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(patch)])
+    await this.#frontServers?.install(this.server.client)
     await this.#startFleetController()
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])
   }
@@ -120,36 +127,36 @@ export class FleetCluster {
    * Writes a service account's token into the Secret of the same name. This replaces Kubernetes' token controller,
    * which does not run here.
    */
-  async fillToken(account: string, namespace: string): Promise<void> {
-    const token = Buffer.from(this.server.tokenFor(account, namespace)).toString('base64')
+  async populateTokenSecret(account: string, namespace: string): Promise<void> {
+    const token = Buffer.from(this.server.getToken(account, namespace)).toString('base64')
     await this.kubectl(['-n', namespace, 'patch', 'secret', account, '-p', JSON.stringify({ data: { token } })])
   }
 
   /** Sets the switch ports of all the cluster's hosts down or up. The processes keep running. */
-  async links(state: 'up' | 'down'): Promise<void> {
-    await run(['ip', '-batch', '-'], this.machines.map((name) => `link set ${name} ${state}`).join('\n'))
+  async setLinks(state: 'up' | 'down'): Promise<void> {
+    await run(['ip', '-batch', '-'], this.hostNames.map((name) => `link set ${name} ${state}`).join('\n'))
   }
 
   /** Simulates a power failure: disconnects all hosts and kills all processes without a graceful shutdown. */
-  async lose(): Promise<void> {
-    await this.links('down')
-    const programs = this.#programs.splice(0)
-    await Promise.all([this.server.stop(), ...programs.map(async (program) => await program.kill())])
+  async powerOff(): Promise<void> {
+    await this.setLinks('down')
+    const processes = this.#processes.splice(0)
+    await Promise.all([this.server.stop(), ...processes.map(async (child) => await child.kill())])
     for (const pod of this.#pods) pod.signal('SIGKILL')
-    this.#front?.kill()
+    this.#frontServers?.kill()
   }
 
   /** Reconnects the hosts and restarts all processes with their persisted state. */
-  async comeBack(): Promise<void> {
-    await this.links('up')
-    await Promise.all([this.server.start(), this.#startPods(), this.#front?.start()])
-    await Promise.all([this.#startPrograms(), this.#startFleetController()])
+  async powerOn(): Promise<void> {
+    await this.setLinks('up')
+    await Promise.all([this.server.start(), this.#startPods(), this.#frontServers?.start()])
+    await Promise.all([this.#startComponents(), this.#startFleetController()])
   }
 
   /** Restarts the fleet controller, optionally under a wrapper command, for example one that skews its clock. */
-  async restartFleetController(by: readonly string[] = []): Promise<void> {
+  async restartFleetController(wrapperCommand: readonly string[] = []): Promise<void> {
     await this.#fleetController?.stop()
-    await this.#startFleetController(by)
+    await this.#startFleetController(wrapperCommand)
   }
 
   /**
@@ -160,8 +167,14 @@ export class FleetCluster {
   }
 
   /** Returns the output of `metallb fleet status` as run in the fleet controller's Pod. */
-  async fleetStatus(): Promise<string> {
-    const command = [LAUNCHER, 'fleet', 'status', '--run-dir', this.#runDirectory(this.plan.host, 'fleet-controller')]
+  async readFleetStatus(): Promise<string> {
+    const command = [
+      LAUNCHER,
+      'fleet',
+      'status',
+      '--run-dir',
+      this.#getRunDirectory(this.config.host, 'fleet-controller'),
+    ]
     // Exit code 1 means that something is unhealthy.
     return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command])
   }
@@ -170,7 +183,7 @@ export class FleetCluster {
    * Returns the HAProxy backend servers that are not in maintenance, or an empty list if the cluster has no HAProxy.
    */
   async readBalancerServers(): Promise<readonly BalancerServer[]> {
-    return (await this.#front?.readBalancerServers()) ?? []
+    return (await this.#frontServers?.readBalancerServers()) ?? []
   }
 
   /** Toggles whether the application responds to every request with HTTP 500. */
@@ -179,74 +192,85 @@ export class FleetCluster {
   }
 
   /** Installs rules on each node that forward the given addresses and the node ports to the application. */
-  async forward(...addresses: readonly string[]): Promise<void> {
-    const balancer = this.#front ? [this.#front.balancer] : []
+  async installServiceRules(...addresses: readonly string[]): Promise<void> {
+    const balancer = this.#frontServers ? [this.#frontServers.balancer] : []
     await Promise.all(
-      this.plan.nodes.map(async (node) => {
-        const backends = [this.#podOf(node)]
+      this.config.nodes.map(async (node) => {
+        const backends = [this.#buildBackend(node)]
         const frontends = [
           ...addresses.map((ip) => ({ ip, protocol: 'TCP', port: 80, backends })),
           ...balancer,
           ...[NODE_PORT, SITE_NODE_PORT].map((port) => ({ ip: node.address, protocol: 'TCP', port, backends })),
         ]
-        await this.#hostOf(node.name).run(['nft', '-f', '-'], forwardingRules(frontends))
+        await this.#getHost(node.name).run(['nft', '-f', '-'], renderKubeProxyRules(frontends))
       }),
     )
   }
 
   async #startPods(): Promise<void> {
-    this.#pods = this.plan.nodes.map((node) => {
+    this.#pods = this.config.nodes.map((node) => {
       const command = [
         process.execPath,
         join(import.meta.dirname, '../backends.ts'),
-        JSON.stringify([this.#podOf(node)]),
+        JSON.stringify([this.#buildBackend(node)]),
       ]
-      return new Program({ name: `pods-${node.name}`, host: this.#hostOf(node.name), command }, this.#directory)
+      return new LoggedProcess(
+        { name: `pods-${node.name}`, getHost: this.#getHost(node.name), command },
+        this.#directory,
+      )
     })
-    await Promise.all(this.#pods.map(async (pod) => await pod.said('ready', READY_MS)))
+    await Promise.all(this.#pods.map(async (pod) => await pod.waitForLog('ready', READY_TIMEOUT_MS)))
   }
 
-  async #startPrograms(): Promise<void> {
-    const speakers = this.plan.nodes.map(({ name }) => this.#run('speaker', name, ['--node-name', name]))
-    const controller = this.#run('controller', this.plan.host, ['--webhook-mode=disabled'])
-    await Promise.all([controller.said('leading', READY_MS), ...speakers.map((one) => one.said('ready', READY_MS))])
+  async #startComponents(): Promise<void> {
+    const speakers = this.config.nodes.map(({ name }) => this.#startComponent('speaker', name, ['--node-name', name]))
+    const controller = this.#startComponent('controller', this.config.host, ['--webhook-mode=disabled'])
+    await Promise.all([
+      controller.waitForLog('leading', READY_TIMEOUT_MS),
+      ...speakers.map((candidate) => candidate.waitForLog('ready', READY_TIMEOUT_MS)),
+    ])
   }
 
-  async #startFleetController(by: readonly string[] = []): Promise<void> {
+  async #startFleetController(wrapperCommand: readonly string[] = []): Promise<void> {
     if (!this.#fleetArgs) return
-    const silent = ['--port=0', '--health-probe-port=0'] // The controller already uses the default ports on this host.
-    const args = [`--cluster=${this.name}`, `--pod-ip=${this.plan.address}`, ...silent, ...this.#fleetArgs]
-    this.#fleetController = this.#run('fleet-controller', this.plan.host, args, by)
-    await this.#fleetController.said('leading', READY_MS)
+    const disabledPorts = ['--port=0', '--health-probe-port=0'] // The controller already uses the default ports on this host.
+    const args = [`--cluster=${this.name}`, `--pod-ip=${this.config.address}`, ...disabledPorts, ...this.#fleetArgs]
+    this.#fleetController = this.#startComponent('fleet-controller', this.config.host, args, wrapperCommand)
+    await this.#fleetController.waitForLog('leading', READY_TIMEOUT_MS)
   }
 
   /** Starts a component on one of the cluster's hosts. */
-  #run(name: keyof typeof ACCOUNTS, host: string, args: readonly string[], by: readonly string[] = []): ClusterProgram {
-    const runDirectory = this.#runDirectory(host, name)
-    const own = ['--kubeconfig', this.server.kubeconfigFor(ACCOUNTS[name]), '--run-dir', runDirectory]
-    const within = [...(name === 'controller' ? PATIENTLY : []), ...inside(host), ...by]
-    const program = new ClusterProgram([name, ...own, ...args], { within })
-    this.#programs.push(program)
-    return program
+  #startComponent(
+    name: keyof typeof ACCOUNTS,
+    host: string,
+    args: readonly string[],
+    wrapperCommand: readonly string[] = [],
+  ): MetallbProcess {
+    const runDirectory = this.#getRunDirectory(host, name)
+    const commonArgs = ['--kubeconfig', this.server.createKubeconfig(ACCOUNTS[name]), '--run-dir', runDirectory]
+    const within = [...(name === 'controller' ? LOW_PRIORITY : []), ...enterNetns(host), ...wrapperCommand]
+    const child = new MetallbProcess([name, ...commonArgs, ...args], { wrapperCommand: within })
+    this.#processes.push(child)
+    return child
   }
 
-  #runDirectory(host: string, name: keyof typeof ACCOUNTS): string {
+  #getRunDirectory(host: string, name: keyof typeof ACCOUNTS): string {
     return join(this.#directory, `run-${host}-${name}`)
   }
 
-  #podOf({ name, podAddress }: NodePlan): Backend {
+  #buildBackend({ name, podAddress }: FleetNodeConfig): BackendPod {
     return { pod: `demo-app-${name}`, node: name, ip: podAddress, port: POD_PORT }
   }
 
-  #hostOf(name: string): Host {
-    const host = this.#hosts.find((one) => one.name === name)
+  #getHost(name: string): NetnsHost {
+    const host = this.#hosts.find((candidate) => candidate.name === name)
     if (!host) throw new Error(`cluster ${this.name} has no machine ${name}`)
     return host
   }
 }
 
-export type FleetPlace = Readonly<{ hosts: readonly Host[]; directory: string }>
+export type FleetClusterOptions = Readonly<{ hosts: readonly NetnsHost[]; directory: string }>
 
-function inside(host: string): string[] {
+function enterNetns(host: string): string[] {
   return ['ip', 'netns', 'exec', host]
 }

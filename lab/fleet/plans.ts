@@ -2,30 +2,30 @@
 /**
  * Defines the multi-cluster test topology: three clusters and two routers on one link, and a client behind the routers.
  */
-import type { HostPlan } from '../host.ts'
-import type { RouterPlan } from '../routers/router.ts'
-import { forwardingLines, type UplinkKind, type UplinkPlan } from '../uplink-plans.ts'
+import type { HostConfig } from '../host.ts'
+import type { RouterConfig } from '../routers/router.ts'
+import { renderEcmpConfig, type UplinkRouterConfig, type UplinkRouterKind } from '../uplink-plans.ts'
 
-export type NodePlan = Readonly<{
+export type FleetNodeConfig = Readonly<{
   name: string
   address: string
   /** Address of the application Pod on this node. */
   podAddress: string
 }>
 
-export type ClusterPlan = Readonly<{
+export type FleetClusterConfig = Readonly<{
   name: string
   asn: number
   /** Name of the host that runs the API server and the controllers. */
   host: string
   address: string
-  nodes: readonly NodePlan[]
+  nodes: readonly FleetNodeConfig[]
 }>
 
-export const CLUSTERS: readonly ClusterPlan[] = [
-  cluster('a', 1, 64_500),
-  cluster('b', 2, 64_502),
-  cluster('c', 3, 64_503),
+export const CLUSTERS: readonly FleetClusterConfig[] = [
+  buildClusterConfig('a', 1, 64_500),
+  buildClusterConfig('b', 2, 64_502),
+  buildClusterConfig('c', 3, 64_503),
 ]
 /** Node port of the application's Service. */
 export const NODE_PORT = 30_080
@@ -33,15 +33,15 @@ export const POD_PORT = 5678
 /** Node port of the `site` Service, which has a different address in each cluster. */
 export const SITE_NODE_PORT = 30_081
 /** BFD timers of both routers and speakers, giving a detection time of 750 ms. */
-export const BFD = { intervalMs: 250, multiplier: 3 }
+export const BFD_TIMERS = { intervalMs: 250, multiplier: 3 }
 /** TCP MD5 password shared by the routers and all speakers. */
-export const PASSWORD = 'secure-bgp-password'
-export const ROUTER_AS = 64_501
-export const ROUTERS: readonly UplinkPlan[] = [1, 2].map((number) => ({
+export const BGP_PASSWORD = 'secure-bgp-password'
+export const ROUTER_ASN = 64_501
+export const ROUTERS: readonly UplinkRouterConfig[] = [1, 2].map((number) => ({
   name: `router-${number}`,
   address: `10.0.0.${number}`,
-  asn: ROUTER_AS,
-  cable: {
+  asn: ROUTER_ASN,
+  clientLink: {
     router: `10.9.${number}.1`,
     client: `10.9.${number}.2`,
     range: `10.9.${number}.0/24`,
@@ -49,12 +49,12 @@ export const ROUTERS: readonly UplinkPlan[] = [1, 2].map((number) => ({
   },
 }))
 /** Address of the switch, in whose network namespace this process runs. */
-export const OWN_ADDRESS = '10.0.0.254'
+export const SWITCH_ADDRESS = '10.0.0.254'
 
 /** Sysctls that enable IP forwarding and disable ICMP redirects. */
-const FORWARDING = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
+const FORWARDING_SYSCTLS = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
 
-function cluster(name: string, number: number, asn: number): ClusterPlan {
+function buildClusterConfig(name: string, number: number, asn: number): FleetClusterConfig {
   const nodes = [1, 2].map((at) => ({
     name: `${name}-${at}`,
     address: `10.0.0.${number}${at}`,
@@ -64,46 +64,49 @@ function cluster(name: string, number: number, asn: number): ClusterPlan {
 }
 
 /** Returns the host configurations of a cluster: first the control plane host, which runs no Pods, then the nodes. */
-export function clusterHosts({ host, address, nodes }: ClusterPlan): HostPlan[] {
+export function buildClusterHostConfigs({ host, address, nodes }: FleetClusterConfig): HostConfig[] {
   return [
-    { ...machine(host, address), routes: [{ to: 'default', via: '10.0.0.1' }] },
+    { ...buildHostConfig(host, address), routes: [{ to: 'default', via: '10.0.0.1' }] },
     ...nodes.map((node) => ({
-      ...machine(node.name, node.address),
-      ownAddresses: [node.podAddress],
-      settings: FORWARDING, // Nodes forward to backends on other hosts, such as the balancer.
+      ...buildHostConfig(node.name, node.address),
+      loopbackAddresses: [node.podAddress],
+      sysctls: FORWARDING_SYSCTLS, // Nodes forward to backends on other hosts, such as the balancer.
       // Replies to the client return through the router that carried the request.
       routes: [
         { to: 'default', via: '10.0.0.1' },
-        ...ROUTERS.flatMap(({ address: via, cable }) => (cable ? { to: cable.range, via } : [])),
+        ...ROUTERS.flatMap(({ address: via, clientLink }) => (clientLink ? { to: clientLink.range, via } : [])),
       ],
     })),
   ]
 }
 
-export const CLIENT: HostPlan = machine('client', '10.0.0.100')
+export const CLIENT_HOST: HostConfig = buildHostConfig('client', '10.0.0.100')
 
 /** Returns the configuration of the network namespace in which a router runs. */
-export function routerHost({ name, address }: UplinkPlan): HostPlan {
+export function buildRouterHostConfig({ name, address }: UplinkRouterConfig): HostConfig {
   // Each connection may use a different ECMP path. Redirects are disabled so that the router stays on the path.
-  return { ...machine(name, address), settings: { ...FORWARDING, fib_multipath_hash_policy: 1 } }
+  return { ...buildHostConfig(name, address), sysctls: { ...FORWARDING_SYSCTLS, fib_multipath_hash_policy: 1 } }
 }
 
-function machine(name: string, address: string): HostPlan {
+function buildHostConfig(name: string, address: string): HostConfig {
   const last = Number(address.split('.').at(-1)).toString(16).padStart(2, '0')
-  return { name, address, mac: `02:00:00:00:03:${last}`, ownAddresses: [], routes: [], settings: {} }
+  return { name, address, mac: `02:00:00:00:03:${last}`, loopbackAddresses: [], routes: [], sysctls: {} }
 }
 
 /** Returns a router's BGP configuration: one neighbor per node, with a password and BFD. */
-export function fleetRouterPlan(kind: UplinkKind, { address: localAddress, asn }: UplinkPlan): RouterPlan {
+export function buildFleetRouterConfig(
+  kind: UplinkRouterKind,
+  { address: localAddress, asn }: UplinkRouterConfig,
+): RouterConfig {
   const neighbors = CLUSTERS.flatMap(({ asn: remoteAs, nodes }) =>
     nodes.map(({ address }) => ({
       address,
       localAddress,
       remoteAs,
-      password: PASSWORD,
-      bfd: BFD,
+      password: BGP_PASSWORD,
+      bfd: BFD_TIMERS,
       families: ['ipv4' as const],
     })),
   )
-  return { asn, routerId: localAddress, neighbors, extra: forwardingLines(kind) }
+  return { asn, routerId: localAddress, neighbors, extra: renderEcmpConfig(kind) }
 }

@@ -2,17 +2,17 @@
 /** Runs unbound as the client's recursive DNS resolver, like that of a company or ISP. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from '../host.ts'
-import { Program } from '../program.ts'
+import type { NetnsHost } from '../host.ts'
+import { LoggedProcess } from '../program.ts'
 
 /**
  * Starts unbound on the host with `servers` as the zone's authoritative name servers, and waits until it serves
  * queries.
  */
 export async function startResolver(
-  host: Host,
+  host: NetnsHost,
   { zone, servers, directory }: Readonly<{ zone: string; servers: readonly string[]; directory: string }>,
-): Promise<Program> {
+): Promise<LoggedProcess> {
   const file = join(directory, 'unbound.conf')
   const lines = [
     'server:',
@@ -33,7 +33,10 @@ export async function startResolver(
     ...servers.map((server) => `  stub-addr: ${server}`),
   ]
   writeFileSync(file, `${lines.join('\n')}\n`)
-  const program = new Program({ name: 'resolver', host, command: ['unbound', '-d', '-v', '-c', file] }, directory)
-  await program.said('start of service')
-  return program
+  const unbound = new LoggedProcess(
+    { name: 'resolver', getHost: host, command: ['unbound', '-d', '-v', '-c', file] },
+    directory,
+  )
+  await unbound.waitForLog('start of service')
+  return unbound
 }

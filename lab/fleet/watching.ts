@@ -3,60 +3,64 @@
  * Helpers shared by the fleet tests and demo: generate client traffic, apply objects, and wait for GlobalService
  * status.
  */
-import { fieldAt } from '../../src/lib/unchecked.ts'
+import { getNestedField } from '../../src/lib/unchecked.ts'
 import type { Manifest } from '../cluster/api-client.ts'
-import { observed } from '../cluster/observe.ts'
-import { Visits } from '../visits.ts'
+import { waitForObject } from '../cluster/observe.ts'
+import { TrafficGenerator } from '../visits.ts'
 import type { FleetCluster } from './cluster.ts'
-import { ADDRESS, BALANCER, HOSTNAME } from './objects.ts'
-import type { ClusterPlan } from './plans.ts'
-import type { FleetScene } from './scene.ts'
+import { ANYCAST_ADDRESS, BALANCER, GLOBAL_HOSTNAME } from './objects.ts'
+import type { FleetClusterConfig } from './plans.ts'
+import type { FleetFixture } from './scene.ts'
 
-export const PAGE = `http://${ADDRESS}/`
-export const PAGE_BY_NAME = `http://${HOSTNAME}/`
-export const PAGE_BY_BALANCER = `http://${BALANCER.address}/`
-export const GLOBAL_SERVICES = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
-const EVERY_MS = 10
+export const ANYCAST_URL = `http://${ANYCAST_ADDRESS}/`
+export const HOSTNAME_URL = `http://${GLOBAL_HOSTNAME}/`
+export const BALANCER_URL = `http://${BALANCER.address}/`
+export const GLOBAL_SERVICES_PATH = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
+const FAST_INTERVAL_MS = 10
 /** Request interval for DNS and the balancer, whose failover takes seconds anyway. */
-const SELDOM_MS = 50
+const SLOW_INTERVAL_MS = 50
 
 /** Starts sending requests from the client to `url`, and resolves once responses arrive. */
-export async function visit(
-  { client }: FleetScene,
-  url = PAGE,
-  everyMs = url === PAGE ? EVERY_MS : SELDOM_MS,
-): Promise<Visits> {
-  const visits = new Visits(client, url, everyMs)
-  await visits.start()
-  return visits
+export async function startFleetTraffic(
+  { client }: FleetFixture,
+  url = ANYCAST_URL,
+  intervalMs = url === ANYCAST_URL ? FAST_INTERVAL_MS : SLOW_INTERVAL_MS,
+): Promise<TrafficGenerator> {
+  const traffic = new TrafficGenerator(client, url, intervalMs)
+  await traffic.start()
+  return traffic
 }
 
 /** Returns the substring that identifies a response from the application in the given cluster. */
-export function from(cluster: string): string {
+export function formatClusterMarker(cluster: string): string {
   return `"node":"${cluster}-`
 }
 
-export async function applyToAll(
+export async function applyToAllClusters(
   clusters: readonly FleetCluster[],
-  objects: (plan: ClusterPlan) => readonly Manifest[],
+  buildObjects: (config: FleetClusterConfig) => readonly Manifest[],
 ): Promise<void> {
   await Promise.all(
     clusters.map(async (cluster) => {
-      const list = { apiVersion: 'v1', kind: 'List', items: objects(cluster.plan) }
+      const list = { apiVersion: 'v1', kind: 'List', items: buildObjects(cluster.config) }
       await cluster.kubectl(['apply', '-f', '-'], JSON.stringify(list))
     }),
   )
 }
 
 /** Waits until the GlobalService's `status.traffic` equals `name` in all clusters. */
-export async function trafficIs(clusters: readonly FleetCluster[], name: string, service = 'demo-app'): Promise<void> {
+export async function waitForServingCluster(
+  clusters: readonly FleetCluster[],
+  name: string,
+  service = 'demo-app',
+): Promise<void> {
   await Promise.all(
     clusters.map(async ({ server, name: observer }) => {
-      const isSo = (object: unknown) => fieldAt(object, 'status', 'traffic') === name
-      await observed(
+      const isServing = (object: unknown) => getNestedField(object, 'status', 'traffic') === name
+      await waitForObject(
         server.client,
-        { path: GLOBAL_SERVICES, name: service },
-        isSo,
+        { path: GLOBAL_SERVICES_PATH, name: service },
+        isServing,
         `cluster ${observer} says that ${name} serves`,
       )
     }),

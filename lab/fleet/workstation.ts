@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { ApiServer } from '../cluster/api-server.ts'
 import { LAUNCHER } from '../cluster/program.ts'
 
-export type LookedAfter = Readonly<{
+export type KubectlContextCluster = Readonly<{
   name: string
   server: ApiServer
   /** Directory that contains the fleet controller's admin socket. */
@@ -19,7 +19,7 @@ const BIN = join(import.meta.dirname, '../../bin')
  * the first is current. Without kubelets, `kubectl exec` is emulated by running `metallb` locally against the fleet
  * controller's socket.
  */
-export function furnishWorkstation(directory: string, clusters: readonly LookedAfter[]): string {
+export function writeKubectlWrapper(directory: string, clusters: readonly KubectlContextCluster[]): string {
   const [current] = clusters
   if (!current) throw new Error('a workstation needs a cluster')
   const parts = clusters.map(({ name, server }) => ({

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { BfdPlan, Family, NeighborPlan, RouterPlan } from './router.ts'
+import type { RouterAddressFamily, RouterBfdConfig, RouterConfig, RouterNeighborConfig } from './router.ts'
 
 /** Renders bird.conf with one BGP protocol per neighbor, importing and exporting all routes. */
-export function birdConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan): string {
+export function renderBirdConfig({ asn, routerId, neighbors, extra = [] }: RouterConfig): string {
   return [
     'log stderr all;',
     `router id ${routerId};`,
@@ -10,9 +10,9 @@ export function birdConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan)
     'protocol device { scan time 1; }',
     ...(neighbors.some(({ bfd }) => bfd) ? ['protocol bfd { }'] : []),
     ...neighbors.flatMap((neighbor, index) => [
-      `protocol bgp ${birdName(index)} {`,
-      ...neighborLines(neighbor, asn).map((line) => `  ${line};`),
-      ...neighbor.families.map((family) => `  ${channel(family, neighbor)}`),
+      `protocol bgp ${formatBirdProtocolName(index)} {`,
+      ...renderNeighbor(neighbor, asn).map((line) => `  ${line};`),
+      ...neighbor.families.map((family) => `  ${renderChannel(family, neighbor)}`),
       '}',
     ]),
     ...extra,
@@ -21,11 +21,11 @@ export function birdConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan)
 }
 
 /** Returns the BIRD protocol name for the neighbor at the given index. */
-export function birdName(index: number): string {
+export function formatBirdProtocolName(index: number): string {
   return `n${index}`
 }
 
-function neighborLines(neighbor: NeighborPlan, asn: number): string[] {
+function renderNeighbor(neighbor: RouterNeighborConfig, asn: number): string[] {
   const { address, localAddress, remoteAs, localAs, password, ttlSecurityHops, multihop } = neighbor
   const { isPassive, port, holdS, connectRetryS = 1, bfd } = neighbor
   return [
@@ -41,16 +41,16 @@ function neighborLines(neighbor: NeighborPlan, asn: number): string[] {
     ...(ttlSecurityHops === undefined ? [] : ['ttl security on']),
     ...(isPassive === true ? ['passive on'] : []),
     ...(holdS === undefined ? [] : [`hold time ${holdS}`]),
-    ...(bfd === undefined ? [] : [bfdLine(bfd)]),
+    ...(bfd === undefined ? [] : [renderBfd(bfd)]),
   ]
 }
 
-function bfdLine({ intervalMs, multiplier, isPassive = false }: BfdPlan): string {
-  const every = `min rx interval ${intervalMs} ms; min tx interval ${intervalMs} ms; multiplier ${multiplier};`
-  return `bfd { ${every} passive ${isPassive ? 'on' : 'off'}; }`
+function renderBfd({ intervalMs, multiplier, isPassive = false }: RouterBfdConfig): string {
+  const timers = `min rx interval ${intervalMs} ms; min tx interval ${intervalMs} ms; multiplier ${multiplier};`
+  return `bfd { ${timers} passive ${isPassive ? 'on' : 'off'}; }`
 }
 
-function channel(family: Family, { hasExtendedNextHop }: NeighborPlan): string {
+function renderChannel(family: RouterAddressFamily, { hasExtendedNextHop }: RouterNeighborConfig): string {
   const extended = family === 'ipv4' && hasExtendedNextHop === true ? ' extended next hop on;' : ''
   return `${family} { import all; export all;${extended} };`
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the birdc output and BIRD log lines that the tests need. */
-import { DOWN, type Family, type SeenRoute, type SeenSession } from './router.ts'
+import { NO_SESSION, type ReceivedRoute, type RouterAddressFamily, type RouterSessionState } from './router.ts'
 
 type Attributes = ReadonlyMap<string, string>
 
@@ -8,21 +8,21 @@ type Attributes = ReadonlyMap<string, string>
 const ROUTE = /^(\S*)\s+\w+ \[(\w+) [^\]]*\](.*)$/
 
 /** Parses the output of `show route all`. `peers` maps protocol names to neighbor addresses. */
-export function birdRoutes(text: string, peers: ReadonlyMap<string, string>): SeenRoute[] {
-  const routes: SeenRoute[] = []
+export function parseBirdRoutes(text: string, peers: ReadonlyMap<string, string>): ReceivedRoute[] {
+  const routes: ReceivedRoute[] = []
   let prefix = ''
-  for (const block of blocks(text)) {
-    const [, own = '', protocol = '', flags = ''] = ROUTE.exec(block[0] ?? '') ?? []
-    if (own !== '') prefix = own
-    const attributes = new Map(block.flatMap(attributeOf))
+  for (const block of splitRouteBlocks(text)) {
+    const [, linePrefix = '', protocol = '', flags = ''] = ROUTE.exec(block[0] ?? '') ?? []
+    if (linePrefix !== '') prefix = linePrefix
+    const attributes = new Map(block.flatMap(parseAttribute))
     const peer = peers.get(protocol)
-    if (peer !== undefined) routes.push(seenRoute({ prefix, peer, stale: /\(\d+s\b/.test(flags) }, attributes))
+    if (peer !== undefined) routes.push(buildRoute({ prefix, peer, stale: /\(\d+s\b/.test(flags) }, attributes))
   }
   return routes
 }
 
 /** Splits the output into blocks, each with a route line and its attribute lines. */
-function blocks(text: string): string[][] {
+function splitRouteBlocks(text: string): string[][] {
   const found: string[][] = []
   for (const line of text.split('\n')) {
     if (ROUTE.test(line)) found.push([line])
@@ -31,28 +31,28 @@ function blocks(text: string): string[][] {
   return found
 }
 
-function attributeOf(line: string): [string, string][] {
+function parseAttribute(line: string): [string, string][] {
   const [, name, value = ''] = /^\tBGP\.(\w+): ?(.*)$/.exec(line) ?? []
   return name === undefined ? [] : [[name, value.trim()]]
 }
 
-function seenRoute(head: Pick<SeenRoute, 'prefix' | 'peer' | 'stale'>, attributes: Attributes): SeenRoute {
-  const number = (name: string): number | null => (attributes.has(name) ? Number(attributes.get(name)) : null)
-  const words = (name: string): string[] => (attributes.get(name) ?? '').split(' ').filter((word) => word !== '')
+function buildRoute(head: Pick<ReceivedRoute, 'prefix' | 'peer' | 'stale'>, attributes: Attributes): ReceivedRoute {
+  const getNumber = (name: string): number | null => (attributes.has(name) ? Number(attributes.get(name)) : null)
+  const getTokens = (name: string): string[] => (attributes.get(name) ?? '').split(' ').filter((token) => token !== '')
   return {
     ...head,
-    nextHops: words('next_hop'),
-    asPath: words('as_path').map(Number),
+    nextHops: getTokens('next_hop'),
+    asPath: getTokens('as_path').map(Number),
     origin: (attributes.get('origin') ?? '').toLowerCase(),
-    med: number('med'),
-    localPref: number('local_pref'),
-    communities: tuples(attributes.get('community')),
-    largeCommunities: tuples(attributes.get('large_community')),
+    med: getNumber('med'),
+    localPref: getNumber('local_pref'),
+    communities: parseCommunities(attributes.get('community')),
+    largeCommunities: parseCommunities(attributes.get('large_community')),
   }
 }
 
 /** Converts `(1, 2, 3) (4, 5, 6)` to `1:2:3` and `4:5:6`. */
-function tuples(text = ''): string[] {
+function parseCommunities(text = ''): string[] {
   return [...text.matchAll(/\(([^)]*)\)/g)].map(([, inner = '']) =>
     inner
       .split(',')
@@ -62,14 +62,17 @@ function tuples(text = ''): string[] {
 }
 
 /** Returns how often a BIRD protocol's session was established, and the messages it has logged since the last time. */
-export function birdSaid(log: string, protocol: string): Readonly<{ ups: number; lines: readonly string[] }> {
+export function parseBirdLog(
+  log: string,
+  protocol: string,
+): Readonly<{ establishedCount: number; lines: readonly string[] }> {
   const mark = ` ${protocol}: `
   const all = log.split('\n').flatMap((line) => {
     const at = line.indexOf(mark)
     return at < 0 ? [] : [line.slice(at + mark.length)]
   })
   const lines = all.slice(all.lastIndexOf(UP) + 1)
-  return { ups: all.filter((line) => line === UP).length, lines }
+  return { establishedCount: all.filter((line) => line === UP).length, lines }
 }
 
 const UP = 'BGP session established'
@@ -78,12 +81,15 @@ const UP = 'BGP session established'
  * Parses the output of `show protocols all NAME`. End-of-RIB and the session count come from `logged`, because only the
  * log has them.
  */
-export function birdSession(text: string, logged: Readonly<{ ups: number; endOfRib: readonly Family[] }>): SeenSession {
+export function parseBirdSession(
+  text: string,
+  logged: Readonly<{ establishedCount: number; endOfRib: readonly RouterAddressFamily[] }>,
+): RouterSessionState {
   const [, state] = /^ {2}BGP state: +(.*)$/m.exec(text) ?? []
-  if (state === undefined) return DOWN
+  if (state === undefined) return NO_SESSION
   const isUp = state === 'Established'
   const imports = [...text.matchAll(/Import (?:updates|withdraws): +(\d+)/g)].map(([, received]) => Number(received))
   const updates = imports.reduce((sum, count) => sum + count, 0)
-  const upSince = isUp ? `session ${logged.ups}` : ''
+  const upSince = isUp ? `session ${logged.establishedCount}` : ''
   return { isUp, state, upSince, endOfRib: isUp ? logged.endOfRib : [], updates }
 }

@@ -1,44 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from '../host.ts'
-import { birdConfig, birdName } from './bird-config.ts'
-import { birdRoutes, birdSaid, birdSession } from './bird-tables.ts'
-import { Processes } from './process.ts'
-import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
+import type { NetnsHost } from '../host.ts'
+import { formatBirdProtocolName, renderBirdConfig } from './bird-config.ts'
+import { parseBirdLog, parseBirdRoutes, parseBirdSession } from './bird-tables.ts'
+import { RouterProcessGroup } from './process.ts'
+import {
+  NO_SESSION,
+  type ReceivedRoute,
+  type RouterConfig,
+  type RouterLocation,
+  type RouterSessionState,
+  type TestRouter,
+} from './router.ts'
 
 /** Runs BIRD 2 as a test router and queries it through its control socket. */
-export class Bird implements Router {
+export class BirdRouter implements TestRouter {
   readonly kind = 'bird'
   readonly name: string
-  readonly host: Host
+  readonly host: NetnsHost
   readonly #directory: string
-  readonly #processes: Processes
-  #plan: RouterPlan | null = null
+  readonly #processes: RouterProcessGroup
+  #config: RouterConfig | null = null
 
-  constructor(place: Place) {
-    this.name = place.name
-    this.host = place.host
-    this.#directory = place.directory
-    this.#processes = new Processes(place)
+  constructor(location: RouterLocation) {
+    this.name = location.name
+    this.host = location.host
+    this.#directory = location.directory
+    this.#processes = new RouterProcessGroup(location)
   }
 
-  async start(plan: RouterPlan): Promise<void> {
-    this.#plan = plan
-    await this.startWith(birdConfig(plan))
+  async start(config: RouterConfig): Promise<void> {
+    this.#config = config
+    await this.startWithConfigText(renderBirdConfig(config))
   }
 
   /** Starts BIRD with the given content of bird.conf. */
-  async startWith(configuration: string): Promise<void> {
+  async startWithConfigText(configuration: string): Promise<void> {
     writeFileSync(this.#file, configuration)
     this.#processes.start('bird', ['bird', '-f', '-c', this.#file, '-s', this.#socket])
-    await this.#processes.answering(() => this.command('show status'))
+    await this.#processes.waitUntilResponsive(() => this.runCommand('show status'))
   }
 
   /** Replaces bird.conf and reloads the running daemon. */
   async configure(configuration: string): Promise<void> {
     writeFileSync(this.#file, configuration)
-    await this.command('configure')
+    await this.runCommand('configure')
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -49,33 +56,33 @@ export class Bird implements Router {
     this.#processes.signal(signal)
   }
 
-  async routes(): Promise<readonly SeenRoute[]> {
-    const neighbors = this.#plan?.neighbors ?? []
-    const peers = new Map(neighbors.map(({ address }, index) => [birdName(index), address]))
-    return birdRoutes(await this.command('show route all'), peers)
+  async listRoutes(): Promise<readonly ReceivedRoute[]> {
+    const neighbors = this.#config?.neighbors ?? []
+    const peers = new Map(neighbors.map(({ address }, index) => [formatBirdProtocolName(index), address]))
+    return parseBirdRoutes(await this.runCommand('show route all'), peers)
   }
 
-  async session(address: string): Promise<SeenSession> {
-    const { name, families } = this.#protocolOf(address)
-    if (name === null) return DOWN
-    const { ups, lines } = birdSaid(this.log(), name)
+  async getSession(address: string): Promise<RouterSessionState> {
+    const { name, families } = this.#findProtocol(address)
+    if (name === null) return NO_SESSION
+    const { establishedCount, lines } = parseBirdLog(this.readLog(), name)
     const ends = lines.filter((line) => line === 'Got END-OF-RIB').length
     // BIRD does not log the address family of an End-of-RIB marker.
     const endOfRib = ends >= families.length ? families : []
-    return birdSession(await this.command(`show protocols all ${name}`), { ups, endOfRib })
+    return parseBirdSession(await this.runCommand(`show protocols all ${name}`), { establishedCount, endOfRib })
   }
 
-  async command(text: string): Promise<string> {
+  async runCommand(text: string): Promise<string> {
     return await this.host.run(['birdc', '-s', this.#socket, ...text.split(' ')])
   }
 
   async refresh(address: string): Promise<void> {
-    const { name } = this.#protocolOf(address)
-    await this.command(`reload in ${name}`)
+    const { name } = this.#findProtocol(address)
+    await this.runCommand(`reload in ${name}`)
   }
 
-  log(): string {
-    return this.#processes.log('bird')
+  readLog(): string {
+    return this.#processes.readLog('bird')
   }
 
   describe(): string {
@@ -90,9 +97,9 @@ export class Bird implements Router {
     return join(this.#directory, 'bird.ctl')
   }
 
-  #protocolOf(address: string): { name: string | null; families: SeenSession['endOfRib'] } {
-    const neighbors = this.#plan?.neighbors ?? []
+  #findProtocol(address: string): { name: string | null; families: RouterSessionState['endOfRib'] } {
+    const neighbors = this.#config?.neighbors ?? []
     const index = neighbors.findIndex((neighbor) => neighbor.address === address)
-    return { name: index < 0 ? null : birdName(index), families: neighbors[index]?.families ?? [] }
+    return { name: index < 0 ? null : formatBirdProtocolName(index), families: neighbors[index]?.families ?? [] }
   }
 }

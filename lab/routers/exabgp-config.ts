@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { NeighborPlan, RouterPlan } from './router.ts'
+import type { RouterConfig, RouterNeighborConfig } from './router.ts'
 
 /** Renders the ExaBGP configuration. Received messages are piped to `script`, which can also send commands back. */
-export function exabgpConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan, script: string): string {
+export function renderExabgpConfig({ asn, routerId, neighbors, extra = [] }: RouterConfig, script: string): string {
   return [
     `process tell { run /bin/sh ${script}; encoder json; }`,
     ...neighbors.flatMap((neighbor) => [
       `neighbor ${neighbor.address} {`,
-      ...neighborLines(neighbor, { asn, routerId }).map((line) => `  ${line}`),
+      ...renderNeighbor(neighbor, { asn, routerId }).map((line) => `  ${line}`),
       '}',
     ]),
     ...extra,
@@ -15,13 +15,13 @@ export function exabgpConfig({ asn, routerId, neighbors, extra = [] }: RouterPla
   ].join('\n')
 }
 
-function neighborLines(neighbor: NeighborPlan, own: Pick<RouterPlan, 'asn' | 'routerId'>): string[] {
+function renderNeighbor(neighbor: RouterNeighborConfig, local: Pick<RouterConfig, 'asn' | 'routerId'>): string[] {
   const { localAddress, remoteAs, localAs, families, password, ttlSecurityHops, multihop } = neighbor
   const { isPassive = true, port, holdS } = neighbor
   return [
-    `router-id ${own.routerId};`,
+    `router-id ${local.routerId};`,
     `local-address ${localAddress};`,
-    `local-as ${localAs ?? own.asn};`,
+    `local-as ${localAs ?? local.asn};`,
     `peer-as ${remoteAs};`,
     // For a passive neighbor, ExaBGP's listener takes the password from this section.
     ...(isPassive ? ['passive true;', 'listen 179;'] : []),

@@ -3,15 +3,22 @@ import { writeFileSync } from 'node:fs'
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { run } from '../command.ts'
-import type { Host } from '../host.ts'
-import { readText } from '../read-text.ts'
-import { exabgpConfig } from './exabgp-config.ts'
-import { exabgpTold } from './exabgp-tables.ts'
-import { Processes } from './process.ts'
-import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
+import type { NetnsHost } from '../host.ts'
+import { readFileIfExists } from '../read-text.ts'
+import { renderExabgpConfig } from './exabgp-config.ts'
+import { replayExabgpEvents } from './exabgp-tables.ts'
+import { RouterProcessGroup } from './process.ts'
+import {
+  NO_SESSION,
+  type ReceivedRoute,
+  type RouterConfig,
+  type RouterLocation,
+  type RouterSessionState,
+  type TestRouter,
+} from './router.ts'
 
 /** ExaBGP reads these settings from its environment. */
-const SETTINGS = {
+const EXABGP_ENV = {
   'exabgp.daemon.user': 'root',
   'exabgp.daemon.drop': 'false',
   'exabgp.api.cli': 'false',
@@ -20,32 +27,32 @@ const SETTINGS = {
 }
 
 /** Runs ExaBGP as a test router. It writes received messages to a file and reads commands from a FIFO. */
-export class Exabgp implements Router {
+export class ExabgpRouter implements TestRouter {
   readonly kind = 'exabgp'
   readonly name: string
-  readonly host: Host
+  readonly host: NetnsHost
   readonly #directory: string
-  readonly #processes: Processes
+  readonly #processes: RouterProcessGroup
   #starts = 0
 
-  constructor(place: Place) {
-    this.name = place.name
-    this.host = place.host
-    this.#directory = place.directory
-    this.#processes = new Processes(place)
+  constructor(location: RouterLocation) {
+    this.name = location.name
+    this.host = location.host
+    this.#directory = location.directory
+    this.#processes = new RouterProcessGroup(location)
   }
 
-  async start(plan: RouterPlan): Promise<void> {
+  async start(routerConfig: RouterConfig): Promise<void> {
     this.#starts++
     const [script, config] = ['tell.sh', 'exabgp.conf'].map((file) => join(this.#directory, file))
-    writeFileSync(this.#told, '')
-    await run(['mkfifo', this.#orders])
+    writeFileSync(this.#eventFile, '')
+    await run(['mkfifo', this.#commandFifo])
     // Duplicate stdin, because the shell redirects a background job's stdin to /dev/null.
-    writeFileSync(script ?? '', `exec 3<&0\ncat >>${this.#told} <&3 &\nexec cat <>${this.#orders}\n`)
-    writeFileSync(config ?? '', exabgpConfig(plan, script ?? ''))
-    const settings = Object.entries(SETTINGS).map(([name, value]) => `${name}=${value}`)
-    const program = this.#processes.start('exabgp', ['env', ...settings, 'exabgp', config ?? ''])
-    await program.said('loaded new configuration successfully', 20_000)
+    writeFileSync(script ?? '', `exec 3<&0\ncat >>${this.#eventFile} <&3 &\nexec cat <>${this.#commandFifo}\n`)
+    writeFileSync(config ?? '', renderExabgpConfig(routerConfig, script ?? ''))
+    const settings = Object.entries(EXABGP_ENV).map(([name, value]) => `${name}=${value}`)
+    const daemon = this.#processes.start('exabgp', ['env', ...settings, 'exabgp', config ?? ''])
+    await daemon.waitForLog('loaded new configuration successfully', 20_000)
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -56,38 +63,38 @@ export class Exabgp implements Router {
     this.#processes.signal(signal)
   }
 
-  async routes(): Promise<readonly SeenRoute[]> {
-    return exabgpTold(readText(this.#told) ?? '').routes
+  async listRoutes(): Promise<readonly ReceivedRoute[]> {
+    return replayExabgpEvents(readFileIfExists(this.#eventFile) ?? '').routes
   }
 
-  async session(address: string): Promise<SeenSession> {
-    return exabgpTold(readText(this.#told) ?? '').sessions.get(address) ?? DOWN
+  async getSession(address: string): Promise<RouterSessionState> {
+    return replayExabgpEvents(readFileIfExists(this.#eventFile) ?? '').sessions.get(address) ?? NO_SESSION
   }
 
   /** Sends an ExaBGP API command. There is no response; the effect appears in the log. */
-  async command(text: string): Promise<string> {
-    await appendFile(this.#orders, `${text}\n`)
+  async runCommand(text: string): Promise<string> {
+    await appendFile(this.#commandFifo, `${text}\n`)
     return ''
   }
 
   async refresh(address: string): Promise<void> {
-    await this.command(`neighbor ${address} announce route-refresh ipv4 unicast`)
+    await this.runCommand(`neighbor ${address} announce route-refresh ipv4 unicast`)
   }
 
   /** Returns ExaBGP's log followed by its JSON events. */
-  log(): string {
-    return this.#processes.log('exabgp') + (readText(this.#told) ?? '')
+  readLog(): string {
+    return this.#processes.readLog('exabgp') + (readFileIfExists(this.#eventFile) ?? '')
   }
 
   describe(): string {
     return this.#processes.describe()
   }
 
-  get #told(): string {
+  get #eventFile(): string {
     return join(this.#directory, `told-${this.#starts}.json`)
   }
 
-  get #orders(): string {
+  get #commandFifo(): string {
     return join(this.#directory, `orders-${this.#starts}`)
   }
 }

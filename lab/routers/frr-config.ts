@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { BfdPlan, Family, NeighborPlan, RouterPlan } from './router.ts'
+import type { RouterAddressFamily, RouterBfdConfig, RouterConfig, RouterNeighborConfig } from './router.ts'
 
-const FAMILIES: readonly Family[] = ['ipv4', 'ipv6']
+const FAMILIES: readonly RouterAddressFamily[] = ['ipv4', 'ipv6']
 
 /** Renders FRR's bgpd.conf, which accepts and advertises all routes without policies. */
-export function frrConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan): string {
+export function renderFrrBgpConfig({ asn, routerId, neighbors, extra = [] }: RouterConfig): string {
   return [
     'hostname router',
     'log timestamp precision 3',
@@ -14,14 +14,14 @@ export function frrConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan):
     ' no bgp ebgp-requires-policy',
     ' no bgp default ipv4-unicast',
     ' no bgp suppress-duplicates',
-    ...neighbors.flatMap((neighbor) => neighborLines(neighbor).map((line) => ` neighbor ${neighbor.address} ${line}`)),
-    ...FAMILIES.flatMap((family) => familyLines(family, neighbors)),
+    ...neighbors.flatMap((neighbor) => renderNeighbor(neighbor).map((line) => ` neighbor ${neighbor.address} ${line}`)),
+    ...FAMILIES.flatMap((family) => renderAddressFamily(family, neighbors)),
     ...extra,
     '',
   ].join('\n')
 }
 
-function neighborLines(neighbor: NeighborPlan): string[] {
+function renderNeighbor(neighbor: RouterNeighborConfig): string[] {
   const { address, remoteAs, localAs, localAddress, password, ttlSecurityHops, multihop, isPassive, port } = neighbor
   const { holdS, connectRetryS = 1, hasExtendedNextHop, bfd } = neighbor
   return [
@@ -36,24 +36,32 @@ function neighborLines(neighbor: NeighborPlan): string[] {
     ...(port === undefined ? [] : [`port ${port}`]),
     ...(holdS === undefined ? [] : [`timers ${Math.max(1, Math.floor(holdS / 3))} ${holdS}`]),
     ...(hasExtendedNextHop === true ? ['capability extended-nexthop'] : []),
-    ...(bfd === undefined ? [] : [`bfd profile ${profileOf(address)}`]),
+    ...(bfd === undefined ? [] : [`bfd profile ${formatBfdProfileName(address)}`]),
   ]
 }
 
 /** Renders FRR's bfdd.conf, with one profile for each neighbor that uses BFD. */
-export function frrBfdConfig({ neighbors }: RouterPlan): string {
+export function renderFrrBfdConfig({ neighbors }: RouterConfig): string {
   const profiles = neighbors.flatMap(({ address, bfd }) =>
-    bfd === undefined ? [] : [` profile ${profileOf(address)}`, ...bfdLines(bfd).map((line) => `  ${line}`), ' exit'],
+    bfd === undefined
+      ? []
+      : [` profile ${formatBfdProfileName(address)}`, ...renderBfdProfile(bfd).map((line) => `  ${line}`), ' exit'],
   )
   return ['log timestamp precision 3', 'debug bfd peer', 'bfd', ...profiles, 'exit', ''].join('\n')
 }
 
 /** Returns the name of the FRR BFD profile for a neighbor. */
-export function profileOf(address: string): string {
+export function formatBfdProfileName(address: string): string {
   return `with-${address}`
 }
 
-function bfdLines({ intervalMs, multiplier, isPassive = false, echoMs, minimumTtl }: BfdPlan): string[] {
+function renderBfdProfile({
+  intervalMs,
+  multiplier,
+  isPassive = false,
+  echoMs,
+  minimumTtl,
+}: RouterBfdConfig): string[] {
   return [
     `transmit-interval ${intervalMs}`,
     `receive-interval ${intervalMs}`,
@@ -66,7 +74,7 @@ function bfdLines({ intervalMs, multiplier, isPassive = false, echoMs, minimumTt
   ]
 }
 
-function familyLines(family: Family, neighbors: readonly NeighborPlan[]): string[] {
+function renderAddressFamily(family: RouterAddressFamily, neighbors: readonly RouterNeighborConfig[]): string[] {
   const active = neighbors.filter(({ families }) => families.includes(family))
   return [
     ` address-family ${family} unicast`,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the JSON output of FRR's vtysh that the tests need. */
-import { DOWN, type Family, type SeenRoute, type SeenSession } from './router.ts'
+import { NO_SESSION, type ReceivedRoute, type RouterAddressFamily, type RouterSessionState } from './router.ts'
 
 type Path = Readonly<{
   aspath?: { segments: readonly { list: readonly number[] }[] }
@@ -31,14 +31,14 @@ const WELL_KNOWN: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Parses the output of `show bgp FAMILY unicast json detail`. */
-export function frrRoutes(text: string): SeenRoute[] {
+export function parseFrrRoutes(text: string): ReceivedRoute[] {
   const { routes = {} }: Table = JSON.parse(text)
   return Object.entries(routes).flatMap(([prefix, entries]) =>
-    entries.flatMap((entry) => ('peer' in entry ? [seenRoute(prefix, entry)] : [])),
+    entries.flatMap((entry) => ('peer' in entry ? [buildRoute(prefix, entry)] : [])),
   )
 }
 
-function seenRoute(prefix: string, path: Path): SeenRoute {
+function buildRoute(prefix: string, path: Path): ReceivedRoute {
   return {
     prefix,
     nextHops: path.nexthops.map(({ ip }) => ip),
@@ -54,14 +54,14 @@ function seenRoute(prefix: string, path: Path): SeenRoute {
 }
 
 /** Parses the output of `show bgp neighbors ADDRESS json`. */
-export function frrSession(text: string, address: string): SeenSession {
+export function parseFrrSession(text: string, address: string): RouterSessionState {
   const neighbors: Readonly<Record<string, Neighbor>> = JSON.parse(text)
   const neighbor = neighbors[address]
-  if (neighbor === undefined) return DOWN
+  if (neighbor === undefined) return NO_SESSION
   const { bgpState, connectionsEstablished = 0, gracefulRestartInfo, messageStats } = neighbor
   const isUp = bgpState === 'Established'
   const { ipv4Unicast, ipv6Unicast } = gracefulRestartInfo?.endOfRibRecv ?? {}
-  const endOfRib: Family[] = [
+  const endOfRib: RouterAddressFamily[] = [
     ...(ipv4Unicast === true ? ['ipv4' as const] : []),
     ...(ipv6Unicast === true ? ['ipv6' as const] : []),
   ]

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { NeighborPlan, RouterPlan } from './router.ts'
+import type { RouterConfig, RouterNeighborConfig } from './router.ts'
 
 /** Renders the gobgpd configuration as JSON, which is valid YAML. Graceful restart helper mode is enabled. */
-export function gobgpConfig({ asn, routerId, neighbors }: RouterPlan): string {
+export function renderGobgpConfig({ asn, routerId, neighbors }: RouterConfig): string {
   return JSON.stringify({
     global: { config: { as: asn, 'router-id': routerId } },
-    neighbors: neighbors.map(neighborConfig),
+    neighbors: neighbors.map(buildNeighborConfig),
   })
 }
 
-function neighborConfig(neighbor: NeighborPlan): object {
+function buildNeighborConfig(neighbor: RouterNeighborConfig): object {
   const { address, localAddress, remoteAs, localAs, families, password, isPassive, port } = neighbor
   const { ttlSecurityHops, multihop, holdS, connectRetryS = 5 } = neighbor
   return {
@@ -20,7 +20,7 @@ function neighborConfig(neighbor: NeighborPlan): object {
       ...(password === undefined ? {} : { 'auth-password': password }),
     },
     timers: {
-      config: { 'connect-retry': connectRetryS, 'idle-hold-time-after-reset': 1, ...holdConfig(holdS) },
+      config: { 'connect-retry': connectRetryS, 'idle-hold-time-after-reset': 1, ...buildTimerConfig(holdS) },
     },
     transport: {
       config: {
@@ -41,6 +41,6 @@ function neighborConfig(neighbor: NeighborPlan): object {
   }
 }
 
-function holdConfig(holdS: number | undefined): object {
+function buildTimerConfig(holdS: number | undefined): object {
   return holdS === undefined ? {} : { 'hold-time': holdS, 'keepalive-interval': Math.max(1, Math.floor(holdS / 3)) }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the JSON output of the GoBGP CLI that the tests need. */
-import type { Family, SeenRoute, SeenSession } from './router.ts'
+import type { ReceivedRoute, RouterAddressFamily, RouterSessionState } from './router.ts'
 
 /** A path attribute. `type` is its type code (RFC 4271 §4.3 and extensions), which determines the other fields. */
 type Attribute = Readonly<{
@@ -11,7 +11,7 @@ type Attribute = Readonly<{
   metric?: number
   communities?: readonly number[]
 }>
-type Large = Readonly<{ ASN: number; LocalData1: number; LocalData2: number }>
+type LargeCommunity = Readonly<{ ASN: number; LocalData1: number; LocalData2: number }>
 type Path = Readonly<{ attrs: readonly Attribute[]; stale?: boolean; 'neighbor-ip'?: string }>
 
 const ORIGINS = ['igp', 'egp', 'incomplete']
@@ -23,23 +23,23 @@ const ESTABLISHED = 6
 const STATES = ['unknown', 'idle', 'connect', 'active', 'opensent', 'openconfirm', 'established']
 
 /** Parses the output of `gobgp neighbor ADDRESS adj-in -j`, the routes received from that neighbor. */
-export function gobgpRoutes(text: string, peer: string): SeenRoute[] {
+export function parseGobgpRoutes(text: string, peer: string): ReceivedRoute[] {
   // GoBGP prints plain text instead of JSON for an empty table.
   if (!text.startsWith('{')) return []
   const table: Readonly<Record<string, readonly Path[]>> = JSON.parse(text)
-  return Object.entries(table).flatMap(([prefix, paths]) => paths.map((path) => seenRoute(prefix, path, peer)))
+  return Object.entries(table).flatMap(([prefix, paths]) => paths.map((path) => buildRoute(prefix, path, peer)))
 }
 
-function seenRoute(prefix: string, { attrs, stale }: Path, peer: string): SeenRoute {
-  const of = (type: number): Attribute | undefined => attrs.find((one) => one.type === type)
-  const large = attrs.flatMap((one) => (one.type === LARGE_COMMUNITY ? largeOf(one.value) : []))
+function buildRoute(prefix: string, { attrs, stale }: Path, peer: string): ReceivedRoute {
+  const findAttribute = (type: number): Attribute | undefined => attrs.find((one) => one.type === type)
+  const large = attrs.flatMap((one) => (one.type === LARGE_COMMUNITY ? toLargeCommunities(one.value) : []))
   return {
     prefix,
     nextHops: attrs.flatMap(({ nexthop }) => (nexthop === undefined ? [] : [nexthop])),
     asPath: attrs.flatMap(({ as_paths = [] }) => as_paths.flatMap(({ asns }) => asns)),
-    origin: ORIGINS[Number(of(ORIGIN)?.value ?? 0)] ?? '',
+    origin: ORIGINS[Number(findAttribute(ORIGIN)?.value ?? 0)] ?? '',
     med: attrs.find(({ metric }) => metric !== undefined)?.metric ?? null,
-    localPref: of(LOCAL_PREF) === undefined ? null : Number(of(LOCAL_PREF)?.value),
+    localPref: findAttribute(LOCAL_PREF) === undefined ? null : Number(findAttribute(LOCAL_PREF)?.value),
     communities: attrs.flatMap(({ communities = [] }) => communities.map((one) => `${one >>> 16}:${one & 0xffff}`)),
     largeCommunities: large.map(({ ASN, LocalData1, LocalData2 }) => `${ASN}:${LocalData1}:${LocalData2}`),
     peer,
@@ -47,7 +47,7 @@ function seenRoute(prefix: string, { attrs, stale }: Path, peer: string): SeenRo
   }
 }
 
-function largeOf(value: unknown): readonly Large[] {
+function toLargeCommunities(value: unknown): readonly LargeCommunity[] {
   return Array.isArray(value) ? value : []
 }
 
@@ -61,11 +61,11 @@ type Neighbor = Readonly<{
 }>
 
 /** Parses the output of `gobgp neighbor ADDRESS -j`. */
-export function gobgpSession(text: string): SeenSession {
+export function parseGobgpSession(text: string): RouterSessionState {
   const { state, timers, afi_safis = [] }: Neighbor = JSON.parse(text)
   const isUp = state.session_state === ESTABLISHED
   const ended = afi_safis.filter(({ mp_graceful_restart }) => mp_graceful_restart?.state?.end_of_rib_received === true)
-  const endOfRib = ended.map(({ config }): Family => (config.family.afi === 1 ? 'ipv4' : 'ipv6'))
+  const endOfRib = ended.map(({ config }): RouterAddressFamily => (config.family.afi === 1 ? 'ipv4' : 'ipv6'))
   return {
     isUp,
     state: STATES[state.session_state ?? 0] ?? 'unknown',

@@ -1,35 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from '../host.ts'
-import { gobgpConfig } from './gobgp-config.ts'
-import { gobgpRoutes, gobgpSession } from './gobgp-tables.ts'
-import { Processes } from './process.ts'
-import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
+import type { NetnsHost } from '../host.ts'
+import { renderGobgpConfig } from './gobgp-config.ts'
+import { parseGobgpRoutes, parseGobgpSession } from './gobgp-tables.ts'
+import { RouterProcessGroup } from './process.ts'
+import {
+  NO_SESSION,
+  type ReceivedRoute,
+  type RouterConfig,
+  type RouterLocation,
+  type RouterSessionState,
+  type TestRouter,
+} from './router.ts'
 
 /** Runs GoBGP as a test router. Its API uses a fixed loopback port, so each host can run only one instance. */
-export class Gobgp implements Router {
+export class GobgpRouter implements TestRouter {
   readonly kind = 'gobgp'
   readonly name: string
-  readonly host: Host
+  readonly host: NetnsHost
   readonly #directory: string
-  readonly #processes: Processes
-  #plan: RouterPlan | null = null
+  readonly #processes: RouterProcessGroup
+  #config: RouterConfig | null = null
 
-  constructor(place: Place) {
-    this.name = place.name
-    this.host = place.host
-    this.#directory = place.directory
-    this.#processes = new Processes(place)
+  constructor(location: RouterLocation) {
+    this.name = location.name
+    this.host = location.host
+    this.#directory = location.directory
+    this.#processes = new RouterProcessGroup(location)
   }
 
-  async start(plan: RouterPlan): Promise<void> {
-    this.#plan = plan
+  async start(config: RouterConfig): Promise<void> {
+    this.#config = config
     const file = join(this.#directory, 'gobgpd.yaml')
-    writeFileSync(file, gobgpConfig(plan))
+    writeFileSync(file, renderGobgpConfig(config))
     const flags = ['-f', file, '-t', 'yaml', '-l', 'debug', '-p', '--pprof-disable', '--api-hosts', '127.0.0.1:50051']
     this.#processes.start('gobgpd', ['gobgpd', ...flags])
-    await this.#processes.answering(() => this.command('global'))
+    await this.#processes.waitUntilResponsive(() => this.runCommand('global'))
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -40,32 +47,32 @@ export class Gobgp implements Router {
     this.#processes.signal(signal)
   }
 
-  async routes(): Promise<readonly SeenRoute[]> {
-    const asked = (this.#plan?.neighbors ?? []).flatMap(({ address, families }) =>
+  async listRoutes(): Promise<readonly ReceivedRoute[]> {
+    const queries = (this.#config?.neighbors ?? []).flatMap(({ address, families }) =>
       families.map(async (family) => {
         // The command fails if there is neither a session nor stale routes from one.
-        const text = await this.command(`neighbor ${address} adj-in -a ${family} -j`).catch(() => '')
-        return gobgpRoutes(text, address)
+        const text = await this.runCommand(`neighbor ${address} adj-in -a ${family} -j`).catch(() => '')
+        return parseGobgpRoutes(text, address)
       }),
     )
-    return (await Promise.all(asked)).flat()
+    return (await Promise.all(queries)).flat()
   }
 
-  async session(address: string): Promise<SeenSession> {
-    if (this.#plan?.neighbors.every((neighbor) => neighbor.address !== address) ?? true) return DOWN
-    return gobgpSession(await this.command(`neighbor ${address} -j`))
+  async getSession(address: string): Promise<RouterSessionState> {
+    if (this.#config?.neighbors.every((neighbor) => neighbor.address !== address) ?? true) return NO_SESSION
+    return parseGobgpSession(await this.runCommand(`neighbor ${address} -j`))
   }
 
-  async command(text: string): Promise<string> {
+  async runCommand(text: string): Promise<string> {
     return await this.host.run(['gobgp', ...text.split(' ')])
   }
 
   async refresh(address: string): Promise<void> {
-    await this.command(`neighbor ${address} softresetin`)
+    await this.runCommand(`neighbor ${address} softresetin`)
   }
 
-  log(): string {
-    return this.#processes.log('gobgpd')
+  readLog(): string {
+    return this.#processes.readLog('gobgpd')
   }
 
   describe(): string {

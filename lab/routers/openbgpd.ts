@@ -5,16 +5,16 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from '../host.ts'
-import { Processes } from './process.ts'
+import type { NetnsHost } from '../host.ts'
+import { RouterProcessGroup } from './process.ts'
 import {
-  DOWN,
-  type NeighborPlan,
-  type Place,
-  type Router,
-  type RouterPlan,
-  type SeenRoute,
-  type SeenSession,
+  NO_SESSION,
+  type ReceivedRoute,
+  type RouterConfig,
+  type RouterLocation,
+  type RouterNeighborConfig,
+  type RouterSessionState,
+  type TestRouter,
 } from './router.ts'
 
 /** Home directory of the OpenBGPD user, into which its processes chroot. The sandbox has a private /run. */
@@ -38,28 +38,34 @@ type Neighbor = Readonly<{
   stats: Readonly<{ message: Readonly<{ received: Readonly<{ updates: number }> }> }>
 }>
 
-export class Openbgpd implements Router {
+export class OpenbgpdRouter implements TestRouter {
   readonly kind = 'openbgpd'
   readonly name: string
-  readonly host: Host
+  readonly host: NetnsHost
   readonly #directory: string
-  readonly #processes: Processes
+  readonly #processes: RouterProcessGroup
 
-  constructor(place: Place) {
-    this.name = place.name
-    this.host = place.host
-    this.#directory = place.directory
-    this.#processes = new Processes(place)
+  constructor(location: RouterLocation) {
+    this.name = location.name
+    this.host = location.host
+    this.#directory = location.directory
+    this.#processes = new RouterProcessGroup(location)
   }
 
-  async start({ asn, routerId, neighbors, extra = [] }: RouterPlan): Promise<void> {
+  async start({ asn, routerId, neighbors, extra = [] }: RouterConfig): Promise<void> {
     const file = join(this.#directory, 'bgpd.conf')
-    const own = [`AS ${asn}`, `router-id ${routerId}`, 'fib-update no', 'connect-retry 1', `socket "${this.#socket}"`]
-    const lines = [...own, ...neighbors.flatMap(neighborLines), 'allow from any', ...extra, '']
+    const globalLines = [
+      `AS ${asn}`,
+      `router-id ${routerId}`,
+      'fib-update no',
+      'connect-retry 1',
+      `socket "${this.#socket}"`,
+    ]
+    const lines = [...globalLines, ...neighbors.flatMap(renderNeighbor), 'allow from any', ...extra, '']
     writeFileSync(file, lines.join('\n'), { mode: 0o600 })
     mkdirSync(HOME, { recursive: true })
     this.#processes.start('bgpd', ['/usr/sbin/bgpd', '-d', '-v', '-f', file])
-    await this.#processes.answering(() => this.command('show summary'))
+    await this.#processes.waitUntilResponsive(() => this.runCommand('show summary'))
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -70,35 +76,35 @@ export class Openbgpd implements Router {
     this.#processes.signal(signal)
   }
 
-  async routes(): Promise<readonly SeenRoute[]> {
-    const { rib = [] }: { rib?: readonly Path[] } = JSON.parse(await this.command('-j show rib detail'))
-    return rib.map(seenRoute)
+  async listRoutes(): Promise<readonly ReceivedRoute[]> {
+    const { rib = [] }: { rib?: readonly Path[] } = JSON.parse(await this.runCommand('-j show rib detail'))
+    return rib.map(toReceivedRoute)
   }
 
   /**
    * Returns the session with a neighbor. OpenBGPD does not report End-of-RIB, and successive sessions are distinguished
    * by their TCP ports.
    */
-  async session(address: string): Promise<SeenSession> {
-    const shown: { neighbors?: readonly Neighbor[] } = JSON.parse(await this.command(`-j show neighbor ${address}`))
-    const [neighbor] = shown.neighbors ?? []
-    if (!neighbor) return DOWN
+  async getSession(address: string): Promise<RouterSessionState> {
+    const output: { neighbors?: readonly Neighbor[] } = JSON.parse(await this.runCommand(`-j show neighbor ${address}`))
+    const [neighbor] = output.neighbors ?? []
+    if (!neighbor) return NO_SESSION
     const { state, session, stats } = neighbor
     const isUp = state === 'Established'
     const upSince = isUp ? `${session?.local?.port} ${session?.remote?.port}` : ''
     return { isUp, state, upSince, endOfRib: [], updates: stats.message.received.updates }
   }
 
-  async command(text: string): Promise<string> {
+  async runCommand(text: string): Promise<string> {
     return await this.host.run(['bgpctl', '-s', this.#socket, ...text.split(' ')])
   }
 
   async refresh(address: string): Promise<void> {
-    await this.command(`neighbor ${address} refresh`)
+    await this.runCommand(`neighbor ${address} refresh`)
   }
 
-  log(): string {
-    return this.#processes.log('bgpd')
+  readLog(): string {
+    return this.#processes.readLog('bgpd')
   }
 
   describe(): string {
@@ -110,7 +116,7 @@ export class Openbgpd implements Router {
   }
 }
 
-function neighborLines(neighbor: NeighborPlan): string[] {
+function renderNeighbor(neighbor: RouterNeighborConfig): string[] {
   const { address, localAddress, remoteAs, families, password, ttlSecurityHops, isPassive } = neighbor
   return [
     `neighbor ${address} {`,
@@ -125,11 +131,11 @@ function neighborLines(neighbor: NeighborPlan): string[] {
 }
 
 /** Converts a bgpctl path to a route. OpenBGPD reports a missing MED as 0. */
-function seenRoute(path: Path): SeenRoute {
+function toReceivedRoute(path: Path): ReceivedRoute {
   return {
     prefix: path.prefix,
     nextHops: [path.exit_nexthop],
-    asPath: path.aspath.split(' ').filter(Boolean).map(asnOf),
+    asPath: path.aspath.split(' ').filter(Boolean).map(parseAsn),
     origin: path.origin.toLowerCase(),
     med: path.metric === 0 ? null : path.metric,
     localPref: path.localpref,
@@ -141,6 +147,6 @@ function seenRoute(path: Path): SeenRoute {
 }
 
 /** Parses an AS number in asplain or asdot notation, where `1.2` is 65,538 (RFC 5396). */
-function asnOf(text: string): number {
+function parseAsn(text: string): number {
   return text.split('.').reduce((high, low) => high * 65_536 + Number(low), 0)
 }

@@ -1,67 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Manages the daemons of one test router: starts them in its host, logs to its directory, and stops them by PID. */
 import { join } from 'node:path'
-import { Program } from '../program.ts'
-import { readText } from '../read-text.ts'
-import { until } from '../wait.ts'
-import type { Place } from './router.ts'
+import { LoggedProcess } from '../program.ts'
+import { readFileIfExists } from '../read-text.ts'
+import { pollUntil } from '../wait.ts'
+import type { RouterLocation } from './router.ts'
 
 /** Allows for routers written in Python and for a busy machine. */
-const READY_MS = 20_000
+const READY_TIMEOUT_MS = 20_000
 
-export class Processes {
-  readonly #place: Place
-  #running: Program[] = []
+export class RouterProcessGroup {
+  readonly #location: RouterLocation
+  #running: LoggedProcess[] = []
   #starts = 0
 
-  constructor(place: Place) {
-    this.#place = place
+  constructor(location: RouterLocation) {
+    this.#location = location
   }
 
   /** Starts an additional daemon with a new log file. */
-  start(name: string, command: readonly string[]): Program {
+  start(name: string, command: readonly string[]): LoggedProcess {
     if (this.#running.length === 0) this.#starts++
-    const { host, directory } = this.#place
-    const program = new Program({ name: this.#logName(name), command, host }, directory)
-    this.#running.push(program)
-    return program
+    const { host, directory } = this.#location
+    const daemon = new LoggedProcess({ name: this.#formatLogName(name), command, getHost: host }, directory)
+    this.#running.push(daemon)
+    return daemon
   }
 
   /** Waits until `probe` resolves without an error. */
-  async answering(probe: () => Promise<unknown>): Promise<void> {
-    const isSo = async (): Promise<true | undefined> =>
+  async waitUntilResponsive(probe: () => Promise<unknown>): Promise<void> {
+    const checkResponsive = async (): Promise<true | undefined> =>
       await probe().then(
         () => true,
         () => undefined,
       )
-    await until(isSo, () => `${this.#place.name} does not answer. ${this.describe()}`, READY_MS)
+    await pollUntil(
+      checkResponsive,
+      () => `${this.#location.name} does not answer. ${this.describe()}`,
+      READY_TIMEOUT_MS,
+    )
   }
 
   signal(signal: NodeJS.Signals): void {
-    for (const program of this.#running) program.signal(signal)
+    for (const daemon of this.#running) daemon.signal(signal)
   }
 
   /** Stops the daemons in reverse start order, because a later one may need the earlier ones to shut down cleanly. */
   async stop(signal: NodeJS.Signals): Promise<void> {
-    for (const program of this.#running.toReversed()) {
-      program.signal(signal)
-      program.signal('SIGCONT') // A stopped process handles the signal only after SIGCONT.
-      await program.ended()
+    for (const daemon of this.#running.toReversed()) {
+      daemon.signal(signal)
+      daemon.signal('SIGCONT') // A stopped process handles the signal only after SIGCONT.
+      await daemon.waitForExit()
     }
     this.#running = []
   }
 
   /** Returns the log of the named daemon since its last start. */
-  log(name: string): string {
-    return readText(join(this.#place.directory, `${this.#logName(name)}.log`)) ?? ''
+  readLog(name: string): string {
+    return readFileIfExists(join(this.#location.directory, `${this.#formatLogName(name)}.log`)) ?? ''
   }
 
   describe(): string {
-    if (this.#running.length === 0) return `${this.#place.name} does not run.`
-    return this.#running.map((program) => program.describe()).join('\n')
+    if (this.#running.length === 0) return `${this.#location.name} does not run.`
+    return this.#running.map((daemon) => daemon.describe()).join('\n')
   }
 
-  #logName(name: string): string {
-    return `${this.#place.name}-${name}-${this.#starts}`
+  #formatLogName(name: string): string {
+    return `${this.#location.name}-${name}-${this.#starts}`
   }
 }

@@ -2,14 +2,14 @@
 /** Tests the output parsers against captured FRR, BIRD, GoBGP and ExaBGP output for the same route. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { birdRoutes, birdSaid, birdSession } from './bird-tables.ts'
-import { exabgpTold } from './exabgp-tables.ts'
-import { frrRoutes, frrSession } from './frr-tables.ts'
-import { gobgpRoutes, gobgpSession } from './gobgp-tables.ts'
-import { DOWN, type SeenRoute } from './router.ts'
+import { parseBirdLog, parseBirdRoutes, parseBirdSession } from './bird-tables.ts'
+import { replayExabgpEvents } from './exabgp-tables.ts'
+import { parseFrrRoutes, parseFrrSession } from './frr-tables.ts'
+import { parseGobgpRoutes, parseGobgpSession } from './gobgp-tables.ts'
+import { NO_SESSION, type ReceivedRoute } from './router.ts'
 
 const PEER = '192.168.1.2'
-const SEEN: SeenRoute = {
+const EXPECTED_ROUTE: ReceivedRoute = {
   prefix: 'fd11::/64',
   nextHops: ['fd00::2'],
   asPath: [4_200_000_002, 77],
@@ -53,23 +53,25 @@ const GOBGP =
   '{"type":8,"communities":[4227072007,4294901760]},{"type":32,"value":[{"ASN":1,"LocalData1":2,"LocalData2":3}]},' +
   '{"type":14,"nexthop":"fd00::2","afi":2,"safi":1,"value":[{"prefix":"fd11::/64"}]}],"stale":false,"neighbor-ip":"192.168.1.2"}]}'
 
-const AROUND = '"neighbor": { "address": { "local": "192.168.1.3", "peer": "192.168.1.2" }, "asn": { "local": 65003 }'
-const UPDATE = `{ "exabgp": "4.0.1", "type": "update", ${AROUND}, "direction": "receive", "message": { "update": { "attribute": { "origin": "igp", "as-path": [ 4200000002, 77 ], "confederation-path": [], "med": 5, "local-preference": 100, "community": [ [ 64500, 7 ], [ 65535, 0 ] ], "large-community": [ [ 1, 2 , 3 ] ] }, "announce": { "ipv6 unicast": { "fd00::2": [ { "nlri": "fd11::/64" } ], "fe80::2": [ { "nlri": "fd11::/64" } ] } } } } } }\n`
-const WITHDRAW = `{ "exabgp": "4.0.1", "type": "update", ${AROUND}, "direction": "receive", "message": { "update": { "withdraw": { "ipv6 unicast": [ { "nlri": "fd11::/64" } ] } } } } }\n`
-const END = `{ "exabgp": "4.0.1", "type": "update", ${AROUND}, "direction": "receive", "message": { "eor": { "afi" : "ipv6", "safi" : "unicast" } } } }\n`
-const state = (word: string): string => `{ "exabgp": "4.0.1", "type": "state", ${AROUND} , "state": "${word}" } }\n`
+const NEIGHBOR_JSON =
+  '"neighbor": { "address": { "local": "192.168.1.3", "peer": "192.168.1.2" }, "asn": { "local": 65003 }'
+const UPDATE = `{ "exabgp": "4.0.1", "type": "update", ${NEIGHBOR_JSON}, "direction": "receive", "message": { "update": { "attribute": { "origin": "igp", "as-path": [ 4200000002, 77 ], "confederation-path": [], "med": 5, "local-preference": 100, "community": [ [ 64500, 7 ], [ 65535, 0 ] ], "large-community": [ [ 1, 2 , 3 ] ] }, "announce": { "ipv6 unicast": { "fd00::2": [ { "nlri": "fd11::/64" } ], "fe80::2": [ { "nlri": "fd11::/64" } ] } } } } } }\n`
+const WITHDRAW = `{ "exabgp": "4.0.1", "type": "update", ${NEIGHBOR_JSON}, "direction": "receive", "message": { "update": { "withdraw": { "ipv6 unicast": [ { "nlri": "fd11::/64" } ] } } } } }\n`
+const END = `{ "exabgp": "4.0.1", "type": "update", ${NEIGHBOR_JSON}, "direction": "receive", "message": { "eor": { "afi" : "ipv6", "safi" : "unicast" } } } }\n`
+const formatStateEvent = (name: string): string =>
+  `{ "exabgp": "4.0.1", "type": "state", ${NEIGHBOR_JSON} , "state": "${name}" } }\n`
 
-const line = (text: string): string => `2026-11-21 20:17:08.655 <TRACE> n0: ${text}\n`
-const gobgp = (sessionState: number): string =>
+const formatBirdLogLine = (text: string): string => `2026-11-21 20:17:08.655 <TRACE> n0: ${text}\n`
+const formatGobgpNeighbor = (sessionState: number): string =>
   `{"state":{"session_state":${sessionState},"messages":{"received":{"update":3}}},"timers":{"state":{"uptime":{"seconds":1795292174}}},"afi_safis":[{"config":{"family":{"afi":2,"safi":1}},"mp_graceful_restart":{"state":{"end_of_rib_received":true}}}]}`
 
 test('parseFrrRoutes parses all path attributes, including well-known community names', () => {
-  assert.deepEqual(frrRoutes(FRR), [{ ...SEEN, stale: true }])
-  assert.deepEqual(frrRoutes('{}'), [], 'bgpd without a table has no routes')
+  assert.deepEqual(parseFrrRoutes(FRR), [{ ...EXPECTED_ROUTE, stale: true }])
+  assert.deepEqual(parseFrrRoutes('{}'), [], 'bgpd without a table has no routes')
 })
 
 test('parseBirdRoutes parses two paths for one prefix and ignores protocols that are not neighbors', () => {
-  const both = birdRoutes(
+  const both = parseBirdRoutes(
     BIRD,
     new Map([
       ['n0', PEER],
@@ -77,39 +79,51 @@ test('parseBirdRoutes parses two paths for one prefix and ignores protocols that
     ]),
   )
   const second = { asPath: [], med: null, localPref: 50, communities: [], largeCommunities: [], peer: 'fd00::3' }
-  assert.deepEqual(both, [SEEN, { ...SEEN, ...second, nextHops: ['fd00::3', 'fe80::3'] }])
-  assert.deepEqual(birdRoutes(BIRD, new Map()), [])
+  assert.deepEqual(both, [EXPECTED_ROUTE, { ...EXPECTED_ROUTE, ...second, nextHops: ['fd00::3', 'fe80::3'] }])
+  assert.deepEqual(parseBirdRoutes(BIRD, new Map()), [])
 })
 
 test('parseGobgpRoutes parses all path attributes and the plain-text output for an empty table', () => {
-  assert.deepEqual(gobgpRoutes(GOBGP, PEER), [SEEN])
-  assert.deepEqual(gobgpRoutes('Network not in table\n', PEER), [])
+  assert.deepEqual(parseGobgpRoutes(GOBGP, PEER), [EXPECTED_ROUTE])
+  assert.deepEqual(parseGobgpRoutes('Network not in table\n', PEER), [])
 })
 
 test('replayExabgpEvents rebuilds the routing table from update, withdraw and state events', () => {
-  const two = { ...SEEN, nextHops: ['fd00::2', 'fe80::2'] }
-  assert.deepEqual(exabgpTold(state('up') + UPDATE).routes, [two])
-  assert.deepEqual(exabgpTold(state('up') + UPDATE + WITHDRAW).routes, [])
-  assert.deepEqual(exabgpTold(state('up') + UPDATE + state('down')).routes, [])
-  assert.deepEqual(exabgpTold(state('up') + UPDATE.slice(0, -9)).routes, [], 'an incomplete last line is ignored')
+  const two = { ...EXPECTED_ROUTE, nextHops: ['fd00::2', 'fe80::2'] }
+  assert.deepEqual(replayExabgpEvents(formatStateEvent('up') + UPDATE).routes, [two])
+  assert.deepEqual(replayExabgpEvents(formatStateEvent('up') + UPDATE + WITHDRAW).routes, [])
+  assert.deepEqual(replayExabgpEvents(formatStateEvent('up') + UPDATE + formatStateEvent('down')).routes, [])
+  assert.deepEqual(
+    replayExabgpEvents(formatStateEvent('up') + UPDATE.slice(0, -9)).routes,
+    [],
+    'an incomplete last line is ignored',
+  )
 })
 
 test('the router output parsers report established, re-established and missing sessions with End-of-RIB', () => {
-  const told = exabgpTold(state('up') + state('down') + state('up') + UPDATE + END).sessions.get(PEER)
-  assert.deepEqual(told, { isUp: true, state: 'up', upSince: 'session 2', endOfRib: ['ipv6'], updates: 2 })
+  const exabgpSession = replayExabgpEvents(
+    formatStateEvent('up') + formatStateEvent('down') + formatStateEvent('up') + UPDATE + END,
+  ).sessions.get(PEER)
+  assert.deepEqual(exabgpSession, { isUp: true, state: 'up', upSince: 'session 2', endOfRib: ['ipv6'], updates: 2 })
 
   const frr = `{"${PEER}":{"bgpState":"Established","connectionsEstablished":2,"gracefulRestartInfo":{"endOfRibRecv":{"ipv6Unicast":true}},"messageStats":{"updatesRecv":3}}}`
   const up = { isUp: true, state: 'Established', upSince: 'session 2', endOfRib: ['ipv6'], updates: 3 }
-  assert.deepEqual(frrSession(frr, PEER), up)
-  assert.deepEqual(frrSession(frr, '192.168.1.9'), DOWN)
+  assert.deepEqual(parseFrrSession(frr, PEER), up)
+  assert.deepEqual(parseFrrSession(frr, '192.168.1.9'), NO_SESSION)
 
-  const log = [line('BGP session established').repeat(2), line('Got END-OF-RIB')].join('')
-  assert.deepEqual(birdSaid(log, 'n0'), { ups: 2, lines: ['Got END-OF-RIB'] })
-  const shown =
+  const log = [formatBirdLogLine('BGP session established').repeat(2), formatBirdLogLine('Got END-OF-RIB')].join('')
+  assert.deepEqual(parseBirdLog(log, 'n0'), { establishedCount: 2, lines: ['Got END-OF-RIB'] })
+  const birdOutput =
     '  BGP state:          Established\n      Import updates:              2  0\n      Import withdraws:   1  0\n'
-  assert.deepEqual(birdSession(shown, { ups: 2, endOfRib: ['ipv6'] }), up)
-  assert.deepEqual(birdSession('n0 not known\n', { ups: 0, endOfRib: [] }), DOWN)
+  assert.deepEqual(parseBirdSession(birdOutput, { establishedCount: 2, endOfRib: ['ipv6'] }), up)
+  assert.deepEqual(parseBirdSession('n0 not known\n', { establishedCount: 0, endOfRib: [] }), NO_SESSION)
 
-  assert.deepEqual(gobgpSession(gobgp(6)), { ...up, state: 'established', upSince: '1795292174' })
-  assert.deepEqual(gobgpSession(gobgp(3)), { ...up, isUp: false, state: 'active', upSince: '', endOfRib: [] })
+  assert.deepEqual(parseGobgpSession(formatGobgpNeighbor(6)), { ...up, state: 'established', upSince: '1795292174' })
+  assert.deepEqual(parseGobgpSession(formatGobgpNeighbor(3)), {
+    ...up,
+    isUp: false,
+    state: 'active',
+    upSince: '',
+    endOfRib: [],
+  })
 })

@@ -5,88 +5,88 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Child } from '../cluster/child.ts'
+import { ManagedChildProcess } from '../cluster/child.ts'
 import { run } from '../command.ts'
-import type { Host } from '../host.ts'
-import { readText } from '../read-text.ts'
-import { notObserved, until } from '../wait.ts'
-import { processesOf } from './machine.ts'
-import { containerdConfig, kubeletConfig, type NodePlan, networkConfig } from './node-config.ts'
+import type { NetnsHost } from '../host.ts'
+import { readFileIfExists } from '../read-text.ts'
+import { createExpectationError, pollUntil } from '../wait.ts'
+import { listCgroupPids } from './machine.ts'
+import { type ClusterNodeConfig, renderCniConfig, renderContainerdConfig, renderKubeletConfig } from './node-config.ts'
 
 /** Directory of the Kubernetes binaries, and the kubeconfig paths for kubelet and kube-proxy. */
-export type NodeTools = Readonly<{ components: string; kubeletConfig: string; proxyConfig: string }>
+export type ClusterNodeTools = Readonly<{ components: string; kubeletConfig: string; proxyConfig: string }>
 
-export type ProxyMode = 'nftables' | 'iptables'
+export type KubeProxyMode = 'nftables' | 'iptables'
 
-const START_MS = 30_000
-const KILLED_MS = 10_000
+const START_TIMEOUT_MS = 30_000
+const KILL_TIMEOUT_MS = 10_000
 /** Conntrack settings that kube-proxy must leave unchanged, because they would affect the whole machine. */
-const LEAVE_CONNTRACK = ['max-per-core', 'min', 'tcp-timeout-established', 'tcp-timeout-close-wait']
+const CONNTRACK_SETTINGS = ['max-per-core', 'min', 'tcp-timeout-established', 'tcp-timeout-close-wait']
 
 export class ClusterNode {
-  readonly host: Host
-  readonly plan: NodePlan
-  readonly #tools: NodeTools
-  #running: Child[] = []
-  #proxy: Child | undefined
-  #proxyMode: ProxyMode = 'nftables'
+  readonly host: NetnsHost
+  readonly config: ClusterNodeConfig
+  readonly #tools: ClusterNodeTools
+  #running: ManagedChildProcess[] = []
+  #proxy: ManagedChildProcess | undefined
+  #proxyMode: KubeProxyMode = 'nftables'
 
-  constructor(host: Host, plan: NodePlan, tools: NodeTools) {
+  constructor(host: NetnsHost, config: ClusterNodeConfig, tools: ClusterNodeTools) {
     this.host = host
-    this.plan = plan
+    this.config = config
     this.#tools = tools
-    mkdirSync(join(plan.directory, 'cni'), { recursive: true })
+    mkdirSync(join(config.directory, 'cni'), { recursive: true })
   }
 
   get name(): string {
-    return this.plan.name
+    return this.config.name
   }
 
   /** Starts containerd and loads the given image archives. */
   async startContainers(archives: readonly string[]): Promise<void> {
-    writeFileSync(this.#file('containerd.toml'), containerdConfig(this.plan))
-    writeFileSync(this.#file('cni/10-pods.conflist'), networkConfig(this.plan))
-    const containerd = this.#start('containerd', ['containerd', '--config', this.#file('containerd.toml')])
-    const answers = () =>
-      this.ctr('version').then(
+    writeFileSync(this.#resolveFile('containerd.toml'), renderContainerdConfig(this.config))
+    writeFileSync(this.#resolveFile('cni/10-pods.conflist'), renderCniConfig(this.config))
+    const containerd = this.#start('containerd', ['containerd', '--config', this.#resolveFile('containerd.toml')])
+    const isResponding = () =>
+      this.runCtr('version').then(
         () => true,
         () => undefined,
       )
-    await until(answers, () => `containerd does not answer. ${containerd.lastWords()}`, START_MS)
-    for (const archive of archives) await this.load(archive)
+    await pollUntil(isResponding, () => `containerd does not answer. ${containerd.formatLogTail()}`, START_TIMEOUT_MS)
+    for (const archive of archives) await this.loadImage(archive)
   }
 
   /** Imports an image archive into containerd. */
-  async load(archive: string): Promise<void> {
-    await this.ctr('images', 'import', '--snapshotter', this.plan.snapshotter, archive)
+  async loadImage(archive: string): Promise<void> {
+    await this.runCtr('images', 'import', '--snapshotter', this.config.snapshotter, archive)
   }
 
   /** Runs `ctr` against this node's containerd, in the `k8s.io` namespace. */
-  async ctr(...args: readonly string[]): Promise<string> {
-    return await run(['ctr', '--address', this.#file('containerd.sock'), '--namespace', 'k8s.io', ...args])
+  async runCtr(...args: readonly string[]): Promise<string> {
+    return await run(['ctr', '--address', this.#resolveFile('containerd.sock'), '--namespace', 'k8s.io', ...args])
   }
 
   /** Starts kubelet and kube-proxy. The kubelet then registers the Node. */
   startKubelet(): void {
-    const { name, host, plan } = this
+    const { name, host, config } = this
     const { components, kubeletConfig: kubeletAccess } = this.#tools
-    writeFileSync(this.#file('kubelet.json'), kubeletConfig(plan))
+    writeFileSync(this.#resolveFile('kubelet.json'), renderKubeletConfig(config))
     this.#start('kubelet', [
       join(components, 'kubelet'),
-      `--config=${this.#file('kubelet.json')}`,
+      `--config=${this.#resolveFile('kubelet.json')}`,
       `--kubeconfig=${kubeletAccess}`,
-      `--root-dir=${this.#file('kubelet')}`,
-      `--cert-dir=${this.#file('kubelet-pki')}`,
+      `--root-dir=${this.#resolveFile('kubelet')}`,
+      `--cert-dir=${this.#resolveFile('kubelet-pki')}`,
       `--hostname-override=${name}`,
-      `--node-ip=${host.plan.address}`,
+      `--node-ip=${host.config.address}`,
     ])
     this.#startProxy()
   }
 
   /** Restarts kube-proxy in another mode. It removes the rules of the previous mode. */
-  async switchProxy(mode: ProxyMode): Promise<void> {
+  async switchProxyMode(mode: KubeProxyMode): Promise<void> {
     this.#proxyMode = mode
-    await this.#proxy?.end('SIGTERM')
+    await this.#proxy?.terminate('SIGTERM')
     this.#startProxy()
   }
 
@@ -99,21 +99,21 @@ export class ClusterNode {
       `--proxy-mode=${this.#proxyMode}`,
       '--nodeport-addresses=primary',
       `--cluster-cidr=10.244.0.0/16`,
-      ...LEAVE_CONNTRACK.map((setting) => `--conntrack-${setting}=0`),
+      ...CONNTRACK_SETTINGS.map((setting) => `--conntrack-${setting}=0`),
     ])
   }
 
   /** Simulates a power failure: takes the link down and kills all processes, including those of Pods. */
   async powerOff(): Promise<void> {
     await run(['ip', 'link', 'set', this.name, 'down'])
-    const ofPods = processesOf(this.plan.cgroup)
-    if (ofPods.length === 0) throw notObserved(`no Pod runs in the control group of ${this.name}`)
-    await Promise.all(this.#running.map((child) => child.end('SIGKILL')))
-    for (const pid of ofPods) killQuietly(pid)
-    await until(
-      async () => processesOf(this.plan.cgroup).length === 0 || undefined,
-      () => `processes of ${this.name} outlive its power: ${processesOf(this.plan.cgroup).join(', ')}`,
-      KILLED_MS,
+    const podPids = listCgroupPids(this.config.cgroup)
+    if (podPids.length === 0) throw createExpectationError(`no Pod runs in the control group of ${this.name}`)
+    await Promise.all(this.#running.map((child) => child.terminate('SIGKILL')))
+    for (const pid of podPids) killQuietly(pid)
+    await pollUntil(
+      async () => listCgroupPids(this.config.cgroup).length === 0 || undefined,
+      () => `processes of ${this.name} outlive its power: ${listCgroupPids(this.config.cgroup).join(', ')}`,
+      KILL_TIMEOUT_MS,
     )
   }
 
@@ -123,32 +123,32 @@ export class ClusterNode {
     await this.host.run(['nft', 'flush', 'ruleset'])
     await this.host.run(['conntrack', '--flush'])
     await run(['ip', 'link', 'set', this.name, 'up'])
-    const log = this.#file('containerd.log')
+    const log = this.#resolveFile('containerd.log')
     rmSync(log)
     await this.startContainers([])
     // containerd responds before it has recovered the old containers, and a kubelet that starts in that window exits.
-    await until(
-      () => readText(log)?.includes('Start streaming server') || undefined,
+    await pollUntil(
+      () => readFileIfExists(log)?.includes('Start streaming server') || undefined,
       () => this.describe(),
-      START_MS,
+      START_TIMEOUT_MS,
     )
     this.startKubelet()
   }
 
   /** Returns the log tails of the node's processes, for error messages. */
   describe(): string {
-    return this.#running.map((child) => child.lastWords()).join('\n')
+    return this.#running.map((child) => child.formatLogTail()).join('\n')
   }
 
-  #start(name: string, command: readonly string[]): Child {
-    const inside = ['nsenter', `--net=/run/netns/${this.host.name}`, ...command]
-    const child = new Child(`${name} of ${this.name}`, inside, this.#file(`${name}.log`))
+  #start(name: string, command: readonly string[]): ManagedChildProcess {
+    const nsenterCommand = ['nsenter', `--net=/run/netns/${this.host.name}`, ...command]
+    const child = new ManagedChildProcess(`${name} of ${this.name}`, nsenterCommand, this.#resolveFile(`${name}.log`))
     this.#running.push(child)
     return child
   }
 
-  #file(name: string): string {
-    return join(this.plan.directory, name)
+  #resolveFile(name: string): string {
+    return join(this.config.directory, name)
   }
 }
 

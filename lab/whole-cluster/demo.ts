@@ -5,22 +5,22 @@
  */
 import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
-import { reasonOf } from '../../src/lib/fault.ts'
-import { play, type Tell, teller } from '../play.ts'
+import { getErrorMessage } from '../../src/lib/fault.ts'
+import { createDemoLogger, type DemoLogger, runSteps } from '../play.ts'
 import { runDemo } from '../run-demo.ts'
-import { RUN_PREFIX } from '../run-directory.ts'
-import { reportOutcome } from '../sandbox.ts'
-import { table } from '../table.ts'
-import { CLUSTER_STORY, HARMLESS_STEPS } from './cluster-story.ts'
+import { RUN_DIRECTORY_PREFIX } from '../run-directory.ts'
+import { reportExitCode } from '../sandbox.ts'
+import { formatResultTable } from '../table.ts'
+import { CLUSTER_DEMO_STEPS, NON_DESTRUCTIVE_STEPS } from './cluster-story.ts'
 import { removeCgroups } from './machine.ts'
-import { kubectl, type Scene } from './scene.ts'
-import { Visitor } from './visitor.ts'
-import { buildWholeCluster } from './whole-cluster.ts'
+import { type E2eFixture, runKubectl } from './scene.ts'
+import { PollingHttpClient } from './visitor.ts'
+import { buildE2eCluster } from './whole-cluster.ts'
 
 const USAGE = `usage: lab/whole-cluster/demo.ts [--keep]
   --keep    switch off no node and delete no Service, and leave the cluster running until Ctrl-C`
 
-function readOptions(): Readonly<{ keep: boolean }> {
+function parseOptions(): Readonly<{ keep: boolean }> {
   return parseArgs({ options: { keep: { type: 'boolean', default: false } } }).values
 }
 
@@ -32,43 +32,43 @@ function prepare(): string | undefined {
     return 'A cluster with kubelets needs root: control groups and mounts are not for ordinary users.'
   }
   removeCgroups()
-  process.on('exit', () => removeCgroups(`${RUN_PREFIX}${process.pid}`))
+  process.on('exit', () => removeCgroups(`${RUN_DIRECTORY_PREFIX}${process.pid}`))
   return undefined
 }
 
-async function perform(directory: string, { keep }: Readonly<{ keep: boolean }>): Promise<number> {
-  const tell = teller()
-  tell('a control plane, three nodes with containerd, kubelet and kube-proxy, and a client, in namespaces of their own')
-  const cluster = await buildWholeCluster(directory, tell)
-  tell('all nodes are Ready')
-  const scene = { ...cluster, visitor: new Visitor(cluster.client) }
-  const rows = await play(keep ? HARMLESS_STEPS : CLUSTER_STORY, scene, tell)
+async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: boolean }>): Promise<number> {
+  const log = createDemoLogger()
+  log('a control plane, three nodes with containerd, kubelet and kube-proxy, and a client, in namespaces of their own')
+  const cluster = await buildE2eCluster(directory, log)
+  log('all nodes are Ready')
+  const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
+  const rows = await runSteps(keep ? NON_DESTRUCTIVE_STEPS : CLUSTER_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
-  process.stdout.write(`\n${table(rows)}\n`)
-  if (!ok) await explain(scene, tell)
-  if (keep) await stay(scene, ok)
+  process.stdout.write(`\n${formatResultTable(rows)}\n`)
+  if (!ok) await printDiagnostics(fixture, log)
+  if (keep) await keepRunning(fixture, ok)
   if (!ok) process.stdout.write('\nWith --keep the cluster stays, to look around.\n')
   return ok ? 0 : 1
 }
 
 /** Prints nodes, Pods, Services, events and component logs after a failed step. */
-async function explain(scene: Scene, tell: Tell): Promise<void> {
-  const questions = [
+async function printDiagnostics(fixture: E2eFixture, log: DemoLogger): Promise<void> {
+  const commands = [
     ['get', 'nodes,pods,services', '-A', '-o', 'wide'],
     ['get', 'events', '-A', '--sort-by=.lastTimestamp'],
     ['-n', 'metallb-system', 'logs', '-l', 'component=controller', '--prefix', '--tail=15', '--ignore-errors'],
     ['-n', 'metallb-system', 'logs', '-l', 'component=speaker', '--prefix', '--tail=15', '--ignore-errors'],
   ]
-  for (const question of questions) {
-    const answer = await kubectl(scene, ...question).catch((error: unknown) => reasonOf(error))
-    tell(`kubectl ${question.join(' ')}\n${answer.trimEnd().split('\n').slice(-60).join('\n')}\n`)
+  for (const args of commands) {
+    const output = await runKubectl(fixture, ...args).catch((error: unknown) => getErrorMessage(error))
+    log(`kubectl ${args.join(' ')}\n${output.trimEnd().split('\n').slice(-60).join('\n')}\n`)
   }
 }
 
 /** Prints instructions for exploring the cluster and blocks until the sandbox is stopped. */
-async function stay({ directory, server, visitor }: Scene, ok: boolean): Promise<never> {
-  visitor.stop()
-  reportOutcome(ok ? 0 : 1)
+async function keepRunning({ directory, server, traffic }: E2eFixture, ok: boolean): Promise<never> {
+  traffic.stop()
+  reportExitCode(ok ? 0 : 1)
   const enter = `lab/enter ${basename(directory)} client`
   process.stdout.write(`
 It keeps running until Ctrl-C. The logs are in ${directory}. In another terminal, to look around from the client:
@@ -78,4 +78,4 @@ It keeps running until Ctrl-C. The logs are in ${directory}. In another terminal
   return await new Promise<never>(() => {})
 }
 
-await runDemo({ script: import.meta.filename, usage: USAGE, readOptions, prepare, perform })
+await runDemo({ script: import.meta.filename, usage: USAGE, parseOptions, prepare, run: runClusterDemo })

@@ -6,8 +6,8 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../command.ts'
-import { readText } from '../read-text.ts'
-import { isAlive, RUN_PREFIX } from '../run-directory.ts'
+import { readFileIfExists } from '../read-text.ts'
+import { isProcessAlive, RUN_DIRECTORY_PREFIX } from '../run-directory.ts'
 
 const CGROUPS = '/sys/fs/cgroup'
 
@@ -15,7 +15,7 @@ const CGROUPS = '/sys/fs/cgroup'
  * Sysctl values that the kubelet requires. They are faked with bind mounts, so that the machine's values stay
  * unchanged.
  */
-const SETTINGS: Readonly<Record<string, number>> = {
+const KUBELET_SYSCTLS: Readonly<Record<string, number>> = {
   'vm/overcommit_memory': 1,
   'vm/panic_on_oom': 0,
   'kernel/panic': 10,
@@ -25,11 +25,11 @@ const SETTINGS: Readonly<Record<string, number>> = {
 }
 
 /** Mounts private copies over the directories and sysctls that kubelets and CNI plugins write to. */
-export async function shieldMachine(directory: string): Promise<void> {
+export async function isolateHostFiles(directory: string): Promise<void> {
   for (const folder of ['/var/lib', '/var/log']) await run(['mount', '-t', 'tmpfs', 'lab', folder])
   const settings = join(directory, 'settings')
   mkdirSync(settings)
-  for (const [key, value] of Object.entries(SETTINGS)) {
+  for (const [key, value] of Object.entries(KUBELET_SYSCTLS)) {
     const file = join(settings, key.replaceAll('/', '.'))
     writeFileSync(file, `${value}\n`)
     await run(['mount', '--bind', file, join('/proc/sys', key)])
@@ -38,7 +38,7 @@ export async function shieldMachine(directory: string): Promise<void> {
 
 /** Creates a node's cgroup in every hierarchy and returns its path for the kubelet's `cgroupRoot`. */
 export function createCgroup(runId: string, node: string): string {
-  for (const hierarchy of hierarchies()) {
+  for (const hierarchy of listCgroupHierarchies()) {
     const folder = join(hierarchy, runId)
     mkdirSync(folder, { recursive: true })
     inheritCpus(hierarchy, folder)
@@ -49,21 +49,23 @@ export function createCgroup(runId: string, node: string): string {
 }
 
 /** Returns the PIDs in a cgroup and its descendants, as seen from this PID namespace. */
-export function processesOf(cgroup: string): number[] {
-  const hierarchy = hierarchies().find((folder) => folder.endsWith('/pids')) ?? CGROUPS
-  return foldersBelow(join(hierarchy, cgroup)).flatMap((folder) =>
-    (readText(join(folder, 'cgroup.procs')) ?? '').split('\n').filter(Boolean).map(Number),
+export function listCgroupPids(cgroup: string): number[] {
+  const hierarchy = listCgroupHierarchies().find((folder) => folder.endsWith('/pids')) ?? CGROUPS
+  return listDirectoriesRecursively(join(hierarchy, cgroup)).flatMap((folder) =>
+    (readFileIfExists(join(folder, 'cgroup.procs')) ?? '').split('\n').filter(Boolean).map(Number),
   )
 }
 
 /**
  * Removes the cgroups of runs whose process has exited, and those of `finishedRunId`. They no longer contain processes.
  */
-export function removeCgroups(ended?: string): void {
-  for (const hierarchy of hierarchies()) {
-    const runs = readdirSync(hierarchy).filter((name) => name.startsWith(RUN_PREFIX))
-    for (const name of runs.filter((id) => id === ended || !isAlive(Number(id.slice(RUN_PREFIX.length))))) {
-      for (const folder of foldersBelow(join(hierarchy, name)).toReversed()) removeQuietly(folder)
+export function removeCgroups(finishedRunId?: string): void {
+  for (const hierarchy of listCgroupHierarchies()) {
+    const runs = readdirSync(hierarchy).filter((name) => name.startsWith(RUN_DIRECTORY_PREFIX))
+    for (const name of runs.filter(
+      (id) => id === finishedRunId || !isProcessAlive(Number(id.slice(RUN_DIRECTORY_PREFIX.length))),
+    )) {
+      for (const folder of listDirectoriesRecursively(join(hierarchy, name)).toReversed()) removeQuietly(folder)
     }
   }
 }
@@ -72,7 +74,7 @@ export function removeCgroups(ended?: string): void {
  * Returns the cgroup hierarchies. cgroup v1 has one per controller, possibly plus a `unified` v2 hierarchy. On pure
  * cgroup v2, the root is the only one.
  */
-function hierarchies(): string[] {
+function listCgroupHierarchies(): string[] {
   const folders = readdirSync(CGROUPS).map((name) => join(CGROUPS, name))
   const separate = folders.filter((folder) => existsSync(join(folder, 'tasks')))
   return separate.length > 0
@@ -83,16 +85,16 @@ function hierarchies(): string[] {
 /** Copies the parent's cpuset, because a new cpuset cgroup has no CPUs or memory nodes. */
 function inheritCpus(parent: string, folder: string): void {
   for (const key of ['cpuset.cpus', 'cpuset.mems']) {
-    const value = readText(join(parent, key))?.trim()
+    const value = readFileIfExists(join(parent, key))?.trim()
     if (value) writeFileSync(join(folder, key), value)
   }
 }
 
 /** Returns a directory and all its descendants, parents first. */
-function foldersBelow(folder: string): string[] {
+function listDirectoriesRecursively(folder: string): string[] {
   try {
     const inner = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isDirectory())
-    return [folder, ...inner.flatMap(({ name }) => foldersBelow(join(folder, name)))]
+    return [folder, ...inner.flatMap(({ name }) => listDirectoriesRecursively(join(folder, name)))]
   } catch {
     return [] // The directory was removed concurrently.
   }

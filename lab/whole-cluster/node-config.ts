@@ -3,9 +3,9 @@
  * Renders the containerd, kubelet and CNI configuration of an e2e node. All their state is kept in the node's
  * directory.
  */
-import { PAUSE } from './images.ts'
+import { PAUSE_IMAGE } from './images.ts'
 
-export type NodePlan = Readonly<{
+export type ClusterNodeConfig = Readonly<{
   name: string
   /** Working directory of the node, inside the run directory. */
   directory: string
@@ -22,7 +22,7 @@ export type NodePlan = Readonly<{
  * Renders containerd.toml. `restrict_oom_score_adj` is needed because runc fails if it has to lower the OOM score
  * without CAP_SYS_RESOURCE. All paths that default to /opt or /var are overridden.
  */
-export function containerdConfig({ directory, snapshotter }: NodePlan): string {
+export function renderContainerdConfig({ directory, snapshotter }: ClusterNodeConfig): string {
   return `version = 2
 root = "${directory}/containerd"
 state = "${directory}/containerd-state"
@@ -32,7 +32,7 @@ address = "${directory}/containerd.sock"
 [plugins."io.containerd.internal.v1.opt"]
 path = "${directory}/opt"
 [plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "${PAUSE}"
+sandbox_image = "${PAUSE_IMAGE}"
 restrict_oom_score_adj = true
 disable_apparmor = true
 [plugins."io.containerd.grpc.v1.cri".cni]
@@ -50,7 +50,7 @@ runtime_type = "io.containerd.runc.v2"
  * Renders the CNI configuration. It uses ptp instead of bridge, so that traffic between Pods on one node is routed and
  * kube-proxy's rules also see the replies.
  */
-export function networkConfig({ directory, podSubnet }: NodePlan): string {
+export function renderCniConfig({ directory, podSubnet }: ClusterNodeConfig): string {
   const ranges = [[{ subnet: podSubnet }]]
   const ipam = { type: 'host-local', dataDir: `${directory}/addresses`, ranges, routes: [{ dst: '0.0.0.0/0' }] }
   return JSON.stringify({ cniVersion: '0.4.0', name: 'pods', plugins: [{ type: 'ptp', ipMasq: false, ipam }] })
@@ -61,7 +61,7 @@ export function networkConfig({ directory, podSubnet }: NodePlan): string {
  * other cgroups are managed, because the machine may use cgroup v1 or v2 without systemd. Eviction is disabled, because
  * the machine's disk and memory are shared.
  */
-export function kubeletConfig({ directory, cgroup }: NodePlan): string {
+export function renderKubeletConfig({ directory, cgroup }: ClusterNodeConfig): string {
   return JSON.stringify({
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',

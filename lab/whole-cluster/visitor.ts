@@ -4,19 +4,19 @@
  * results.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Host } from '../host.ts'
+import type { NetnsHost } from '../host.ts'
 
-export type Visits = Readonly<{
-  answered: number
+export type RequestStats = Readonly<{
+  succeeded: number
   failed: number
   /** Longest interval between two successful responses. */
-  longestMs: number
+  maxGapMs: number
   /** Error of the last failed request. */
   reason: string
 }>
 
 /** Record of one HTTP request. Times come from `performance.now()`, and `reason` is the error, or null on success. */
-export type Visit = Readonly<{
+export type RequestRecord = Readonly<{
   startMs: number
   endMs: number
   reason: string | null
@@ -24,61 +24,66 @@ export type Visit = Readonly<{
   isInterrupted: boolean
 }>
 
-const PAUSE_MS = 50
+const REQUEST_INTERVAL_MS = 50
 const TIMEOUT_MS = 1000
 /** Requests and neighbor table changes are reported by different processes, with up to this delay on a busy machine. */
 const MAX_REPORT_DELAY_MS = 500
 
-export class Visitor {
-  readonly #client: Host
-  readonly #visits: Visit[] = []
-  #going = false
+export class PollingHttpClient {
+  readonly #client: NetnsHost
+  readonly #requests: RequestRecord[] = []
+  #isRunning = false
 
-  constructor(client: Host) {
+  constructor(client: NetnsHost) {
     this.#client = client
   }
 
   /** Starts sending requests until `stop` is called. */
   start(url: string): void {
-    this.#going = true
-    void this.#visit(url)
+    this.#isRunning = true
+    void this.#runLoop(url)
   }
 
   stop(): void {
-    this.#going = false
+    this.#isRunning = false
   }
 
   /** Returns the current position in the request log, for querying later requests. */
   mark(): number {
-    return this.#visits.length
+    return this.#requests.length
   }
 
   /** Returns the requests that ended after `mark`. */
-  listSince(mark: number): readonly Visit[] {
-    return this.#visits.slice(mark)
+  listSince(mark: number): readonly RequestRecord[] {
+    return this.#requests.slice(mark)
   }
 
-  since(mark: number): Visits {
-    const visits = this.#visits.slice(mark)
-    const answers = visits.filter(({ reason }) => reason === null)
-    const failures = visits.filter(({ reason }) => reason !== null)
-    const times = [this.#visits[mark - 1] ?? visits[0], ...answers].map((visit) => visit?.endMs ?? 0)
-    const pauses = times.slice(1).map((endMs, index) => endMs - (times[index] ?? endMs))
+  getStatsSince(mark: number): RequestStats {
+    const requests = this.#requests.slice(mark)
+    const successes = requests.filter(({ reason }) => reason === null)
+    const failures = requests.filter(({ reason }) => reason !== null)
+    const times = [this.#requests[mark - 1] ?? requests[0], ...successes].map((request) => request?.endMs ?? 0)
+    const gaps = times.slice(1).map((endMs, index) => endMs - (times[index] ?? endMs))
     return {
-      answered: answers.length,
+      succeeded: successes.length,
       failed: failures.length,
-      longestMs: Math.max(0, ...pauses),
+      maxGapMs: Math.max(0, ...gaps),
       reason: failures.at(-1)?.reason ?? '',
     }
   }
 
-  async #visit(url: string): Promise<void> {
-    while (this.#going) {
+  async #runLoop(url: string): Promise<void> {
+    while (this.#isRunning) {
       const startMs = performance.now()
-      const answer = await this.#client.fetch(url, TIMEOUT_MS)
-      const isInterrupted = !answer.ok && answer.interruption !== undefined
-      this.#visits.push({ startMs, endMs: performance.now(), reason: answer.ok ? null : answer.reason, isInterrupted })
-      await sleep(PAUSE_MS)
+      const response = await this.#client.fetch(url, TIMEOUT_MS)
+      const isInterrupted = !response.ok && response.interruption !== undefined
+      this.#requests.push({
+        startMs,
+        endMs: performance.now(),
+        reason: response.ok ? null : response.reason,
+        isInterrupted,
+      })
+      await sleep(REQUEST_INTERVAL_MS)
     }
   }
 }
@@ -88,9 +93,12 @@ export class Visitor {
  * connection forwarding, a move interrupts the connections that are open at that moment. The client has one connection
  * at a time, so each move explains at most one failure, and never a connection that was refused or not established.
  */
-export function findUnexplainedFailures(visits: readonly Visit[], movesMs: readonly number[]): readonly Visit[] {
+export function findUnexplainedFailures(
+  requests: readonly RequestRecord[],
+  movesMs: readonly number[],
+): readonly RequestRecord[] {
   const unusedMoves = new Set(movesMs)
-  return visits.filter(({ startMs, endMs, reason, isInterrupted }) => {
+  return requests.filter(({ startMs, endMs, reason, isInterrupted }) => {
     if (reason === null) return false
     const move = [...unusedMoves].find((ms) => startMs - MAX_REPORT_DELAY_MS < ms && ms < endMs + MAX_REPORT_DELAY_MS)
     return !(isInterrupted && move !== undefined && unusedMoves.delete(move))
@@ -98,7 +106,7 @@ export function findUnexplainedFailures(visits: readonly Visit[], movesMs: reado
 }
 
 /** Formats request statistics, for example `120 requests succeeded, none failed, longest wait 60 ms`. */
-export function describe({ answered, failed, longestMs, reason }: Visits): string {
+export function formatRequestStats({ succeeded, failed, maxGapMs, reason }: RequestStats): string {
   const missed = failed === 0 ? 'none failed' : `${failed} failed (${reason})`
-  return `${answered} visits answered, ${missed}, longest wait ${Math.round(longestMs)} ms`
+  return `${succeeded} visits answered, ${missed}, longest wait ${Math.round(maxGapMs)} ms`
 }

@@ -6,100 +6,108 @@
 import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { ApiServer } from '../cluster/api-server.ts'
-import { fieldAt } from '../cluster/field.ts'
-import { type Objects, observedAll } from '../cluster/observe.ts'
+import { getNestedField } from '../cluster/field.ts'
+import { type ObjectsByName, waitForObjects } from '../cluster/observe.ts'
 import { run } from '../command.ts'
-import type { Host, HostPlan } from '../host.ts'
-import { Neighbors } from '../neighbors.ts'
+import type { HostConfig, NetnsHost } from '../host.ts'
+import { NeighborMonitor } from '../neighbors.ts'
 import { buildNetwork } from '../network.ts'
 import { ClusterNode } from './cluster-node.ts'
-import { nodeUser, PROXY, startControlPlane } from './control-plane.ts'
-import { type ImageKind, imageArchives } from './images.ts'
-import { createCgroup, shieldMachine } from './machine.ts'
+import { formatNodeUserName, KUBE_PROXY_USER, startControlPlane } from './control-plane.ts'
+import { type ImageVariant, prepareImageArchives } from './images.ts'
+import { createCgroup, isolateHostFiles } from './machine.ts'
 
-export type WholeCluster = Readonly<{
+export type E2eCluster = Readonly<{
   directory: string
   server: ApiServer
   nodes: readonly ClusterNode[]
-  client: Host
+  client: NetnsHost
   /** Monitor of the client's neighbor table. */
-  neighbors: Neighbors
+  neighbors: NeighborMonitor
 }>
 
-export type ClusterImages = Readonly<{
-  kind?: ImageKind
+export type E2eImageOptions = Readonly<{
+  kind?: ImageVariant
   /** Archives of additional images to load. */
   archives?: readonly string[]
 }>
 
 const CONTROL_PLANE = '192.168.1.10'
-const NUMBERS = [1, 2, 3]
-const READY_MS = 90_000
+const NODE_NUMBERS = [1, 2, 3]
+const READY_TIMEOUT_MS = 90_000
 
 /**
  * Builds the cluster and resolves once all nodes are Ready. Must run inside a sandbox, with `directory` as its run
  * directory.
  */
-export async function buildWholeCluster(
+export async function buildE2eCluster(
   directory: string,
-  tell: (line: string) => void,
-  { kind = '', archives: more = [] }: ClusterImages = {},
-): Promise<WholeCluster> {
-  await shieldMachine(directory)
-  const names = NUMBERS.map(nameOf)
-  const [client, ...hosts] = await buildNetwork([CLIENT, ...NUMBERS.map(nodePlan)])
+  log: (line: string) => void,
+  { kind = '', archives: extraArchives = [] }: E2eImageOptions = {},
+): Promise<E2eCluster> {
+  await isolateHostFiles(directory)
+  const names = NODE_NUMBERS.map(formatNodeName)
+  const [client, ...hosts] = await buildNetwork([CLIENT, ...NODE_NUMBERS.map(buildNodeHostConfig)])
   if (!client) throw new Error('the network has a client')
-  await joinNetwork()
-  const archives = [...(await imageArchives(directory, kind)), ...more]
+  await connectControlPlane()
+  const archives = [...(await prepareImageArchives(directory, kind)), ...extraArchives]
   const [controlPlane, snapshotter] = [
     await startControlPlane(directory, CONTROL_PLANE, names),
-    await bestSnapshotter(directory),
+    await detectSnapshotter(directory),
   ]
-  const { server, components, kubeconfigOf } = controlPlane
-  tell('the API server is ready')
-  const proxyConfig = kubeconfigOf(PROXY)
+  const { server, components, createKubeconfig } = controlPlane
+  log('the API server is ready')
+  const proxyConfig = createKubeconfig(KUBE_PROXY_USER)
   const nodes = hosts.map((host, index) => {
-    const own = join(directory, host.name)
-    mkdirSync(own)
-    const plan = {
+    const nodeDirectory = join(directory, host.name)
+    mkdirSync(nodeDirectory)
+    const config = {
       name: host.name,
-      directory: own,
+      directory: nodeDirectory,
       cgroup: createCgroup(basename(directory), host.name),
-      podSubnet: podSubnet(NUMBERS[index] ?? 0),
+      podSubnet: formatPodSubnet(NODE_NUMBERS[index] ?? 0),
       snapshotter,
     }
-    return new ClusterNode(host, plan, { components, proxyConfig, kubeletConfig: kubeconfigOf(nodeUser(host.name)) })
+    return new ClusterNode(host, config, {
+      components,
+      proxyConfig,
+      kubeletConfig: createKubeconfig(formatNodeUserName(host.name)),
+    })
   })
   await Promise.all(nodes.map((node) => node.startContainers(archives)))
-  tell(`the images are on all nodes (${snapshotter})`)
-  const seen = async (what: string, holds: (found: Objects) => boolean) => {
-    await observedAll(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_MS }).catch((error: unknown) => {
-      throw new Error(nodes.map((node) => node.describe()).join('\n'), { cause: error })
-    })
+  log(`the images are on all nodes (${snapshotter})`)
+  const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
+    await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
+      (error: unknown) => {
+        throw new Error(nodes.map((node) => node.describe()).join('\n'), { cause: error })
+      },
+    )
   }
   for (const node of nodes) {
     node.startKubelet()
     // Start kubelets one at a time: each clears the machine's shared device plugin directory and listens there, so
     // concurrent starts conflict.
-    await seen(`${node.name} is there`, (found) => found.has(node.name))
+    await waitForNodes(`${node.name} is there`, (found) => found.has(node.name))
   }
-  const neighbors = new Neighbors(client)
+  const neighbors = new NeighborMonitor(client)
   await neighbors.start()
-  await seen('all nodes are Ready', (found) => [...found.values()].every(isReady))
+  await waitForNodes('all nodes are Ready', (found) => [...found.values()].every(isNodeReady))
   return { directory, server, nodes, client, neighbors }
 }
 
-export function isReady(node: unknown): boolean {
-  const conditions = fieldAt(node, 'status', 'conditions')
+export function isNodeReady(node: unknown): boolean {
+  const conditions = getNestedField(node, 'status', 'conditions')
   return (
     Array.isArray(conditions) &&
-    conditions.some((one) => fieldAt(one, 'type') === 'Ready' && fieldAt(one, 'status') === 'True')
+    conditions.some(
+      (condition) => getNestedField(condition, 'type') === 'Ready' && getNestedField(condition, 'status') === 'True',
+    )
   )
 }
 
 /** Adds the control plane's address and Pod routes to the switch, in whose network namespace the control plane runs. */
-async function joinNetwork(): Promise<void> {
-  const routes = NUMBERS.map((number) => `route add ${podSubnet(number)} via ${addressOf(number)}`)
+async function connectControlPlane(): Promise<void> {
+  const routes = NODE_NUMBERS.map((number) => `route add ${formatPodSubnet(number)} via ${formatNodeAddress(number)}`)
   await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes].join('\n'))
 }
 
@@ -107,7 +115,7 @@ async function joinNetwork(): Promise<void> {
  * Returns overlayfs if it can be mounted, and native otherwise. overlayfs cannot be stacked on another overlay, as in a
  * container.
  */
-async function bestSnapshotter(directory: string): Promise<'overlayfs' | 'native'> {
+async function detectSnapshotter(directory: string): Promise<'overlayfs' | 'native'> {
   const folder = join(directory, 'overlay')
   for (const part of ['lower', 'upper', 'work', 'merged']) mkdirSync(join(folder, part), { recursive: true })
   const layers = `lowerdir=${folder}/lower,upperdir=${folder}/upper,workdir=${folder}/work`
@@ -117,33 +125,33 @@ async function bestSnapshotter(directory: string): Promise<'overlayfs' | 'native
   )
 }
 
-const nameOf = (number: number) => `node-${number}`
-const addressOf = (number: number) => `192.168.1.${10 + number}`
-const podSubnet = (number: number) => `10.244.${number}.0/24`
+const formatNodeName = (number: number) => `node-${number}`
+const formatNodeAddress = (number: number) => `192.168.1.${10 + number}`
+const formatPodSubnet = (number: number) => `10.244.${number}.0/24`
 
-function nodePlan(number: number): HostPlan {
-  const others = NUMBERS.filter((other) => other !== number)
+function buildNodeHostConfig(number: number): HostConfig {
+  const others = NODE_NUMBERS.filter((other) => other !== number)
   return {
-    name: nameOf(number),
-    address: addressOf(number),
+    name: formatNodeName(number),
+    address: formatNodeAddress(number),
     mac: `02:00:00:00:00:${10 + number}`,
-    ownAddresses: [],
+    loopbackAddresses: [],
     routes: [
       // Packets to a cluster IP need a route before kube-proxy's rules can process them.
       { to: 'default', via: CONTROL_PLANE },
-      ...others.map((other) => ({ to: podSubnet(other), via: addressOf(other) })),
+      ...others.map((other) => ({ to: formatPodSubnet(other), via: formatNodeAddress(other) })),
     ],
-    settings: { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 },
+    sysctls: { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 },
   }
 }
 
-const CLIENT: HostPlan = {
+const CLIENT: HostConfig = {
   name: 'client',
   address: '192.168.1.100',
   mac: '02:00:00:00:01:00',
-  ownAddresses: [],
+  loopbackAddresses: [],
   routes: [],
-  settings: {
+  sysctls: {
     'conf/eth0/arp_accept': 1, // Accept gratuitous ARP.
     'neigh/eth0/locktime': 0, // Accept the latest reply even immediately after another one.
     'neigh/eth0/retrans_time_ms': 100, // Three ARP requests take 300 ms instead of 3 s.

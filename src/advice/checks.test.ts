@@ -2,24 +2,31 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, l2, NAMESPACE, node, peer, pool } from '../../test/model/objects.ts'
-import { takenAddresses } from '../ipam/taken.ts'
-import { Fault } from '../lib/fault.ts'
+import {
+  buildBgpAdvertisement,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/model/objects.ts'
+import { buildExcludedAddresses } from '../ipam/taken.ts'
+import { OperationalError } from '../lib/fault.ts'
 import type { KubeObject } from '../lib/object.ts'
-import { draftModel } from '../model/load.ts'
-import { CHECKS, type Snapshot } from './checks.ts'
-import { examine } from './examine.ts'
-import type { Overview, ServiceRow } from './status-document.ts'
+import { loadConfig } from '../model/load.ts'
+import { type ClusterSnapshot, DOCTOR_CHECKS } from './checks.ts'
+import { runChecks } from './examine.ts'
+import type { ClusterOverview, ServiceStatusRow } from './status-document.ts'
 
-const at = (name: string, address: string, labels: Record<string, string> = {}) =>
-  node(name, labels, { addresses: [{ type: 'InternalIP', address }] })
-const N1 = at('n1', '192.168.1.11', { rack: 'r1' })
-const N2 = at('n2', '192.168.1.12', { rack: 'r2' })
-const HEALTHY = [N1, N2, pool('lan', ['192.168.1.100-192.168.1.110']), l2('lan')]
+const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>
+  buildNodeObject(name, labels, { addresses: [{ type: 'InternalIP', address }] })
+const N1 = buildNode('n1', '192.168.1.11', { rack: 'r1' })
+const N2 = buildNode('n2', '192.168.1.12', { rack: 'r2' })
+const HEALTHY = [N1, N2, buildPoolObject('lan', ['192.168.1.100-192.168.1.110']), buildL2Advertisement('lan')]
 const NOW_MS = Date.UTC(2026, 0, 1)
 const DAY_MS = 86_400_000
 
-const WEB: ServiceRow = {
+const WEB: ServiceStatusRow = {
   service: 'default/web',
   state: 'announced',
   addresses: ['192.168.1.100'],
@@ -29,18 +36,21 @@ const WEB: ServiceRow = {
   since: null,
   announcers: null,
 }
-const ABOUT = { at: '', version: '', leads: true, leader: null, configured: true, globalServices: [] }
+const OVERVIEW_DEFAULTS = { at: '', version: '', leads: true, leader: null, configured: true, globalServices: [] }
 
-type Fields = Partial<Snapshot & Pick<Overview, 'services'>>
+type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
 
-function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...fields }: Fields = {}): Snapshot {
-  const draft = draftModel(objects, { namespace: NAMESPACE })
-  const taken = [...takenAddresses(draft.model).values()]
+function buildSnapshot(
+  objects: readonly KubeObject[],
+  { services = [WEB], ...fields }: SnapshotOverrides = {},
+): ClusterSnapshot {
+  const draft = loadConfig(objects, { namespace: NAMESPACE })
+  const taken = [...buildExcludedAddresses(draft.model).values()]
   return {
     nowMs: NOW_MS,
     namespace: NAMESPACE,
     overview: {
-      ...ABOUT,
+      ...OVERVIEW_DEFAULTS,
       heldBack: [],
       warnings: draft.problems,
       nodes: [],
@@ -49,24 +59,24 @@ function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...field
       sessions: [],
       conflicts: [],
     },
-    subject: { draft, objects, services: [], networks: [], taken, unusable: new Set() },
-    clashes: [],
-    misspelt: [],
-    behind: new Map(),
-    barred: () => null,
+    lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
+    addressConflicts: [],
+    unknownAnnotations: [],
+    backends: new Map(),
+    speakerCreationError: () => null,
     states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
     kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',
-    oldKinds: () => [],
-    uncalled: () => null,
+    obsoleteKinds: () => [],
+    webhookError: () => null,
     certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
     ...fields,
   }
 }
 
-const service = (state: ServiceRow['state'], code: string, message: string): Fields => ({
+const withServiceState = (state: ServiceStatusRow['state'], code: string, message: string): SnapshotOverrides => ({
   services: [{ ...WEB, state, code, message }],
 })
-const found = (code: string, message: string, command = '') => ({
+const withSpeakerFinding = (code: string, message: string, command = '') => ({
   states: [
     {
       metadata: { name: 'speaker-n1' },
@@ -78,7 +88,9 @@ const found = (code: string, message: string, command = '') => ({
   ],
 })
 const excluded = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
-const not = (value: string) => ({ matchExpressions: [{ key: 'rack', operator: 'NotIn', values: [value] }] })
+const buildNotInSelector = (value: string) => ({
+  matchExpressions: [{ key: 'rack', operator: 'NotIn', values: [value] }],
+})
 const LABEL = 'kubectl label namespace metallb-system pod-security.kubernetes.io/enforce=privileged'
 const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP: false\nmode: "ipvs"\n'
 
@@ -86,14 +98,14 @@ const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP:
  * Case name, cluster objects, snapshot overrides, and the expected findings as code, subject, and a pattern for the
  * command or message.
  */
-type Case = readonly [string, readonly KubeObject[], Fields, readonly (readonly [string, string, RegExp])[]]
+type Case = readonly [string, readonly KubeObject[], SnapshotOverrides, readonly (readonly [string, string, RegExp])[]]
 const CASES: readonly Case[] = [
   ['reports nothing for a healthy cluster', HEALTHY, {}, []],
   [
     'reports that Pod Security forbids the speaker Pods',
     HEALTHY,
     {
-      barred: () => ({
+      speakerCreationError: () => ({
         reason: 'speakersForbidden',
         message: '',
         remedy: { message: 'Pod Security forbids them', fix: LABEL },
@@ -103,68 +115,74 @@ const CASES: readonly Case[] = [
   ],
   [
     'reports that all Nodes are excluded from load balancers',
-    [at('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
+    [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
     {},
     [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
   ],
   [
     'ignores the exclude label if all Nodes are control plane nodes',
-    [at('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }), ...HEALTHY.slice(2)],
+    [
+      buildNode('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }),
+      ...HEALTHY.slice(2),
+    ],
     {},
     [],
   ],
   [
     "reports a speaker's finding about its node with the fix command",
     HEALTHY,
-    found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
+    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
     [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
   ],
   [
     'reports a BGP session conflict with another daemon',
     HEALTHY,
-    found('bgpSessionConflict', 'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress'),
+    withSpeakerFinding(
+      'bgpSessionConflict',
+      'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress',
+    ),
     [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
   ],
   [
     'reports that connection forwarding is disabled on a node',
     HEALTHY,
-    found('connectionsOff', 'IPVS'),
+    withSpeakerFinding('connectionsOff', 'IPVS'),
     [['connectionsOff', 'Node n1', /^IPVS$/]],
   ],
   [
     'reports a missing connection forwarding agent',
     HEALTHY,
-    found('connectionsProgramMissing', 'no answer'),
+    withSpeakerFinding('connectionsProgramMissing', 'no answer'),
     [['connectionsProgramMissing', 'Node n1', /^no answer$/]],
   ],
   [
     "drops an injected shell command from a compromised speaker's finding",
     HEALTHY,
-    found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
+    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
     [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
   ],
   [
     'does not suggest a command that a tenant embedded in a pool name',
     HEALTHY,
-    service('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
+    withServiceState('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
     [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
   ],
   [
     'reports another load balancer that writes the same Services',
     HEALTHY,
-    service('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
+    withServiceState('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
     [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
   ],
   [
     'reports a Service whose allocation failed',
     HEALTHY,
-    service('pending', 'poolExhausted', 'pool lan is full'),
+    withServiceState('pending', 'poolExhausted', 'pool lan is full'),
     [['poolExhausted', 'Service default/web', /full/]],
   ],
   [
     'reports externalTrafficPolicy Local without local endpoints',
     HEALTHY,
-    service('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
+    withServiceState('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
     [['noLocalEndpoints', 'Service default/web', /on n1/]],
   ],
   [
@@ -195,7 +213,7 @@ const CASES: readonly Case[] = [
     'reports an obsolete CRD from MetalLB 0.12',
     HEALTHY,
     {
-      oldKinds: () => [
+      obsoleteKinds: () => [
         { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
       ],
     },
@@ -204,7 +222,7 @@ const CASES: readonly Case[] = [
   [
     'reports that the API server cannot call the webhooks',
     HEALTHY,
-    { uncalled: () => 'connection refused' },
+    { webhookError: () => 'connection refused' },
     [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
   ],
   [
@@ -221,7 +239,12 @@ const CASES: readonly Case[] = [
   ],
   [
     'reports a pool that contains Node addresses',
-    [N1, N2, pool('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']), l2('lan')],
+    [
+      N1,
+      N2,
+      buildPoolObject('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']),
+      buildL2Advertisement('lan'),
+    ],
     {},
     [
       [
@@ -236,7 +259,9 @@ const CASES: readonly Case[] = [
     'reports a node selector that selects a Node that another selector excludes',
     [
       ...HEALTHY.slice(0, 3),
-      l2('lan', { nodeSelectors: [not('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }] }),
+      buildL2Advertisement('lan', {
+        nodeSelectors: [buildNotInSelector('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }],
+      }),
     ],
     {},
     [
@@ -249,20 +274,20 @@ const CASES: readonly Case[] = [
   ],
   [
     'reports a BGPPeer without a BGPAdvertisement',
-    [...HEALTHY, peer('tor')],
+    [...HEALTHY, buildPeerObject('tor')],
     {},
     [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
   ],
   [
     'reports a BGPAdvertisement without a BGPPeer',
-    [...HEALTHY, bgp('all')],
+    [...HEALTHY, buildBgpAdvertisement('all')],
     {},
     [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
   ],
 ]
 for (const [name, objects, fields, expected] of CASES) {
   test(`doctor ${name}`, () => {
-    const { checks, findings: all } = examine(snapshotOf(objects, fields))
+    const { checks, findings: all } = runChecks(buildSnapshot(objects, fields))
     assert.deepEqual(
       all.map(({ code, concerns }) => [code, concerns?.join()]),
       expected.map(([code, subject]) => [code, subject]),
@@ -272,12 +297,12 @@ for (const [name, objects, fields, expected] of CASES) {
   })
 }
 
-const forbidden = () => {
-  throw new Fault({ code: 'forbidden' }, 'kube-proxy is not to be read')
+const throwForbidden = () => {
+  throw new OperationalError({ code: 'forbidden' }, 'kube-proxy is not to be read')
 }
 
 test('runChecks marks only the affected check as unknown when its input cannot be read', () => {
-  const { checks } = examine(snapshotOf(HEALTHY, { kubeProxy: forbidden }))
+  const { checks } = runChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
   assert.deepEqual(
     checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
     ['kube-proxy is not to be read'],
@@ -285,24 +310,29 @@ test('runChecks marks only the affected check as unknown when its input cannot b
 })
 
 test('runChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
-  const services = Array.from({ length: 2000 }, (_, index): ServiceRow => {
+  const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
     return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'speakerSilent', message }
   })
   assert.deepEqual(
-    examine(snapshotOf(HEALTHY, { services })).findings.map(({ message, concerns }) => [message, concerns?.length]),
+    runChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
+      message,
+      concerns?.length,
+    ]),
     [['n1 should answer for its address of the Service: it does not', 2000]],
   )
 })
 
 test('DOCTOR_CHECKS lists the checks of each group contiguously', () => {
-  const groups = CHECKS.map(({ group }) => group)
+  const groups = DOCTOR_CHECKS.map(({ group }) => group)
   assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
 })
 
 test('doctor qualifies the proxy ARP and probe check titles while a speaker sends no probes', () => {
-  const { checks, findings } = examine(snapshotOf(HEALTHY, found('probesSkipped', 'probes are turned off')))
+  const { checks, findings } = runChecks(
+    buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
+  )
   assert.deepEqual(findings, [])
   assert.deepEqual(
     checks.map(({ title }) => title).filter((title) => /proxy ARP|wrong answer/.test(title)),
@@ -314,7 +344,7 @@ test('doctor qualifies the proxy ARP and probe check titles while a speaker send
 })
 
 test('doctor recommends a CRD update and marks the probe check as unknown if status fields are pruned', () => {
-  const { checks, findings } = examine(snapshotOf(HEALTHY, found('CRDOutdated', '')))
+  const { checks, findings } = runChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
   assert.deepEqual(
     findings.map(({ code }) => code),
     ['crdOutdated'],

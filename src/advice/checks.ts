@@ -1,60 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the checks that `metallb doctor` runs against a live cluster, in output order. */
 
-import { Fault } from '../lib/fault.ts'
-import { conditionOf } from '../lib/object.ts'
-import { OTHER_LOAD_BALANCER } from './codes.ts'
-import type { Finding, Remedy } from './finding.ts'
-import { unawareFindings } from './kept-connections.ts'
-import { strictArpFlaw } from './kube-proxy.ts'
-import { deadAmong, writerOf } from './liveness.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { findCondition } from '../lib/object.ts'
+import { OTHER_LOAD_BALANCER_REASON } from './codes.ts'
+import type { Finding, Remediation } from './finding.ts'
+import { findSpeakersWithoutForwarding } from './kept-connections.ts'
+import { checkStrictArp } from './kube-proxy.ts'
+import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './liveness.ts'
 import { PROBES_SKIPPED } from './look-report.ts'
-import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from './node-codes.ts'
-import { type Backends, portFindings } from './pods.ts'
-import { problemFindings } from './problem-findings.ts'
-import { nodeFlaw, serviceFinding, sessionFinding } from './row-findings.ts'
+import { CONDITION_TYPE_PREFIX, GOSSIP_BLOCKED_CODES, type SpeakerFindingCode } from './node-codes.ts'
+import { findClosedTargetPorts, type ServiceBackends } from './pods.ts'
+import { configProblemsToFindings } from './problem-findings.ts'
+import { buildServiceFinding, checkBgpSession, checkNodeStatus } from './row-findings.ts'
 import { hasOutdatedCrd, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
-import type { Overview, ServiceRow } from './status-document.ts'
-import { advertisementWarnings } from './warnings/advertisements.ts'
-import { poolWarnings } from './warnings/pools.ts'
-import { selectorWarnings } from './warnings/selectors.ts'
-import type { CheckRule, Subject } from './warnings/subject.ts'
+import type { ClusterOverview, ServiceStatusRow } from './status-document.ts'
+import { lintAdvertisements } from './warnings/advertisements.ts'
+import { lintPools } from './warnings/pools.ts'
+import { lintNodeSelectors } from './warnings/selectors.ts'
+import type { LintContext, LintRule } from './warnings/subject.ts'
 
 /**
  * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
  * failed.
  */
-export type Lookup<T> = () => T
+export type DeferredResult<T> = () => T
 
 /** Installation state that the doctor checks read from the API server. */
-export type InstallationFacts = Readonly<{
+export type InstallationState = Readonly<{
   /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
-  barred: Lookup<Readonly<{ reason: string; message: string; remedy?: Remedy }> | null>
+  speakerCreationError: DeferredResult<Readonly<{ reason: string; message: string; remedy?: Remediation }> | null>
   /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
-  kubeProxy: Lookup<string>
+  kubeProxy: DeferredResult<string>
   /** Remediations for obsolete resource kinds that earlier installations left behind. */
-  oldKinds: Lookup<readonly Remedy[]>
+  obsoleteKinds: DeferredResult<readonly Remediation[]>
   /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
-  uncalled: Lookup<string | null>
+  webhookError: DeferredResult<string | null>
 }>
 
 /** Point-in-time view of the cluster that is the input of all doctor checks. */
-export type Snapshot = InstallationFacts &
+export type ClusterSnapshot = InstallationState &
   Readonly<{
     nowMs: number
     namespace: string
     /** The rows that `metallb status` and the web UI display. */
-    overview: Overview
+    overview: ClusterOverview
     /** The configuration objects, as input for the lint rules. */
-    subject: Subject
+    lintContext: LintContext
     /** The ConfigurationState objects, or null if they could not be read. */
     states: readonly unknown[] | null
     /** Findings about Services that use a pool address that the controller did not allocate to them. */
-    clashes: readonly Finding[]
+    addressConflicts: readonly Finding[]
     /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
-    misspelt: readonly Finding[]
+    unknownAnnotations: readonly Finding[]
     /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
-    behind: ReadonlyMap<string, Backends>
+    backends: ReadonlyMap<string, ServiceBackends>
     /**
      * The webhook serving certificate, or null without webhooks. `secret` is '' if the certificate files are managed
      * externally.
@@ -63,12 +63,12 @@ export type Snapshot = InstallationFacts &
   }>
 
 /** One check of `metallb doctor`: an expected state, and the function that finds violations of it. */
-export type Check = Readonly<{
+export type DoctorCheck = Readonly<{
   group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
   /** Describes the expected, healthy state. */
-  title: string | ((snapshot: Snapshot) => string)
+  title: string | ((snapshot: ClusterSnapshot) => string)
   /** Returns the violations of the expected state. Throws an OperationalError if the check's input is unavailable. */
-  find(snapshot: Snapshot): readonly Finding[]
+  find(snapshot: ClusterSnapshot): readonly Finding[]
 }>
 
 const DAY_MS = 86_400_000
@@ -76,133 +76,154 @@ const DAY_MS = 86_400_000
  * Remaining validity below which the webhook certificate is reported. The controller renews its certificate 90 days
  * before expiry, and cert-manager usually 30 days before.
  */
-const ENDING_MS = 14 * DAY_MS
+const CERT_EXPIRY_THRESHOLD_MS = 14 * DAY_MS
 
 /** All checks of `metallb doctor`, in output order. */
-export const CHECKS: readonly Check[] = [
+export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   {
     group: 'speakers',
     title: 'Kubernetes creates the speakers',
-    find({ barred }) {
-      const obstacle = barred()
-      if (!obstacle) return []
-      const { reason: code, message, remedy } = obstacle
+    find({ speakerCreationError }) {
+      const creationError = speakerCreationError()
+      if (!creationError) return []
+      const { reason: code, message, remedy } = creationError
       return [{ code, severity: 'error', message, fix: '', ...remedy }]
     },
   },
-  onNodes('speakers', 'all speakers reach each other', 'speakerUnreached', ...TORN_CODES),
-  onNodes('speakers', 'all speakers watch each other', 'speakerUnwatched'),
+  createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreached', ...GOSSIP_BLOCKED_CODES),
+  createSpeakerCheck('speakers', 'all speakers watch each other', 'speakerUnwatched'),
   {
     group: 'cluster',
     title: 'only the node that owns an address answers ARP requests for it',
     find({ kubeProxy }) {
-      const flaw = strictArpFlaw(kubeProxy())
-      return flaw ? [{ ...flaw, code: 'strictArpOff', severity: 'error' }] : []
+      const problem = checkStrictArp(kubeProxy())
+      return problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : []
     },
   },
-  { group: 'cluster', title: 'the API server reaches the webhooks', find: findUncalled },
-  { group: 'cluster', title: 'the certificate of the webhooks is valid for a while', find: findEnding },
+  { group: 'cluster', title: 'the API server reaches the webhooks', find: findUnreachableWebhook },
+  { group: 'cluster', title: 'the certificate of the webhooks is valid for a while', find: findExpiringCertificate },
   {
     group: 'cluster',
     title: 'no kind of an earlier installation is left',
-    find: ({ oldKinds }) => oldKinds().map((remedy) => ({ ...remedy, code: 'oldKind', severity: 'warning' })),
+    find: ({ obsoleteKinds }) => obsoleteKinds().map((remedy) => ({ ...remedy, code: 'oldKind', severity: 'warning' })),
   },
   { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
     group: 'nodes',
     title: 'all nodes are alive, and a speaker runs on each',
-    find({ overview: { nodes }, subject: { draft } }) {
+    find({ overview: { nodes }, lintContext: { draft } }) {
       const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
       // A node that no advertisement selects does not need a speaker Pod.
-      const meant = nodes.filter(
+      const expectedNodes = nodes.filter(
         ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
       )
-      const found = meant.flatMap((node) => nodeFlaw(node) ?? [])
-      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : unread('Pods')
+      const found = expectedNodes.flatMap((node) => checkNodeStatus(node) ?? [])
+      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError('Pods')
     },
   },
-  onNodes('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
-  onNodes('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
-  onNodes(
+  createSpeakerCheck('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
+  createSpeakerCheck('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
+  createSpeakerCheck(
     'nodes',
     'no other program has a BGP session that a speaker needs',
     'bgpSessionConflict',
     'bgpSessionsNotChecked',
   ),
-  onNodes('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
-  onNodes('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
-  onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
-  onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
-  onNodes('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
-  onNodes('nodes', 'nothing hinders the search for open connections', 'connectionsOff', 'connectionsResetRisk'),
+  createSpeakerCheck('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
+  createSpeakerCheck('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
+  createSpeakerCheck('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
+  createSpeakerCheck('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
+  createSpeakerCheck('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
+  createSpeakerCheck(
+    'nodes',
+    'nothing hinders the search for open connections',
+    'connectionsOff',
+    'connectionsResetRisk',
+  ),
   {
     group: 'nodes',
     title: 'no node lacks the program that keeps connections',
     find: (snapshot) => [
-      ...onNodes('nodes', '', 'connectionsProgramMissing').find(snapshot),
-      ...unawareFindings(snapshot.overview.connections),
+      ...createSpeakerCheck('nodes', '', 'connectionsProgramMissing').find(snapshot),
+      ...findSpeakersWithoutForwarding(snapshot.overview.connections),
     ],
   },
   { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
   {
     group: 'configuration',
     title: 'the objects of metallb.io are valid',
-    find: ({ overview: { heldBack, warnings }, subject }) =>
-      problemFindings([...heldBack.flatMap(({ errors }) => errors), ...warnings], subject),
+    find: ({ overview: { heldBack, warnings }, lintContext }) =>
+      configProblemsToFindings([...heldBack.flatMap(({ errors }) => errors), ...warnings], lintContext),
   },
-  byRule('pools have addresses that nobody else uses, and are advertised', poolWarnings),
-  onNodes('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
-  onNodes('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
-  { group: 'configuration', title: 'all AddressReservations can be used', find: findUnusable },
-  byRule('advertisements have pools and peers', advertisementWarnings),
-  byRule('selectors match the Nodes that they are meant for', selectorWarnings),
-  ofServices('no other load balancer writes the same Services', ({ code }) => code === OTHER_LOAD_BALANCER),
-  ofServices('all Services have the address that they ask for', ({ state, code }) => {
-    return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER
+  createLintCheck('pools have addresses that nobody else uses, and are advertised', lintPools),
+  createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
+  createSpeakerCheck('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
+  { group: 'configuration', title: 'all AddressReservations can be used', find: findInvalidReservations },
+  createLintCheck('advertisements have pools and peers', lintAdvertisements),
+  createLintCheck('selectors match the Nodes that they are meant for', lintNodeSelectors),
+  createServiceCheck(
+    'no other load balancer writes the same Services',
+    ({ code }) => code === OTHER_LOAD_BALANCER_REASON,
+  ),
+  createServiceCheck('all Services have the address that they ask for', ({ state, code }) => {
+    return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER_REASON
   }),
-  { group: 'services', title: 'no annotation of a Service is misspelt', find: ({ misspelt }) => misspelt },
-  ofServices('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
-  { group: 'services', title: 'Services use addresses of the pools only as permitted', find: ({ clashes }) => clashes },
-  ofServices(announcedTitle, ({ state }) => state === 'silent'),
+  {
+    group: 'services',
+    title: 'no annotation of a Service is misspelt',
+    find: ({ unknownAnnotations }) => unknownAnnotations,
+  },
+  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
+  {
+    group: 'services',
+    title: 'Services use addresses of the pools only as permitted',
+    find: ({ addressConflicts }) => addressConflicts,
+  },
+  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'silent'),
   {
     group: 'services',
     title: 'no Pod that was probed refuses the targetPort of its Service',
-    find: ({ behind }) => [...behind].flatMap(([service, backends]) => portFindings(service, backends)),
+    find: ({ backends: behind }) =>
+      [...behind].flatMap(([service, backends]) => findClosedTargetPorts(service, backends)),
   },
   requireCurrentCrd(
-    ofServices(
+    createServiceCheck(
       qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
       ({ state }) => state === 'disputed',
     ),
   ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
-  onNodes('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
-  onNodes(
+  createSpeakerCheck('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
+  createSpeakerCheck(
     'services',
     qualifyIfUnprobed('no router answers for our addresses by proxy ARP', 'no proxy ARP is known'),
     'proxyArp',
   ),
 ]
 
-function unread(what: string): never {
-  throw new Fault({ code: 'unread' }, `the ${what} of the cluster could not be read`)
+function throwReadError(what: string): never {
+  throw new OperationalError({ code: 'unread' }, `the ${what} of the cluster could not be read`)
 }
 
 /**
  * Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers.
  */
-function onNodes(group: Check['group'], title: Check['title'], ...codes: readonly NodeCode[]): Check {
-  const find = ({ states, overview }: Snapshot): readonly Finding[] => {
-    const dead = deadAmong(overview.nodes)
-    return (states ?? unread('ConfigurationStates')).flatMap((state) => {
-      const node = writerOf(state)
+function createSpeakerCheck(
+  group: DoctorCheck['group'],
+  title: DoctorCheck['title'],
+  ...codes: readonly SpeakerFindingCode[]
+): DoctorCheck {
+  const find = ({ states, overview }: ClusterSnapshot): readonly Finding[] => {
+    const dead = findNodesWithDeadSpeaker(overview.nodes)
+    return (states ?? throwReadError('ConfigurationStates')).flatMap((state) => {
+      const node = getSpeakerNodeName(state)
       return (dead.has(node) ? [] : codes).flatMap((code) => {
         const finding = parseSpeakerFinding(state, code)
-        const missed =
+        const unreachableNodes =
           finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
-        const isComplete = missed.length > 0 && missed.length < MAX_FINDING_NAMES
+        const isComplete = unreachableNodes.length > 0 && unreachableNodes.length < MAX_FINDING_NAMES
         // Unreachable speakers that are all known to be down are a symptom, not a separate cause.
-        if (!finding || (isComplete && missed.every((one) => dead.has(one)))) return []
+        if (!finding || (isComplete && unreachableNodes.every((item) => dead.has(item)))) return []
         return { concerns: [`Node ${node}`], ...finding }
       })
     })
@@ -210,9 +231,13 @@ function onNodes(group: Check['group'], title: Check['title'], ...codes: readonl
   return { group, title, find }
 }
 
-function findOutdatedCrd({ states, overview }: Snapshot): readonly Finding[] {
-  const dead = deadAmong(overview.nodes)
-  if (!(states ?? unread('ConfigurationStates')).some((state) => hasOutdatedCrd(state) && !dead.has(writerOf(state))))
+function findOutdatedCrd({ states, overview }: ClusterSnapshot): readonly Finding[] {
+  const dead = findNodesWithDeadSpeaker(overview.nodes)
+  if (
+    !(states ?? throwReadError('ConfigurationStates')).some(
+      (state) => hasOutdatedCrd(state) && !dead.has(getSpeakerNodeName(state)),
+    )
+  )
     return []
   const message =
     'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing; update the CRDs, then restart the speakers'
@@ -220,11 +245,11 @@ function findOutdatedCrd({ states, overview }: Snapshot): readonly Finding[] {
 }
 
 /** Wraps a check whose input an outdated CRD prunes, so that it is reported as unknown instead of passing. */
-function requireCurrentCrd(check: Check): Check {
-  const find = (snapshot: Snapshot) => {
+function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
+  const find = (snapshot: ClusterSnapshot) => {
     const findings = check.find(snapshot)
     if (findings.length > 0 || !snapshot.states || findOutdatedCrd(snapshot).length === 0) return findings
-    throw new Fault({ code: 'unread' }, 'the ConfigurationState CRD is outdated')
+    throw new OperationalError({ code: 'unread' }, 'the ConfigurationState CRD is outdated')
   }
   return { ...check, find }
 }
@@ -233,22 +258,23 @@ function requireCurrentCrd(check: Check): Check {
  * Returns the title of the announcement check. The title is qualified while Services are unconfirmed, because the
  * absence of findings does not prove that all are announced.
  */
-function announcedTitle({ overview: { services } }: Snapshot): string {
-  const open = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
-  if (open === 0) return 'all addresses are announced'
-  return `no Service is known to be unannounced; ${open} ${open === 1 ? 'is' : 'are'} not confirmed yet`
+function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): string {
+  const unconfirmed = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
+  if (unconfirmed === 0) return 'all addresses are announced'
+  return `no Service is known to be unannounced; ${unconfirmed} ${unconfirmed === 1 ? 'is' : 'are'} not confirmed yet`
 }
 
 /**
  * Returns a check title that falls back to `weakerTitle` while a speaker sends no L2 probes. Such a speaker finds
  * nothing, so the title must not claim success.
  */
-function qualifyIfUnprobed(title: string, weakerTitle: string): Check['title'] {
+function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['title'] {
   return ({ states, overview }) => {
-    const dead = deadAmong(overview.nodes)
+    const dead = findNodesWithDeadSpeaker(overview.nodes)
     const { length } = (states ?? []).filter(
       (state) =>
-        conditionOf(state, `${CONDITION_PREFIX}${PROBES_SKIPPED}`)['status'] === 'True' && !dead.has(writerOf(state)),
+        findCondition(state, `${CONDITION_TYPE_PREFIX}${PROBES_SKIPPED}`)['status'] === 'True' &&
+        !dead.has(getSpeakerNodeName(state)),
     )
     return length === 0
       ? title
@@ -256,38 +282,49 @@ function qualifyIfUnprobed(title: string, weakerTitle: string): Check['title'] {
   }
 }
 
-function ofServices(title: Check['title'], isMeant: (row: ServiceRow) => boolean): Check {
-  return { group: 'services', title, find: ({ overview }) => overview.services.filter(isMeant).map(serviceFinding) }
+function createServiceCheck(title: DoctorCheck['title'], predicate: (row: ServiceStatusRow) => boolean): DoctorCheck {
+  return {
+    group: 'services',
+    title,
+    find: ({ overview }) => overview.services.filter(predicate).map(buildServiceFinding),
+  }
 }
 
-function byRule(title: string, rule: CheckRule): Check {
-  return { group: 'configuration', title, find: ({ subject }) => problemFindings(rule(subject), subject) }
+function createLintCheck(title: string, rule: LintRule): DoctorCheck {
+  return {
+    group: 'configuration',
+    title,
+    find: ({ lintContext }) => configProblemsToFindings(rule(lintContext), lintContext),
+  }
 }
 
-function findUnusable({ overview: { promised = [] } }: Snapshot): readonly Finding[] {
-  return promised.flatMap(({ name, refusal }) => {
-    const known = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
-    return refusal === '' ? [] : { ...known, message: refusal, fix: '' }
+function findInvalidReservations({ overview: { promised: reservations = [] } }: ClusterSnapshot): readonly Finding[] {
+  return reservations.flatMap(({ name, refusal: error }) => {
+    const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
+    return error === '' ? [] : { ...base, message: error, fix: '' }
   })
 }
 
-function findSessionsDown({ overview, subject }: Snapshot): readonly Finding[] {
-  const sessions = overview.sessions ?? (subject.draft.model.peers.length === 0 ? [] : unread('BGPSessionStates'))
-  const flaws = new Map(overview.nodes.map((node) => [node.name, nodeFlaw(node)]))
-  return sessions.flatMap((row) => sessionFinding(row, flaws.get(row.node) ?? null) ?? [])
+function findSessionsDown({ overview, lintContext }: ClusterSnapshot): readonly Finding[] {
+  const sessions =
+    overview.sessions ?? (lintContext.draft.model.peers.length === 0 ? [] : throwReadError('BGPSessionStates'))
+  const nodeFindings = new Map(overview.nodes.map((node) => [node.name, checkNodeStatus(node)]))
+  return sessions.flatMap((row) => checkBgpSession(row, nodeFindings.get(row.node) ?? null) ?? [])
 }
 
 /**
  * Returns address conflict findings from L2 probe results and Events. Events are skipped for Services that already have
  * a probe finding, because they repeat it.
  */
-function findConflicts({ overview: { conflicts, services } }: Snapshot): readonly Finding[] {
+function findConflicts({ overview: { conflicts, services } }: ClusterSnapshot): readonly Finding[] {
   const code = 'addressConflict'
-  const heard = new Map(services.flatMap((row) => (row.code === code ? [[row.service, serviceFinding(row)]] : [])))
-  const told = (conflicts ?? unread('events')).filter(({ service }) => !heard.has(service))
+  const fromProbes = new Map(
+    services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),
+  )
+  const fromEvents = (conflicts ?? throwReadError('events')).filter(({ service }) => !fromProbes.has(service))
   return [
-    ...heard.values(),
-    ...told.map(
+    ...fromProbes.values(),
+    ...fromEvents.map(
       ({ service, message }): Finding => ({
         code,
         severity: 'error',
@@ -299,20 +336,20 @@ function findConflicts({ overview: { conflicts, services } }: Snapshot): readonl
   ]
 }
 
-function findUncalled({ uncalled }: Snapshot): readonly Finding[] {
-  const why = uncalled()
-  if (why === null) return []
-  const message = `the API server cannot call the webhooks, so it does not refuse mistakes (${why}); let it reach port 9443 of the controllers`
+function findUnreachableWebhook({ webhookError }: ClusterSnapshot): readonly Finding[] {
+  const reason = webhookError()
+  if (reason === null) return []
+  const message = `the API server cannot call the webhooks, so it does not refuse mistakes (${reason}); let it reach port 9443 of the controllers`
   return [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }]
 }
 
-function findEnding({ certificate, namespace, nowMs }: Snapshot): readonly Finding[] {
-  if (!certificate || certificate.endMs - nowMs > ENDING_MS) return []
+function findExpiringCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): readonly Finding[] {
+  if (!certificate || certificate.endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return []
   const { endMs, secret } = certificate
   const day = new Date(endMs).toISOString().slice(0, 10)
-  const cure =
+  const hint =
     secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
-  const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${cure}`
+  const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${hint}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return [{ code: 'certificateExpires', severity: 'error', message, fix }]
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finding codes that only `metallb doctor` checks of a live cluster produce. See docs/errors.md. */
-export const DOCTOR_CODES = [
+export const DOCTOR_FINDING_CODES = [
   'strictArpOff',
   'webhookUnreachable',
   'certificateExpires',
@@ -12,4 +12,4 @@ export const DOCTOR_CODES = [
 ] as const
 
 /** Condition reason for a Service whose address another load balancer controller keeps overwriting. */
-export const OTHER_LOAD_BALANCER = 'otherLoadBalancer'
+export const OTHER_LOAD_BALANCER_REASON = 'otherLoadBalancer'

@@ -3,14 +3,14 @@
  * Writes and reads the Event `addressConflict`. Tenants can create Events about their Services, so the reader uses only
  * validated annotations and builds the message itself.
  */
-import { textAt } from '../lib/unchecked.ts'
+import { getNestedString } from '../lib/unchecked.ts'
 
 /**
  * An address conflict: the external host that claims a Service address, and the node and interface that observed it.
  */
 export type ObservedConflict = Readonly<Record<'address' | 'mac' | 'interface' | 'node', string>>
 
-const PREFIX = 'metallb.io/conflict-'
+const ANNOTATION_PREFIX = 'metallb.io/conflict-'
 
 /** Returns the human-readable description of a Layer 2 address conflict. */
 export function formatConflict({ address, mac, interface: link, node }: ObservedConflict): string {
@@ -19,7 +19,7 @@ export function formatConflict({ address, mac, interface: link, node }: Observed
 
 /** Returns the annotations of an `addressConflict` Event, such as `metallb.io/conflict-mac`. */
 export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${PREFIX}${field}`, value]))
+  return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${ANNOTATION_PREFIX}${field}`, value]))
 }
 
 /**
@@ -28,7 +28,7 @@ export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<R
  */
 export function parseConflictEvent(event: unknown): ObservedConflict | null {
   const read = (field: keyof ObservedConflict, pattern: RegExp) =>
-    pattern.exec(textAt(event, 'metadata', 'annotations', `${PREFIX}${field}`))?.[0]
+    pattern.exec(getNestedString(event, 'metadata', 'annotations', `${ANNOTATION_PREFIX}${field}`))?.[0]
   const [address, mac] = [read('address', /^[\da-f.:]{2,45}$/), read('mac', /^[\da-f:]{17}$/)]
   const [link, node] = [read('interface', /^\S{1,15}$/), read('node', /^[\w.-]{1,253}$/)]
   return address && mac && link && node ? { address, mac, interface: link, node } : null

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import { EXCLUDE_LABEL } from '../model/node.ts'
-import type { Unannounced } from '../plan/unannounced.ts'
-import { type Remedy, sentenceFor } from './finding.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import type { NotAnnouncedStatus } from '../plan/unannounced.ts'
+import { formatRemediation, type Remediation } from './finding.ts'
 
 /**
  * Remediation hint for each reason why a Service is not announced. It is '' if the message already contains the hint or
  * no action is needed.
  */
-const CURES: Readonly<Record<Unannounced['reason'], string>> = {
+const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   serviceDeleted: '',
   notLoadBalancer: '',
   noIPAllocated: '',
@@ -35,19 +35,19 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
 }
 
 /** Builders of the fix command for each reason. The argument is the first node that the reason applies to. */
-const COMMANDS: Readonly<Partial<Record<Unannounced['reason'], (node: string) => string>>> = {
-  nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_LABEL}-`,
+const FIX_COMMANDS: Readonly<Partial<Record<NotAnnouncedStatus['reason'], (node: string) => string>>> = {
+  nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_FROM_LB_LABEL}-`,
   nodeLeaving: (node) => `kubectl metallb undrain ${node}`,
 }
 
 /**
  * Returns the remediation for a Service that is not announced: the message with a hint appended, and the fix command.
  */
-export function buildRemedy({ reason, message, nodes }: Unannounced): Remedy {
-  const advice = CURES[reason]
+export function buildRemediation({ reason, message, nodes }: NotAnnouncedStatus): Remediation {
+  const hint = HINTS[reason]
   return {
-    message: advice === '' ? message : `${message}; ${advice}`,
-    fix: COMMANDS[reason]?.(nodes?.[0] ?? 'NODE') ?? '',
+    message: hint === '' ? message : `${message}; ${hint}`,
+    fix: FIX_COMMANDS[reason]?.(nodes?.[0] ?? 'NODE') ?? '',
   }
 }
 
@@ -55,15 +55,15 @@ export function buildRemedy({ reason, message, nodes }: Unannounced): Remedy {
  * Appends the remediation hint and fix command to the message of a not-announced result, for use in conditions, Events
  * and logs.
  */
-export function withCure(why: Unannounced): Unannounced {
-  return { ...why, message: sentenceFor(buildRemedy(why)) }
+export function appendRemediation(notAnnounced: NotAnnouncedStatus): NotAnnouncedStatus {
+  return { ...notAnnounced, message: formatRemediation(buildRemediation(notAnnounced)) }
 }
 
 /**
  * Formats the state of a speaker Pod that is not running, followed by a remediation hint. `reason` is the Pod status as
  * kubectl shows it, such as `ImagePullBackOff`.
  */
-export function podCure(reason: string, node: string): string {
+export function formatSpeakerPodHint(reason: string, node: string): string {
   const state = `its Pod is in ${reason}`
   if (reason.includes('Image')) return `${state}: load the image on ${node}, or let the node reach the registry`
   const hasRun = ['CrashLoopBackOff', 'Error'].includes(reason)

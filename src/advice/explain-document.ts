@@ -3,12 +3,12 @@
  * Defines the JSON response of `/api/v1/explain?kind=service&name=default/web`, which explains the state of one
  * Service, address, pool, peer or node.
  */
-import type { Finding, Remedy } from './finding.ts'
+import type { Finding, Remediation } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]
 
-export type ExplainDocument = Readonly<{
+export type ExplainResponse = Readonly<{
   /** Time at which the response was generated (ISO 8601). */
   at: string
   /** Version of the controller that served the request. */
@@ -36,14 +36,14 @@ export type ExplainDocument = Readonly<{
    * The smallest change that fixed the problem in an in-memory dry run, or null if none is needed or none was found.
    * `addresses` are the Service's addresses after the change.
    */
-  remedy: (Remedy & Readonly<{ addresses: readonly string[] }>) | null
+  remedy: (Remediation & Readonly<{ addresses: readonly string[] }>) | null
 }>
 
 /** One titled section in the output of `metallb explain`. */
-export type ExplainStep = Readonly<{ title: string; facts: readonly Fact[] }>
+export type ExplainStep = Readonly<{ title: string; facts: readonly ExplainFact[] }>
 
 /** One line of a `metallb explain` section, marked as good, bad or neutral. */
-export type Fact = Readonly<{
+export type ExplainFact = Readonly<{
   /** True if the fact is as expected or favorable, false if it is a problem, and null if it is neutral. */
   holds: boolean | null
   /** Subject of the fact, such as a pool name or node names, or '' for the queried object itself. */

@@ -7,7 +7,7 @@
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { Problem } from '../lib/problem.ts'
 
-export type Remedy = Readonly<{
+export type Remediation = Readonly<{
   /** Human-readable description of the problem. If there is no fix command, it also explains what to do. */
   message: string
   /** Shell commands that fix the problem, or '' if there are none. */
@@ -19,7 +19,7 @@ export const UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as
 
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
 export type Finding = Diagnostic &
-  Remedy &
+  Remediation &
   Readonly<{
     severity: Problem['severity']
     /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
@@ -35,35 +35,39 @@ export type Finding = Diagnostic &
   }>
 
 /** Returns the names of the objects of the given kind that a finding affects. */
-export function concerned({ concerns = [] }: Finding, kind: string): readonly string[] {
-  return concerns.flatMap((one) => (one.startsWith(`${kind} `) ? one.slice(kind.length + 1) : []))
+export function getAffectedNames({ concerns = [] }: Finding, kind: string): readonly string[] {
+  return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
 }
 
 /**
  * Formats the objects that a finding affects, such as `node-1; BGPPeer tor; 12 Services: a/b, a/c and 10 more`. The
  * result may be ''.
  */
-export function headOf(finding: Finding): string {
-  const services = concerned(finding, 'Service')
+export function formatFindingSubject(finding: Finding): string {
+  const services = getAffectedNames(finding, 'Service')
   const others = (finding.concerns ?? []).filter(
-    (one) => !/^(?:Service|Node) /.test(one) && !finding.message.startsWith(one),
+    (item) => !/^(?:Service|Node) /.test(item) && !finding.message.startsWith(item),
   )
   const count = services.length > 1 ? `${services.length} Services: ` : ''
-  const parts = [some(concerned(finding, 'Node')), some(others), count + some(services)]
+  const parts = [
+    formatNameList(getAffectedNames(finding, 'Node')),
+    formatNameList(others),
+    count + formatNameList(services),
+  ]
   return parts.filter((part) => part !== '').join('; ')
 }
 
-const MOST_NAMED = 6
+const MAX_LISTED_NAMES = 6
 
-function some(names: readonly string[]): string {
-  const left = names.length - MOST_NAMED
-  return names.slice(0, MOST_NAMED).join(', ') + (left > 0 ? ` and ${left} more` : '')
+function formatNameList(names: readonly string[]): string {
+  const remaining = names.length - MAX_LISTED_NAMES
+  return names.slice(0, MAX_LISTED_NAMES).join(', ') + (remaining > 0 ? ` and ${remaining} more` : '')
 }
 
 /** Separates a message from its fix command. The command is appended so that Events, conditions and logs include it. */
-const BEFORE_COMMAND = ': run '
+const COMMAND_SEPARATOR = ': run '
 
 /** Formats a remediation as a single message that ends with the fix command, if there is one. */
-export function sentenceFor({ message, fix }: Remedy): string {
-  return fix === '' ? message : `${message}${BEFORE_COMMAND}${fix}`
+export function formatRemediation({ message, fix }: Remediation): string {
+  return fix === '' ? message : `${message}${COMMAND_SEPARATOR}${fix}`
 }

@@ -1,49 +1,64 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/plan/sample-world.ts'
 import type { Service } from '../model/service.ts'
-import { connectionFacts, connectionsSummary, unawareFindings } from './kept-connections.ts'
-import { type ConnectionsSummary, connectionsText } from './status-document.ts'
+import {
+  explainConnectionForwarding,
+  findSpeakersWithoutForwarding,
+  summarizeConnectionForwarding,
+} from './kept-connections.ts'
+import { type ConnectionForwardingSummary, formatForwardingSummary } from './status-document.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e']
 const ROWS = NAMES.map((name) => ({ name, ready: name !== 'e', speaker: true }))
-const state = (name: string, code: string, message: string) => ({
+const buildConditionState = (name: string, code: string, message: string) => ({
   metadata: { name: `speaker-${name}` },
   status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
 })
 
-const counting = (name: string, forwardedConnections: unknown) => ({
+const buildCounterState = (name: string, forwardedConnections: unknown) => ({
   metadata: { name: `speaker-${name}` },
   status: { forwardedConnections },
 })
 
 test('summarizeConnectionForwarding adds up the counts of live speakers and flags a speaker that reports nothing', () => {
-  const counts = ['a', 'b', 'e'].map((name) => counting(name, 6))
-  const summary = connectionsSummary([...counts, state('c', 'connectionsOff', 'IPVS')], ROWS)
+  const counts = ['a', 'b', 'e'].map((name) => buildCounterState(name, 6))
+  const summary = summarizeConnectionForwarding([...counts, buildConditionState('c', 'connectionsOff', 'IPVS')], ROWS)
   assert(summary)
-  assert.equal(connectionsText(summary), 'kept on 2 of 4 nodes, 12 found on another node')
+  assert.equal(formatForwardingSummary(summary), 'kept on 2 of 4 nodes, 12 found on another node')
   assert.deepEqual(
-    unawareFindings(summary).map(({ concerns }) => concerns),
+    findSpeakersWithoutForwarding(summary).map(({ concerns }) => concerns),
     [['Node d']],
   )
 })
 
 test('summarizeConnectionForwarding treats a node whose firewall drops forwarded packets as not forwarding', () => {
-  const [count, off] = [counting('a', 6), state('a', 'connectionsOff', 'OUTPUT')]
-  const summary = connectionsSummary([{ ...count, status: { ...count.status, ...off.status } }], ROWS.slice(0, 1))
+  const [count, off] = [buildCounterState('a', 6), buildConditionState('a', 'connectionsOff', 'OUTPUT')]
+  const summary = summarizeConnectionForwarding(
+    [{ ...count, status: { ...count.status, ...off.status } }],
+    ROWS.slice(0, 1),
+  )
   assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
 })
 
 test('summarizeConnectionForwarding returns null if no speaker reports a numeric count', () => {
-  assert.equal(connectionsSummary([counting('a', '6')], ROWS), null)
+  assert.equal(summarizeConnectionForwarding([buildCounterState('a', '6')], ROWS), null)
 })
 
-const ALL: ConnectionsSummary = { found: 0, searching: 5, without: [], unaware: [] }
+const ALL: ConnectionForwardingSummary = { found: 0, searching: 5, without: [], unaware: [] }
 const UDP = { protocol: 'UDP', port: 443 }
 const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
-const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSummary | undefined, RegExp])[] = [
+const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
   ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
   ['l2', {}, ALL, /^kept for TCP: a node asks the former owners of the address[^;]*$/],
   ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
@@ -58,14 +73,20 @@ const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSumm
 ]
 for (const [protocol, fields, summary, expected] of CASES) {
   test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {
-    const ads = protocol === 'l2' ? { l2: [l2Ad(NAMES)] } : { bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }
-    const around = {
-      endpoints: [ready('a')],
-      world: world({ nodes: NAMES.map((name) => node(name, { addresses: [{ family: 'ipv4', bits: 1n }] })), ...ads }),
+    const ads =
+      protocol === 'l2'
+        ? { l2: [buildL2Advertisement(NAMES)] }
+        : { bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
+    const context = {
+      endpoints: [buildReadyEndpoint('a')],
+      clusterState: buildClusterState({
+        nodes: NAMES.map((name) => buildNode(name, { addresses: [{ family: 'ipv4', bits: 1n }] })),
+        ...ads,
+      }),
       summary,
     }
     assert.match(
-      connectionFacts(service(fields), around)
+      explainConnectionForwarding(buildService(fields), context)
         .map(({ text }) => text)
         .join(';'),
       expected,

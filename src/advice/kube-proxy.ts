@@ -1,35 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that kube-proxy in IPVS mode has strictARP enabled, which Layer 2 announcements require. */
-import type { Remedy } from './finding.ts'
+import type { Remediation } from './finding.ts'
 
 /**
  * The ConfigMap in which kubeadm stores the kube-proxy configuration. Distributions without it use flags, which cannot
  * be read here.
  */
-export const KUBE_PROXY = { namespace: 'kube-system', name: 'kube-proxy' } as const
-export const KUBE_PROXY_KEY = 'config.conf'
+export const KUBE_PROXY_CONFIG_MAP = { namespace: 'kube-system', name: 'kube-proxy' } as const
+export const KUBE_PROXY_CONFIG_KEY = 'config.conf'
 
 /**
  * Command that enables strictARP. The sed expression matches kubeadm's formatting, and the restart is needed because
  * kube-proxy reads its configuration only at startup.
  */
-const CURE = [
+const FIX_COMMAND = [
   'kubectl -n kube-system get configmap kube-proxy -o yaml',
   "sed 's/strictARP: false/strictARP: true/'",
   'kubectl apply -f - && kubectl -n kube-system rollout restart daemonset kube-proxy',
 ].join(' | ')
 
-const WRONG =
+const STRICT_ARP_MESSAGE =
   'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
 
 /**
  * Checks a KubeProxyConfiguration (YAML, or '' if there is none). Returns a remediation if it uses IPVS without
  * strictARP, and null otherwise.
  */
-export function strictArpFlaw(text: string): Remedy | null {
-  if (valueOf('mode', text) !== 'ipvs' || valueOf('strictARP', text) === 'true') return null
-  if (text.includes('strictARP: false')) return { message: WRONG, fix: CURE }
-  const message = `${WRONG}; set ipvs.strictARP to true in ConfigMap kube-proxy of kube-system, and restart kube-proxy`
+export function checkStrictArp(text: string): Remediation | null {
+  if (readYamlScalar('mode', text) !== 'ipvs' || readYamlScalar('strictARP', text) === 'true') return null
+  if (text.includes('strictARP: false')) return { message: STRICT_ARP_MESSAGE, fix: FIX_COMMAND }
+  const message = `${STRICT_ARP_MESSAGE}; set ipvs.strictARP to true in ConfigMap kube-proxy of kube-system, and restart kube-proxy`
   return { message, fix: '' }
 }
 
@@ -37,6 +37,6 @@ export function strictArpFlaw(text: string): Remedy | null {
  * Returns the scalar value of a uniquely named YAML field. It uses a regular expression because the daemon has no YAML
  * parser.
  */
-function valueOf(field: string, text: string): string {
+function readYamlScalar(field: string, text: string): string {
   return new RegExp(`^\\s*"?${field}"?:\\s*["']?(\\w*)`, 'm').exec(text)?.[1] ?? ''
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type LinkAnswers, linkStep, readLinkAnswers } from './link-answers.ts'
+import { explainWhoHasResult, parseWhoHasResult, type WhoHasResult } from './link-answers.ts'
 
-const ASKED: LinkAnswers = { node: 'b', link: 'eth0', isOwner: false, nodes: [], strangers: [] }
+const BASE_RESULT: WhoHasResult = { node: 'b', link: 'eth0', isOwner: false, nodes: [], strangers: [] }
 const WEB = [{ announcers: [{ node: 'a', protocol: 'layer2' }] }] as const
 const MAC = '02:00:00:00:00:03'
 
-const ROWS: [string, Partial<LinkAnswers>, Parameters<typeof linkStep>[1], string][] = [
+const CASES: [string, Partial<WhoHasResult>, Parameters<typeof explainWhoHasResult>[1], string][] = [
   ['accepts a reply from the owner', { nodes: ['a'] }, WEB, 'true a answers'],
   ['flags a reply from a node that is not the owner', { nodes: ['c'] }, WEB, 'false c answers, and is not the owner'],
   [
@@ -37,17 +37,17 @@ const ROWS: [string, Partial<LinkAnswers>, Parameters<typeof linkStep>[1], strin
     'null  no speaker is in the network of the address, so nobody was asked',
   ],
 ]
-for (const [name, heard, users, expected] of ROWS) {
+for (const [name, overrides, users, expected] of CASES) {
   test(`explainWhoHasResult ${name}`, () => {
-    const last = linkStep({ ...ASKED, ...heard }, users).facts.at(-1)
+    const last = explainWhoHasResult({ ...BASE_RESULT, ...overrides }, users).facts.at(-1)
     assert.equal(`${last?.holds} ${last?.about} ${last?.text}`, expected)
   })
 }
 
 test('parseWhoHasResult keeps only valid names and rejects malformed output', () => {
-  assert.deepEqual(readLinkAnswers(JSON.stringify({ ...ASKED, nodes: ['a', 'run this', 7] })), {
-    ...ASKED,
+  assert.deepEqual(parseWhoHasResult(JSON.stringify({ ...BASE_RESULT, nodes: ['a', 'run this', 7] })), {
+    ...BASE_RESULT,
     nodes: ['a'],
   })
-  for (const text of ['', 'null', '{"node":"\\u001b[2J"}']) assert.equal(readLinkAnswers(text), null)
+  for (const text of ['', 'null', '{"node":"\\u001b[2J"}']) assert.equal(parseWhoHasResult(text), null)
 })

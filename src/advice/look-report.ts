@@ -4,31 +4,35 @@
  * `metallb.io/proxyArp` and `metallb.io/probesSkipped`.
  */
 import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/name-groups.ts'
-import { conditionOf } from '../lib/object.ts'
-import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
+import { findCondition } from '../lib/object.ts'
+import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unchecked.ts'
 import type { Finding } from './finding.ts'
-import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
+import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './node-codes.ts'
 
 /** Codes of the ways in which the L2 probe of an address can fail, most severe first. */
-export const FLAW_CODES = ['otherNodeAnswers', 'addressDark', 'addressConflict'] as const satisfies readonly NodeCode[]
+export const PROBE_FAILURE_CODES = [
+  'otherNodeAnswers',
+  'addressDark',
+  'addressConflict',
+] as const satisfies readonly SpeakerFindingCode[]
 
 /** A failed L2 probe of one address. The message omits the address so that many addresses can share it. */
-export type AddressFlaw = Readonly<{ code: (typeof FLAW_CODES)[number]; sentence: string }>
+export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[number]; message: string }>
 
 /**
  * Number of addresses per L2 probe result. `inside` means unverified: only the owner sent a probe, or the probing node
  * gets no replies from the owner's node.
  */
-export type LookProgress = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
+export type L2ProbeCounts = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
 
-export type LookReport = Readonly<{
-  progress: LookProgress
+export type L2ProbeReport = Readonly<{
+  progress: L2ProbeCounts
   /** Failed probes, keyed by IP address. */
-  flaws: ReadonlyMap<string, AddressFlaw>
+  failures: ReadonlyMap<string, L2ProbeFailure>
   /** Results of the probes that did not fail, keyed by IP address. */
   checked: ReadonlyMap<string, L2ProbeResult>
   /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
-  proxies: string
+  proxyArpMessage: string
   /**
    * Reason why some addresses were not probed; absent if all were. These addresses are included in the `inside` count.
    */
@@ -44,48 +48,53 @@ export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string
 /** Code of the condition that a speaker sets while it skips the L2 probes for some of its addresses. */
 export const PROBES_SKIPPED = 'probesSkipped'
 /** Size limits of `status.l2Probe.failures`, per failure code. */
-const MOST_ADDRESSES = 500
-const MOST_LINES = 20
-const LONGEST_SENTENCE = 500
+const MAX_FAILED_ADDRESSES = 500
+const MAX_FAILURE_GROUPS = 20
+const MAX_MESSAGE_LENGTH = 500
 
 /** Returns the `proxyArp` and `probesSkipped` findings of an L2 probe report. They are published as conditions. */
-export function findingsOf({ proxies, skipped = '' }: LookReport): readonly Finding[] {
+export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeReport): readonly Finding[] {
   const all = [
-    { code: 'proxyArp', severity: NODE_CODES.proxyArp, message: proxies },
+    { code: 'proxyArp', severity: SPEAKER_FINDING_SEVERITIES.proxyArp, message: proxyArpMessage },
     { code: PROBES_SKIPPED, severity: 'warning', message: skipped },
   ] as const
-  return all.flatMap((one) => (one.message === '' ? [] : [{ ...one, fix: '' }]))
+  return all.flatMap((item) => (item.message === '' ? [] : [{ ...item, fix: '' }]))
 }
 
 /** Builds `status.l2Probe`. Returns null if the speaker has no address to probe. */
-export function buildL2ProbeStatus({ progress, flaws, checked }: LookReport): Fields | null {
+export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport): UnstructuredObject | null {
   if (Object.values(progress).every((count) => count === 0)) return null
-  const failures = FLAW_CODES.flatMap((code) => {
-    const own = [...flaws].filter(([, flaw]) => flaw.code === code).toSorted(([a], [b]) => (a < b ? -1 : 1))
-    const groups = [...Map.groupBy(own.slice(0, MOST_ADDRESSES), ([, { sentence }]) => sentence)].slice(0, MOST_LINES)
+  const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => {
+    const matching = [...failures]
+      .filter(([, failure]) => failure.code === code)
+      .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    const groups = [...Map.groupBy(matching.slice(0, MAX_FAILED_ADDRESSES), ([, { message }]) => message)].slice(
+      0,
+      MAX_FAILURE_GROUPS,
+    )
     return groups.map(([text, all]) => ({
       code,
-      message: sanitizeMessage(text.slice(0, LONGEST_SENTENCE)),
+      message: sanitizeMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
       addresses: all.map(([ip]) => ip),
     }))
   })
   const { seen: ok, wrong: failed, unchecked: pending, inside: unverified } = progress
-  return { ok, failed, pending, unverified, failures, results: groupNames(checked, 'addresses') }
+  return { ok, failed, pending, unverified, failureGroups, results: groupNames(checked, 'addresses') }
 }
 
 /**
  * Parses the L2 probe report in a ConfigurationState, which may come from a compromised node. Invalid entries are
  * skipped.
  */
-export function readLookReport(state: unknown): LookReport {
-  const probe = fieldAt(state, 'status', 'l2Probe')
+export function parseL2ProbeReport(state: unknown): L2ProbeReport {
+  const probe = getNestedField(state, 'status', 'l2Probe')
   const readCount = (field: string) => {
-    const count = fieldAt(probe, field)
+    const count = getNestedField(probe, field)
     return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0
   }
-  const checked = parseNameGroups(listAt(probe, 'results'), 'addresses', (group): L2ProbeResult | null => {
-    const result = textAt(group, 'result')
-    return result === 'OK' || result === 'Unverified' ? { result, node: textAt(group, 'node') } : null
+  const checked = parseNameGroups(getNestedList(probe, 'results'), 'addresses', (group): L2ProbeResult | null => {
+    const result = getNestedString(group, 'result')
+    return result === 'OK' || result === 'Unverified' ? { result, node: getNestedString(group, 'node') } : null
   })
   return {
     progress: {
@@ -94,9 +103,12 @@ export function readLookReport(state: unknown): LookReport {
       unchecked: readCount('pending'),
       inside: readCount('unverified'),
     },
-    flaws: parseFailures(listAt(probe, 'failures')),
+    failures: parseFailures(getNestedList(probe, 'failures')),
     checked,
-    proxies: textAt(conditionOf(state, `${CONDITION_PREFIX}proxyArp`), 'message').slice(0, LONGEST_SENTENCE),
+    proxyArpMessage: getNestedString(findCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`), 'message').slice(
+      0,
+      MAX_MESSAGE_LENGTH,
+    ),
   }
 }
 
@@ -106,15 +118,15 @@ export function readLookReport(state: unknown): LookReport {
  */
 export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
   return new Map(
-    [...parseFailures(failures)].flatMap(([ip, { code, sentence }]) =>
-      code === 'addressDark' ? [[ip, sentence]] : [],
-    ),
+    [...parseFailures(failures)].flatMap(([ip, { code, message }]) => (code === 'addressDark' ? [[ip, message]] : [])),
   )
 }
 
-function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, AddressFlaw> {
-  return parseNameGroups(failures.slice(0, MOST_LINES * FLAW_CODES.length), 'addresses', (group) => {
-    const code = FLAW_CODES.find((one) => one === textAt(group, 'code'))
-    return code ? { code, sentence: sanitizeMessage(textAt(group, 'message').slice(0, LONGEST_SENTENCE)) } : null
+function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2ProbeFailure> {
+  return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), 'addresses', (group) => {
+    const code = PROBE_FAILURE_CODES.find((item) => item === getNestedString(group, 'code'))
+    return code
+      ? { code, message: sanitizeMessage(getNestedString(group, 'message').slice(0, MAX_MESSAGE_LENGTH)) }
+      : null
   })
 }

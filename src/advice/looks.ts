@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the speakers' L2 probe results into the controller's view of Services. */
-import { textAt } from '../lib/unchecked.ts'
-import type { Model } from '../model/model.ts'
-import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
-import type { LookSummary, ServiceRow } from './status-document.ts'
+import { getNestedString } from '../lib/unchecked.ts'
+import type { ConfigModel } from '../model/model.ts'
+import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './look-report.ts'
+import type { L2ProbeSummary, ServiceStatusRow } from './status-document.ts'
 
-const WORST_FIRST = ['unchecked', 'inside'] as const
+const RESULTS_BY_SEVERITY = ['unchecked', 'inside'] as const
 
 /** L2 probe reports, keyed by the name of the reporting node. */
-export type LookReports = ReadonlyMap<string, LookReport>
+export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
 
 /** Parses the L2 probe report of each speaker's ConfigurationState, keyed by node name. */
-export function looksIn(states: readonly unknown[]): LookReports {
+export function parseL2ProbeReports(states: readonly unknown[]): L2ProbeReportsByNode {
   return new Map(
     states.flatMap((state) => {
-      const [, node] = /^speaker-(.+)/.exec(textAt(state, 'metadata', 'name')) ?? []
-      return node === undefined ? [] : [[node, readLookReport(state)] as const]
+      const [, node] = /^speaker-(.+)/.exec(getNestedString(state, 'metadata', 'name')) ?? []
+      return node === undefined ? [] : [[node, parseL2ProbeReport(state)] as const]
     }),
   )
 }
@@ -23,11 +23,11 @@ export function looksIn(states: readonly unknown[]): LookReports {
 /**
  * Returns the L2 probe reports of the speakers that are still running. A dead speaker cannot retract its stale report.
  */
-export function liveReports(
-  reports: LookReports | null,
-  { model, speakers }: Readonly<{ model: Model | null; speakers: ReadonlyMap<string, unknown> | null }>,
-): LookReports {
-  const isLive = (node: string) => model?.nodes.get(node)?.isLost === false && speakers?.has(node) !== false
+export function filterLiveProbeReports(
+  reports: L2ProbeReportsByNode | null,
+  { model, speakers }: Readonly<{ model: ConfigModel | null; speakers: ReadonlyMap<string, unknown> | null }>,
+): L2ProbeReportsByNode {
+  const isLive = (node: string) => model?.nodes.get(node)?.isUnreachable === false && speakers?.has(node) !== false
   return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))
 }
 
@@ -36,17 +36,18 @@ export function liveReports(
  * marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a failure gets the
  * probe result in `check`.
  */
-export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
-  const flaws = new Map<string, AddressFlaw>()
+export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: ServiceStatusRow) => ServiceStatusRow {
+  const failures = new Map<string, L2ProbeFailure>()
   for (const report of reports.values()) {
-    for (const [ip, flaw] of report.flaws) if (rank(flaw) < rank(flaws.get(ip))) flaws.set(ip, flaw)
+    for (const [ip, failure] of report.failures)
+      if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
   }
   const results = new Set(
     [...reports.values()].flatMap(({ checked }) =>
       [...checked].map(([ip, { result, node }]) => `${ip} ${result} ${node}`),
     ),
   )
-  const checkOf = ({ addresses, announcers }: ServiceRow): Pick<ServiceRow, 'check'> => {
+  const getProbeResult = ({ addresses, announcers }: ServiceStatusRow): Pick<ServiceStatusRow, 'check'> => {
     const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
     if (owner === undefined) return {}
     const all = new Set(
@@ -55,33 +56,36 @@ export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
         return results.has(`${ip} Unverified ${owner}`) ? 'inside' : 'unchecked'
       }),
     )
-    return { check: WORST_FIRST.find((result) => all.has(result)) ?? 'seen' }
+    return { check: RESULTS_BY_SEVERITY.find((result) => all.has(result)) ?? 'seen' }
   }
   return (row) => {
-    const ip = row.addresses.find((one) => flaws.has(one))
-    const flaw = flaws.get(ip ?? '')
-    if (!flaw) return { ...row, ...checkOf(row) }
+    const ip = row.addresses.find((item) => failures.has(item))
+    const failure = failures.get(ip ?? '')
+    if (!failure) return { ...row, ...getProbeResult(row) }
     if (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused') return row
-    const state = flaw.code === 'addressDark' ? 'silent' : 'disputed'
-    return { ...row, state, code: flaw.code, message: `${ip}: ${flaw.sentence}`, since: null }
+    const state = failure.code === 'addressDark' ? 'silent' : 'disputed'
+    return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
   }
 }
 
-function rank(flaw: AddressFlaw | undefined): number {
-  return flaw ? FLAW_CODES.indexOf(flaw.code) : FLAW_CODES.length
+function getSeverityRank(failure: L2ProbeFailure | undefined): number {
+  return failure ? PROBE_FAILURE_CODES.indexOf(failure.code) : PROBE_FAILURE_CODES.length
 }
 
 /**
  * Counts the Layer 2 addresses per probe result, from rows that `createProbeResultMerger` has processed. Returns null
  * if no address is announced on Layer 2.
  */
-export function lookSummary(reports: LookReports, services: readonly ServiceRow[]): LookSummary | null {
+export function summarizeL2Probes(
+  reports: L2ProbeReportsByNode,
+  services: readonly ServiceStatusRow[],
+): L2ProbeSummary | null {
   const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
   const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
   if (checks.size === 0) return null
   const counts = { seen: 0, wrong: 0, inside: 0, unchecked: 0 }
   for (const check of checks.values()) counts[check ?? 'wrong']++
   const all = [...reports.values()]
-  const warnings = [...new Set(all.map(({ proxies }) => proxies))].filter((sentence) => sentence !== '')
+  const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
   return { ...counts, warnings }
 }

@@ -5,7 +5,7 @@ import type { Finding } from './finding.ts'
  * Severity of each problem that only a speaker can detect on its node. The speaker reports it in its
  * ConfigurationState, as a condition of type `metallb.io/<code>`.
  */
-export const NODE_CODES = {
+export const SPEAKER_FINDING_SEVERITIES = {
   speakerUnreached: 'error',
   ringTorn: 'error',
   speakerRelayed: 'warning',
@@ -31,13 +31,13 @@ export const NODE_CODES = {
   connectionsProgramMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 
-export type NodeCode = keyof typeof NODE_CODES
+export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
 
 /**
  * Finding codes that indicate a blocked memberlist port between live speakers. Speakers report them immediately, and
  * `metallb status` shows them.
  */
-export const TORN_CODES = ['ringTorn', 'speakerRelayed'] as const satisfies readonly NodeCode[]
+export const GOSSIP_BLOCKED_CODES = ['ringTorn', 'speakerRelayed'] as const satisfies readonly SpeakerFindingCode[]
 
 /** Prefix of the condition type `metallb.io/<code>`. */
-export const CONDITION_PREFIX = 'metallb.io/'
+export const CONDITION_TYPE_PREFIX = 'metallb.io/'

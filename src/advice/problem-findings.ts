@@ -1,50 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts configuration problems to findings, with the kubectl commands that fix them. */
 import type { KubeObject } from '../lib/object.ts'
-import { type Problem, sentenceOf } from '../lib/problem.ts'
-import { EXCLUDE_LABEL } from '../model/node.ts'
+import { formatProblem, type Problem } from '../lib/problem.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import { quoted } from './edit.ts'
+import { shellQuote } from './edit.ts'
 import type { Finding } from './finding.ts'
-import { withoutTaken } from './warnings/overlaps.ts'
-import { metallbObjects, type Subject } from './warnings/subject.ts'
+import { excludeInfrastructureAddresses } from './warnings/overlaps.ts'
+import { type LintContext, listMetallbObjects } from './warnings/subject.ts'
 
 /** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
-export function problemFindings(problems: Iterable<Problem>, subject: Subject): readonly Finding[] {
+export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {
   return [...problems].flatMap((problem) => {
     const { code, severity, object } = problem
     if (code === 'excludeLabelIgnored') return []
     const concerns = object.kind === '' ? [] : [`${object.kind} ${object.name}`]
-    return { code, severity, message: sentenceOf(problem), fix: commandFor(problem, subject), concerns }
+    return { code, severity, message: formatProblem(problem), fix: buildFixCommand(problem, context), concerns }
   })
 }
 
 /** Returns a kubectl command that fixes a configuration problem, or '' if the message explains what to do. */
-function commandFor(problem: Problem, subject: Subject): string {
+function buildFixCommand(problem: Problem, context: LintContext): string {
   switch (problem.code) {
     case 'allNodesExcluded':
-      return `kubectl label nodes --all ${EXCLUDE_LABEL}-`
+      return `kubectl label nodes --all ${EXCLUDE_FROM_LB_LABEL}-`
     case 'poolOverlapsNode': {
-      const pool = subject.draft.model.pools.find(({ name }) => name === problem.object.name)
-      const addresses = pool ? withoutTaken(pool, subject.taken) : []
-      return addresses.length === 0 ? '' : patch(problem, { addresses })
+      const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
+      const addresses = pool ? excludeInfrastructureAddresses(pool, context.taken) : []
+      return addresses.length === 0 ? '' : formatPatchCommand(problem, { addresses })
     }
     case 'exclusionUndone': {
       const { kind, name } = problem.object
-      const object = metallbObjects(subject, kind).find(({ metadata }) => metadata.name === name)
-      return object ? patch(problem, { nodeSelectors: joined(selectorsOf(object)) }) : ''
+      const object = listMetallbObjects(context, kind).find(({ metadata }) => metadata.name === name)
+      return object ? formatPatchCommand(problem, { nodeSelectors: mergeExclusions(getNodeSelectors(object)) }) : ''
     }
     default:
       return ''
   }
 }
 
-function patch({ object: { kind, namespace, name } }: Problem, spec: object): string {
-  const place = `-n ${namespace} patch ${kind.toLowerCase()} ${name}`
-  return `kubectl ${place} --type merge -p ${quoted(JSON.stringify({ spec }))}`
+function formatPatchCommand({ object: { kind, namespace, name } }: Problem, spec: object): string {
+  const args = `-n ${namespace} patch ${kind.toLowerCase()} ${name}`
+  return `kubectl ${args} --type merge -p ${shellQuote(JSON.stringify({ spec }))}`
 }
 
-function selectorsOf({ spec }: KubeObject): readonly LabelSelector[] {
+function getNodeSelectors({ spec }: KubeObject): readonly LabelSelector[] {
   const { nodeSelectors = [] } = (spec ?? {}) as Pick<L2AdvertisementSpec, 'nodeSelectors'>
   return nodeSelectors
 }
@@ -53,16 +53,16 @@ function selectorsOf({ spec }: KubeObject): readonly LabelSelector[] {
  * Merges the expressions of exclusion-only selectors into every other selector. Selectors in a list are ORed, so an
  * exclusion works only if each of them contains it.
  */
-function joined(selectors: readonly LabelSelector[]): readonly LabelSelector[] {
-  const excluding = selectors.filter(excludes)
-  const others = selectors.filter((selector) => !excludes(selector))
+function mergeExclusions(selectors: readonly LabelSelector[]): readonly LabelSelector[] {
+  const excluding = selectors.filter(isExclusionOnly)
+  const others = selectors.filter((selector) => !isExclusionOnly(selector))
   const conditions = excluding.flatMap(({ matchExpressions = [] }) => matchExpressions)
   return (others.length === 0 ? [{}] : others).map((selector: LabelSelector) => {
     return { ...selector, matchExpressions: [...(selector.matchExpressions ?? []), ...conditions] }
   })
 }
 
-function excludes({ matchLabels = {}, matchExpressions = [] }: LabelSelector): boolean {
-  const isOnly = Object.keys(matchLabels).length === 0 && matchExpressions.length > 0
-  return isOnly && matchExpressions.every(({ operator }) => ['NotIn', 'DoesNotExist'].includes(operator))
+function isExclusionOnly({ matchLabels = {}, matchExpressions = [] }: LabelSelector): boolean {
+  const hasOnlyExpressions = Object.keys(matchLabels).length === 0 && matchExpressions.length > 0
+  return hasOnlyExpressions && matchExpressions.every(({ operator }) => ['NotIn', 'DoesNotExist'].includes(operator))
 }

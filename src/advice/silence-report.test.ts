@@ -2,10 +2,10 @@
 /** Tests `status.notAnnounced`, including entries that a compromised speaker could write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { service } from '../../test/plan/sample-world.ts'
-import { FLEET_PERMITS } from '../model/fleet.ts'
-import { buildRemedy } from './cures.ts'
-import { buildNotAnnounced, parseNotAnnounced, readSilence, toNotAnnouncedEntry } from './silence-report.ts'
+import { buildService } from '../../test/plan/sample-world.ts'
+import { FLEET_PERMITS_ANNOTATION } from '../model/fleet.ts'
+import { buildRemediation } from './cures.ts'
+import { buildNotAnnounced, expandNotAnnouncedEntry, parseNotAnnounced, toNotAnnouncedEntry } from './silence-report.ts'
 
 const EXCLUDED = 'node.kubernetes.io/exclude-from-external-load-balancers-'
 
@@ -18,23 +18,26 @@ const COMMANDS = [
 ]
 for (const { entry, command } of COMMANDS) {
   test(`buildRemediation derives the command only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
-    const why = readSilence(parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'), service())
-    assert.equal(why && buildRemedy(why).fix, command)
+    const result = expandNotAnnouncedEntry(
+      parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'),
+      buildService(),
+    )
+    assert.equal(result && buildRemediation(result).fix, command)
   })
 }
 
 test('expandNotAnnouncedEntry restores the reason that the speaker wrote with placeholders', () => {
-  const web = service()
-  const why = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
-  const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(why, web)]]))
+  const web = buildService()
+  const result = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
+  const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
   assert.equal(list[0]?.['message'], 'a leaves, so <service> is not announced')
-  assert.deepEqual(readSilence(parseNotAnnounced(list).get(web.key), web), why)
+  assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnounced(list).get(web.key), web), result)
 })
 
 test('expandNotAnnouncedEntry ignores clusterWithdrawn unless the Service is single-active, so a speaker cannot hide an outage', () => {
-  const services = [service(), service({ annotations: { [FLEET_PERMITS]: 'x' } })]
+  const services = [buildService(), buildService({ annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } })]
   const reasons = services.map(
-    (one) => readSilence({ reason: 'clusterWithdrawn', message: 'others serve it' }, one)?.reason,
+    (item) => expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, item)?.reason,
   )
   assert.deepEqual(reasons, [undefined, 'clusterWithdrawn'])
 })

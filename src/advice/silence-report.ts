@@ -4,41 +4,41 @@
  * The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one entry.
  */
 import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/name-groups.ts'
-import { type Fields, textAt } from '../lib/unchecked.ts'
+import { getNestedString, type UnstructuredObject } from '../lib/unchecked.ts'
 import { needsPermit } from '../model/fleet.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { SILENCE_REASONS } from '../plan/silence.ts'
-import { isIntended, type Unannounced } from '../plan/unannounced.ts'
+import { SKIP_REASONS } from '../plan/silence.ts'
+import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/unannounced.ts'
 
 /**
  * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
  * command makes a namespace privileged.
  */
-const REASONS = [...SILENCE_REASONS, 'speakerSilent'] as const
+const SPEAKER_REASONS = [...SKIP_REASONS, 'speakerSilent'] as const
 /** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 
-type Named = Pick<AnnouncedService, 'key' | 'ingress'>
+type ServiceIdentity = Pick<AnnouncedService, 'key' | 'ingress'>
 
 /**
  * An entry of `status.notAnnounced` without its list of Services. `node` is the first node that the reason applies to.
  */
-export type NotAnnouncedEntry = Readonly<{ reason: Unannounced['reason']; message: string; node?: string }>
+export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
 
 /**
  * Converts the reason why a Service is not announced to a `status.notAnnounced` entry, with placeholders for the
  * Service's name and address.
  */
 export function toNotAnnouncedEntry(
-  { reason, message, nodes: [node] = [] }: Unannounced,
-  service: Named,
+  { reason, message, nodes: [node] = [] }: NotAnnouncedStatus,
+  service: ServiceIdentity,
 ): NotAnnouncedEntry {
-  const template = message.replaceAll(service.key, '<service>').replaceAll(addressOf(service), '<address>')
+  const template = message.replaceAll(service.key, '<service>').replaceAll(getFirstAddress(service), '<address>')
   return { reason, message: sanitizeMessage(template), ...(node !== undefined && { node }) }
 }
 
 /** Builds `status.notAnnounced` from entries keyed by Service, grouping Services with identical entries. */
-export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry>): readonly Fields[] {
+export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry>): readonly UnstructuredObject[] {
   return groupNames(entries, 'services')
 }
 
@@ -48,8 +48,8 @@ export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry
  */
 export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
   return parseNameGroups(groups, 'services', (group) => {
-    const reason = REASONS.find((one) => one === textAt(group, 'reason'))
-    const [message, node] = [sanitizeMessage(textAt(group, 'message')), textAt(group, 'node')]
+    const reason = SPEAKER_REASONS.find((item) => item === getNestedString(group, 'reason'))
+    const [message, node] = [sanitizeMessage(getNestedString(group, 'message')), getNestedString(group, 'node')]
     return reason ? { reason, message, ...(NODE_NAME.test(node) && { node }) } : null
   })
 }
@@ -58,17 +58,20 @@ export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<strin
  * Substitutes a Service's name and address into a `status.notAnnounced` entry. Returns null if there is no entry, or if
  * a well-behaved speaker would never report its reason for this Service.
  */
-export function readSilence(entry: NotAnnouncedEntry | undefined, service: AnnouncedService): Unannounced | null {
-  if (!entry || (isIntended(entry.reason) && !needsPermit(service))) return null
+export function expandNotAnnouncedEntry(
+  entry: NotAnnouncedEntry | undefined,
+  service: AnnouncedService,
+): NotAnnouncedStatus | null {
+  if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsPermit(service))) return null
   const { reason, node } = entry
-  const words = { '<service>': service.key, '<address>': addressOf(service) }
+  const values = { '<service>': service.key, '<address>': getFirstAddress(service) }
   const message = entry.message.replaceAll(
     /<service>|<address>/g,
-    (word) => words[word === '<service>' ? word : '<address>'],
+    (placeholder) => values[placeholder === '<service>' ? placeholder : '<address>'],
   )
   return { reason, message, ...(node !== undefined && { nodes: [node] }) }
 }
 
-function addressOf({ ingress }: Named): string {
+function getFirstAddress({ ingress }: ServiceIdentity): string {
   return ingress[0]?.ip || '<address>'
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nextConfigurationState } from '../programs/daemon/configuration-state.ts'
+import { buildConfigurationStateStatus } from '../programs/daemon/configuration-state.ts'
 import type { Finding } from './finding.ts'
 import { buildFindingDetails, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
 
 const buildStatus = (finding: Finding) =>
-  nextConfigurationState({ type: 'valid', summary: '', findings: [finding], said: null, wallMs: 0 })
+  buildConfigurationStateStatus({ type: 'valid', summary: '', findings: [finding], currentStatus: null, wallMs: 0 })
 const WARNING = { severity: 'warning', message: 'any wording', fix: '' } as const
 
 const CASES = [

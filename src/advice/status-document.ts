@@ -8,10 +8,10 @@
  */
 
 import type { Problem } from '../lib/problem.ts'
-import type { ModelPart } from '../model/reach.ts'
-import type { Finding, Remedy } from './finding.ts'
+import type { ConfigPart } from '../model/reach.ts'
+import type { Finding, Remediation } from './finding.ts'
 
-export type StatusDocument = Overview &
+export type StatusResponse = ClusterOverview &
   Readonly<{
     /** All problems, deduplicated by root cause. `doctor` and `explain` show the same findings. */
     findings: readonly Finding[]
@@ -20,7 +20,7 @@ export type StatusDocument = Overview &
   }>
 
 /** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
-export type Overview = Readonly<{
+export type ClusterOverview = Readonly<{
   /** Time at which the response was generated. */
   at: string
   /** Version of the controller that served the request. */
@@ -38,32 +38,32 @@ export type Overview = Readonly<{
   /** Whether valid pools exist. Without them the controller makes no allocation decisions. */
   configured: boolean
   /** Configuration sections for which the last valid version stays in use because of an error. */
-  heldBack: readonly HeldBackPart[]
+  heldBack: readonly StaleConfigSection[]
   /** Configuration warnings, and errors that do not make a section stale. */
   warnings: readonly Problem[]
-  nodes: readonly NodeRow[]
-  pools: readonly PoolRow[]
+  nodes: readonly NodeStatusRow[]
+  pools: readonly PoolStatusRow[]
   /** Reserved addresses followed by retained addresses; absent if there are none. */
-  promised?: readonly PromisedRow[]
+  promised?: readonly ReservationStatusRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
-  services: readonly ServiceRow[]
+  services: readonly ServiceStatusRow[]
   /** BGP sessions, as the speakers report them. */
-  sessions: readonly SessionRow[] | null
+  sessions: readonly BgpSessionStatusRow[] | null
   /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
-  conflicts: readonly ConflictRow[] | null
+  conflicts: readonly AddressConflictRow[] | null
   /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
-  look?: LookSummary
+  look?: L2ProbeSummary
   /** Connection forwarding status; absent if the feature is disabled. */
-  connections?: ConnectionsSummary
+  connections?: ConnectionForwardingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
-  globalServices: readonly GlobalServiceRow[] | null
+  globalServices: readonly GlobalServiceStatusRow[] | null
 }>
 
 /**
  * Number of addresses per L2 probe result. The counts may be up to five minutes old, but failures are reported
  * immediately.
  */
-export type LookSummary = Readonly<{
+export type L2ProbeSummary = Readonly<{
   /** Addresses for which another node received a reply from the owner and from no other host. */
   seen: number
   wrong: number
@@ -77,21 +77,26 @@ export type LookSummary = Readonly<{
 }>
 
 /** Human-readable labels of the L2 probe results. */
-export const CHECK_WORDS = {
+export const PROBE_RESULT_LABELS = {
   seen: 'seen from outside',
   unchecked: 'not checked yet',
   inside: 'not checked from outside',
 } as const
 
 /** Formats the L2 probe counts, such as `3 seen from outside, 1 not checked yet`. */
-export function lookText({ seen, wrong, unchecked, inside }: LookSummary): string {
-  const parts = { [CHECK_WORDS.seen]: seen, wrong, [CHECK_WORDS.unchecked]: unchecked, [CHECK_WORDS.inside]: inside }
+export function formatL2ProbeSummary({ seen, wrong, unchecked, inside }: L2ProbeSummary): string {
+  const parts = {
+    [PROBE_RESULT_LABELS.seen]: seen,
+    wrong,
+    [PROBE_RESULT_LABELS.unchecked]: unchecked,
+    [PROBE_RESULT_LABELS.inside]: inside,
+  }
   return Object.entries(parts)
-    .flatMap(([words, count]) => (count === 0 ? [] : `${count} ${words}`))
+    .flatMap(([label, count]) => (count === 0 ? [] : `${count} ${label}`))
     .join(', ')
 }
 
-export type ConnectionsSummary = Readonly<{
+export type ConnectionForwardingSummary = Readonly<{
   /**
    * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
    * old.
@@ -106,12 +111,12 @@ export type ConnectionsSummary = Readonly<{
 }>
 
 /** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
-export function connectionsText({ found, searching, without }: ConnectionsSummary): string {
+export function formatForwardingSummary({ found, searching, without }: ConnectionForwardingSummary): string {
   return `kept on ${searching} of ${searching + without.length} nodes, ${found} found on another node`
 }
 
-export type HeldBackPart = Readonly<{
-  part: ModelPart
+export type StaleConfigSection = Readonly<{
+  part: ConfigPart
   /** The nodes on which the section is stale, or null for all nodes. */
   nodes: readonly string[] | null
   /** Human-readable summary of which section is stale because of an error. */
@@ -120,7 +125,7 @@ export type HeldBackPart = Readonly<{
   errors: readonly Problem[]
 }>
 
-export type NodeRow = Readonly<{
+export type NodeStatusRow = Readonly<{
   name: string
   /** Whether the node still reports to Kubernetes. */
   ready: boolean
@@ -144,10 +149,10 @@ export type NodeRow = Readonly<{
   /** The internal addresses of the node. */
   addresses: readonly string[]
   /** Number of Services that the node announces, per protocol. */
-  announces: Readonly<Record<AnnouncedBy['protocol'], number>> | null
+  announces: Readonly<Record<ServiceAnnouncer['protocol'], number>> | null
 }>
 
-export type PoolRow = Readonly<{
+export type PoolStatusRow = Readonly<{
   name: string
   /** Ranges and CIDRs as written in the IPAddressPool. */
   addresses: readonly string[]
@@ -156,24 +161,24 @@ export type PoolRow = Readonly<{
   /** IPv4 addresses that end with .0 and .255 are never assigned. */
   avoidBuggyIps: boolean
   /** IPv4 utilization, or null if the pool has no addresses of this family. */
-  ipv4: PoolFill | null
-  ipv6: PoolFill | null
+  ipv4: PoolUtilization | null
+  ipv6: PoolUtilization | null
   /** The next addresses to be allocated, up to three per family. Only the leader knows them. */
   next?: readonly string[]
 }>
 
 /** Status row for an AddressReservation, or for the addresses retained for a deleted Service. */
-export type PromisedRow = Readonly<{
+export type ReservationStatusRow = Readonly<{
   /** Name of the AddressReservation. */
   name: string
   addresses: readonly string[]
   /** Describes which Service the addresses are held for, and until when. */
-  what: string
+  description: string
   /** Why the reservation cannot be used, or '' if it is valid. */
   refusal: string
 }>
 
-export type PoolFill = Readonly<{
+export type PoolUtilization = Readonly<{
   /** Number of addresses in use. A shared address is counted once. */
   used: number
   /** Number of addresses in the pool, or null if there are more than can ever be used. */
@@ -181,12 +186,12 @@ export type PoolFill = Readonly<{
 }>
 
 /** Formats a pool's utilization, such as `3 of 10 IPv4 addresses in use`. */
-export function fillText({ used, total }: PoolFill, family: string): string {
+export function formatPoolUtilization({ used, total }: PoolUtilization, family: string): string {
   return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use`
 }
 
 /** Formats a pool's next free addresses as `the next free addresses are …`. Returns '' if none is known. */
-export function nextText({ next = [] }: Pick<PoolRow, 'next'>): string {
+export function formatNextFreeAddresses({ next = [] }: Pick<PoolStatusRow, 'next'>): string {
   return next.length === 0 ? '' : `the next free address${next.length === 1 ? ' is' : 'es are'} ${next.join(', ')}`
 }
 
@@ -215,7 +220,7 @@ export const SERVICE_STATES = [
  */
 export type ServiceState = (typeof SERVICE_STATES)[number]
 
-export type ServiceRow = Readonly<{
+export type ServiceStatusRow = Readonly<{
   /** The Service's `namespace/name`. */
   service: string
   state: ServiceState
@@ -228,7 +233,7 @@ export type ServiceRow = Readonly<{
   /** `message` without the remediation hint. Present if a speaker reported the problem. */
   cause?: string
   /** `message` split into text and fix command; absent if it contains no command. */
-  remedy?: Remedy
+  remedy?: Remediation
   /** Time at which the Service entered this state, if its conditions record it. */
   since: string | null
   /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
@@ -236,15 +241,15 @@ export type ServiceRow = Readonly<{
   /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
   check?: 'seen' | 'unchecked' | 'inside'
   /** The speakers that announce the Service; empty if none does. */
-  announcers: readonly AnnouncedBy[] | null
+  announcers: readonly ServiceAnnouncer[] | null
 }>
 
-const MOST_REMARKS = 8
+const MAX_REMARKS = 8
 
 /**
  * Returns the deduplicated informational notes of the given Services, each prefixed with the Services it applies to.
  */
-export function remarksIn(rows: readonly ServiceRow[]): readonly string[] {
+export function formatServiceRemarks(rows: readonly ServiceStatusRow[]): readonly string[] {
   const all = rows.flatMap(({ service, remarks = [] }) => remarks.map((remark) => ({ service, remark })))
   const lines = Array.from(
     Map.groupBy(all, ({ remark }) => remark),
@@ -252,17 +257,19 @@ export function remarksIn(rows: readonly ServiceRow[]): readonly string[] {
       return `${first?.service}${others.length > 0 ? ` and ${others.length} more` : ''}: ${remark}`
     },
   )
-  const left = lines.length - MOST_REMARKS
-  return left > 0 ? [...lines.slice(0, MOST_REMARKS), `and ${left} more remarks: status -o json has all`] : lines
+  const remaining = lines.length - MAX_REMARKS
+  return remaining > 0
+    ? [...lines.slice(0, MAX_REMARKS), `and ${remaining} more remarks: status -o json has all`]
+    : lines
 }
 
 /** Reports whether a Service is in a state that requires user action. */
-export function isTrouble({ state }: Pick<ServiceRow, 'state'>): boolean {
+export function isUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
   return ['pending', 'taken', 'silent', 'disputed', 'refused'].includes(state)
 }
 
 /** Status row for a GlobalService, as seen by this cluster's fleet controller. */
-export type GlobalServiceRow = Readonly<{
+export type GlobalServiceStatusRow = Readonly<{
   /** The GlobalService's `namespace/name`. */
   service: string
   /** The address that the clusters share, or '' if each cluster has a separate one. */
@@ -276,9 +283,9 @@ export type GlobalServiceRow = Readonly<{
 }>
 
 /** State shown for a BGP session whose speaker can no longer report it. */
-export const UNKNOWN_STATE = 'Unknown'
+export const UNKNOWN_SESSION_STATE = 'Unknown'
 
-export type SessionRow = Readonly<{
+export type BgpSessionStatusRow = Readonly<{
   node: string
   /** Name of the BGPPeer. */
   peer: string
@@ -297,7 +304,7 @@ export type SessionRow = Readonly<{
   message: string
 }>
 
-export type ConflictRow = Readonly<{
+export type AddressConflictRow = Readonly<{
   /** `namespace/name` of the Service that owns the address. */
   service: string
   /** The address that another host claims. */
@@ -309,14 +316,19 @@ export type ConflictRow = Readonly<{
 }>
 
 /** Response of `/api/v1/moves`: which nodes started to announce which Services, newest first. */
-export type MovesDocument = Readonly<{
+export type AddressMovesResponse = Readonly<{
   at: string
   version: string
   /** The moves within the API server's Event retention period, which is one hour by default. */
-  moves: readonly MoveRow[] | null
+  moves: readonly AddressMoveRow[] | null
 }>
 
-export type MoveRow = Readonly<{ at: string; service: string; node: string; protocol: AnnouncedBy['protocol'] }>
+export type AddressMoveRow = Readonly<{
+  at: string
+  service: string
+  node: string
+  protocol: ServiceAnnouncer['protocol']
+}>
 
 /** A node whose speaker reports that it announces a Service, and the protocol it uses. */
-export type AnnouncedBy = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>
+export type ServiceAnnouncer = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>

@@ -2,9 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { type ControlPacket, decode, encode, type Malformation, withoutPoll } from './codec.ts'
+import {
+  type BfdControlPacket,
+  clearPollAndFinalBits,
+  decodeControlPacket,
+  encodeControlPacket,
+  type MalformedPacketReason,
+} from './codec.ts'
 
-const base: ControlPacket = {
+const base: BfdControlPacket = {
   state: 'Up',
   diag: 'none',
   poll: false,
@@ -22,7 +28,7 @@ const base: ControlPacket = {
 const UP = '20 c0 03 18 01020304 0a0b0c0d 000493e0 000493e0 00000000'
 
 /** Test vectors written by hand from RFC 5880 §4.1. 0x000493e0 is 300,000 and 0x000f4240 is 1,000,000. */
-const VECTORS: [string, string, ControlPacket][] = [
+const VECTORS: [string, string, BfdControlPacket][] = [
   ['Up', UP, base],
   [
     'initial Down',
@@ -59,12 +65,12 @@ const VECTORS: [string, string, ControlPacket][] = [
 ]
 for (const [name, hex, packet] of VECTORS) {
   test(`BFD codec decodes and encodes a control packet: ${name}`, () => {
-    assert.deepEqual(decode(fromHex(hex)), packet)
-    assert.equal(toHex(encode(packet)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeControlPacket(fromHex(hex)), packet)
+    assert.equal(toHex(encodeControlPacket(packet)), hex.replaceAll(' ', ''))
   })
 }
 
-const MALFORMED: [string, string, Malformation][] = [
+const MALFORMED: [string, string, MalformedPacketReason][] = [
   ['nothing', '', 'truncated'],
   ['version 0', UP.replace('20', '00'), 'version'],
   ['version 2', UP.replace('20', '40'), 'version'],
@@ -86,28 +92,28 @@ const MALFORMED: [string, string, Malformation][] = [
 ]
 for (const [name, hex, malformed] of MALFORMED) {
   test(`decodeControlPacket rejects a packet with ${name} (reason: ${malformed})`, () =>
-    assert.deepEqual(decode(fromHex(hex)), { malformed }))
+    assert.deepEqual(decodeControlPacket(fromHex(hex)), { malformed }))
 }
 
 test('decodeControlPacket rejects a packet truncated at any byte', () => {
   const bytes = fromHex(UP)
   for (let length = 0; length < bytes.length; length++) {
-    assert.deepEqual(decode(bytes.subarray(0, length)), { malformed: 'truncated' })
+    assert.deepEqual(decodeControlPacket(bytes.subarray(0, length)), { malformed: 'truncated' })
   }
 })
 
 test('decodeControlPacket ignores trailing bytes after the packet', () => {
-  assert.deepEqual(decode(fromHex(`${UP} ffffffffffffffff`)), base)
+  assert.deepEqual(decodeControlPacket(fromHex(`${UP} ffffffffffffffff`)), base)
 })
 
 test('BFD codec decodes an undefined diagnostic code as reserved and encodes it as 0', () => {
-  const packet = decode(fromHex(UP.replace('20', '3f')))
+  const packet = decodeControlPacket(fromHex(UP.replace('20', '3f')))
   assert.deepEqual(packet, { ...base, diag: 'reserved' })
-  assert.equal(toHex(encode({ ...base, diag: 'reserved' })), UP.replaceAll(' ', ''))
+  assert.equal(toHex(encodeControlPacket({ ...base, diag: 'reserved' })), UP.replaceAll(' ', ''))
 })
 
 test('clearPollAndFinalBits clears only those two bits and does not modify its input', () => {
   const poll = fromHex(UP.replace('c0', 'ea'))
-  assert.equal(toHex(withoutPoll(poll)), UP.replace('c0', 'ca').replaceAll(' ', ''))
+  assert.equal(toHex(clearPollAndFinalBits(poll)), UP.replace('c0', 'ca').replaceAll(' ', ''))
   assert.equal(toHex(poll), UP.replace('c0', 'ea').replaceAll(' ', ''))
 })

@@ -16,13 +16,13 @@
  *
  * Intervals are in microseconds, both in this module and on the wire.
  */
-export const CONTROL_BYTES = 24
+export const CONTROL_PACKET_BYTES = 24
 /** Minimum length in bytes of a BFD control packet with the Authentication Present (A) bit set. */
-const AUTHENTICATED_BYTES = 26
+const MIN_AUTHENTICATED_BYTES = 26
 const VERSION = 1
 const POLL = 0x20
 const FINAL = 0x10
-const INDEPENDENT = 0x08
+const CONTROL_PLANE_INDEPENDENT = 0x08
 const AUTHENTICATED = 0x04
 const DEMAND = 0x02
 const MULTIPOINT = 0x01
@@ -30,7 +30,7 @@ const MULTIPOINT = 0x01
 const STATES = ['AdminDown', 'Down', 'Init', 'Up'] as const
 export type BfdState = (typeof STATES)[number]
 
-const DIAGS = [
+const DIAGNOSTICS = [
   'none',
   'timeExpired',
   'echoFailed',
@@ -42,11 +42,11 @@ const DIAGS = [
   'reverseConcatenatedPathDown',
 ] as const
 /** BFD diagnostic code (RFC 5880 §4.1). `reserved` stands for any undefined code and is never sent. */
-export type Diag = (typeof DIAGS)[number] | 'reserved'
+export type BfdDiagnostic = (typeof DIAGNOSTICS)[number] | 'reserved'
 
-export type ControlPacket = Readonly<{
+export type BfdControlPacket = Readonly<{
   state: BfdState
-  diag: Diag
+  diag: BfdDiagnostic
   poll: boolean
   final: boolean
   controlPlaneIndependent: boolean
@@ -64,7 +64,7 @@ export type ControlPacket = Readonly<{
 }>
 
 /** Reasons for discarding a BFD control packet regardless of session state (RFC 5880 §6.8.6), in validation order. */
-export const MALFORMATIONS = [
+export const MALFORMED_PACKET_REASONS = [
   'truncated',
   'version',
   'length',
@@ -75,23 +75,23 @@ export const MALFORMATIONS = [
   'authentication',
   'pollAndFinal',
 ] as const
-export type Malformation = (typeof MALFORMATIONS)[number]
-type Malformed = Readonly<{ malformed: Malformation }>
+export type MalformedPacketReason = (typeof MALFORMED_PACKET_REASONS)[number]
+type Malformed = Readonly<{ malformed: MalformedPacketReason }>
 
 /**
  * Decodes a UDP payload as a BFD control packet, or returns the reason why it is malformed. Ignores bytes beyond the
  * Length field and never throws.
  */
-export function decode(bytes: Uint8Array): ControlPacket | Malformed {
-  if (bytes.length < CONTROL_BYTES) return { malformed: 'truncated' }
+export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malformed {
+  if (bytes.length < CONTROL_PACKET_BYTES) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [first, second] = [view.getUint8(0), view.getUint8(1)]
-  const packet: ControlPacket = {
+  const packet: BfdControlPacket = {
     state: STATES[second >> 6] ?? 'AdminDown',
-    diag: DIAGS[first & 0x1f] ?? 'reserved',
+    diag: DIAGNOSTICS[first & 0x1f] ?? 'reserved',
     poll: (second & POLL) !== 0,
     final: (second & FINAL) !== 0,
-    controlPlaneIndependent: (second & INDEPENDENT) !== 0,
+    controlPlaneIndependent: (second & CONTROL_PLANE_INDEPENDENT) !== 0,
     demand: (second & DEMAND) !== 0,
     detectMult: view.getUint8(2),
     myId: view.getUint32(4),
@@ -100,16 +100,16 @@ export function decode(bytes: Uint8Array): ControlPacket | Malformed {
     requiredMinRxUs: view.getUint32(16),
     requiredMinEchoRxUs: view.getUint32(20),
   }
-  const malformed = flawOf(packet, view)
+  const malformed = validatePacket(packet, view)
   return malformed === null ? packet : { malformed }
 }
 
 /** Applies the reception checks of RFC 5880 §6.8.6 that need no session state. Returns the first failure, or null. */
-function flawOf(packet: ControlPacket, view: DataView): Malformation | null {
+function validatePacket(packet: BfdControlPacket, view: DataView): MalformedPacketReason | null {
   const [flags, length] = [view.getUint8(1), view.getUint8(3)]
   if (view.getUint8(0) >> 5 !== VERSION) return 'version'
-  const least = (flags & AUTHENTICATED) === 0 ? CONTROL_BYTES : AUTHENTICATED_BYTES
-  if (length < least || length > view.byteLength) return 'length'
+  const minLength = (flags & AUTHENTICATED) === 0 ? CONTROL_PACKET_BYTES : MIN_AUTHENTICATED_BYTES
+  if (length < minLength || length > view.byteLength) return 'length'
   if (packet.detectMult === 0) return 'detectMult'
   if ((flags & MULTIPOINT) !== 0) return 'multipoint'
   if (packet.myId === 0) return 'myDiscriminator'
@@ -120,19 +120,19 @@ function flawOf(packet: ControlPacket, view: DataView): Malformation | null {
 }
 
 /** Encodes a BFD control packet into its 24-byte wire format. */
-export function encode(packet: ControlPacket): Uint8Array {
-  const bytes = new Uint8Array(CONTROL_BYTES)
+export function encodeControlPacket(packet: BfdControlPacket): Uint8Array {
+  const bytes = new Uint8Array(CONTROL_PACKET_BYTES)
   const view = new DataView(bytes.buffer)
-  const diag = packet.diag === 'reserved' ? 0 : DIAGS.indexOf(packet.diag)
+  const diag = packet.diag === 'reserved' ? 0 : DIAGNOSTICS.indexOf(packet.diag)
   view.setUint8(0, (VERSION << 5) | diag)
   const flags =
     (packet.poll ? POLL : 0) |
     (packet.final ? FINAL : 0) |
-    (packet.controlPlaneIndependent ? INDEPENDENT : 0) |
+    (packet.controlPlaneIndependent ? CONTROL_PLANE_INDEPENDENT : 0) |
     (packet.demand ? DEMAND : 0)
   view.setUint8(1, (STATES.indexOf(packet.state) << 6) | flags)
   view.setUint8(2, packet.detectMult)
-  view.setUint8(3, CONTROL_BYTES)
+  view.setUint8(3, CONTROL_PACKET_BYTES)
   const words = [packet.myId, packet.yourId, packet.desiredMinTxUs, packet.requiredMinRxUs, packet.requiredMinEchoRxUs]
   for (const [index, word] of words.entries()) view.setUint32(4 + 4 * index, word)
   return bytes
@@ -142,7 +142,7 @@ export function encode(packet: ControlPacket): Uint8Array {
  * Returns a copy of an encoded BFD control packet with the Poll and Final bits cleared, which is what the sender
  * transmits periodically outside a poll sequence.
  */
-export function withoutPoll(bytes: Uint8Array): Uint8Array {
+export function clearPollAndFinalBits(bytes: Uint8Array): Uint8Array {
   const copy = Uint8Array.from(bytes)
   copy[1] = (copy[1] ?? 0) & ~(POLL | FINAL)
   return copy

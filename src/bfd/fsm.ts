@@ -10,21 +10,21 @@
  * result of `buildControlPacket` is sent periodically at the rate computed by timing.ts. The state machine has no
  * socket, timer or clock: codec.ts decodes packets, and session.ts sends them.
  */
-import type { BfdState, ControlPacket, Diag } from './codec.ts'
-import type { BfdTimers, BfdVariables, Remote, Role } from './state.ts'
-import { announcedTimers } from './timing.ts'
+import type { BfdControlPacket, BfdDiagnostic, BfdState } from './codec.ts'
+import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state.ts'
+import { getAdvertisedTimers } from './timing.ts'
 
 /** Input to the BFD session state machine. */
 export type BfdEvent =
-  | Readonly<{ type: 'packet'; packet: ControlPacket }>
+  | Readonly<{ type: 'packet'; packet: BfdControlPacket }>
   | Readonly<{ type: 'detectExpired' }>
   /**
    * No echo packet returned within the detection time. `neverReturned` is true if none has returned since the session
    * came Up.
    */
-  | Readonly<{ type: 'echoExpired'; useless: boolean }>
+  | Readonly<{ type: 'echoExpired'; neverReturned: boolean }>
   | Readonly<{ type: 'admin'; enabled: boolean }>
-  | Readonly<{ type: 'configure'; timers: BfdTimers; role?: Role }>
+  | Readonly<{ type: 'configure'; timers: BfdTimers; role?: BfdRole }>
 
 /**
  * State transitions of RFC 5880 §6.8.6, indexed by local state and then by received state. A missing entry leaves the
@@ -37,10 +37,14 @@ const TRANSITIONS: Readonly<Record<BfdState, Partial<Record<BfdState, BfdState>>
   Up: { AdminDown: 'Down', Down: 'Down' },
 }
 
-const ACTIVE: Role = { passive: false, echoUs: 0 }
+const ACTIVE_ROLE: BfdRole = { passive: false, echoUs: 0 }
 
 /** Returns the state variables of a new BFD session, which is Down and has not received a packet yet. */
-export function initialSession(localId: number, timers: BfdTimers, role: Role = ACTIVE): BfdVariables {
+export function createInitialBfdState(
+  localId: number,
+  timers: BfdTimers,
+  role: BfdRole = ACTIVE_ROLE,
+): BfdStateVariables {
   return {
     state: 'Down',
     diag: 'none',
@@ -50,9 +54,9 @@ export function initialSession(localId: number, timers: BfdTimers, role: Role = 
     remote: null,
     timers,
     role,
-    echoUseless: false,
+    echoUnsupported: false,
     polling: false,
-    earlier: null,
+    previousTimers: null,
   }
 }
 
@@ -60,21 +64,24 @@ export function initialSession(localId: number, timers: BfdTimers, role: Role = 
  * Applies an event to a BFD session. Returns the next state, and whether the peer sent a Poll that must be answered
  * immediately (RFC 5880 §6.8.7).
  */
-export function step(session: BfdVariables, event: BfdEvent): [BfdVariables, isPolled: boolean] {
+export function stepBfdSession(session: BfdStateVariables, event: BfdEvent): [BfdStateVariables, isPolled: boolean] {
   const isPolled = event.type === 'packet' && event.packet.poll && session.state !== 'AdminDown'
-  return [agree(session, advance(session, event)), isPolled]
+  return [pollIfTimersChanged(session, applyEvent(session, event)), isPolled]
 }
 
 /**
  * Returns false for a BFD control packet that may be spoofed and must be dropped. RFC 5880 §6.8.6 also accepts packets
  * without the local discriminator, but any host can forge those, so they may start a session and never end one.
  */
-export function isProven({ state, remoteId }: BfdVariables, { state: said, yourId, myId }: ControlPacket): boolean {
+export function isPacketFromPeer(
+  { state, remoteId }: BfdStateVariables,
+  { state: remoteState, yourId, myId }: BfdControlPacket,
+): boolean {
   if (state === 'Up') return yourId !== 0 && myId === remoteId
-  return yourId !== 0 || said !== 'AdminDown'
+  return yourId !== 0 || remoteState !== 'AdminDown'
 }
 
-function advance(session: BfdVariables, event: BfdEvent): BfdVariables {
+function applyEvent(session: BfdStateVariables, event: BfdEvent): BfdStateVariables {
   switch (event.type) {
     case 'packet':
       return session.state === 'AdminDown' ? session : onPacket(session, event.packet)
@@ -82,59 +89,60 @@ function advance(session: BfdVariables, event: BfdEvent): BfdVariables {
       return onDetectExpired(session)
     case 'echoExpired':
       if (session.state !== 'Up') return session
-      return event.useless ? { ...session, echoUseless: true } : move(session, 'Down', 'echoFailed')
+      return event.neverReturned ? { ...session, echoUnsupported: true } : transition(session, 'Down', 'echoFailed')
     case 'admin':
-      if (!event.enabled) return move(session, 'AdminDown', 'adminDown')
-      return session.state === 'AdminDown' ? move(session, 'Down', 'none') : session
+      if (!event.enabled) return transition(session, 'AdminDown', 'adminDown')
+      return session.state === 'AdminDown' ? transition(session, 'Down', 'none') : session
     case 'configure':
       return { ...session, timers: event.timers, role: event.role ?? session.role }
   }
 }
 
-function onPacket(session: BfdVariables, packet: ControlPacket): BfdVariables {
+function onPacket(session: BfdStateVariables, packet: BfdControlPacket): BfdStateVariables {
   const polling = session.polling && !packet.final // RFC 5880 §6.5: a Final terminates the poll sequence.
-  const heard: BfdVariables = {
+  const updated: BfdStateVariables = {
     ...session,
     remoteId: packet.myId,
     remoteState: packet.state,
-    remote: remoteOf(packet),
+    remote: extractRemoteParameters(packet),
     polling,
-    earlier: polling ? session.earlier : null,
+    previousTimers: polling ? session.previousTimers : null,
   }
   const to = TRANSITIONS[session.state][packet.state] ?? session.state
-  return move(heard, to, to === 'Down' ? 'neighborDown' : 'none')
+  return transition(updated, to, to === 'Down' ? 'neighborDown' : 'none')
 }
 
-function remoteOf(packet: ControlPacket): Remote {
+function extractRemoteParameters(packet: BfdControlPacket): BfdRemoteParameters {
   const { desiredMinTxUs, requiredMinRxUs, detectMult, requiredMinEchoRxUs } = packet
   const { diag, demand, controlPlaneIndependent } = packet
   return { desiredMinTxUs, requiredMinRxUs, detectMult, requiredMinEchoRxUs, diag, demand, controlPlaneIndependent }
 }
 
-function onDetectExpired(session: BfdVariables): BfdVariables {
+function onDetectExpired(session: BfdStateVariables): BfdStateVariables {
   // RFC 5880 §6.8.1: clear the remote state, because the peer may have restarted.
-  const forgotten: BfdVariables = { ...session, remoteId: 0, remote: null, remoteState: 'Down' }
+  const cleared: BfdStateVariables = { ...session, remoteId: 0, remote: null, remoteState: 'Down' }
   const alive = session.state === 'Init' || session.state === 'Up'
-  return alive ? move(forgotten, 'Down', 'timeExpired') : forgotten
+  return alive ? transition(cleared, 'Down', 'timeExpired') : cleared
 }
 
 /** Starts a poll sequence if the advertised intervals changed while the session is Up (RFC 5880 §6.8.3). */
-function agree(before: BfdVariables, next: BfdVariables): BfdVariables {
+function pollIfTimersChanged(before: BfdStateVariables, next: BfdStateVariables): BfdStateVariables {
   if (before.state !== 'Up' || next.state !== 'Up') return next
-  const [was, is] = [announcedTimers(before), announcedTimers(next)]
-  if (was.desiredMinTxUs === is.desiredMinTxUs && was.requiredMinRxUs === is.requiredMinRxUs) return next
-  return { ...next, polling: true, earlier: next.earlier ?? was }
+  const [oldTimers, newTimers] = [getAdvertisedTimers(before), getAdvertisedTimers(next)]
+  if (oldTimers.desiredMinTxUs === newTimers.desiredMinTxUs && oldTimers.requiredMinRxUs === newTimers.requiredMinRxUs)
+    return next
+  return { ...next, polling: true, previousTimers: next.previousTimers ?? oldTimers }
 }
 
-function move(session: BfdVariables, to: BfdState, diag: Diag): BfdVariables {
+function transition(session: BfdStateVariables, to: BfdState, diag: BfdDiagnostic): BfdStateVariables {
   if (session.state === to) return session
   // A session that comes Up starts a poll sequence in order to transmit faster than once per second (RFC 5880 §6.8.3).
   // Any earlier poll sequence is abandoned.
-  return { ...session, state: to, diag, polling: to === 'Up', earlier: null, echoUseless: false }
+  return { ...session, state: to, diag, polling: to === 'Up', previousTimers: null, echoUnsupported: false }
 }
 
 /** Builds the BFD control packet to transmit in the session's current state (RFC 5880 §6.8.7). */
-export function packetOf(session: BfdVariables): ControlPacket {
+export function buildControlPacket(session: BfdStateVariables): BfdControlPacket {
   const { state, diag, polling, localId, remoteId, role } = session
   return {
     state,
@@ -145,7 +153,7 @@ export function packetOf(session: BfdVariables): ControlPacket {
     demand: false,
     myId: localId,
     yourId: remoteId,
-    ...announcedTimers(session),
+    ...getAdvertisedTimers(session),
     requiredMinEchoRxUs: role.echoUs, // RFC 5880 §6.8.9: 0 forbids echo packets from the peer.
   }
 }

@@ -3,7 +3,7 @@
  * Defines the BFD session configuration that a BGP peer requests, and groups peers with the same address into one
  * shared session. Performs no I/O.
  */
-import type { BfdTimers, Role } from './state.ts'
+import type { BfdRole, BfdTimers } from './state.ts'
 
 export type BfdProfileTimers = Readonly<{
   transmitMs: number
@@ -17,7 +17,7 @@ export type BfdProfileTimers = Readonly<{
 }>
 
 /** BFD session parameters that one BGPPeer requests on this node. */
-export type BfdNeed = Readonly<{
+export type BfdSessionConfig = Readonly<{
   /** Name of the BGPPeer that requests the session. */
   name: string
   /** IP address of the peer in canonical form, without a zone ID. */
@@ -36,31 +36,31 @@ export type BfdNeed = Readonly<{
 /**
  * Configuration of a BFD session that several BGPPeers share: the effective settings and the names of all those peers.
  */
-export type SharedNeed = Readonly<{ need: BfdNeed; names: readonly string[] }>
+export type SharedBfdConfig = Readonly<{ config: BfdSessionConfig; names: readonly string[] }>
 
 /** TTL required on single-hop BFD packets, which are not forwarded by any router (RFC 5881 §5). */
-const ONE_HOP_TTL = 255
+const SINGLE_HOP_TTL = 255
 
 /**
  * Groups BFD session configs by session key. If the peers of a session use different profiles, the BGPPeer whose name
  * sorts first takes precedence.
  */
-export function shareNeeds(needs: readonly BfdNeed[]): ReadonlyMap<string, SharedNeed> {
-  const sorted = needs.toSorted((left, right) => (left.name < right.name ? -1 : left.name > right.name ? 1 : 0))
-  const shared = new Map<string, SharedNeed>()
-  for (const [place, [need, ...others]] of Map.groupBy(sorted, placeOf)) {
-    if (need) shared.set(place, { need, names: [need.name, ...others.map(({ name }) => name)] })
+export function groupConfigsBySession(configs: readonly BfdSessionConfig[]): ReadonlyMap<string, SharedBfdConfig> {
+  const sorted = configs.toSorted((left, right) => (left.name < right.name ? -1 : left.name > right.name ? 1 : 0))
+  const shared = new Map<string, SharedBfdConfig>()
+  for (const [key, [config, ...others]] of Map.groupBy(sorted, formatBfdSessionKey)) {
+    if (config) shared.set(key, { config, names: [config.name, ...others.map(({ name }) => name)] })
   }
   return shared
 }
 
 /** Returns the key that identifies a BFD session. Configs with equal keys share one session. */
-export function placeOf(need: BfdNeed): string {
-  return `${sideOf(need)} ${need.local}`
+export function formatBfdSessionKey(config: BfdSessionConfig): string {
+  return `${formatRemoteEndpointKey(config)} ${config.local}`
 }
 
 /** Returns a key for the remote end of a BFD session (address, interface and VRF), independent of the local address. */
-export function sideOf({ address, link, device }: BfdNeed): string {
+export function formatRemoteEndpointKey({ address, link, device }: BfdSessionConfig): string {
   return `${address} ${link ?? ''} ${device ?? ''}`
 }
 
@@ -68,7 +68,7 @@ export function sideOf({ address, link, device }: BfdNeed): string {
  * Converts a BFD session config to the timers and role of the state machine. Echo is disabled for multihop sessions
  * (RFC 5883 §3).
  */
-export function settingsOf({ link, timers }: BfdNeed): Readonly<{ timers: BfdTimers; role: Role }> {
+export function toFsmSettings({ link, timers }: BfdSessionConfig): Readonly<{ timers: BfdTimers; role: BfdRole }> {
   const { transmitMs, receiveMs, detectMult, echoMs, passive } = timers
   return {
     timers: { desiredMinTxUs: transmitMs * 1000, requiredMinRxUs: receiveMs * 1000, detectMult },
@@ -77,12 +77,12 @@ export function settingsOf({ link, timers }: BfdNeed): Readonly<{ timers: BfdTim
 }
 
 /** Returns the minimum TTL for received BFD packets. Packets with a lower TTL are dropped. */
-export function minTtlOf({ link, timers }: BfdNeed): number {
-  return link === null ? timers.minTtl : ONE_HOP_TTL
+export function getMinReceiveTtl({ link, timers }: BfdSessionConfig): number {
+  return link === null ? timers.minTtl : SINGLE_HOP_TTL
 }
 
 /** Formats the peer of a BFD session for log messages, for example `192.0.2.1 via eth0`. */
-export function describeNeed({ address, link, device }: BfdNeed): string {
-  const by = link ?? device
-  return by === null ? address : `${address} by ${by}`
+export function describeBfdPeer({ address, link, device }: BfdSessionConfig): string {
+  const via = link ?? device
+  return via === null ? address : `${address} by ${via}`
 }

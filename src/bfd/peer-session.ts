@@ -3,25 +3,25 @@
  * Implements one BFD session that is shared by all BGP peers with the same address, and classifies its Up and Down
  * transitions.
  */
-import type { BfdPeer, BfdReflex, ReflexId } from '../lib/bfd-reflex.ts'
+import type { BfdFastPath, BfdFastPathPeer, FastPathId } from '../lib/bfd-reflex.ts'
 import type { Clock } from '../lib/clock.ts'
-import type { ControlPacket, Diag } from './codec.ts'
-import { initialSession } from './fsm.ts'
-import { minTtlOf, type SharedNeed, settingsOf } from './need.ts'
-import { portOf } from './ports.ts'
-import { LiveSession } from './session.ts'
-import type { BfdVariables } from './state.ts'
-import { detectUs, echoOf } from './timing.ts'
+import type { BfdControlPacket, BfdDiagnostic } from './codec.ts'
+import { createInitialBfdState } from './fsm.ts'
+import { getMinReceiveTtl, type SharedBfdConfig, toFsmSettings } from './need.ts'
+import { getBfdPort } from './ports.ts'
+import { BfdSessionRunner } from './session.ts'
+import type { BfdStateVariables } from './state.ts'
+import { computeDetectionTimeUs, computeEchoTimers } from './timing.ts'
 
 /** Transition of a BFD session into or out of state Up. */
-export type PeerTurn =
+export type BfdSessionTransition =
   | Readonly<{ type: 'up' }>
   | Readonly<{
       type: 'down'
       why: string
-      diag: Diag
+      diag: BfdDiagnostic
       /** True if the peer signaled AdminDown, which does not indicate a path failure (RFC 5882 §3.2). */
-      isSwitchedOff: boolean
+      isAdminDown: boolean
       /**
        * True if the peer's BFD probably restarted: it replaced the session, or it stopped sending although it appears
        * to be alive.
@@ -32,7 +32,7 @@ export type PeerTurn =
     }>
 
 /** Transition history of a BFD session, reported in status output together with its state variables. */
-export type SessionHistory = {
+export type BfdSessionHistory = {
   /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
   /**
@@ -45,190 +45,190 @@ export type SessionHistory = {
   lastDown: Readonly<{ why: string; atMs: number }> | null
 }
 
-type PeerSessionOptions = Readonly<{
-  reflex: BfdReflex
+type SharedSessionOptions = Readonly<{
+  fastPath: BfdFastPath
   clock: Clock
   localId: number
-  shared: SharedNeed
+  shared: SharedBfdConfig
   /**
    * Called when the echo function is configured but does not work, so that detection relies on control packets only.
    */
-  onNoEcho(why: string): void
+  onEchoUnavailable(why: string): void
 }>
 
 /**
  * BFD session shared by all BGP peers with the same address. Tracks its Up and Down history and detects BFD restarts of
  * the peer.
  */
-export class PeerSession {
+export class SharedBfdSession {
   readonly localId: number
-  readonly #options: PeerSessionOptions
-  #shared: SharedNeed
-  #live: LiveSession | null = null
+  readonly #options: SharedSessionOptions
+  #shared: SharedBfdConfig
+  #running: BfdSessionRunner | null = null
   /** Minimum TTL currently configured in the fast path. */
   #minTtl = 0
-  readonly history: SessionHistory
+  readonly history: BfdSessionHistory
   /** Value of the received echo counter when the session came Up. */
-  #echoesBefore = 0
+  #echoesAtUp = 0
   /** Value of the received control packet counter at the last independent hint that the peer is alive. */
-  #signAfter = -1
+  #packetsAtLivenessHint = -1
   /** Last reported error from opening or reconfiguring the session, or null. */
-  fault: string | null = null
+  lastError: string | null = null
 
-  constructor(options: PeerSessionOptions) {
+  constructor(options: SharedSessionOptions) {
     this.#options = options
     this.localId = options.localId
     this.#shared = options.shared
     this.history = { sinceMs: options.clock.wallMs(), upEvents: 0, downEvents: 0, lastDown: null }
   }
 
-  get shared(): SharedNeed {
+  get shared(): SharedBfdConfig {
     return this.#shared
   }
 
   get isUp(): boolean {
-    return this.#live?.session.state === 'Up'
+    return this.#running?.session.state === 'Up'
   }
 
   /** Session ID in the fast path, or null if the session is not open yet. */
-  get id(): ReflexId | null {
-    return this.#live?.id ?? null
+  get id(): FastPathId | null {
+    return this.#running?.id ?? null
   }
 
   /**
-   * True if the session is down and cannot recover because its interface is gone (see `BfdReflex.isCutOff`). A session
+   * True if the session is down and cannot recover because its interface is gone (see `BfdFastPath.isCutOff`). A session
    * that is Up detects the loss by timeout.
    */
-  get isCutOff(): boolean {
-    return this.#live !== null && !this.isUp && this.#options.reflex.isCutOff(this.#live.id)
+  get hasLostInterface(): boolean {
+    return this.#running !== null && !this.isUp && this.#options.fastPath.isDeviceDeleted(this.#running.id)
   }
 
-  get session(): BfdVariables {
-    const { timers, role } = settingsOf(this.#shared.need)
-    return this.#live?.session ?? initialSession(this.localId, timers, role)
+  get session(): BfdStateVariables {
+    const { timers, role } = toFsmSettings(this.#shared.config)
+    return this.#running?.session ?? createInitialBfdState(this.localId, timers, role)
   }
 
-  get counters(): ReturnType<BfdReflex['sessionCounters']> {
-    return this.#live?.counters() ?? { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
+  get counters(): ReturnType<BfdFastPath['sessionCounters']> {
+    return this.#running?.counters() ?? { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
   }
 
   /**
    * Opens the BFD session on a socket and starts transmitting, unless the session is passive. Throws an
    * OperationalError on network errors.
    */
-  open(socket: ReflexId): void {
+  open(socket: FastPathId): void {
     const initial = this.session
-    this.#minTtl = minTtlOf(this.#shared.need)
-    this.#live = new LiveSession({ ...this.#options, socket, peer: this.#peer(), initial })
+    this.#minTtl = getMinReceiveTtl(this.#shared.config)
+    this.#running = new BfdSessionRunner({ ...this.#options, socket, peer: this.#buildPeerOptions(), initial })
   }
 
   /**
    * Applies a new configuration to the BFD session. Throws an OperationalError on network errors, in which case the
    * settings that could not be changed keep their old values.
    */
-  configure(shared: SharedNeed): void {
-    const before = settingsOf(this.#shared.need)
+  configure(shared: SharedBfdConfig): void {
+    const before = toFsmSettings(this.#shared.config)
     this.#shared = shared
-    const { timers, role } = settingsOf(shared.need)
-    if (!this.#live) return
-    const isNew = JSON.stringify(before) !== JSON.stringify({ timers, role })
-    if (isNew) this.#live.feed({ type: 'configure', timers, role })
-    if (minTtlOf(shared.need) === this.#minTtl) return
-    this.#live.reopen(this.#peer())
-    this.#minTtl = minTtlOf(shared.need)
-    this.#echoesBefore = 0
+    const { timers, role } = toFsmSettings(shared.config)
+    if (!this.#running) return
+    const hasChanged = JSON.stringify(before) !== JSON.stringify({ timers, role })
+    if (hasChanged) this.#running.dispatch({ type: 'configure', timers, role })
+    if (getMinReceiveTtl(shared.config) === this.#minTtl) return
+    this.#running.reopen(this.#buildPeerOptions())
+    this.#minTtl = getMinReceiveTtl(shared.config)
+    this.#echoesAtUp = 0
   }
 
-  onPacket(packet: ControlPacket, bytes: Uint8Array): PeerTurn | null {
-    return this.#turn((live) => live.hear(packet, bytes))
+  onPacket(packet: BfdControlPacket, bytes: Uint8Array): BfdSessionTransition | null {
+    return this.#applyAndDetectTransition((running) => running.receive(packet, bytes))
   }
 
   /**
    * Records a hint that the peer is alive: BGP came up, or a packet arrived that may belong to a new BFD session of the
    * peer. If this session then receives nothing more, or only a Down, the peer has probably replaced it.
    */
-  onSign(): void {
-    this.#signAfter = this.counters.controlIn
+  onLivenessHint(): void {
+    this.#packetsAtLivenessHint = this.counters.controlIn
   }
 
-  onSilence(): PeerTurn | null {
-    return this.#turn((live) => live.feed({ type: 'detectExpired' }))
+  onDetectTimeout(): BfdSessionTransition | null {
+    return this.#applyAndDetectTransition((running) => running.dispatch({ type: 'detectExpired' }))
   }
 
   /**
    * Handles an echo timeout. If no echo packet has ever returned, the peer advertises echo support without looping
    * packets back, which is not a path failure.
    */
-  onEchoSilence(): PeerTurn | null {
-    const useless = this.counters.echoIn === this.#echoesBefore
-    if (useless && this.isUp) this.#options.onNoEcho('the peer sends none back')
-    return this.#turn((live) => live.feed({ type: 'echoExpired', useless }))
+  onEchoTimeout(): BfdSessionTransition | null {
+    const neverReturned = this.counters.echoIn === this.#echoesAtUp
+    if (neverReturned && this.isUp) this.#options.onEchoUnavailable('the peer sends none back')
+    return this.#applyAndDetectTransition((running) => running.dispatch({ type: 'echoExpired', neverReturned }))
   }
 
   /** Signals AdminDown to the peer, immediately and in the periodic packets until the session is closed. */
-  leave(): void {
-    this.#live?.feed({ type: 'admin', enabled: false })
+  signalAdminDown(): void {
+    this.#running?.dispatch({ type: 'admin', enabled: false })
   }
 
   /** Signals AdminDown to the peer and closes the BFD session immediately. */
-  end(): void {
-    this.#live?.end()
-    this.#live = null
+  shutdown(): void {
+    this.#running?.shutdown()
+    this.#running = null
   }
 
   close(): void {
-    this.#live?.close()
-    this.#live = null
+    this.#running?.close()
+    this.#running = null
   }
 
-  #peer(): BfdPeer {
-    const { need } = this.#shared
-    const device = need.link ?? need.device
+  #buildPeerOptions(): BfdFastPathPeer {
+    const { config } = this.#shared
+    const device = config.link ?? config.device
     return {
-      to: { address: need.address, port: portOf(need) },
+      to: { address: config.address, port: getBfdPort(config) },
       remotePort: null, // RFC 5881 §4 requires a source port from 49152 to 65535, but not all peers comply.
       discriminator: this.localId,
-      minTtl: minTtlOf(need),
-      source: { address: need.local },
+      minTtl: getMinReceiveTtl(config),
+      source: { address: config.local },
       ...(device === null ? {} : { device }),
     }
   }
 
-  #turn(act: (live: LiveSession) => void): PeerTurn | null {
-    const live = this.#live
-    if (!live) return null
-    const before = live.session
-    act(live)
-    const after = live.session
+  #applyAndDetectTransition(apply: (running: BfdSessionRunner) => void): BfdSessionTransition | null {
+    const running = this.#running
+    if (!running) return null
+    const before = running.session
+    apply(running)
+    const after = running.session
     if (after.state === before.state) return null
     this.history.sinceMs = this.#options.clock.wallMs()
-    if (after.state === 'Up') return this.#cameUp()
-    return before.state === 'Up' ? this.#wentDown(before, after) : null
+    if (after.state === 'Up') return this.#recordUp()
+    return before.state === 'Up' ? this.#recordDown(before, after) : null
   }
 
-  #cameUp(): PeerTurn {
+  #recordUp(): BfdSessionTransition {
     this.history.upEvents++
-    this.#echoesBefore = this.counters.echoIn
+    this.#echoesAtUp = this.counters.echoIn
     return { type: 'up' }
   }
 
-  #wentDown(before: BfdVariables, after: BfdVariables): PeerTurn {
+  #recordDown(before: BfdStateVariables, after: BfdStateVariables): BfdSessionTransition {
     this.history.downEvents++
-    const why = whyDown(before, after)
+    const why = describeDownReason(before, after)
     this.history.lastDown = { why, atMs: this.history.sinceMs }
     const peerIndependent = before.remote?.controlPlaneIndependent ?? false
-    const isSwitchedOff = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
-    const isTold = after.diag === 'neighborDown'
+    const isAdminDown = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
+    const isSignaled = after.diag === 'neighborDown'
     // The peer reports Neighbor Signaled Session Down although we never signaled Down. FRR does this when it replaces a
     // session.
-    const isTakenBack = isTold && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
-    const isReplaced = this.#signAfter === this.counters.controlIn - (isTold ? 1 : 0)
-    const isRestart = isTakenBack || isReplaced
-    return { type: 'down', why, diag: after.diag, isSwitchedOff, isRestart, peerIndependent }
+    const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
+    const isReplaced = this.#packetsAtLivenessHint === this.counters.controlIn - (isSignaled ? 1 : 0)
+    const isRestart = isUnsolicitedDown || isReplaced
+    return { type: 'down', why, diag: after.diag, isAdminDown, isRestart, peerIndependent }
   }
 }
 
-const DIAG_WORDS: Readonly<Record<Diag, string>> = {
+const DIAGNOSTIC_NAMES: Readonly<Record<BfdDiagnostic, string>> = {
   none: 'No Diagnostic',
   timeExpired: 'Control Detection Time Expired',
   echoFailed: 'Echo Function Failed',
@@ -245,16 +245,18 @@ const DIAG_WORDS: Readonly<Record<Diag, string>> = {
  * Returns a human-readable reason why a BFD session went down, given its state before and after the transition. Uses
  * the diagnostic names of RFC 5880 §4.1.
  */
-export function whyDown(before: BfdVariables, after: BfdVariables): string {
-  const words = DIAG_WORDS[after.diag]
-  if (after.diag === 'timeExpired') return `nothing was heard for ${ms(detectUs(before))} (${words})`
-  if (after.diag === 'echoFailed') return `no echo came back for ${ms(echoOf(before)?.detectUs ?? 0)} (${words})`
+export function describeDownReason(before: BfdStateVariables, after: BfdStateVariables): string {
+  const diagnostic = DIAGNOSTIC_NAMES[after.diag]
+  if (after.diag === 'timeExpired')
+    return `nothing was heard for ${formatMs(computeDetectionTimeUs(before))} (${diagnostic})`
+  if (after.diag === 'echoFailed')
+    return `no echo came back for ${formatMs(computeEchoTimers(before)?.detectUs ?? 0)} (${diagnostic})`
   if (after.remoteState === 'AdminDown') return 'the peer has switched BFD off (Administratively Down)'
-  const said = after.remote?.diag ?? 'none'
-  if (said === 'none') return 'the peer says it is down and gives no reason, as after a restart'
-  return `the peer says it is down (${DIAG_WORDS[said]})`
+  const remoteDiag = after.remote?.diag ?? 'none'
+  if (remoteDiag === 'none') return 'the peer says it is down and gives no reason, as after a restart'
+  return `the peer says it is down (${DIAGNOSTIC_NAMES[remoteDiag]})`
 }
 
-function ms(us: number): string {
+function formatMs(us: number): string {
   return `${Math.round(us / 1000)} ms`
 }

@@ -4,13 +4,13 @@
  * misconfiguration otherwise leaves the session Down without any error. The other port is open only while a session
  * receives no response, and nothing is sent from it.
  */
-import type { BfdArrival } from '../lib/bfd-reflex.ts'
+import type { BfdReceivedPacket } from '../lib/bfd-reflex.ts'
 import type { Clock } from '../lib/clock.ts'
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
-import { type BfdNeed, describeNeed } from './need.ts'
-import type { PeerSession } from './peer-session.ts'
-import { type BfdPorts, getOtherPort, portOf } from './ports.ts'
+import { type BfdSessionConfig, describeBfdPeer } from './need.ts'
+import type { SharedBfdSession } from './peer-session.ts'
+import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './ports.ts'
 
 /**
  * Time after which an observed port mismatch expires. A peer in state Down sends about once per second (RFC 5880
@@ -18,54 +18,54 @@ import { type BfdPorts, getOtherPort, portOf } from './ports.ts'
  */
 const EXPIRY_MS = 10_000
 
-function isUnanswered({ id, session }: PeerSession): boolean {
+function isUnanswered({ id, session }: SharedBfdSession): boolean {
   return id !== null && session.remoteId === 0
 }
 
-export class PortMismatchDetector {
-  readonly #ports: BfdPorts
+export class BfdPortMismatchDetector {
+  readonly #sockets: BfdSocketPool
   readonly #clock: Clock
   readonly #log: Log
   /** Monotonic time in milliseconds at which each session's peer last sent to the other BFD port. */
-  readonly #seenMs = new WeakMap<PeerSession, number>()
-  #watched: ReadonlySet<PeerSession> = new Set()
+  readonly #lastMismatchMs = new WeakMap<SharedBfdSession, number>()
+  #monitored: ReadonlySet<SharedBfdSession> = new Set()
 
-  constructor(ports: BfdPorts, { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
-    this.#ports = ports
+  constructor(sockets: BfdSocketPool, { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
+    this.#sockets = sockets
     this.#clock = clock
     this.#log = log
   }
 
   /** Starts listening on the other BFD port for each of the given sessions that has no response from its peer. */
-  listen(peers: readonly PeerSession[]): void {
-    this.#watched = new Set(peers.filter(isUnanswered))
-    for (const need of this.listWatched(peers)) {
+  listen(peers: readonly SharedBfdSession[]): void {
+    this.#monitored = new Set(peers.filter(isUnanswered))
+    for (const config of this.listMonitored(peers)) {
       try {
-        this.#ports.for(need, getOtherPort(need))
-      } catch (thrown) {
+        this.#sockets.getOrOpen(config, getOtherBfdPort(config))
+      } catch (error) {
         // Another daemon may be bound to the port. The session works without it.
-        if (!(thrown instanceof Fault)) throw thrown
+        if (!(error instanceof OperationalError)) throw error
       }
     }
   }
 
   /** Returns the configs of the given sessions for which the other BFD port must stay open. */
-  listWatched(peers: readonly PeerSession[]): readonly BfdNeed[] {
-    return peers.filter((peer) => this.#watched.has(peer)).map(({ shared }) => shared.need)
+  listMonitored(peers: readonly SharedBfdSession[]): readonly BfdSessionConfig[] {
+    return peers.filter((peer) => this.#monitored.has(peer)).map(({ shared }) => shared.config)
   }
 
   /**
    * Records a well-formed control packet that matches no session, and logs a warning the first time it reveals a port
    * mismatch for a session.
    */
-  record({ socket, from }: BfdArrival, peers: Iterable<PeerSession>): void {
+  record({ socket, from }: BfdReceivedPacket, peers: Iterable<SharedBfdSession>): void {
     const [sender] = from.address.split('%', 1)
     for (const peer of peers) {
-      const { need, names } = peer.shared
-      if (need.address !== sender || !isUnanswered(peer) || !this.#ports.isOtherPort(need, socket)) continue
-      const message = `BFD with ${describeNeed(need)} stays down: ${describeMismatch(need)}`
-      if (!this.#seenMs.has(peer)) this.#log.warn(message, { event: 'bfdPortMismatch', bgpPeers: names })
-      this.#seenMs.set(peer, this.#clock.monotonicMs())
+      const { config, names } = peer.shared
+      if (config.address !== sender || !isUnanswered(peer) || !this.#sockets.isOtherPort(config, socket)) continue
+      const message = `BFD with ${describeBfdPeer(config)} stays down: ${describeMismatch(config)}`
+      if (!this.#lastMismatchMs.has(peer)) this.#log.warn(message, { event: 'bfdPortMismatch', bgpPeers: names })
+      this.#lastMismatchMs.set(peer, this.#clock.monotonicMs())
     }
   }
 
@@ -73,17 +73,17 @@ export class PortMismatchDetector {
    * Returns a description of the port mismatch and its remediation, or null unless the peer has recently sent only to
    * the other BFD port.
    */
-  describe(peer: PeerSession): string | null {
-    const ageMs = this.#clock.monotonicMs() - (this.#seenMs.get(peer) ?? Number.NEGATIVE_INFINITY)
-    return isUnanswered(peer) && ageMs < EXPIRY_MS ? describeMismatch(peer.shared.need) : null
+  describe(peer: SharedBfdSession): string | null {
+    const ageMs = this.#clock.monotonicMs() - (this.#lastMismatchMs.get(peer) ?? Number.NEGATIVE_INFINITY)
+    return isUnanswered(peer) && ageMs < EXPIRY_MS ? describeMismatch(peer.shared.config) : null
   }
 }
 
-function describeMismatch(need: BfdNeed): string {
-  const isMultihop = need.link === null
-  const [ours, theirs] = isMultihop ? ['multihop', 'single-hop'] : ['single-hop', 'multihop']
+function describeMismatch(config: BfdSessionConfig): string {
+  const isMultihop = config.link === null
+  const [localMode, remoteMode] = isMultihop ? ['multihop', 'single-hop'] : ['single-hop', 'multihop']
   const fix = isMultihop
     ? 'configure multihop BFD on the router, or remove spec.ebgpMultiHop and give this node a route to the peer without a gateway'
     : 'configure single-hop BFD on the router, or set spec.ebgpMultiHop if it is an eBGP peer'
-  return `the peer sends ${theirs} BFD to port ${getOtherPort(need)}, but this node expects ${ours} BFD on port ${portOf(need)}; ${fix}`
+  return `the peer sends ${remoteMode} BFD to port ${getOtherBfdPort(config)}, but this node expects ${localMode} BFD on port ${getBfdPort(config)}; ${fix}`
 }

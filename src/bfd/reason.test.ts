@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type BfdEvent, initialSession, step } from './fsm.ts'
-import { whyDown } from './peer-session.ts'
-import type { BfdVariables, Remote } from './state.ts'
+import { type BfdEvent, createInitialBfdState, stepBfdSession } from './fsm.ts'
+import { describeDownReason } from './peer-session.ts'
+import type { BfdRemoteParameters, BfdStateVariables } from './state.ts'
 
-const remote: Remote = {
+const remote: BfdRemoteParameters = {
   desiredMinTxUs: 300_000,
   requiredMinRxUs: 300_000,
   detectMult: 3,
@@ -14,34 +14,46 @@ const remote: Remote = {
   demand: false,
   controlPlaneIndependent: false,
 }
-const up = (fields: Partial<BfdVariables> = {}): BfdVariables => ({
-  ...initialSession(1, remote, { passive: false, echoUs: 50_000 }),
+const makeUpSession = (fields: Partial<BfdStateVariables> = {}): BfdStateVariables => ({
+  ...createInitialBfdState(1, remote, { passive: false, echoUs: 50_000 }),
   state: 'Up',
   remoteId: 7,
   remoteState: 'Up',
   remote,
   ...fields,
 })
-const said = (fields: object): BfdEvent => ({
+const makePacketEvent = (fields: object): BfdEvent => ({
   type: 'packet',
   packet: { ...remote, state: 'Down', poll: false, final: false, myId: 7, yourId: 1, ...fields },
 })
-const echoing = up({ remote: { ...remote, requiredMinEchoRxUs: 20_000 } })
+const echoing = makeUpSession({ remote: { ...remote, requiredMinEchoRxUs: 20_000 } })
 
-const CASES: readonly (readonly [BfdVariables, BfdEvent, string])[] = [
-  [up(), { type: 'detectExpired' }, 'nothing was heard for 900 ms (Control Detection Time Expired)'],
+const CASES: readonly (readonly [BfdStateVariables, BfdEvent, string])[] = [
+  [makeUpSession(), { type: 'detectExpired' }, 'nothing was heard for 900 ms (Control Detection Time Expired)'],
   [
-    up({ remote: { ...remote, desiredMinTxUs: 1 }, timers: { ...remote, requiredMinRxUs: 33_333 } }),
+    makeUpSession({ remote: { ...remote, desiredMinTxUs: 1 }, timers: { ...remote, requiredMinRxUs: 33_333 } }),
     { type: 'detectExpired' },
     'nothing was heard for 100 ms (Control Detection Time Expired)',
   ],
-  [echoing, { type: 'echoExpired', useless: false }, 'no echo came back for 150 ms (Echo Function Failed)'],
+  [echoing, { type: 'echoExpired', neverReturned: false }, 'no echo came back for 150 ms (Echo Function Failed)'],
   [echoing, { type: 'detectExpired' }, 'nothing was heard for 3000 ms (Control Detection Time Expired)'],
-  [up(), said({ diag: 'timeExpired' }), 'the peer says it is down (Control Detection Time Expired)'],
-  [up(), said({ diag: 'reserved' }), 'the peer says it is down (a reason that nobody has defined)'],
-  [up(), said({}), 'the peer says it is down and gives no reason, as after a restart'],
-  [up(), said({ state: 'AdminDown', diag: 'adminDown' }), 'the peer has switched BFD off (Administratively Down)'],
+  [
+    makeUpSession(),
+    makePacketEvent({ diag: 'timeExpired' }),
+    'the peer says it is down (Control Detection Time Expired)',
+  ],
+  [
+    makeUpSession(),
+    makePacketEvent({ diag: 'reserved' }),
+    'the peer says it is down (a reason that nobody has defined)',
+  ],
+  [makeUpSession(), makePacketEvent({}), 'the peer says it is down and gives no reason, as after a restart'],
+  [
+    makeUpSession(),
+    makePacketEvent({ state: 'AdminDown', diag: 'adminDown' }),
+    'the peer has switched BFD off (Administratively Down)',
+  ],
 ]
 for (const [before, event, why] of CASES) {
-  test(why, () => assert.equal(whyDown(before, step(before, event)[0]), why))
+  test(why, () => assert.equal(describeDownReason(before, stepBfdSession(before, event)[0]), why))
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the status of a BFD session with a BGP peer, as shown by the admin API and the CLI. */
 import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
-import type { BfdState, Diag } from './codec.ts'
+import type { BfdDiagnostic, BfdState } from './codec.ts'
 import type { BfdProfileTimers } from './need.ts'
-import type { PeerSession, SessionHistory } from './peer-session.ts'
-import { detectUs, echoOf, intervalUs } from './timing.ts'
+import type { BfdSessionHistory, SharedBfdSession } from './peer-session.ts'
+import { computeDetectionTimeUs, computeEchoTimers, computeTxIntervalUs } from './timing.ts'
 
-export type BfdView = Readonly<SessionHistory> &
+export type BfdSessionStatus = Readonly<BfdSessionHistory> &
   Readonly<{
     /** Names of the BGPPeers that share the BFD session. */
     names: readonly string[]
@@ -16,10 +16,10 @@ export type BfdView = Readonly<SessionHistory> &
     device: string | null
     profile: string
     state: BfdState
-    diag: Diag
+    diag: BfdDiagnostic
     remoteState: BfdState
     /** Diagnostic code last received from the peer, or `none` while no packets are received. */
-    remoteDiag: Diag
+    remoteDiag: BfdDiagnostic
     /** Current transmit interval in milliseconds, before jitter. 0 means that no periodic packets are sent. */
     intervalMs: number
     /** Current detection time in milliseconds, or 0 while no packets are received from the peer. */
@@ -47,12 +47,12 @@ export type BfdView = Readonly<SessionHistory> &
   }>
 
 /** Returns a status snapshot of a BFD session. */
-export function viewOf(peer: PeerSession, portMismatch: string | null): BfdView {
-  const { need, names } = peer.shared
-  const { address, local, link, device, profile, timers } = need
+export function buildBfdSessionStatus(peer: SharedBfdSession, portMismatch: string | null): BfdSessionStatus {
+  const { config, names } = peer.shared
+  const { address, local, link, device, profile, timers } = config
   const { session } = peer
   const { state, diag, remoteState, localId, remoteId, remote } = session
-  const echo = echoOf(session)
+  const echo = computeEchoTimers(session)
   return {
     names,
     address,
@@ -65,8 +65,8 @@ export function viewOf(peer: PeerSession, portMismatch: string | null): BfdView 
     diag,
     remoteState,
     remoteDiag: remote?.diag ?? 'none',
-    intervalMs: intervalUs(session) / 1000,
-    detectMs: detectUs(session) / 1000,
+    intervalMs: computeTxIntervalUs(session) / 1000,
+    detectMs: computeDetectionTimeUs(session) / 1000,
     localDiscriminator: localId,
     remoteDiscriminator: remoteId,
     remoteTimers: remote && {
@@ -79,7 +79,7 @@ export function viewOf(peer: PeerSession, portMismatch: string | null): BfdView 
     remoteDemand: remote?.demand ?? false,
     echo: echo && { intervalMs: echo.intervalUs / 1000, detectMs: echo.detectUs / 1000 },
     ...peer.history,
-    fault: peer.fault,
+    fault: peer.lastError,
     portMismatch,
     counters: peer.counters,
   }

@@ -1,71 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the BFD state machine (fsm.ts, timing.ts) for one peer on the fast path. Contains no protocol decisions. */
 import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
-import type { BfdEcho, BfdPeer, BfdReflex, BfdSession, ReflexId } from '../lib/bfd-reflex.ts'
-import { Fault } from '../lib/fault.ts'
-import { type ControlPacket, encode, withoutPoll } from './codec.ts'
-import { type BfdEvent, packetOf, step } from './fsm.ts'
-import type { BfdVariables } from './state.ts'
-import { detectUs, echoOf, intervalUs, maySpeak } from './timing.ts'
+import type { BfdEchoConfig, BfdFastPath, BfdFastPathPeer, BfdFastPathSession, FastPathId } from '../lib/bfd-reflex.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { type BfdControlPacket, clearPollAndFinalBits, encodeControlPacket } from './codec.ts'
+import { type BfdEvent, buildControlPacket, stepBfdSession } from './fsm.ts'
+import type { BfdStateVariables } from './state.ts'
+import { computeDetectionTimeUs, computeEchoTimers, computeTxIntervalUs, mayTransmit } from './timing.ts'
 
-type SessionOptions = Readonly<{
-  reflex: BfdReflex
-  socket: ReflexId
+type RunnerOptions = Readonly<{
+  fastPath: BfdFastPath
+  socket: FastPathId
   /** Remote endpoint of the session. Its `discriminator` is the session's `localId`. */
-  peer: BfdPeer
-  initial: BfdVariables
+  peer: BfdFastPathPeer
+  initial: BfdStateVariables
   /** Called when the echo function cannot be started. The session runs without it until it next comes Up. */
-  onNoEcho?(why: string): void
+  onEchoUnavailable?(why: string): void
 }>
 
-const NOTHING = new Uint8Array(0)
-const MOST_ID = 0xffff_ffff
-const FAREWELLS = 3
-const POLLS = 3
+const NO_BYTES = new Uint8Array(0)
+const MAX_DISCRIMINATOR = 0xffff_ffff
+const ADMIN_DOWN_REPEATS = 3
+const POLL_REPEATS = 3
 
 /** Returns a random, non-zero BFD discriminator that no other session uses (RFC 5880 §6.8.1). `random` is in [0, 1). */
-export function newDiscriminator(random: number, taken: ReadonlySet<number | undefined>): number {
-  let id = 1 + Math.floor(random * MOST_ID)
-  while (taken.has(id)) id = (id % MOST_ID) + 1
+export function allocateDiscriminator(random: number, inUse: ReadonlySet<number | undefined>): number {
+  let id = 1 + Math.floor(random * MAX_DISCRIMINATOR)
+  while (inUse.has(id)) id = (id % MAX_DISCRIMINATOR) + 1
   return id
 }
 
 /** Drives one BFD session: feeds events to the state machine and mirrors its state into the fast path. */
-export class LiveSession {
-  readonly #options: SessionOptions
-  #id: ReflexId
-  #session: BfdVariables
-  #sent: Uint8Array = NOTHING
+export class BfdSessionRunner {
+  readonly #options: RunnerOptions
+  #id: FastPathId
+  #session: BfdStateVariables
+  #lastSent: Uint8Array = NO_BYTES
   /** Most recent control packet received from the peer. */
-  #heard: Uint8Array = NOTHING
-  #echo: BfdEcho | null = null
+  #lastReceived: Uint8Array = NO_BYTES
+  #echo: BfdEchoConfig | null = null
   #awaitsFinal = false
 
   /**
-   * Opens the BFD session and starts transmitting. Throws an OperationalError with code `noAddress` if the peer's IP
+   * Opens the BFD session and starts transmitting. Throws an OperationalError with code `createInvalidAddressError` if the peer's IP
    * family differs from the socket's.
    */
-  constructor(options: SessionOptions) {
+  constructor(options: RunnerOptions) {
     this.#options = options
     this.#session = options.initial
-    this.#id = options.reflex.openSession(options.socket, options.peer)
-    this.#apply()
+    this.#id = options.fastPath.openSession(options.socket, options.peer)
+    this.#syncFastPath()
   }
 
   /** Session ID in the fast path. */
-  get id(): ReflexId {
+  get id(): FastPathId {
     return this.#id
   }
 
-  get session(): BfdVariables {
+  get session(): BfdStateVariables {
     return this.#session
   }
 
   /** Handles a control packet received for this session, given in both decoded and wire form. */
-  hear(packet: ControlPacket, bytes: Uint8Array): void {
-    this.#heard = bytes
+  receive(packet: BfdControlPacket, bytes: Uint8Array): void {
+    this.#lastReceived = bytes
     if (packet.final) this.#awaitsFinal = false
-    this.feed({ type: 'packet', packet })
+    this.dispatch({ type: 'packet', packet })
   }
 
   /**
@@ -77,8 +77,8 @@ export class LiveSession {
     if (this.#session.state !== 'Up') return false
     const hasAnswered = !this.#awaitsFinal
     this.#awaitsFinal = true
-    const packet = encode({ ...packetOf(this.#session), poll: true })
-    for (let sent = 0; sent < POLLS; sent++) this.#options.reflex.send(this.#id, packet)
+    const packet = encodeControlPacket({ ...buildControlPacket(this.#session), poll: true })
+    for (let sent = 0; sent < POLL_REPEATS; sent++) this.#options.fastPath.send(this.#id, packet)
     return hasAnswered
   }
 
@@ -86,78 +86,82 @@ export class LiveSession {
    * Reopens the session with a new minimum TTL or other socket settings, transparently to the peer. This changes `id`.
    * Throws an OperationalError on network errors, in which case the session continues unchanged.
    */
-  reopen(peer: BfdPeer): void {
-    const { reflex, socket } = this.#options
-    const id = reflex.openSession(socket, peer)
-    reflex.closeSession(this.#id)
+  reopen(peer: BfdFastPathPeer): void {
+    const { fastPath, socket } = this.#options
+    const id = fastPath.openSession(socket, peer)
+    fastPath.closeSession(this.#id)
     this.#id = id
     this.#echo = null
-    this.#sent = NOTHING // Forces immediate transmission of the packet.
-    this.#apply()
+    this.#lastSent = NO_BYTES // Forces immediate transmission of the packet.
+    this.#syncFastPath()
   }
 
   /** Returns the packet counters since the BFD session was last opened or reopened. */
   counters(): BfdSessionCounters {
-    return this.#options.reflex.sessionCounters(this.#id)
+    return this.#options.fastPath.sessionCounters(this.#id)
   }
 
   /**
    * Signals AdminDown, so that the peer does not detect a failure, and closes the session. The packet is sent three
    * times because it is not acknowledged.
    */
-  end(): void {
-    this.feed({ type: 'admin', enabled: false })
-    for (let told = 1; told < FAREWELLS && this.#sent.length > 0; told++) {
-      this.#options.reflex.send(this.#id, this.#sent)
+  shutdown(): void {
+    this.dispatch({ type: 'admin', enabled: false })
+    for (let sent = 1; sent < ADMIN_DOWN_REPEATS && this.#lastSent.length > 0; sent++) {
+      this.#options.fastPath.send(this.#id, this.#lastSent)
     }
     this.close()
   }
 
   close(): void {
-    this.#options.reflex.closeSession(this.#id)
+    this.#options.fastPath.closeSession(this.#id)
   }
 
   /** Applies an event to the BFD state machine and updates the fast path. Use `receive` for packets. */
-  feed(event: BfdEvent): void {
-    const [next, isPolled] = step(this.#session, event)
+  dispatch(event: BfdEvent): void {
+    const [next, isPolled] = stepBfdSession(this.#session, event)
     this.#session = next
-    if (isPolled) this.#options.reflex.send(this.#id, encode({ ...packetOf(next), poll: false, final: true }))
-    this.#apply()
+    if (isPolled)
+      this.#options.fastPath.send(
+        this.#id,
+        encodeControlPacket({ ...buildControlPacket(next), poll: false, final: true }),
+      )
+    this.#syncFastPath()
   }
 
   /**
    * Pushes the session state to the fast path, which sends the periodic packets. A changed packet is sent immediately,
    * as RFC 5880 §6.8.7 permits.
    */
-  #apply(): void {
-    const packet = maySpeak(this.#session) ? encode(packetOf(this.#session)) : NOTHING
-    const isNew = packet.length > 0 && Buffer.compare(packet, this.#sent) !== 0
-    this.#sent = packet
-    const state: BfdSession = {
+  #syncFastPath(): void {
+    const packet = mayTransmit(this.#session) ? encodeControlPacket(buildControlPacket(this.#session)) : NO_BYTES
+    const hasChanged = packet.length > 0 && Buffer.compare(packet, this.#lastSent) !== 0
+    this.#lastSent = packet
+    const state: BfdFastPathSession = {
       packet,
-      intervalUs: intervalUs(this.#session),
+      intervalUs: computeTxIntervalUs(this.#session),
       detectMult: this.#session.timers.detectMult,
-      detectUs: detectUs(this.#session),
-      expected: this.#expected(),
+      detectUs: computeDetectionTimeUs(this.#session),
+      expected: this.#getExpectedPacket(),
     }
-    this.#options.reflex.setSession(this.#id, state, isNew)
-    this.#applyEcho(echoOf(this.#session))
+    this.#options.fastPath.setSession(this.#id, state, hasChanged)
+    this.#syncEcho(computeEchoTimers(this.#session))
   }
 
   /**
    * Pushes the echo settings to the fast path only if they changed, because each update restarts the echo detection
    * timer.
    */
-  #applyEcho(echo: BfdEcho | null): void {
+  #syncEcho(echo: BfdEchoConfig | null): void {
     if (echo?.intervalUs === this.#echo?.intervalUs && echo?.detectUs === this.#echo?.detectUs) return
     this.#echo = echo
     try {
-      this.#options.reflex.setEcho(this.#id, echo)
-    } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      this.#options.fastPath.setEcho(this.#id, echo)
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
       this.#echo = null
-      this.#options.onNoEcho?.(thrown.message)
-      this.feed({ type: 'echoExpired', useless: true })
+      this.#options.onEchoUnavailable?.(error.message)
+      this.dispatch({ type: 'echoExpired', neverReturned: true })
     }
   }
 
@@ -165,9 +169,9 @@ export class LiveSession {
    * Returns the received packet that the fast path may absorb without reporting it. A repeated packet has no effect
    * only while both sides are Up. Every Poll needs a response, so the expected packet has the Poll bit cleared.
    */
-  #expected(): Uint8Array {
+  #getExpectedPacket(): Uint8Array {
     const { state, remoteState, remote } = this.#session
-    if (state !== 'Up' || remoteState !== 'Up' || remote === null) return NOTHING
-    return withoutPoll(this.#heard)
+    if (state !== 'Up' || remoteState !== 'Up' || remote === null) return NO_BYTES
+    return clearPollAndFinalBits(this.#lastReceived)
   }
 }

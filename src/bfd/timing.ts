@@ -2,11 +2,11 @@
 /**
  * Computes the transmit interval and detection time of a BFD session (RFC 5880 §6.8). All times are in microseconds.
  */
-import type { BfdEcho } from '../lib/bfd-reflex.ts'
-import type { BfdTimers, BfdVariables } from './state.ts'
+import type { BfdEchoConfig } from '../lib/bfd-reflex.ts'
+import type { BfdStateVariables, BfdTimers } from './state.ts'
 
 /** Minimum BFD transmit interval while a session is not Up, which keeps an absent peer cheap (RFC 5880 §6.8.3). */
-export const SLOW_US = 1_000_000
+export const SLOW_TX_INTERVAL_US = 1_000_000
 
 /**
  * Returns the timers to advertise in BFD control packets (RFC 5880 §6.8.3). The transmit interval is at least one
@@ -14,11 +14,11 @@ export const SLOW_US = 1_000_000
  * echo packets detect the peer's failure. Our transmit rate stays unchanged then, because the peer may depend on
  * control packets to detect our failure.
  */
-export function announcedTimers(session: BfdVariables): BfdTimers {
+export function getAdvertisedTimers(session: BfdStateVariables): BfdTimers {
   const { desiredMinTxUs, requiredMinRxUs, detectMult } = session.timers
   return {
-    desiredMinTxUs: session.state === 'Up' ? desiredMinTxUs : Math.max(SLOW_US, desiredMinTxUs),
-    requiredMinRxUs: echoOf(session) ? Math.max(SLOW_US, requiredMinRxUs) : requiredMinRxUs,
+    desiredMinTxUs: session.state === 'Up' ? desiredMinTxUs : Math.max(SLOW_TX_INTERVAL_US, desiredMinTxUs),
+    requiredMinRxUs: computeEchoTimers(session) ? Math.max(SLOW_TX_INTERVAL_US, requiredMinRxUs) : requiredMinRxUs,
     detectMult,
   }
 }
@@ -27,7 +27,7 @@ export function announcedTimers(session: BfdVariables): BfdTimers {
  * Returns whether the BFD session may send packets. A passive system sends nothing until it has received a packet from
  * the peer (RFC 5880 §6.1, §6.8.7).
  */
-export function maySpeak({ role, remoteId }: BfdVariables): boolean {
+export function mayTransmit({ role, remoteId }: BfdStateVariables): boolean {
   return !role.passive || remoteId !== 0
 }
 
@@ -35,20 +35,20 @@ export function maySpeak({ role, remoteId }: BfdVariables): boolean {
  * Returns the BFD transmit interval in microseconds before jitter: the larger of the local desired interval and the
  * peer's required interval (RFC 5880 §6.8.7). Returns 0 if no periodic packets are sent.
  */
-export function intervalUs(session: BfdVariables): number {
-  const { remote, earlier } = session
-  if (remote?.requiredMinRxUs === 0 || isDemanded(session) || !maySpeak(session)) return 0
-  const announced = announcedTimers(session).desiredMinTxUs
+export function computeTxIntervalUs(session: BfdStateVariables): number {
+  const { remote, previousTimers } = session
+  if (remote?.requiredMinRxUs === 0 || isRemoteDemandActive(session) || !mayTransmit(session)) return 0
+  const advertised = getAdvertisedTimers(session).desiredMinTxUs
   // RFC 5880 §6.8.3: slow down only after the peer has acknowledged the change.
-  const wanted = earlier ? Math.min(announced, earlier.desiredMinTxUs) : announced
-  return Math.max(wanted, remote?.requiredMinRxUs ?? 1)
+  const desired = previousTimers ? Math.min(advertised, previousTimers.desiredMinTxUs) : advertised
+  return Math.max(desired, remote?.requiredMinRxUs ?? 1)
 }
 
 /**
  * Returns whether the peer's Demand mode suppresses periodic packets, so that only Polls and responses to Polls are
  * sent (RFC 5880 §6.8.7).
  */
-function isDemanded({ state, remoteState, remote, polling }: BfdVariables): boolean {
+function isRemoteDemandActive({ state, remoteState, remote, polling }: BfdStateVariables): boolean {
   return remote?.demand === true && state === 'Up' && remoteState === 'Up' && !polling
 }
 
@@ -56,11 +56,11 @@ function isDemanded({ state, remoteState, remote, polling }: BfdVariables): bool
  * Returns the BFD detection time in microseconds: the peer's multiplier times the larger of its transmit interval and
  * the local required receive interval (RFC 5880 §6.8.4). Returns 0 if there is no deadline.
  */
-export function detectUs(session: BfdVariables): number {
-  const { state, remote, earlier } = session
+export function computeDetectionTimeUs(session: BfdStateVariables): number {
+  const { state, remote, previousTimers } = session
   if (!remote || state === 'AdminDown') return 0
   // RFC 5880 §6.8.3: expect a higher packet rate only after the peer has acknowledged the change.
-  const required = Math.max(announcedTimers(session).requiredMinRxUs, earlier?.requiredMinRxUs ?? 0)
+  const required = Math.max(getAdvertisedTimers(session).requiredMinRxUs, previousTimers?.requiredMinRxUs ?? 0)
   return remote.detectMult * Math.max(required, remote.desiredMinTxUs)
 }
 
@@ -69,9 +69,15 @@ export function detectUs(session: BfdVariables): number {
  * session is Up and the peer accepts it, and no faster than the peer allows (RFC 5880 §6.8.9). The local multiplier
  * sets the tolerated loss, which §6.8.5 leaves to the implementation.
  */
-export function echoOf({ state, remote, role, timers, echoUseless }: BfdVariables): BfdEcho | null {
-  const invited = remote?.requiredMinEchoRxUs ?? 0
-  if (state !== 'Up' || role.echoUs === 0 || invited === 0 || echoUseless) return null
-  const everyUs = Math.max(role.echoUs, invited)
-  return { intervalUs: everyUs, detectUs: timers.detectMult * everyUs }
+export function computeEchoTimers({
+  state,
+  remote,
+  role,
+  timers,
+  echoUnsupported,
+}: BfdStateVariables): BfdEchoConfig | null {
+  const remoteMinEchoRxUs = remote?.requiredMinEchoRxUs ?? 0
+  if (state !== 'Up' || role.echoUs === 0 || remoteMinEchoRxUs === 0 || echoUnsupported) return null
+  const echoIntervalUs = Math.max(role.echoUs, remoteMinEchoRxUs)
+  return { intervalUs: echoIntervalUs, detectUs: timers.detectMult * echoIntervalUs }
 }

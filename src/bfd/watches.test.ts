@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimBfdReflex } from '../../test/sim/bfd-reflex.ts'
-import { SimSeal } from '../../test/sim/bfd-seal.ts'
+import { SimBfdFastPath } from '../../test/sim/bfd-reflex.ts'
+import { SimBfdAuth } from '../../test/sim/bfd-seal.ts'
 import { SimClock } from '../../test/sim/clock.ts'
-import { PausingClock } from '../../test/sim/clock-pausing.ts'
+import { SuspendableClock } from '../../test/sim/clock-pausing.ts'
 import { SimNetwork } from '../../test/sim/network.ts'
 import { createLog } from '../lib/log.ts'
-import type { Datagrams, Network, SocketAddress } from '../lib/sockets.ts'
-import { decode, encode } from './codec.ts'
-import { sealOf, Watches, type WatchesOptions } from './watches.ts'
+import type { DatagramSocket, SocketAddress, SocketFactory } from '../lib/sockets.ts'
+import { decodeControlPacket, encodeControlPacket } from './codec.ts'
+import { BfdMeshSessions, deriveBfdAuthKeys, type MeshSessionsOptions } from './watches.ts'
 
 const PORT = 7947
 const KEY = Uint8Array.of(1, 2, 3)
 const A = '192.0.2.1'
 const B = '192.0.2.2'
 
-type Overrides = Partial<Pick<WatchesOptions, 'key' | 'intervalMs' | 'multiplier' | 'random'>>
+type Overrides = Partial<Pick<MeshSessionsOptions, 'key' | 'intervalMs' | 'multiplier' | 'random'>>
 
 /** Simulated memberlist metadata: the instance ID of the latest process at each address. */
-const starts = new Map<string, string>()
+const instanceIds = new Map<string, string>()
 
 /** Counter that gives every speaker instance a different random seed. */
 let seeds = 0
-function randomFrom(seed: number): () => number {
+function createRandom(seed: number): () => number {
   let state = seed
   return () => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
@@ -32,26 +32,30 @@ function randomFrom(seed: number): () => number {
 }
 
 /** The BFD mesh of one speaker on a simulated host. The speaker's name is its address. */
-class Speaker {
+class SimSpeaker {
   readonly reports: string[] = []
   readonly lines: string[] = []
-  readonly clock: PausingClock
-  readonly reflex: SimBfdReflex
-  readonly watches: Watches
+  readonly clock: SuspendableClock
+  readonly fastPath: SimBfdFastPath
+  readonly mesh: BfdMeshSessions
   /** Datagrams that the speaker has sent. They and its socket are exposed for replay attacks. */
-  readonly said: Uint8Array[] = []
-  socket: Datagrams | undefined
+  readonly sentDatagrams: Uint8Array[] = []
+  socket: DatagramSocket | undefined
 
-  constructor(world: World, address: string, overrides: Overrides = {}) {
-    this.clock = new PausingClock(world.clock)
-    const random = randomFrom(++seeds)
+  constructor(env: SimEnv, address: string, overrides: Overrides = {}) {
+    this.clock = new SuspendableClock(env.clock)
+    const random = createRandom(++seeds)
     const start = `start ${seeds}`
-    starts.set(address, start)
-    this.reflex = new SimBfdReflex({ clock: this.clock, network: this.#tapped(world.network.host(address)), random })
-    this.watches = new Watches({
-      reflex: this.reflex,
+    instanceIds.set(address, start)
+    this.fastPath = new SimBfdFastPath({
+      clock: this.clock,
+      network: this.#tapNetwork(env.network.addHost(address)),
+      random,
+    })
+    this.mesh = new BfdMeshSessions({
+      fastPath: this.fastPath,
       local: { address, port: PORT },
-      start,
+      instanceId: start,
       intervalMs: 100,
       multiplier: 4,
       key: KEY,
@@ -64,25 +68,25 @@ class Speaker {
     })
   }
 
-  watch(...addresses: readonly string[]): void {
-    const watched = addresses.map((address) => ({
+  setPeers(...addresses: readonly string[]): void {
+    const meshPeers = addresses.map((address) => ({
       name: address,
       address,
       port: PORT,
-      start: starts.get(address) ?? '',
+      start: instanceIds.get(address) ?? '',
     }))
-    this.watches.set(watched)
+    this.mesh.set(meshPeers)
   }
 
   isUp(name: string): boolean {
-    return this.watches.isUp(name)
+    return this.mesh.isUp(name)
   }
 
-  #tapped(network: Network): Pick<Network, 'bindDatagrams'> {
-    const bindDatagrams: Network['bindDatagrams'] = async (binding) => {
+  #tapNetwork(network: SocketFactory): Pick<SocketFactory, 'bindDatagrams'> {
+    const bindDatagrams: SocketFactory['bindDatagrams'] = async (binding) => {
       const socket = await network.bindDatagrams(binding)
       const send = (to: SocketAddress, bytes: Uint8Array) => {
-        this.said.push(bytes)
+        this.sentDatagrams.push(bytes)
         socket.send(to, bytes)
       }
       this.socket = { local: socket.local, send, close: () => socket.close() }
@@ -92,27 +96,27 @@ class Speaker {
   }
 }
 
-type World = Readonly<{ clock: SimClock; network: SimNetwork }>
-type Pair = World & Readonly<{ a: Speaker; b: Speaker }>
+type SimEnv = Readonly<{ clock: SimClock; network: SimNetwork }>
+type Pair = SimEnv & Readonly<{ a: SimSpeaker; b: SimSpeaker }>
 
-function newWorld(): World {
+function createSimEnv(): SimEnv {
   const clock = new SimClock()
   return { clock, network: new SimNetwork(clock) }
 }
 
 /** Starts two speakers with a BFD mesh session between them. */
-async function pair(ofA: Overrides = {}, ofB: Overrides = {}): Promise<Pair> {
-  const { clock, network } = newWorld()
-  const a = new Speaker({ clock, network }, A, ofA)
-  const b = new Speaker({ clock, network }, B, ofB)
-  a.watch(B)
-  b.watch(A)
+async function startPair(overridesA: Overrides = {}, overridesB: Overrides = {}): Promise<Pair> {
+  const { clock, network } = createSimEnv()
+  const a = new SimSpeaker({ clock, network }, A, overridesA)
+  const b = new SimSpeaker({ clock, network }, B, overridesB)
+  a.setPeers(B)
+  b.setPeers(A)
   await clock.advance(500)
   return { clock, network, a, b }
 }
 
 /** Kills a speaker's process and its host simultaneously. */
-function kill({ network }: World, speaker: Speaker, address: string): void {
+function kill({ network }: SimEnv, speaker: SimSpeaker, address: string): void {
   network.kill(address)
   speaker.clock.kill()
 }
@@ -121,40 +125,43 @@ function kill({ network }: World, speaker: Speaker, address: string): void {
  * Decodes the BFD packet in a simulated datagram, which has a TTL byte before the packet and an authentication tag
  * after it.
  */
-const packetIn = (datagram: Uint8Array) => {
-  const packet = decode(datagram.subarray(1))
+const decodeDatagram = (datagram: Uint8Array) => {
+  const packet = decodeControlPacket(datagram.subarray(1))
   assert.ok(!('malformed' in packet))
   return packet
 }
 
 test('BFD mesh session comes Up as soon as both speakers configure each other, and negotiates intervals', async () => {
-  const { clock, network } = newWorld()
-  const a = new Speaker({ clock, network }, A)
-  const b = new Speaker({ clock, network }, B)
-  a.watch(B)
+  const { clock, network } = createSimEnv()
+  const a = new SimSpeaker({ clock, network }, A)
+  const b = new SimSpeaker({ clock, network }, B)
+  a.setPeers(B)
   await clock.advance(5000)
   assert.deepEqual([a.isUp(B), a.reports], [false, []])
-  b.watch(A)
+  b.setPeers(A)
   await clock.advance(20)
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
   assert.deepEqual([a.reports, b.reports], [[`up ${B}`], [`up ${A}`]])
   const state = { name: B, state: 'Up', diag: 'none', intervalMs: 100, detectMs: 400 }
-  assert.deepEqual([...a.watches.states()], [state])
+  assert.deepEqual([...a.mesh.listStatuses()], [state])
 })
 
 test('BFD mesh reports nothing to JavaScript and repeats one packet in steady state', async () => {
-  const { clock, a, b } = await pair()
-  const [told, said] = [a.watches.counters().told, b.said.length]
+  const { clock, a, b } = await startPair()
+  const [reported, sent] = [a.mesh.counters().reported, b.sentDatagrams.length]
   await clock.advance(10_000)
-  assert.equal(a.watches.counters().told, told)
-  const packets = new Set(b.said.slice(said).map((bytes) => JSON.stringify(packetIn(bytes))))
+  assert.equal(a.mesh.counters().reported, reported)
+  const packets = new Set(b.sentDatagrams.slice(sent).map((bytes) => JSON.stringify(decodeDatagram(bytes))))
   assert.equal(packets.size, 1)
-  assert.ok(b.said.length - said >= 100 && b.said.length - said <= 134, `${b.said.length - said} packets in 10 s`)
-  assert.equal(packetIn(b.said.at(-1) ?? new Uint8Array()).poll, false)
+  assert.ok(
+    b.sentDatagrams.length - sent >= 100 && b.sentDatagrams.length - sent <= 134,
+    `${b.sentDatagrams.length - sent} packets in 10 s`,
+  )
+  assert.equal(decodeDatagram(b.sentDatagrams.at(-1) ?? new Uint8Array()).poll, false)
 })
 
 test('BFD mesh reports a crashed speaker as lost once, within the detection time', async () => {
-  const { clock, network, a, b } = await pair()
+  const { clock, network, a, b } = await startPair()
   kill({ clock, network }, b, B)
   const sinceMs = clock.monotonicMs()
   assert.ok(await clock.runUntil(() => !a.isUp(B), 1000))
@@ -165,12 +172,12 @@ test('BFD mesh reports a crashed speaker as lost once, within the detection time
 })
 
 test('BFD mesh does not report a speaker as lost if its session never came Up', async () => {
-  const { clock, network } = newWorld()
-  const a = new Speaker({ clock, network }, A)
-  const b = new Speaker({ clock, network }, B)
+  const { clock, network } = createSimEnv()
+  const a = new SimSpeaker({ clock, network }, A)
+  const b = new SimSpeaker({ clock, network }, B)
   network.setLoss(A, B, 1)
-  a.watch(B)
-  b.watch(A)
+  a.setPeers(B)
+  b.setPeers(A)
   await clock.advance(5000)
   kill({ clock, network }, b, B)
   await clock.advance(20_000)
@@ -178,55 +185,58 @@ test('BFD mesh does not report a speaker as lost if its session never came Up', 
 })
 
 test('BFD mesh ignores a restarted speaker until its instance ID is known, then reconnects without reporting a loss', async () => {
-  const { clock, network, a, b } = await pair()
+  const { clock, network, a, b } = await startPair()
   kill({ clock, network }, b, B)
-  const again = new Speaker({ clock, network }, B)
-  again.watch(A)
+  const restarted = new SimSpeaker({ clock, network }, B)
+  restarted.setPeers(A)
   await clock.advance(100)
-  assert.deepEqual([a.isUp(B), again.isUp(A)], [true, false])
-  a.watch(B)
+  assert.deepEqual([a.isUp(B), restarted.isUp(A)], [true, false])
+  a.setPeers(B)
   assert.equal(a.isUp(B), false)
   await clock.advance(20)
-  assert.deepEqual([a.isUp(B), again.isUp(A)], [true, true])
+  assert.deepEqual([a.isUp(B), restarted.isUp(A)], [true, true])
   await clock.advance(5000)
-  assert.deepEqual([a.reports, again.reports], [[`up ${B}`, `up ${B}`], [`up ${A}`]])
+  assert.deepEqual([a.reports, restarted.reports], [[`up ${B}`, `up ${B}`], [`up ${A}`]])
 })
 
 test('BFD mesh does not report a speaker as lost if it shuts down or removes the session', async () => {
   for (const end of ['close', 'set'] as const) {
-    const { clock, a, b } = await pair()
-    if (end === 'close') b.watches.close()
-    else b.watch()
-    b.watches.close()
+    const { clock, a, b } = await startPair()
+    if (end === 'close') b.mesh.close()
+    else b.setPeers()
+    b.mesh.close()
     await clock.advance(5000)
     assert.deepEqual([a.isUp(B), a.reports], [false, [`up ${B}`]], end)
   }
 })
 
 test('BFD mesh sends AdminDown three times on close', async () => {
-  const { b } = await pair()
-  const before = b.said.length
-  b.watches.close()
-  const farewells = b.said.slice(before).map((datagram) => packetIn(datagram).state)
-  assert.deepEqual(farewells, ['AdminDown', 'AdminDown', 'AdminDown'])
+  const { b } = await startPair()
+  const before = b.sentDatagrams.length
+  b.mesh.close()
+  const finalStates = b.sentDatagrams.slice(before).map((datagram) => decodeDatagram(datagram).state)
+  assert.deepEqual(finalStates, ['AdminDown', 'AdminDown', 'AdminDown'])
 })
 
 test('BFD mesh reports one-way packet loss only on the receiving side, and both sides recover afterwards', async () => {
-  const { clock, network, a, b } = await pair()
+  const { clock, network, a, b } = await startPair()
   network.setLoss(B, A, 1)
   await clock.advance(3000)
   assert.deepEqual([a.reports, b.reports], [[`up ${B}`, `lost ${B}`], [`up ${A}`]])
   assert.deepEqual([a.isUp(B), b.isUp(A)], [false, false])
-  const said = a.said.length + b.said.length
+  const sent = a.sentDatagrams.length + b.sentDatagrams.length
   await clock.advance(10_000)
-  assert.ok(a.said.length + b.said.length - said <= 2 * 14, 'each side must send at most once per second while not Up')
+  assert.ok(
+    a.sentDatagrams.length + b.sentDatagrams.length - sent <= 2 * 14,
+    'each side must send at most once per second while not Up',
+  )
   network.setLoss(B, A, 0)
   await clock.advance(1100)
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
 test('BFD mesh detects a network partition on both sides and recovers when it heals', async () => {
-  const { clock, network, a, b } = await pair()
+  const { clock, network, a, b } = await startPair()
   network.partition([A], [B])
   await clock.advance(405)
   assert.deepEqual(
@@ -242,9 +252,9 @@ test('BFD mesh detects a network partition on both sides and recovers when it he
 })
 
 test('BFD mesh negotiates the slower interval and derives the detection time from the remote multiplier', async () => {
-  const { clock, network, a, b } = await pair({}, { intervalMs: 300, multiplier: 2 })
+  const { clock, network, a, b } = await startPair({}, { intervalMs: 300, multiplier: 2 })
   assert.deepEqual(
-    [...a.watches.states(), ...b.watches.states()].map(({ intervalMs, detectMs }) => [intervalMs, detectMs]),
+    [...a.mesh.listStatuses(), ...b.mesh.listStatuses()].map(({ intervalMs, detectMs }) => [intervalMs, detectMs]),
     [
       [300, 600],
       [300, 1200],
@@ -258,16 +268,16 @@ test('BFD mesh negotiates the slower interval and derives the detection time fro
 })
 
 test('BFD mesh sessions survive an event loop that is blocked for one second', async () => {
-  const { clock, a, b } = await pair()
-  a.reflex.setBusy(true)
+  const { clock, a, b } = await startPair()
+  a.fastPath.setBusy(true)
   await clock.advance(1000)
-  a.reflex.setBusy(false)
+  a.fastPath.setBusy(false)
   await clock.advance(5000)
   assert.deepEqual([a.reports, b.reports], [[`up ${B}`], [`up ${A}`]])
 })
 
 test('BFD mesh reports a suspended speaker as lost, but that speaker reports no loss when it resumes', async () => {
-  const { clock, network, a, b } = await pair()
+  const { clock, network, a, b } = await startPair()
   b.clock.stop()
   network.suspend(B)
   await clock.advance(2000)
@@ -280,41 +290,41 @@ test('BFD mesh reports a suspended speaker as lost, but that speaker reports no 
 })
 
 test('BFD mesh keeps sessions with unchanged peers and replaces a session whose endpoint changes', async () => {
-  const { clock, a, b } = await pair()
-  const said = b.said.length
-  b.watch(A, '192.0.2.3')
-  b.watch(A, '192.0.2.3')
+  const { clock, a, b } = await startPair()
+  const sent = b.sentDatagrams.length
+  b.setPeers(A, '192.0.2.3')
+  b.setPeers(A, '192.0.2.3')
   await clock.advance(1)
-  assert.equal(b.said.length - said, 1, 'expected exactly one packet, to the new peer')
+  assert.equal(b.sentDatagrams.length - sent, 1, 'expected exactly one packet, to the new peer')
   assert.equal(b.isUp(A), true)
-  a.watches.set([{ name: B, address: B, port: PORT + 1, start: starts.get(B) ?? '' }])
+  a.mesh.set([{ name: B, address: B, port: PORT + 1, start: instanceIds.get(B) ?? '' }])
   assert.equal(a.isUp(B), false)
   assert.deepEqual(a.reports, [`up ${B}`])
 })
 
-const STRANGERS: [string, Overrides, Overrides][] = [
+const KEY_MISMATCH_CASES: [string, Overrides, Overrides][] = [
   ['a different gossip key', {}, { key: Uint8Array.of(9) }],
   ['no gossip key while the local speaker has one', {}, { key: null }],
 ]
-for (const [name, ofA, ofB] of STRANGERS) {
+for (const [name, overridesA, overridesB] of KEY_MISMATCH_CASES) {
   test(`BFD mesh rejects packets from a speaker with ${name}`, async () => {
-    const { clock, a, b } = await pair(ofA, ofB)
+    const { clock, a, b } = await startPair(overridesA, overridesB)
     await clock.advance(5000)
     assert.deepEqual([a.isUp(B), b.isUp(A), a.reports, b.reports], [false, false, [], []])
-    const { told, unproven } = a.watches.counters()
-    assert.ok(told === 0 && unproven > 0)
+    const { reported, unproven } = a.mesh.counters()
+    assert.ok(reported === 0 && unproven > 0)
   })
 }
 
 test('BFD mesh session comes Up between two speakers without a gossip key', async () => {
-  const { a, b } = await pair({ key: null }, { key: null })
+  const { a, b } = await startPair({ key: null }, { key: null })
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
 /** Sends each datagram to speaker A 100 times per second from the given socket, for `forMs` milliseconds. */
 async function flood(
-  { clock }: World,
-  socket: Datagrams,
+  { clock }: SimEnv,
+  socket: DatagramSocket,
   datagrams: readonly Uint8Array[],
   forMs: number,
 ): Promise<void> {
@@ -325,147 +335,148 @@ async function flood(
 }
 
 /** Recorded packets that an attacker replays to A with B's source address. */
-const REPLAYS: [string, (pair: Pair, earlier: Pair) => readonly Uint8Array[]][] = [
-  ['all packets from B to A', ({ b }) => b.said],
-  ['the first packet from B', ({ b }) => b.said.slice(0, 1)],
-  ['a steady-state packet from B', ({ b }) => b.said.slice(-1)],
-  ['all packets from an earlier process of B, including its AdminDown', (_, { b }) => b.said],
-  ['the packets that A itself sent', ({ a }) => a.said],
-  ['the packets of an earlier process of A', (_, { a }) => a.said],
+const REPLAYS: [string, (startPair: Pair, earlier: Pair) => readonly Uint8Array[]][] = [
+  ['all packets from B to A', ({ b }) => b.sentDatagrams],
+  ['the first packet from B', ({ b }) => b.sentDatagrams.slice(0, 1)],
+  ['a steady-state packet from B', ({ b }) => b.sentDatagrams.slice(-1)],
+  ['all packets from an earlier process of B, including its AdminDown', (_, { b }) => b.sentDatagrams],
+  ['the packets that A itself sent', ({ a }) => a.sentDatagrams],
+  ['the packets of an earlier process of A', (_, { a }) => a.sentDatagrams],
 ]
 for (const [name, pick] of REPLAYS) {
   test(`BFD mesh fast path drops a replay flood without a state change: ${name}`, async () => {
-    const earlier = await pair()
-    earlier.b.watches.close()
-    const all = await pair()
+    const earlier = await startPair()
+    earlier.b.mesh.close()
+    const all = await startPair()
     const datagrams = [...pick(all, earlier)]
     assert.ok(all.b.socket && datagrams.length > 0)
-    const { told } = all.a.watches.counters()
+    const { reported } = all.a.mesh.counters()
     await flood(all, all.b.socket, datagrams, 3000)
     assert.deepEqual([all.a.reports, all.b.reports], [[`up ${B}`], [`up ${A}`]])
-    assert.deepEqual([all.a.isUp(B), all.b.isUp(A), all.a.watches.counters().told], [true, true, told])
+    assert.deepEqual([all.a.isUp(B), all.b.isUp(A), all.a.mesh.counters().reported], [true, true, reported])
   })
 }
 
 /** Kills speaker B and returns a new socket bound to its address. */
-async function successorOf(world: World, b: Speaker): Promise<Datagrams> {
-  kill(world, b, B)
+async function killAndBindAddress(env: SimEnv, b: SimSpeaker): Promise<DatagramSocket> {
+  kill(env, b, B)
   const local = { address: B, port: PORT }
-  return await world.network.host(B).bindDatagrams({ local, onReceived: () => {}, onFault: () => {} })
+  return await env.network.addHost(B).bindDatagrams({ local, onReceived: () => {}, onError: () => {} })
 }
 
 test('BFD mesh detects a dead speaker although its packets are replayed', async () => {
-  const all = await pair()
-  const said = [...all.b.said]
-  const attacker = await successorOf(all, all.b)
-  await flood(all, attacker, said, 410)
+  const all = await startPair()
+  const sent = [...all.b.sentDatagrams]
+  const attacker = await killAndBindAddress(all, all.b)
+  await flood(all, attacker, sent, 410)
   assert.deepEqual(all.a.reports, [`up ${B}`, `lost ${B}`])
-  await flood(all, attacker, said, 5000)
+  await flood(all, attacker, sent, 5000)
   assert.deepEqual(all.a.reports, [`up ${B}`, `lost ${B}`])
 })
 
 test('BFD mesh does not bring a reopened session Up on replayed packets of the same remote process', async () => {
-  const all = await pair()
-  const said = [...all.b.said]
-  all.a.watch()
-  const attacker = await successorOf(all, all.b)
-  all.a.watch(B)
-  await flood(all, attacker, said, 3000)
+  const all = await startPair()
+  const sent = [...all.b.sentDatagrams]
+  all.a.setPeers()
+  const attacker = await killAndBindAddress(all, all.b)
+  all.a.setPeers(B)
+  await flood(all, attacker, sent, 3000)
   assert.deepEqual([all.a.isUp(B), all.a.reports], [false, [`up ${B}`]])
 })
 
 test('BFD mesh rejects packets that were addressed to a different speaker', async () => {
   const C = '192.0.2.3'
-  const all = await pair()
-  const c = new Speaker(all, C)
-  all.b.watch(A, C)
-  c.watch(B)
+  const all = await startPair()
+  const c = new SimSpeaker(all, C)
+  all.b.setPeers(A, C)
+  c.setPeers(B)
   await all.clock.advance(500)
   assert.ok(all.b.isUp(C) && all.b.socket)
-  const { told } = all.a.watches.counters()
-  await flood(all, all.b.socket, [...all.b.said], 1000)
-  assert.deepEqual([all.a.reports, all.a.watches.counters().told], [[`up ${B}`], told])
+  const { reported } = all.a.mesh.counters()
+  await flood(all, all.b.socket, [...all.b.sentDatagrams], 1000)
+  assert.deepEqual([all.a.reports, all.a.mesh.counters().reported], [[`up ${B}`], reported])
 })
 
 test('BFD mesh rejects forged packets with a missing or wrong authentication tag', async () => {
-  const { clock, a, b } = await pair()
-  const last = packetIn(b.said.at(-1) ?? new Uint8Array())
-  const forged = encode({ ...last, state: 'Down', diag: 'none' })
-  const seal = new SimSeal(sealOf(Uint8Array.of(9), starts.get(B) ?? '', starts.get(A) ?? ''))
-  const before = a.watches.counters().unproven
-  for (const bytes of [forged, seal.put(forged, 2 ** 50), forged.subarray(0, 12)]) {
+  const { clock, a, b } = await startPair()
+  const last = decodeDatagram(b.sentDatagrams.at(-1) ?? new Uint8Array())
+  const forged = encodeControlPacket({ ...last, state: 'Down', diag: 'none' })
+  const seal = new SimBfdAuth(deriveBfdAuthKeys(Uint8Array.of(9), instanceIds.get(B) ?? '', instanceIds.get(A) ?? ''))
+  const before = a.mesh.counters().unproven
+  for (const bytes of [forged, seal.sign(forged, 2 ** 50), forged.subarray(0, 12)]) {
     b.socket?.send({ address: A, port: PORT }, Uint8Array.of(255, ...bytes))
   }
   await clock.advance(5000)
   assert.deepEqual([a.reports, a.isUp(B)], [[`up ${B}`], true])
-  assert.equal(a.watches.counters().unproven - before, 3)
+  assert.equal(a.mesh.counters().unproven - before, 3)
 })
 
 test('BFD mesh completes the poll sequence despite packet loss', async () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const clock = new SimClock()
     const network = new SimNetwork(clock, { seed })
-    const a = new Speaker({ clock, network }, A)
-    const b = new Speaker({ clock, network }, B)
+    const a = new SimSpeaker({ clock, network }, A)
+    const b = new SimSpeaker({ clock, network }, B)
     network.setLoss('*', '*', 0.4)
-    a.watch(B)
-    b.watch(A)
+    a.setPeers(B)
+    b.setPeers(A)
     await clock.advance(10_000)
     network.setLoss('*', '*', 0)
     await clock.advance(3000)
     assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
-    for (const { said } of [a, b]) assert.equal(packetIn(said.at(-1) ?? new Uint8Array()).poll, false)
+    for (const { sentDatagrams: sent } of [a, b])
+      assert.equal(decodeDatagram(sent.at(-1) ?? new Uint8Array()).poll, false)
   }
 })
 
 test('BFD mesh does not mistake a UDP echo server for a speaker', async () => {
-  const { clock, network } = newWorld()
-  const a = new Speaker({ clock, network }, A)
-  const echo: Datagrams = await network.host(B).bindDatagrams({
+  const { clock, network } = createSimEnv()
+  const a = new SimSpeaker({ clock, network }, A)
+  const echo: DatagramSocket = await network.addHost(B).bindDatagrams({
     local: { address: B, port: PORT },
     onReceived: (bytes, from) => echo.send(from, bytes),
-    onFault: () => {},
+    onError: () => {},
   })
-  a.watch(B)
+  a.setPeers(B)
   await clock.advance(5000)
   assert.deepEqual([a.isUp(B), a.reports], [false, []])
-  assert.ok(a.watches.counters().unproven >= 4)
+  assert.ok(a.mesh.counters().unproven >= 4)
 })
 
 test('BFD mesh allocates unique non-zero discriminators even if the random source is constant', async () => {
-  const { clock, network } = newWorld()
-  for (const chance of [0, 1 - 2 ** -53]) {
-    const address = chance === 0 ? A : B
-    const one = new Speaker({ clock, network }, address, { random: () => chance, key: null })
-    one.watch('192.0.2.7', '192.0.2.8', '192.0.2.9')
+  const { clock, network } = createSimEnv()
+  for (const randomValue of [0, 1 - 2 ** -53]) {
+    const address = randomValue === 0 ? A : B
+    const speaker = new SimSpeaker({ clock, network }, address, { random: () => randomValue, key: null })
+    speaker.setPeers('192.0.2.7', '192.0.2.8', '192.0.2.9')
     await clock.advance(1)
-    const ids = one.said.map((datagram) => packetIn(datagram).myId)
+    const ids = speaker.sentDatagrams.map((datagram) => decodeDatagram(datagram).myId)
     assert.equal(new Set(ids).size, 3)
     assert.ok(!ids.includes(0))
-    one.watches.close()
+    speaker.mesh.close()
   }
 })
 
 test('BFD mesh skips a peer of the other IP family and logs that once', async () => {
-  const { clock, network } = newWorld()
-  const a = new Speaker({ clock, network }, A)
-  for (let times = 0; times < 3; times++) a.watch('2001:db8::2', B)
+  const { clock, network } = createSimEnv()
+  const a = new SimSpeaker({ clock, network }, A)
+  for (let times = 0; times < 3; times++) a.setPeers('2001:db8::2', B)
   assert.equal(a.isUp('2001:db8::2'), false)
   assert.equal(a.lines.filter((line) => line.includes('notWatched')).length, 1)
   assert.deepEqual(
-    [...a.watches.states()].map(({ name }) => name),
+    [...a.mesh.listStatuses()].map(({ name }) => name),
     [B],
   )
 })
 
 test('BFD mesh sends nothing after close, but its state and counters remain readable', async () => {
-  const { clock, a } = await pair()
-  a.watches.close()
-  a.watches.close()
-  a.watch(B)
-  const said = a.said.length
+  const { clock, a } = await startPair()
+  a.mesh.close()
+  a.mesh.close()
+  a.setPeers(B)
+  const sent = a.sentDatagrams.length
   await clock.advance(5000)
-  assert.equal(a.said.length, said)
-  assert.deepEqual([a.isUp(B), [...a.watches.states()]], [false, []])
-  assert.ok(a.watches.counters().sent > 0)
+  assert.equal(a.sentDatagrams.length, sent)
+  assert.deepEqual([a.isUp(B), [...a.mesh.listStatuses()]], [false, []])
+  assert.ok(a.mesh.counters().sent > 0)
 })

@@ -8,28 +8,28 @@
  * path also authenticates packets and rejects replays, so this file trusts them.
  */
 import { createHmac } from 'node:crypto'
-import type { BfdReflexCounters } from '../lib/bfd-counters.ts'
-import type { BfdArrival, BfdReflex, BfdSeal, ReflexId } from '../lib/bfd-reflex.ts'
-import { reasonOf } from '../lib/fault.ts'
+import type { BfdFastPathCounters } from '../lib/bfd-counters.ts'
+import type { BfdAuthKeys, BfdFastPath, BfdReceivedPacket, FastPathId } from '../lib/bfd-reflex.ts'
+import { getErrorMessage } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import { type BfdState, type Diag, decode } from './codec.ts'
-import { initialSession } from './fsm.ts'
-import { LiveSession, newDiscriminator } from './session.ts'
-import { detectUs, intervalUs } from './timing.ts'
+import { type BfdDiagnostic, type BfdState, decodeControlPacket } from './codec.ts'
+import { createInitialBfdState } from './fsm.ts'
+import { allocateDiscriminator, BfdSessionRunner } from './session.ts'
+import { computeDetectionTimeUs, computeTxIntervalUs } from './timing.ts'
 
 /**
  * Another speaker with which this one runs a BFD mesh session. `start` is the random instance ID of its process; a new
  * ID, as after a restart, creates a new session.
  */
-export type Watched = Readonly<{ name: string; address: string; port: number; start: string }>
+export type MeshPeer = Readonly<{ name: string; address: string; port: number; start: string }>
 
-export type WatchesOptions = Readonly<{
+export type MeshSessionsOptions = Readonly<{
   /** BFD fast path. The mesh owns it: it subscribes to its events and closes it. */
-  reflex: BfdReflex
+  fastPath: BfdFastPath
   local: SocketAddress
   /** Random instance ID of this process, which all mesh peers know. */
-  start: string
+  instanceId: string
   /** Desired interval between packets in milliseconds. The longer interval of the two sides applies. */
   intervalMs: number
   /** Number of intervals without a packet after which a session goes down (BFD Detect Mult). */
@@ -59,10 +59,10 @@ export type WatchesOptions = Readonly<{
   onPaused(pausedMs: number): void
 }>
 
-export type WatchState = Readonly<{
+export type MeshSessionStatus = Readonly<{
   name: string
   state: BfdState
-  diag: Diag
+  diag: BfdDiagnostic
   /** Current transmit interval in milliseconds, before jitter. */
   intervalMs: number
   /** Current detection time in milliseconds, or 0 while no packets are received from the speaker. */
@@ -71,55 +71,56 @@ export type WatchState = Readonly<{
 
 /** Minimum TTL that disables the TTL check, because speakers may be any number of hops apart. */
 const ANY_TTL = 0
-const SENT_TTL = 255
+const SEND_TTL = 255
 /** Domain separation label for deriving the BFD mesh authentication keys. */
-const PURPOSE = 'metallb-ts speaker watch 2'
+const KEY_DERIVATION_LABEL = 'metallb-ts speaker watch 2'
 const KEY_BYTES = 16
 
 /** Runs authenticated BFD sessions with other speakers and reports when a speaker becomes reachable or is lost. */
-export class Watches {
-  readonly #options: WatchesOptions
-  readonly #socket: ReflexId
+export class BfdMeshSessions {
+  readonly #options: MeshSessionsOptions
+  readonly #socket: FastPathId
   /** Mesh peers by node name. `runner` is null if the local socket cannot reach the peer's address. */
-  readonly #peers = new Map<string, Readonly<{ peer: Watched; live: LiveSession | null }>>()
-  readonly #names = new Map<ReflexId, string>()
+  readonly #peers = new Map<string, Readonly<{ peer: MeshPeer; runner: BfdSessionRunner | null }>>()
+  readonly #names = new Map<FastPathId, string>()
   #closed = false
 
   /**
    * Binds the BFD mesh socket. Throws an OperationalError on network errors, in which case the caller must close the
    * fast path.
    */
-  constructor(options: WatchesOptions) {
+  constructor(options: MeshSessionsOptions) {
     this.#options = options
-    this.#socket = options.reflex.openSocket(options.local, { ttl: SENT_TTL })
-    options.reflex.listen({
+    this.#socket = options.fastPath.openSocket(options.local, { ttl: SEND_TTL })
+    options.fastPath.listen({
       onPacket: (arrival) => this.#onPacket(arrival),
-      onSilence: (session) => this.#onSilence(session),
+      onDetectionTimeout: (session) => this.#onDetectTimeout(session),
       onPaused: (pausedMs) => options.onPaused(pausedMs),
     })
   }
 
   /** Sets the speakers with which BFD mesh sessions run. Sessions with unchanged peers are left alone. */
-  set(peers: readonly Watched[]): void {
+  set(peers: readonly MeshPeer[]): void {
     if (this.#closed) return
-    const wanted = new Map(peers.map((peer) => [peer.name, peer]))
+    const desired = new Map(peers.map((peer) => [peer.name, peer]))
     for (const [name, { peer }] of this.#peers) {
-      const now = wanted.get(name)
-      if (now?.address !== peer.address || now.port !== peer.port || now.start !== peer.start) this.#end(name)
+      const updated = desired.get(name)
+      if (updated?.address !== peer.address || updated.port !== peer.port || updated.start !== peer.start)
+        this.#closeSession(name)
     }
-    for (const peer of wanted.values()) {
-      if (!this.#peers.has(peer.name)) this.#peers.set(peer.name, { peer, live: this.#begin(peer) })
+    for (const peer of desired.values()) {
+      if (!this.#peers.has(peer.name)) this.#peers.set(peer.name, { peer, runner: this.#openSession(peer) })
     }
   }
 
   /** Returns whether the BFD session with the named speaker is Up, which implies a packet within the detection time. */
   isUp(name: string): boolean {
-    return this.stateOf(name) === 'Up'
+    return this.getState(name) === 'Up'
   }
 
   /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
-  stateOf(name: string): BfdState | undefined {
-    return this.#peers.get(name)?.live?.session.state
+  getState(name: string): BfdState | undefined {
+    return this.#peers.get(name)?.runner?.session.state
   }
 
   /**
@@ -128,21 +129,21 @@ export class Watches {
    * sent.
    */
   poll(name: string): boolean {
-    return this.#peers.get(name)?.live?.poll() ?? false
+    return this.#peers.get(name)?.runner?.poll() ?? false
   }
 
-  *states(): Iterable<WatchState> {
-    for (const [name, { live }] of this.#peers) {
-      if (!live) continue
-      const { session } = live
-      const [intervalMs, detectMs] = [intervalUs(session) / 1000, detectUs(session) / 1000]
+  *listStatuses(): Iterable<MeshSessionStatus> {
+    for (const [name, { runner }] of this.#peers) {
+      if (!runner) continue
+      const { session } = runner
+      const [intervalMs, detectMs] = [computeTxIntervalUs(session) / 1000, computeDetectionTimeUs(session) / 1000]
       yield { name, state: session.state, diag: session.diag, intervalMs, detectMs }
     }
   }
 
   /** Returns the fast path's packet counters since startup. They remain available after `close`. */
-  counters(): BfdReflexCounters {
-    return this.#options.reflex.counters()
+  counters(): BfdFastPathCounters {
+    return this.#options.fastPath.counters()
   }
 
   /**
@@ -152,57 +153,65 @@ export class Watches {
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    for (const name of this.#peers.keys()) this.#end(name)
-    this.#options.reflex.close()
+    for (const name of this.#peers.keys()) this.#closeSession(name)
+    this.#options.fastPath.close()
   }
 
-  #begin({ name, address, port, start }: Watched): LiveSession | null {
-    const { reflex, intervalMs, multiplier, log, key, random } = this.#options
+  #openSession({ name, address, port, start }: MeshPeer): BfdSessionRunner | null {
+    const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
     const intervalInUs = Math.round(intervalMs * 1000)
     const timers = { desiredMinTxUs: intervalInUs, requiredMinRxUs: intervalInUs, detectMult: multiplier }
-    const taken = new Set([...this.#peers.values()].map((other) => other.live?.session.localId))
-    const localId = newDiscriminator(random(), taken)
-    const seal = sealOf(key, this.#options.start, start)
+    const inUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
+    const localId = allocateDiscriminator(random(), inUse)
+    const seal = deriveBfdAuthKeys(key, this.#options.instanceId, start)
     // The source port is not checked, because the address and the authentication tag are sufficient.
-    const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, seal }
+    const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth: seal }
     try {
-      const live = new LiveSession({ reflex, socket: this.#socket, peer, initial: initialSession(localId, timers) })
-      this.#names.set(live.id, name)
-      return live
-    } catch (thrown) {
-      log.warn(`the speaker of node ${name} is not watched: ${reasonOf(thrown)}`, { event: 'notWatched', node: name })
+      const runner = new BfdSessionRunner({
+        fastPath,
+        socket: this.#socket,
+        peer,
+        initial: createInitialBfdState(localId, timers),
+      })
+      this.#names.set(runner.id, name)
+      return runner
+    } catch (error) {
+      log.warn(`the speaker of node ${name} is not watched: ${getErrorMessage(error)}`, {
+        event: 'notWatched',
+        node: name,
+      })
       return null
     }
   }
 
-  #end(name: string): void {
-    const live = this.#peers.get(name)?.live
+  #closeSession(name: string): void {
+    const runner = this.#peers.get(name)?.runner
     this.#peers.delete(name)
-    if (!live) return
-    this.#names.delete(live.id)
-    live.end()
+    if (!runner) return
+    this.#names.delete(runner.id)
+    runner.shutdown()
   }
 
-  #onPacket({ session, bytes }: BfdArrival): void {
-    const [name, live] = this.#watchOf(session)
-    const packet = decode(bytes)
-    if (!live || 'malformed' in packet) return
+  #onPacket({ session, bytes }: BfdReceivedPacket): void {
+    const [name, runner] = this.#findSession(session)
+    const packet = decodeControlPacket(bytes)
+    if (!runner || 'malformed' in packet) return
     const wasUp = this.isUp(name)
-    live.hear(packet, bytes)
+    runner.receive(packet, bytes)
     if (!wasUp && this.isUp(name)) this.#options.onUp(name)
     else if (wasUp && !this.isUp(name)) this.#options.onEnded?.(name)
   }
 
-  #onSilence(session: ReflexId): void {
-    const [name, live] = this.#watchOf(session)
+  #onDetectTimeout(session: FastPathId): void {
+    const [name, runner] = this.#findSession(session)
     const wasUp = this.isUp(name)
-    live?.feed({ type: 'detectExpired' })
+    runner?.dispatch({ type: 'detectExpired' })
     if (wasUp) this.#options.onLost(name)
   }
 
-  #watchOf(session: ReflexId | null): [string, LiveSession | null] {
+  #findSession(session: FastPathId | null): [string, BfdSessionRunner | null] {
     const name = session === null ? undefined : this.#names.get(session)
-    return [name ?? '', this.#peers.get(name ?? '')?.live ?? null]
+    return [name ?? '', this.#peers.get(name ?? '')?.runner ?? null]
   }
 }
 
@@ -214,11 +223,18 @@ export class Watches {
  * If `gossipKey` is null, memberlist traffic is unencrypted. The authentication tag then does not protect against an
  * eavesdropper, but still distinguishes a process from its predecessor.
  */
-export function sealOf(ringKey: Uint8Array | null, own: string, other: string): BfdSeal {
-  const keyOf = (from: string, to: string) =>
-    createHmac('sha256', ringKey ?? '')
-      .update(`${PURPOSE} ${from} ${to}`)
+export function deriveBfdAuthKeys(
+  gossipKey: Uint8Array | null,
+  localInstanceId: string,
+  remoteInstanceId: string,
+): BfdAuthKeys {
+  const deriveKey = (from: string, to: string) =>
+    createHmac('sha256', gossipKey ?? '')
+      .update(`${KEY_DERIVATION_LABEL} ${from} ${to}`)
       .digest()
       .subarray(0, KEY_BYTES)
-  return { sendKey: keyOf(own, other), receiveKey: keyOf(other, own) }
+  return {
+    sendKey: deriveKey(localInstanceId, remoteInstanceId),
+    receiveKey: deriveKey(remoteInstanceId, localInstanceId),
+  }
 }

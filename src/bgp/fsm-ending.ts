@@ -3,46 +3,52 @@
  * Implements teardown in the BGP state machine: closing a session, or one connection of a session that is still being
  * opened.
  */
-import { ERROR_CODES } from './codec/header.ts'
-import type { Notification } from './codec/message.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { NotificationMessage } from './codec/message.ts'
 import { CEASE } from './codec/notification.ts'
-import { notificationWords } from './codec/notification-words.ts'
-import { OPEN_SUBCODES } from './codec/open.ts'
+import { formatNotification } from './codec/notification-words.ts'
+import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
 import {
-  ceaseByAddress,
-  ceaseByBfd,
-  ceaseFor,
-  HOLD_EXPIRED,
+  BGP_MESSAGE_NAMES,
+  buildAddressLostNotification,
+  buildBfdDownNotification,
+  buildFsmErrorNotification,
+  buildStopNotification,
+  HOLD_TIMER_EXPIRED_CODE,
   isHardReset,
-  MESSAGE_NAMES,
-  unexpected,
 } from './fsm-notification.ts'
 import {
-  type Action,
-  arm,
-  armDial,
-  begin,
-  type Call,
-  close,
-  disarm,
-  notification,
-  type Session,
-  type Step,
-  type StopReason,
-  send,
+  armConnectRetry,
+  armTimer,
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmSession,
+  type BgpFsmStep,
+  type BgpStopReason,
+  buildNotification,
+  closeConnection,
+  disarmTimers,
+  sendMessage,
+  startConnecting,
 } from './fsm-state.ts'
-import { ownFeatures } from './negotiate.ts'
-import { afterRefusal, mayConcernCapabilities, mostPauseMs } from './offer.ts'
-import { BFD_RETURN_MS, connectRetryMs, idleHoldMs, OPEN_HOLD_MS, TIMERS } from './timing.ts'
+import { listLocalFeatures } from './negotiate.ts'
+import { advanceFallbackOnRejection, getMaxFallbackDelayMs, mayBeCapabilityRejection } from './offer.ts'
+import {
+  BFD_RECOVERY_TIMEOUT_MS,
+  BGP_TIMER_NAMES,
+  computeConnectRetryMs,
+  computeIdleHoldMs,
+  OPEN_TIMEOUT_MS,
+} from './timing.ts'
 
 /** Timers that stop when the connections close. The `stale` timer keeps running. */
-const OWN_TIMERS = TIMERS.filter((timer) => timer !== 'stale')
+const CONNECTION_TIMERS = BGP_TIMER_NAMES.filter((timer) => timer !== 'stale')
 
 /** Describes why and how a BGP session is closed. */
-export type Ending = Readonly<{
+export type CloseReason = Readonly<{
   why: string
   /** NOTIFICATION to send before closing, or null to send none. */
-  say: Notification | null
+  notification: NotificationMessage | null
   /** If true, unsent data is discarded. */
   abort?: boolean
   /** If true, the peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
@@ -54,24 +60,24 @@ export type Ending = Readonly<{
 /**
  * Closes all connections and moves the BGP session to Idle. The idle hold time backs off with each consecutive failure.
  */
-export function fall(session: Session, ending: Ending): Step {
+export function transitionToIdle(session: BgpFsmSession, closeReason: CloseReason): BgpFsmStep {
   const wasUp = session.state === 'Established'
   const attempts = wasUp ? 0 : session.attempts + 1
   const flaps = wasUp ? session.flaps + 1 : session.flaps
-  const [ended, actions] = end(session, ending)
-  const pauseMs = Math.min(idleHoldMs(attempts + flaps), mostPauseMs(session.offer, attempts))
-  return [{ ...ended, attempts, flaps }, [...actions, arm('idleHold', pauseMs)]]
+  const [ended, actions] = closeAllConnections(session, closeReason)
+  const backoffMs = Math.min(computeIdleHoldMs(attempts + flaps), getMaxFallbackDelayMs(session.fallback, attempts))
+  return [{ ...ended, attempts, flaps }, [...actions, armTimer('idleHold', backoffMs)]]
 }
 
 /** Closes the BGP session and keeps it in Idle until it is started again. */
-export function onStop(session: Session, reason: StopReason): Step {
-  const say = session.call === null ? null : ceaseFor(session, reason)
-  const why = reason.text === '' ? STOPPED[reason.kind] : `${STOPPED[reason.kind]}: ${reason.text}`
-  const [ended, actions] = end(session, { why, say, isFinal: true })
+export function onStop(session: BgpFsmSession, reason: BgpStopReason): BgpFsmStep {
+  const outgoing = session.primary === null ? null : buildStopNotification(session, reason)
+  const why = reason.text === '' ? STOP_MESSAGES[reason.kind] : `${STOP_MESSAGES[reason.kind]}: ${reason.text}`
+  const [ended, actions] = closeAllConnections(session, { why, notification: outgoing, isFinal: true })
   return [{ ...ended, enabled: false, attempts: 0, flaps: 0 }, actions]
 }
 
-const STOPPED: Readonly<Record<StopReason['kind'], string>> = {
+const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
   drain: 'drained by us',
   removed: 'the peer was removed from our configuration',
   reconfigured: 'our configuration of the peer has changed',
@@ -84,26 +90,31 @@ const STOPPED: Readonly<Record<StopReason['kind'], string>> = {
  * is control plane independent or has been Up again since the restart began.
  */
 export function onPeerDown(
-  session: Session,
+  session: BgpFsmSession,
   { why, independent }: Readonly<{ why: string; independent: boolean }>,
-): Step {
-  if (session.stale.length === 0) return lose(session, why)
-  const isBack = session.state === 'Established' && session.bfd === 'back'
-  if (!independent && !isBack) return onSilence(session, why)
-  const [lost, actions] = lose({ ...session, stale: [] }, why)
-  return [lost, [disarm('stale'), ...actions]]
+): BgpFsmStep {
+  if (session.stale.length === 0) return closeOnBfdDown(session, why)
+  const hasBfdRecovered = session.state === 'Established' && session.bfd === 'back'
+  if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, why)
+  const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, why)
+  return [lost, [disarmTimers('stale'), ...actions]]
 }
 
 /**
  * Closes the BGP session because this node lost the connection's local address. The next connection attempt uses
  * whichever address the node has by then.
  */
-export function onAddressLost(session: Session, address: string): Step {
-  return fall(session, { why: `this node no longer has the address ${address}`, say: ceaseByAddress(session) })
+export function onAddressLost(session: BgpFsmSession, address: string): BgpFsmStep {
+  return transitionToIdle(session, {
+    why: `this node no longer has the address ${address}`,
+    notification: buildAddressLostNotification(session),
+  })
 }
 
-function lose(session: Session, why: string): Step {
-  return session.call === null ? [session, []] : fall(session, { why, say: ceaseByBfd(session) })
+function closeOnBfdDown(session: BgpFsmSession, why: string): BgpFsmStep {
+  return session.primary === null
+    ? [session, []]
+    : transitionToIdle(session, { why, notification: buildBfdDownNotification(session) })
 }
 
 /**
@@ -111,69 +122,78 @@ function lose(session: Session, why: string): Step {
  * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
  * it, as usual.
  */
-function onSilence(session: Session, why: string): Step {
+function onBfdDownDuringRestart(session: BgpFsmSession, why: string): BgpFsmStep {
   if (session.state !== 'Established' || session.bfd !== 'unheard') return [session, []]
-  return [{ ...session, bfd: { silent: why } }, [arm('stale', BFD_RETURN_MS)]]
+  return [{ ...session, bfd: { silent: why } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
 }
 
 /**
  * Ends the peer's graceful restart after its End-of-RIB or when the stale timer expires. Closes the session if BFD is
  * still down.
  */
-export function restartOver(session: Session): Step {
-  const over: Session = { ...session, stale: [], bfd: 'unheard' }
-  return typeof session.bfd === 'object' ? lose(over, session.bfd.silent) : [over, []]
+export function finishPeerRestart(session: BgpFsmSession): BgpFsmStep {
+  const finished: BgpFsmSession = { ...session, stale: [], bfd: 'unheard' }
+  return typeof session.bfd === 'object' ? closeOnBfdDown(finished, session.bfd.silent) : [finished, []]
 }
 
-function end(session: Session, { why, say, abort = false, keepsRoutes = false, isFinal = false }: Ending): Step {
-  const { call, rival, dialling } = session
+function closeAllConnections(
+  session: BgpFsmSession,
+  { why, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
+): BgpFsmStep {
+  const { primary: connection, colliding, dialling } = session
   const wasUp = session.state === 'Established'
-  const stale = isFinal ? [] : wasUp ? (keepsRoutes ? staleFamilies(session) : []) : session.stale
+  const stale = isFinal ? [] : wasUp ? (keepsRoutes ? getRestartFamilies(session) : []) : session.stale
   const isNewlyStale = wasUp && stale.length > 0
-  const actions: Action[] = [
-    ...(call === null || say === null ? [] : [send(call, say)]),
-    ...(call === null ? [] : [close(call.id, abort)]),
-    ...(rival === null ? [] : [close(rival.id)]),
-    ...(dialling === null ? [] : [close(dialling)]),
-    disarm(...OWN_TIMERS),
-    ...(isNewlyStale ? [arm('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))] : []),
-    ...(stale.length === 0 && session.stale.length > 0 ? [disarm('stale')] : []),
+  const actions: BgpFsmAction[] = [
+    ...(connection === null || outgoing === null ? [] : [sendMessage(connection, outgoing)]),
+    ...(connection === null ? [] : [closeConnection(connection.id, abort)]),
+    ...(colliding === null ? [] : [closeConnection(colliding.id)]),
+    ...(dialling === null ? [] : [closeConnection(dialling)]),
+    disarmTimers(...CONNECTION_TIMERS),
+    ...(isNewlyStale ? [armTimer('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))] : []),
+    ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
     ...(wasUp ? [{ type: 'down', why } as const] : isFinal ? [] : [{ type: 'failed', why } as const]),
   ]
-  const none = { call: null, negotiated: null, rival: null, dialling: null } as const
+  const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
   // Reset the BFD state, because BFD has reported nothing about the next restart yet.
   const bfd = wasUp ? 'unheard' : session.bfd
-  return [{ ...session, ...none, state: 'Idle', stale, bfd }, actions]
+  return [{ ...session, ...cleared, state: 'Idle', stale, bfd }, actions]
 }
 
 /**
  * Returns the address families for which the peer supports graceful restart, whose routes become stale (RFC 4724 §4.2).
  */
-function staleFamilies({ negotiated }: Session): Session['stale'] {
+function getRestartFamilies({ negotiated }: BgpFsmSession): BgpFsmSession['stale'] {
   const restart = negotiated?.peerRestart
   return restart && restart.restartSeconds > 0 ? restart.families.map(({ family }) => family) : []
 }
 
 /** Handles a BGP connection that closed without a NOTIFICATION. */
-export function onClosed(session: Session, id: number, why: string): Step {
-  const { call, rival, state } = session
-  if (id === rival?.id) return [{ ...session, rival: null }, [disarm('rivalHold')]]
-  if (id !== call?.id) return [session, []]
+export function onClosed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
+  const { primary: connection, colliding, state } = session
+  if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('rivalHold')]]
+  if (id !== connection?.id) return [session, []]
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
-  if (state === 'OpenSent' && rival === null) return leaderLost(refused(session, null), why)
-  if (state !== 'Established') return leaderLost(session, why)
-  return rival === null ? fall(session, { why, say: null, keepsRoutes: true }) : replaced(session, rival, why)
+  if (state === 'OpenSent' && colliding === null)
+    return onPrimaryConnectionLost(recordOpenRejection(session, null), why)
+  if (state !== 'Established') return onPrimaryConnectionLost(session, why)
+  return colliding === null
+    ? transitionToIdle(session, { why, notification: null, keepsRoutes: true })
+    : replaceConnection(session, colliding, why)
 }
 
 /**
  * Replaces the established connection with a new one from a peer that has restarted (RFC 4724 §4.2). Nothing is sent on
  * the old connection.
  */
-export function replaced(session: Session, by: Call, why: string): Step {
-  const [fallen, actions] = fall({ ...session, rival: null }, { why, say: null, keepsRoutes: true })
-  const next: Session = { ...fallen, state: 'OpenSent', call: by }
-  return [next, [...actions, disarm('idleHold'), arm('hold', OPEN_HOLD_MS)]]
+export function replaceConnection(session: BgpFsmSession, replacement: BgpConnectionRef, why: string): BgpFsmStep {
+  const [idle, actions] = transitionToIdle(
+    { ...session, colliding: null },
+    { why, notification: null, keepsRoutes: true },
+  )
+  const next: BgpFsmSession = { ...idle, state: 'OpenSent', primary: replacement }
+  return [next, [...actions, disarmTimers('idleHold'), armTimer('hold', OPEN_TIMEOUT_MS)]]
 }
 
 /**
@@ -181,83 +201,98 @@ export function replaced(session: Session, by: Call, why: string): Step {
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
  * which may end at any moment.
  */
-export function leaderLost(session: Session, why: string, isElsewhere = false): Step {
-  const { call, rival, state } = session
-  const over = [...(call === null ? [] : [close(call.id)]), disarm('hold', 'keepalive', 'rivalHold')]
+export function onPrimaryConnectionLost(session: BgpFsmSession, why: string, hasOtherSession = false): BgpFsmStep {
+  const { primary: connection, colliding, state } = session
+  const teardown = [
+    ...(connection === null ? [] : [closeConnection(connection.id)]),
+    disarmTimers('hold', 'keepalive', 'rivalHold'),
+  ]
   const failed = { type: 'failed', why } as const
-  const bare: Session = { ...session, negotiated: null, call: null, rival: null }
-  if (rival !== null) {
-    return [{ ...bare, state: 'OpenSent', call: rival }, [...over, arm('hold', OPEN_HOLD_MS)]]
+  const disconnected: BgpFsmSession = { ...session, negotiated: null, primary: null, colliding: null }
+  if (colliding !== null) {
+    return [
+      { ...disconnected, state: 'OpenSent', primary: colliding },
+      [...teardown, armTimer('hold', OPEN_TIMEOUT_MS)],
+    ]
   }
-  if (session.dialling !== null) return [{ ...bare, state: 'Connect' }, [...over, failed, armDial(session)]]
+  if (session.dialling !== null)
+    return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, armConnectRetry(session)]]
   // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
-  if (state !== 'OpenSent' && !isElsewhere) return fall(session, { why, say: null })
-  const [waiting, actions] = toActive({ ...bare, attempts: session.attempts + 1 })
-  return [waiting, [...over, failed, ...actions]]
+  if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { why, notification: null })
+  const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
+  return [waiting, [...teardown, failed, ...actions]]
 }
 
 /** Moves the BGP session to Active, where it waits for the connect retry timer or an inbound connection. */
-export function toActive(session: Session): Step {
-  const { attempts, offer } = session
+export function transitionToActive(session: BgpFsmSession): BgpFsmStep {
+  const { attempts, fallback } = session
   const { passive, connectMs } = session.config
-  if (passive) return begin(session)
-  const waitMs = connectMs ?? Math.min(connectRetryMs(attempts, null), mostPauseMs(offer, attempts))
-  return [{ ...session, state: 'Active', dialling: null }, [arm('connectRetry', waitMs)]]
+  if (passive) return startConnecting(session)
+  const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts, null), getMaxFallbackDelayMs(fallback, attempts))
+  return [{ ...session, state: 'Active', dialling: null }, [armTimer('connectRetry', waitMs)]]
 }
 
 /** Closes the colliding connection, optionally after sending a NOTIFICATION. The primary connection is unaffected. */
-export function dropRival(session: Session, say: Notification | null): Step {
-  const { rival } = session
-  if (rival === null) return [session, []]
-  const word = say === null ? [] : [send(rival, say)]
-  return [{ ...session, rival: null }, [...word, close(rival.id), disarm('rivalHold')]]
+export function closeCollidingConnection(session: BgpFsmSession, outgoing: NotificationMessage | null): BgpFsmStep {
+  const { colliding } = session
+  if (colliding === null) return [session, []]
+  const sendActions = outgoing === null ? [] : [sendMessage(colliding, outgoing)]
+  return [{ ...session, colliding: null }, [...sendActions, closeConnection(colliding.id), disarmTimers('rivalHold')]]
 }
 
 /** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */
-export function onHoldExpired(session: Session): Step {
-  const say = notification(HOLD_EXPIRED, 0)
-  if (session.state === 'OpenSent') return fall(session, { why: `no OPEN within ${OPEN_HOLD_MS / 1000} s`, say })
+export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
+  const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
+  if (session.state === 'OpenSent')
+    return transitionToIdle(session, { why: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
-  if (holdMs === 0) return fall(session, { why: `no KEEPALIVE within ${OPEN_HOLD_MS / 1000} s`, say })
+  if (holdMs === 0)
+    return transitionToIdle(session, { why: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
   const why = `hold time expired: nothing was heard from the peer for ${holdMs / 1000} s`
-  return fall(session, { why, say, keepsRoutes: notificationRestart })
+  return transitionToIdle(session, { why, notification: outgoing, keepsRoutes: notificationRestart })
 }
 
 /**
  * Closes the BGP session with an FSM error because the received message is not allowed in the current state (RFC 6608).
  */
-export function onUnexpected(session: Session, type: Parameters<typeof unexpected>[1]): Step {
-  const why = `the peer sent ${MESSAGE_NAMES[type]} in state ${session.state}`
-  return fall(session, { why, say: unexpected(session.state, type) })
+export function onUnexpected(
+  session: BgpFsmSession,
+  type: Parameters<typeof buildFsmErrorNotification>[1],
+): BgpFsmStep {
+  const why = `the peer sent ${BGP_MESSAGE_NAMES[type]} in state ${session.state}`
+  return transitionToIdle(session, { why, notification: buildFsmErrorNotification(session.state, type) })
 }
 
 /**
  * Handles a NOTIFICATION received on the primary connection. It is never answered with another NOTIFICATION (RFC 4271
  * §6.4).
  */
-export function onNotification(session: Session, message: Notification): Step {
+export function onNotification(session: BgpFsmSession, message: NotificationMessage): BgpFsmStep {
   const { code, subcode } = message
-  const isAboutAs = code === ERROR_CODES.open && subcode === OPEN_SUBCODES.peerAs
-  const ours = isAboutAs
+  const isBadPeerAs = code === NOTIFICATION_ERROR_CODES.open && subcode === OPEN_ERROR_SUBCODES.peerAs
+  const localAsHint = isBadPeerAs
     ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
     : ''
-  const why = `the peer says: ${notificationWords(message)}${ours}`
+  const why = `the peer says: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
-  if (isOpening && code === CEASE.code && subcode === CEASE.collision) return leaderLost(session, why, true)
+  if (isOpening && code === CEASE.code && subcode === CEASE.collision)
+    return onPrimaryConnectionLost(session, why, true)
   // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
   // connect.
-  if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) return leaderLost(session, why)
-  if (isOpening && mayConcernCapabilities(message)) return fall(refused(session, message), { why, say: null })
+  if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
+    return onPrimaryConnectionLost(session, why)
+  if (isOpening && mayBeCapabilityRejection(message))
+    return transitionToIdle(recordOpenRejection(session, message), { why, notification: null })
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
-  return fall(session, { why, say: null, keepsRoutes })
+  return transitionToIdle(session, { why, notification: null, keepsRoutes })
 }
 
 /**
  * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
  * null.
  */
-function refused(session: Session, answer: Notification | null): Session {
-  const { config, offer, attempts, nowMs } = session
-  const attempt = { ours: ownFeatures(config), answer, attempts: attempts + 1, nowMs }
-  return { ...session, offer: afterRefusal(offer, attempt) }
+function recordOpenRejection(session: BgpFsmSession, response: NotificationMessage | null): BgpFsmSession {
+  const { config, fallback, attempts, nowMs } = session
+  const attempt = { localCapabilities: listLocalFeatures(config), response, attempts: attempts + 1, nowMs }
+  return { ...session, fallback: advanceFallbackOnRejection(fallback, attempt) }
 }

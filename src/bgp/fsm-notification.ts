@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the NOTIFICATION messages that the BGP state machine sends. */
-import { MESSAGE_TYPES } from './codec/header.ts'
-import type { Message, Notification } from './codec/message.ts'
-import { CEASE, LONGEST_TEXT_BYTES } from './codec/notification.ts'
-import { writeText } from './codec/text.ts'
-import { notification, type Session, type State, type StopReason } from './fsm-state.ts'
+import { BGP_MESSAGE_TYPES } from './codec/header.ts'
+import type { BgpMessage, NotificationMessage } from './codec/message.ts'
+import { CEASE, MAX_SHUTDOWN_COMMUNICATION_BYTES } from './codec/notification.ts'
+import { encodeLengthPrefixedText } from './codec/text.ts'
+import { type BgpFsmSession, type BgpState, type BgpStopReason, buildNotification } from './fsm-state.ts'
 
 /** NOTIFICATION error code for Hold Timer Expired (RFC 4271 §4.5). */
-export const HOLD_EXPIRED = 4
-const FSM_ERROR = 5
+export const HOLD_TIMER_EXPIRED_CODE = 4
+const FSM_ERROR_CODE = 5
 
 /**
  * FSM Error subcode for an unexpected message in each state (RFC 6608 §3). No messages arrive in states before
  * OpenSent.
  */
-const UNEXPECTED_IN: Readonly<Record<State, number>> = {
+const FSM_ERROR_SUBCODES: Readonly<Record<BgpState, number>> = {
   Idle: 0,
   Connect: 0,
   Active: 0,
@@ -22,7 +22,7 @@ const UNEXPECTED_IN: Readonly<Record<State, number>> = {
   OpenConfirm: 2,
   Established: 3,
 }
-export const MESSAGE_NAMES: Readonly<Record<Message['type'], string>> = {
+export const BGP_MESSAGE_NAMES: Readonly<Record<BgpMessage['type'], string>> = {
   open: 'OPEN',
   update: 'UPDATE',
   notification: 'NOTIFICATION',
@@ -34,24 +34,27 @@ export const MESSAGE_NAMES: Readonly<Record<Message['type'], string>> = {
  * Builds the FSM Error NOTIFICATION for a message that is unexpected in `state`. Its data is the message type (RFC
  * 6608).
  */
-export function unexpected(state: State, type: Message['type']): Notification {
-  return notification(FSM_ERROR, UNEXPECTED_IN[state], Uint8Array.of(MESSAGE_TYPES[type]))
+export function buildFsmErrorNotification(state: BgpState, type: BgpMessage['type']): NotificationMessage {
+  return buildNotification(FSM_ERROR_CODE, FSM_ERROR_SUBCODES[state], Uint8Array.of(BGP_MESSAGE_TYPES[type]))
 }
 
 /**
  * Builds the Cease NOTIFICATION for a BGP session that is stopped locally. Returns null for a graceful restart, where
  * none is sent.
  */
-export function ceaseFor(session: Session, { kind, text }: StopReason): Notification | null {
+export function buildStopNotification(
+  session: BgpFsmSession,
+  { kind, text }: BgpStopReason,
+): NotificationMessage | null {
   switch (kind) {
     case 'handover':
       return null
     case 'reconfigured': // The session returns soon, so the peer may keep our routes.
-      return notification(CEASE.code, CEASE.otherChange)
+      return buildNotification(CEASE.code, CEASE.otherChange)
     case 'removed':
-      return lasting(session, CEASE.deconfigured)
+      return buildHardCease(session, CEASE.deconfigured)
     case 'drain':
-      return lasting(session, CEASE.shutdown, text)
+      return buildHardCease(session, CEASE.shutdown, text)
   }
 }
 
@@ -59,31 +62,31 @@ export function ceaseFor(session: Session, { kind, text }: StopReason): Notifica
  * Builds the Cease/BFD Down NOTIFICATION (RFC 9384). It is wrapped in a Hard Reset if the peer supports that, because a
  * failed path must not stay in use.
  */
-export function ceaseByBfd(session: Session): Notification {
-  return lasting(session, CEASE.bfdDown)
+export function buildBfdDownNotification(session: BgpFsmSession): NotificationMessage {
+  return buildHardCease(session, CEASE.bfdDown)
 }
 
 /**
  * Builds the Cease NOTIFICATION for a lost local address. It is wrapped in a Hard Reset if the peer supports that,
  * because routes with that next hop must not stay in use.
  */
-export function ceaseByAddress(session: Session): Notification {
-  return lasting(session, CEASE.otherChange)
+export function buildAddressLostNotification(session: BgpFsmSession): NotificationMessage {
+  return buildHardCease(session, CEASE.otherChange)
 }
 
 /**
  * Builds a Cease NOTIFICATION after which the peer must not retain our routes. Wraps it in a Hard Reset if the
  * established session negotiated the N bit (RFC 8538 §3.1).
  */
-function lasting({ negotiated, state }: Session, subcode: number, text = ''): Notification {
+function buildHardCease({ negotiated, state }: BgpFsmSession, subcode: number, text = ''): NotificationMessage {
   if (state !== 'Established' || negotiated?.notificationRestart !== true) {
-    return { ...notification(CEASE.code, subcode), reason: text }
+    return { ...buildNotification(CEASE.code, subcode), reason: text }
   }
-  const inner = text === '' ? [] : writeText(text, LONGEST_TEXT_BYTES)
-  return notification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...inner))
+  const inner = text === '' ? [] : encodeLengthPrefixedText(text, MAX_SHUTDOWN_COMMUNICATION_BYTES)
+  return buildNotification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...inner))
 }
 
 /** Returns whether a NOTIFICATION is a Hard Reset (RFC 8538), after which no routes are retained. */
-export function isHardReset({ code, subcode }: Notification): boolean {
+export function isHardReset({ code, subcode }: NotificationMessage): boolean {
   return code === CEASE.code && subcode === CEASE.hardReset
 }

@@ -3,101 +3,138 @@
  * Implements connection setup in the BGP state machine, from the TCP handshake until both OPENs are accepted, including
  * collision detection (RFC 4271 §6.2, §6.8).
  */
-import { ERROR_CODES } from './codec/header.ts'
-import type { Message, Notification, Open } from './codec/message.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { BgpMessage, NotificationMessage, OpenMessage } from './codec/message.ts'
 import { CEASE } from './codec/notification.ts'
-import { dropRival, fall, leaderLost, onNotification, onUnexpected, replaced, toActive } from './fsm-ending.ts'
-import { unexpected } from './fsm-notification.ts'
 import {
-  type Action,
-  arm,
-  type Call,
-  close,
-  disarm,
-  notification,
-  type Session,
-  type Step,
-  send,
+  closeCollidingConnection,
+  onNotification,
+  onPrimaryConnectionLost,
+  onUnexpected,
+  replaceConnection,
+  transitionToActive,
+  transitionToIdle,
+} from './fsm-ending.ts'
+import { buildFsmErrorNotification } from './fsm-notification.ts'
+import {
+  armTimer,
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmSession,
+  type BgpFsmStep,
+  buildNotification,
+  closeConnection,
+  disarmTimers,
+  sendMessage,
   sendOpen,
 } from './fsm-state.ts'
-import { lacksOf, leftOutOf, type Negotiated, negotiate, ownOpen } from './negotiate.ts'
-import { afterShowing, afterSuccess, featuresOf, offerAt } from './offer.ts'
-import { OPEN_HOLD_MS, SETTLED_MS, STALE_ROUTES_MS, sendHoldMs } from './timing.ts'
+import {
+  buildLocalOpen,
+  listMissingFeatures,
+  listOmittedFeatures,
+  type NegotiatedSession,
+  negotiateOpen,
+} from './negotiate.ts'
+import { expireCapabilityFallback, recordFallbackSuccess, restorePeerCapabilities, toCapabilityNames } from './offer.ts'
+import { computeSendHoldMs, OPEN_TIMEOUT_MS, STABLE_SESSION_MS, STALE_ROUTES_TIMEOUT_MS } from './timing.ts'
 
-const KEEPALIVE: Message = { type: 'keepalive' }
+const KEEPALIVE: BgpMessage = { type: 'keepalive' }
 
 /** Handles a successful outbound TCP connection to the BGP peer. */
-export function onConnected(session: Session, id: number): Step {
+export function onConnected(session: BgpFsmSession, id: number): BgpFsmStep {
   // This connection attempt was abandoned earlier.
-  if (session.dialling !== id) return [session, [close(id)]]
-  const next: Session = { ...session, dialling: null }
-  if (session.rival !== null) return [next, [close(id)]]
-  const call: Call = { id, by: 'us' }
-  return session.state === 'Connect' ? opened(next, call, [disarm('connectRetry')]) : rivalOpened(next, call, [])
+  if (session.dialling !== id) return [session, [closeConnection(id)]]
+  const next: BgpFsmSession = { ...session, dialling: null }
+  if (session.colliding !== null) return [next, [closeConnection(id)]]
+  const connection: BgpConnectionRef = { id, initiator: 'us' }
+  return session.state === 'Connect'
+    ? openPrimaryConnection(next, connection, [disarmTimers('connectRetry')])
+    : openCollidingConnection(next, connection, [])
 }
 
 /** Handles a failed outbound TCP connection attempt to the BGP peer. */
-export function onConnectFailed(session: Session, id: number, why: string): Step {
+export function onConnectFailed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
   if (session.dialling !== id) return [session, []]
   // The inbound connection from the peer continues.
   if (session.state !== 'Connect') return [{ ...session, dialling: null }, []]
-  const [waiting, actions] = toActive({ ...session, dialling: null, attempts: session.attempts + 1 })
+  const [waiting, actions] = transitionToActive({ ...session, dialling: null, attempts: session.attempts + 1 })
   return [waiting, [{ type: 'failed', why }, ...actions]]
 }
 
 /** Handles an inbound TCP connection from the BGP peer by adopting or rejecting it. */
-export function onAccepted(session: Session): Step {
-  const { state, rival, nextId } = session
-  if (state === 'Idle') return [session, [refuse(CEASE.rejected)]] // RFC 4271 §8.2.2: Idle refuses all connections.
-  if (rival !== null) return [session, [refuse(CEASE.collision)]]
-  const call: Call = { id: nextId, by: 'peer' }
-  const next: Session = { ...session, nextId: nextId + 1 }
-  const adopt: Action = { type: 'adopt', id: nextId }
+export function onAccepted(session: BgpFsmSession): BgpFsmStep {
+  const { state, colliding, nextId } = session
+  if (state === 'Idle') return [session, [rejectConnection(CEASE.rejected)]] // RFC 4271 §8.2.2: Idle refuses all connections.
+  if (colliding !== null) return [session, [rejectConnection(CEASE.collision)]]
+  const connection: BgpConnectionRef = { id: nextId, initiator: 'peer' }
+  const next: BgpFsmSession = { ...session, nextId: nextId + 1 }
+  const adopt: BgpFsmAction = { type: 'adopt', id: nextId }
   // A pending outbound attempt continues. If it were abandoned here, the peer might abandon its connection at the same
   // time.
-  if (session.call === null) return opened(next, call, [adopt, disarm('connectRetry')])
+  if (session.primary === null) return openPrimaryConnection(next, connection, [adopt, disarmTimers('connectRetry')])
   // RFC 4271 §6.8: the collision is resolved when the peer's OPEN arrives.
-  return rivalOpened(next, call, [adopt])
+  return openCollidingConnection(next, connection, [adopt])
 }
 
 /** Sends our OPEN on the primary connection and enters OpenSent. */
-function opened(before: Session, call: Call, actions: readonly Action[]): Step {
-  const session = { ...before, offer: offerAt(before.offer, before.nowMs) }
-  return [{ ...session, state: 'OpenSent', call }, [...actions, sendOpen(session, call), arm('hold', OPEN_HOLD_MS)]]
+function openPrimaryConnection(
+  before: BgpFsmSession,
+  connection: BgpConnectionRef,
+  actions: readonly BgpFsmAction[],
+): BgpFsmStep {
+  const session = { ...before, fallback: expireCapabilityFallback(before.fallback, before.nowMs) }
+  return [
+    { ...session, state: 'OpenSent', primary: connection },
+    [...actions, sendOpen(session, connection), armTimer('hold', OPEN_TIMEOUT_MS)],
+  ]
 }
 
-function rivalOpened(session: Session, call: Call, actions: readonly Action[]): Step {
-  return [{ ...session, rival: call }, [...actions, sendOpen(session, call), arm('rivalHold', OPEN_HOLD_MS)]]
+function openCollidingConnection(
+  session: BgpFsmSession,
+  connection: BgpConnectionRef,
+  actions: readonly BgpFsmAction[],
+): BgpFsmStep {
+  return [
+    { ...session, colliding: connection },
+    [...actions, sendOpen(session, connection), armTimer('rivalHold', OPEN_TIMEOUT_MS)],
+  ]
 }
 
-function refuse(subcode: number): Action {
-  return { type: 'refuse', message: notification(CEASE.code, subcode) }
+function rejectConnection(subcode: number): BgpFsmAction {
+  return { type: 'refuse', message: buildNotification(CEASE.code, subcode) }
 }
 
 /** Handles a BGP message received on the primary connection before the session is Established. */
-export function onOpeningMessage(session: Session, call: Call, message: Message): Step {
+export function onOpeningMessage(
+  session: BgpFsmSession,
+  connection: BgpConnectionRef,
+  message: BgpMessage,
+): BgpFsmStep {
   if (message.type === 'notification') return onNotification(session, message)
-  if (session.state === 'OpenSent' && message.type === 'open') return onOpen(session, call, message)
-  if (session.state === 'OpenConfirm' && message.type === 'keepalive') return establish(session, call)
+  if (session.state === 'OpenSent' && message.type === 'open') return onOpen(session, connection, message)
+  if (session.state === 'OpenConfirm' && message.type === 'keepalive') return establish(session, connection)
   return onUnexpected(session, message.type)
 }
 
-function onOpen(session: Session, call: Call, open: Open): Step {
-  const outcome = negotiate(session.config, ownOpen(session.config, session), open)
-  if (!outcome.ok) {
-    return fall(session, { why: outcome.why, say: notification(ERROR_CODES.open, outcome.subcode, outcome.data) })
+function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: OpenMessage): BgpFsmStep {
+  const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), open)
+  if (!result.ok) {
+    return transitionToIdle(session, {
+      why: result.why,
+      notification: buildNotification(NOTIFICATION_ERROR_CODES.open, result.subcode, result.data),
+    })
   }
-  const { negotiated } = outcome
-  const again = offerAgain(session, negotiated)
-  if (again) return again
-  if (session.rival === null) return confirm(session, call, negotiated)
-  if (isWinner(session, { call, other: session.rival }, negotiated)) {
-    const [alone, actions] = dropRival(session, collision())
-    const [confirmed, more] = confirm(alone, call, negotiated)
-    return [confirmed, [...actions, ...more]]
+  const { negotiated } = result
+  const retry = retryWithMoreCapabilities(session, negotiated)
+  if (retry) return retry
+  if (session.colliding === null) return enterOpenConfirm(session, connection, negotiated)
+  if (winsCollision(session, { call: connection, other: session.colliding }, negotiated)) {
+    const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
+    const [confirmed, moreActions] = enterOpenConfirm(withoutCollision, connection, negotiated)
+    return [confirmed, [...actions, ...moreActions]]
   }
-  const [next, actions] = leaderLost(session, 'collision')
-  return [next, [send(call, collision()), ...actions]]
+  const [next, actions] = onPrimaryConnectionLost(session, 'collision')
+  return [next, [sendMessage(connection, buildCollisionNotification()), ...actions]]
 }
 
 /**
@@ -105,56 +142,85 @@ function onOpen(session: Session, call: Call, open: Open): Step {
  * capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the attempt can
  * continue.
  */
-function offerAgain(session: Session, negotiated: Negotiated): Step | null {
+function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: NegotiatedSession): BgpFsmStep | null {
   const { config } = session
-  const [leftOut, theirs] = [leftOutOf(config, negotiated.sent), featuresOf(negotiated.received.capabilities)]
-  const missed = lacksOf(config, negotiated).filter((one) => leftOut.includes(one) && theirs.includes(one))
-  const offer = afterShowing(session.offer, missed)
-  if (offer === null) return null
+  const [leftOut, peerFeatures] = [
+    listOmittedFeatures(config, negotiated.sent),
+    toCapabilityNames(negotiated.received.capabilities),
+  ]
+  const missed = listMissingFeatures(config, negotiated).filter(
+    (feature) => leftOut.includes(feature) && peerFeatures.includes(feature),
+  )
+  const fallback = restorePeerCapabilities(session.fallback, missed)
+  if (fallback === null) return null
   const why = `the peer supports ${missed.join(', ')}, which our OPEN had left out; the next OPEN offers more`
-  return fall({ ...session, offer, attempts: 1 }, { why, say: notification(CEASE.code, CEASE.otherChange) })
+  return transitionToIdle(
+    { ...session, fallback, attempts: 1 },
+    { why, notification: buildNotification(CEASE.code, CEASE.otherChange) },
+  )
 }
 
-function confirm(session: Session, call: Call, negotiated: Negotiated): Step {
+function enterOpenConfirm(
+  session: BgpFsmSession,
+  connection: BgpConnectionRef,
+  negotiated: NegotiatedSession,
+): BgpFsmStep {
   const { holdMs, keepaliveMs } = negotiated
   // RFC 4271 §4.2 runs no hold timer with hold time 0, but the confirming KEEPALIVE still needs a timeout.
   const timers =
     holdMs === 0
-      ? [disarm('keepalive'), arm('hold', OPEN_HOLD_MS)]
-      : [arm('hold', holdMs), arm('keepalive', keepaliveMs)]
-  return [{ ...session, state: 'OpenConfirm', call, negotiated }, [send(call, KEEPALIVE), ...timers]]
+      ? [disarmTimers('keepalive'), armTimer('hold', OPEN_TIMEOUT_MS)]
+      : [armTimer('hold', holdMs), armTimer('keepalive', keepaliveMs)]
+  return [
+    { ...session, state: 'OpenConfirm', primary: connection, negotiated },
+    [sendMessage(connection, KEEPALIVE), ...timers],
+  ]
 }
 
 /**
  * Handles a BGP message received on the colliding connection. An error there does not affect the primary connection.
  */
-export function onRivalMessage(session: Session, rival: Call, message: Message): Step {
-  if (message.type === 'notification') return dropRival(session, null)
-  if (message.type !== 'open') return dropRival(session, unexpected('OpenSent', message.type))
-  const outcome = negotiate(session.config, ownOpen(session.config, session), message)
-  if (!outcome.ok) return dropRival(session, notification(ERROR_CODES.open, outcome.subcode, outcome.data))
-  const { negotiated } = outcome
-  if (session.state === 'Established') return onSecondSession(session, rival, negotiated)
-  const again = offerAgain(session, negotiated)
-  if (again) return again
-  const { call } = session
-  if (call === null || !isWinner(session, { call: rival, other: call }, negotiated)) {
-    return dropRival(session, collision())
+export function onCollidingMessage(
+  session: BgpFsmSession,
+  colliding: BgpConnectionRef,
+  message: BgpMessage,
+): BgpFsmStep {
+  if (message.type === 'notification') return closeCollidingConnection(session, null)
+  if (message.type !== 'open')
+    return closeCollidingConnection(session, buildFsmErrorNotification('OpenSent', message.type))
+  const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), message)
+  if (!result.ok)
+    return closeCollidingConnection(
+      session,
+      buildNotification(NOTIFICATION_ERROR_CODES.open, result.subcode, result.data),
+    )
+  const { negotiated } = result
+  if (session.state === 'Established') return onOpenWhileEstablished(session, colliding, negotiated)
+  const retry = retryWithMoreCapabilities(session, negotiated)
+  if (retry) return retry
+  const { primary: connection } = session
+  if (connection === null || !winsCollision(session, { call: colliding, other: connection }, negotiated)) {
+    return closeCollidingConnection(session, buildCollisionNotification())
   }
-  const [next, actions] = leaderLost(session, 'collision')
-  const [confirmed, more] = confirm(next, rival, negotiated)
-  return [confirmed, [send(call, collision()), ...actions, ...more]]
+  const [next, actions] = onPrimaryConnectionLost(session, 'collision')
+  const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
+  return [confirmed, [sendMessage(connection, buildCollisionNotification()), ...actions, ...moreActions]]
 }
 
 /**
  * Handles an OPEN on a second connection while Established. The existing session is kept (RFC 4271 §6.8) unless the
  * OPEN signals a restart (RFC 4724 §4.2).
  */
-function onSecondSession(session: Session, rival: Call, negotiated: Negotiated): Step {
-  if (negotiated.peerRestart?.restarting !== true) return dropRival(session, collision())
-  const [next, actions] = replaced(session, rival, 'the peer has restarted')
-  const [confirmed, more] = confirm(next, rival, negotiated)
-  return [confirmed, [...actions, ...more]]
+function onOpenWhileEstablished(
+  session: BgpFsmSession,
+  colliding: BgpConnectionRef,
+  negotiated: NegotiatedSession,
+): BgpFsmStep {
+  if (negotiated.peerRestart?.restarting !== true)
+    return closeCollidingConnection(session, buildCollisionNotification())
+  const [next, actions] = replaceConnection(session, colliding, 'the peer has restarted')
+  const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
+  return [confirmed, [...actions, ...moreActions]]
 }
 
 /**
@@ -163,38 +229,38 @@ function onSecondSession(session: Session, rival: Call, negotiated: Negotiated):
  * because it carries the peer's router ID. Waiting for confirmation could let one connection become Established while
  * the peer chooses the other.
  */
-function isWinner(
-  { config }: Session,
-  { call, other }: Readonly<{ call: Call; other: Call }>,
-  { peerRouterId, peerAsn }: Negotiated,
+function winsCollision(
+  { config }: BgpFsmSession,
+  { call: connection, other }: Readonly<{ call: BgpConnectionRef; other: BgpConnectionRef }>,
+  { peerRouterId, peerAsn }: NegotiatedSession,
 ): boolean {
   // A speaker that opens a second connection has abandoned its first.
-  if (call.by === other.by) return call.id > other.id
+  if (connection.initiator === other.initiator) return connection.id > other.id
   const isHigher = config.routerId === peerRouterId ? config.localAsn > peerAsn : config.routerId > peerRouterId
-  return call.by === (isHigher ? 'us' : 'peer')
+  return connection.initiator === (isHigher ? 'us' : 'peer')
 }
 
-function collision(): Notification {
-  return notification(CEASE.code, CEASE.collision)
+function buildCollisionNotification(): NotificationMessage {
+  return buildNotification(CEASE.code, CEASE.collision)
 }
 
-function establish(session: Session, call: Call): Step {
+function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsmStep {
   const { negotiated, dialling } = session
   if (negotiated === null) return [session, []]
-  const [alone, actions] = dropRival(session, collision())
-  const stale = stillStale(session, negotiated)
-  const offer = afterSuccess(session.offer, session.nowMs)
-  const fresh = { dialling: null, restarting: false, attempts: 0, stale, offer } as const
+  const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
+  const stale = filterPreservedFamilies(session, negotiated)
+  const fallback = recordFallbackSuccess(session.fallback, session.nowMs)
+  const fresh = { dialling: null, restarting: false, attempts: 0, stale, fallback } as const
   return [
-    { ...alone, ...fresh, state: 'Established', call },
+    { ...withoutCollision, ...fresh, state: 'Established', primary: connection },
     [
       ...actions,
-      ...(dialling === null ? [] : [close(dialling)]),
-      negotiated.holdMs === 0 ? disarm('hold') : arm('hold', negotiated.holdMs),
-      arm('sendHold', sendHoldMs(negotiated.holdMs)),
-      arm('settled', SETTLED_MS),
-      ...(stale.length > 0 ? [arm('stale', STALE_ROUTES_MS)] : []),
-      ...(stale.length === 0 && session.stale.length > 0 ? [disarm('stale')] : []),
+      ...(dialling === null ? [] : [closeConnection(dialling)]),
+      negotiated.holdMs === 0 ? disarmTimers('hold') : armTimer('hold', negotiated.holdMs),
+      armTimer('sendHold', computeSendHoldMs(negotiated.holdMs)),
+      armTimer('settled', STABLE_SESSION_MS),
+      ...(stale.length > 0 ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []),
+      ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
       { type: 'established', negotiated },
     ],
   ]
@@ -204,7 +270,7 @@ function establish(session: Session, call: Call): Step {
  * Returns the stale families for which the peer preserved forwarding state. Only their routes stay in use (RFC 4724
  * §4.2).
  */
-function stillStale({ stale }: Session, { peerRestart }: Negotiated): Session['stale'] {
-  const preserved = peerRestart?.families.filter((one) => one.preserved).map(({ family }) => family) ?? []
+function filterPreservedFamilies({ stale }: BgpFsmSession, { peerRestart }: NegotiatedSession): BgpFsmSession['stale'] {
+  const preserved = peerRestart?.families.filter((entry) => entry.preserved).map(({ family }) => family) ?? []
   return stale.filter((family) => preserved.includes(family))
 }

@@ -5,15 +5,21 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { randomOf } from '../../test/fuzz/mutations.ts'
-import type { Message, Open } from './codec/message.ts'
-import { type Action, type Event, initialSession, type Session, step } from './fsm.ts'
-import { type Config, ownOpen } from './negotiate.ts'
-import { FULL_OFFER } from './offer.ts'
-import type { TimerName } from './timing.ts'
+import { createSeededRandom } from '../../test/fuzz/mutations.ts'
+import type { BgpMessage, OpenMessage } from './codec/message.ts'
+import {
+  type BgpFsmAction,
+  type BgpFsmEvent,
+  type BgpFsmSession,
+  createInitialBgpSession,
+  stepBgpSession,
+} from './fsm.ts'
+import { type BgpSessionConfig, buildLocalOpen } from './negotiate.ts'
+import { NO_CAPABILITY_FALLBACK } from './offer.ts'
+import type { BgpTimerName } from './timing.ts'
 
-const NOTHING = new Uint8Array(0)
-const config: Config = {
+const NO_BYTES = new Uint8Array(0)
+const config: BgpSessionConfig = {
   localAsn: 64_500,
   remoteAs: 64_501,
   routerId: 2,
@@ -27,36 +33,36 @@ const config: Config = {
   hostname: 'node1',
 }
 
-const open = (fields: Partial<Config>, restarting: boolean): Open =>
-  ownOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, offer: FULL_OFFER })
-const notified = (code: number, subcode: number): Message => ({
+const makeOpen = (fields: Partial<BgpSessionConfig>, restarting: boolean): OpenMessage =>
+  buildLocalOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, fallback: NO_CAPABILITY_FALLBACK })
+const makeNotification = (code: number, subcode: number): BgpMessage => ({
   type: 'notification',
   code,
   subcode,
-  data: NOTHING,
+  data: NO_BYTES,
   reason: '',
 })
 /** Messages to pick from, weighted towards those that advance the state so that every state is reached. */
-const MESSAGES: readonly Message[] = [
-  ...Array.from({ length: 6 }, (_, at) => open({ routerId: 1 + (at % 3) }, at > 3)),
-  open({ holdMs: 0 }, false),
-  open({ localAsn: 1 }, false),
+const MESSAGES: readonly BgpMessage[] = [
+  ...Array.from({ length: 6 }, (_, at) => makeOpen({ routerId: 1 + (at % 3) }, at > 3)),
+  makeOpen({ holdMs: 0 }, false),
+  makeOpen({ localAsn: 1 }, false),
   ...Array.from({ length: 8 }, () => ({ type: 'keepalive' }) as const),
-  { type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: 'ipv4', flaw: null },
+  { type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: 'ipv4', updateError: null },
   { type: 'routeRefresh', afi: 1, safi: 1, family: 'ipv4', subtype: 0 },
-  notified(6, 7),
-  notified(6, 9),
-  notified(2, 4),
+  makeNotification(6, 7),
+  makeNotification(6, 9),
+  makeNotification(2, 4),
 ]
 
 /** Model of a session's environment: its open connections, pending dials and running timers. */
-class Around {
+class FsmEnvironment {
   readonly open = new Set<number>()
   readonly dials = new Set<number>()
-  readonly armed = new Set<TimerName>()
+  readonly armed = new Set<BgpTimerName>()
   isUp = false
 
-  carryOut(action: Action): void {
+  execute(action: BgpFsmAction): void {
     switch (action.type) {
       case 'connect':
         assert.equal(this.dials.size, 0, 'at most one dial may be pending')
@@ -96,72 +102,78 @@ class Around {
 }
 
 /** Generates a random event that is possible in the current environment. */
-function anything(around: Around, random: () => number): Event {
-  const { open: ids, dials, armed } = around
-  const one = <Item>(items: readonly Item[]): Item => {
+function generateEvent(env: FsmEnvironment, random: () => number): BgpFsmEvent {
+  const { open: ids, dials, armed } = env
+  const pick = <Item>(items: readonly Item[]): Item => {
     const item = items[Math.floor(random() * items.length)]
     assert.ok(item !== undefined)
     return item
   }
-  const events: (() => Event | null)[] = [
+  const events: (() => BgpFsmEvent | null)[] = [
     () => ({ type: 'start' }),
     () =>
-      random() < 0.2 ? { type: 'stop', reason: { kind: one(['drain', 'handover', 'removed']), text: 'x' } } : null,
+      random() < 0.2 ? { type: 'stop', reason: { kind: pick(['drain', 'handover', 'removed']), text: 'x' } } : null,
     () => (random() < 0.2 ? { type: 'peerDown', why: 'BFD', independent: random() < 0.3 } : null),
     () => (random() < 0.2 ? { type: 'peerUp' } : null),
     () => {
-      const intervals = { keepaliveMs: one([null, 1000, 60_000]), connectMs: one([null, 1000, 20_000]) }
+      const intervals = { keepaliveMs: pick([null, 1000, 60_000]), connectMs: pick([null, 1000, 20_000]) }
       return random() < 0.2 ? { type: 'configure', intervals } : null
     },
     () => ({ type: 'accepted' }),
-    () => (dials.size > 0 ? { type: 'connected', id: one([...dials]) } : null),
-    () => (dials.size > 0 ? { type: 'connectFailed', id: one([...dials]), why: 'x' } : null),
-    () => (ids.size > 0 && random() < 0.3 ? { type: 'closed', id: one([...ids]), why: 'x' } : null),
+    () => (dials.size > 0 ? { type: 'connected', id: pick([...dials]) } : null),
+    () => (dials.size > 0 ? { type: 'connectFailed', id: pick([...dials]), why: 'x' } : null),
+    () => (ids.size > 0 && random() < 0.3 ? { type: 'closed', id: pick([...ids]), why: 'x' } : null),
     ...Array.from({ length: 5 }, () => () => {
-      return ids.size > 0 ? ({ type: 'message', id: one([...ids]), message: one(MESSAGES) } as const) : null
+      return ids.size > 0 ? ({ type: 'message', id: pick([...ids]), message: pick(MESSAGES) } as const) : null
     }),
     () => {
-      const malformed = { code: 1, subcode: 1, data: NOTHING, why: 'x' }
-      return ids.size > 0 && random() < 0.3 ? { type: 'malformed', id: one([...ids]), malformed } : null
+      const malformed = { code: 1, subcode: 1, data: NO_BYTES, why: 'x' }
+      return ids.size > 0 && random() < 0.3 ? { type: 'malformed', id: pick([...ids]), malformed } : null
     },
-    () => (armed.size > 0 ? { type: 'expired', timer: one([...armed]) } : null),
+    () => (armed.size > 0 ? { type: 'expired', timer: pick([...armed]) } : null),
     () => ({ type: 'sent' }),
   ]
-  return one(events)() ?? anything(around, random)
+  return pick(events)() ?? generateEvent(env, random)
 }
 
 /** Updates the environment for an event before the state machine receives it. */
-function happen(around: Around, event: Event): void {
-  if (event.type === 'connected' || event.type === 'connectFailed') around.dials.delete(event.id)
-  if (event.type === 'connected') around.open.add(event.id)
-  if (event.type === 'closed') around.open.delete(event.id)
-  if (event.type === 'expired') around.armed.delete(event.timer)
+function applyEventToEnvironment(env: FsmEnvironment, event: BgpFsmEvent): void {
+  if (event.type === 'connected' || event.type === 'connectFailed') env.dials.delete(event.id)
+  if (event.type === 'connected') env.open.add(event.id)
+  if (event.type === 'closed') env.open.delete(event.id)
+  if (event.type === 'expired') env.armed.delete(event.timer)
 }
 
-function check(session: Session, around: Around): void {
-  const { state, call, rival, dialling, negotiated, enabled } = session
-  const known = [call, rival].flatMap((one) => (one === null ? [] : [one.id]))
-  assert.deepEqual(around.open, new Set(known), 'the state machine must track exactly the open connections')
-  assert.deepEqual([...around.dials], dialling === null ? [] : [dialling])
-  assert.equal(around.isUp, state === 'Established')
-  assert.equal(call !== null, ['OpenSent', 'OpenConfirm', 'Established'].includes(state))
+function assertInvariants(session: BgpFsmSession, env: FsmEnvironment): void {
+  const { state, primary, colliding, dialling, negotiated, enabled } = session
+  const known = [primary, colliding].flatMap((one) => (one === null ? [] : [one.id]))
+  assert.deepEqual(env.open, new Set(known), 'the state machine must track exactly the open connections')
+  assert.deepEqual([...env.dials], dialling === null ? [] : [dialling])
+  assert.equal(env.isUp, state === 'Established')
+  assert.equal(primary !== null, ['OpenSent', 'OpenConfirm', 'Established'].includes(state))
   assert.equal(negotiated !== null, ['OpenConfirm', 'Established'].includes(state))
-  if (rival !== null) assert.notEqual(call, null)
+  if (colliding !== null) assert.notEqual(primary, null)
   if (state === 'Idle' || state === 'Active' || state === 'Established') assert.equal(dialling, null)
   if (!enabled) assert.equal(state, 'Idle')
-  assert.equal(session.stale.length > 0, around.armed.has('stale'))
+  assert.equal(session.stale.length > 0, env.armed.has('stale'))
   if (typeof session.bfd === 'object') assert.ok(state === 'Established' && session.stale.length > 0)
   assert.deepEqual(
-    [...around.armed].filter((timer) => timer !== 'stale').toSorted(),
-    expectedTimers(session).toSorted(),
+    [...env.armed].filter((timer) => timer !== 'stale').toSorted(),
+    listExpectedTimers(session).toSorted(),
     state,
   )
 }
 
 /** Returns exactly the timers that must be running in the session's state. Every state needs a timer that ends it. */
-function expectedTimers({ state, enabled, config: { passive }, rival, negotiated }: Session): TimerName[] {
-  const live: TimerName[] = negotiated === null || negotiated.holdMs === 0 ? [] : ['hold', 'keepalive']
-  const other: TimerName[] = rival === null ? [] : ['rivalHold']
+function listExpectedTimers({
+  state,
+  enabled,
+  config: { passive },
+  colliding,
+  negotiated,
+}: BgpFsmSession): BgpTimerName[] {
+  const live: BgpTimerName[] = negotiated === null || negotiated.holdMs === 0 ? [] : ['hold', 'keepalive']
+  const other: BgpTimerName[] = colliding === null ? [] : ['rivalHold']
   switch (state) {
     case 'Idle':
       return enabled ? ['idleHold'] : []
@@ -172,7 +184,7 @@ function expectedTimers({ state, enabled, config: { passive }, rival, negotiated
     case 'OpenSent':
       return ['hold', ...other]
     case 'OpenConfirm':
-      return [...new Set<TimerName>(['hold', ...live]), ...other]
+      return [...new Set<BgpTimerName>(['hold', ...live]), ...other]
     case 'Established':
       return [...live, 'sendHold', 'settled', ...other]
   }
@@ -182,22 +194,22 @@ for (const passive of [false, true]) {
   test(`BGP FSM (${passive ? 'passive' : 'active'}) never leaks a connection and runs the right timers under random events`, () => {
     const reached = new Set<string>()
     for (let seed = 1; seed <= 300; seed++) {
-      const random = randomOf(seed)
-      const around = new Around()
-      let session = initialSession({ ...config, passive }, seed % 2 === 0)
+      const random = createSeededRandom(seed)
+      const env = new FsmEnvironment()
+      let session = createInitialBgpSession({ ...config, passive }, seed % 2 === 0)
       for (let count = 0; count < 200; count++) {
-        const event = anything(around, random)
-        happen(around, event)
-        const [next, actions] = step(session, event)
-        for (const action of actions) around.carryOut(action)
-        const answers = actions.filter(({ type }) => type === 'adopt' || type === 'refuse')
-        assert.equal(answers.length, event.type === 'accepted' ? 1 : 0)
+        const event = generateEvent(env, random)
+        applyEventToEnvironment(env, event)
+        const [next, actions] = stepBgpSession(session, event)
+        for (const action of actions) env.execute(action)
+        const responses = actions.filter(({ type }) => type === 'adopt' || type === 'refuse')
+        assert.equal(responses.length, event.type === 'accepted' ? 1 : 0)
         session = next
         // The `settled` timer expires once per session and is irrelevant afterwards.
         if (session.state === 'Established' && event.type === 'expired' && event.timer === 'settled')
-          around.armed.add('settled')
-        check(session, around)
-        reached.add(`${session.state}${session.rival === null ? '' : ' and another'}`)
+          env.armed.add('settled')
+        assertInvariants(session, env)
+        reached.add(`${session.state}${session.colliding === null ? '' : ' and another'}`)
       }
     }
     const all = ['Idle', 'Active', 'OpenSent', 'OpenConfirm', 'Established', ...(passive ? [] : ['Connect'])]

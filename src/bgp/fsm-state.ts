@@ -1,28 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the state, events and actions of the BGP state machine, and constructors for the actions. */
-import type { AddressFamily, Malformed, Message, Notification, RouteRefresh, Update } from './codec/message.ts'
-import { type Config, type Negotiated, ownOpen } from './negotiate.ts'
-import { FULL_OFFER, type OpenOffer } from './offer.ts'
-import { DIAL_MS, type TimerName } from './timing.ts'
+import type {
+  AddressFamily,
+  BgpMessage,
+  MalformedMessage,
+  NotificationMessage,
+  RouteRefreshMessage,
+  UpdateMessage,
+} from './codec/message.ts'
+import { type BgpSessionConfig, buildLocalOpen, type NegotiatedSession } from './negotiate.ts'
+import { type CapabilityFallback, NO_CAPABILITY_FALLBACK } from './offer.ts'
+import { type BgpTimerName, DIAL_RETRY_MS } from './timing.ts'
 
 /** State of a BGP session (RFC 4271 §8.2.2). */
-export type State = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'
+export type BgpState = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'
 
 /** Identifies a TCP connection with the BGP peer and the side that initiated it. A session never reuses an ID. */
-export type Call = Readonly<{ id: number; by: 'us' | 'peer' }>
+export type BgpConnectionRef = Readonly<{ id: number; initiator: 'us' | 'peer' }>
 
 /** Complete state of the BGP state machine for one peer. */
-export type Session = Readonly<{
-  config: Config
-  state: State
+export type BgpFsmSession = Readonly<{
+  config: BgpSessionConfig
+  state: BgpState
   /** If false, the session stays in Idle until it is started. */
   enabled: boolean
   /** Primary connection, which `state` describes. Null before OpenSent. */
-  call: Call | null
+  primary: BgpConnectionRef | null
   /** Negotiated session parameters. Null before OpenConfirm. */
-  negotiated: Negotiated | null
+  negotiated: NegotiatedSession | null
   /** Colliding connection on which the peer has not answered our OPEN yet (RFC 4271 §6.8), or null. */
-  rival: Call | null
+  colliding: BgpConnectionRef | null
   /**
    * ID of the pending outbound connection attempt, or null. Set in Connect, and while an inbound connection is being
    * opened.
@@ -33,7 +40,7 @@ export type Session = Readonly<{
   /** True if this speaker has restarted and the session has not been Established since (RFC 4724). */
   restarting: boolean
   /** Determines which capabilities our OPEN omits. It does not change while a connection waits for the peer's OPEN. */
-  offer: OpenOffer
+  fallback: CapabilityFallback
   /** Monotonic time of the current event in milliseconds. The caller of `stepBgpSession` sets it. */
   nowMs: number
   /** Number of consecutive failed connection attempts. */
@@ -54,19 +61,20 @@ export type Session = Readonly<{
  * Reason for deliberately stopping a BGP session. With `handover` this speaker is restarting and the peer should keep
  * its routes, so no NOTIFICATION is sent (RFC 4724 §4).
  */
-export type StopReason = Readonly<{
+export type BgpStopReason = Readonly<{
   kind: 'drain' | 'removed' | 'reconfigured' | 'handover'
   /** Shutdown communication for the peer's operators (RFC 9003). Sent only if the kind of stop can carry one. */
   text: string
 }>
 
 /** BGP session settings that can change without resetting the session. */
-export type Intervals = Pick<Config, 'keepaliveMs' | 'connectMs'> & Partial<Pick<Config, 'passive'>>
+export type BgpRuntimeSettings = Pick<BgpSessionConfig, 'keepaliveMs' | 'connectMs'> &
+  Partial<Pick<BgpSessionConfig, 'passive'>>
 
 /** Input to the BGP state machine. */
-export type Event =
+export type BgpFsmEvent =
   | Readonly<{ type: 'start' }>
-  | Readonly<{ type: 'stop'; reason: StopReason }>
+  | Readonly<{ type: 'stop'; reason: BgpStopReason }>
   /**
    * BFD reports that forwarding to the peer has failed. If `independent` is true (C bit, RFC 5882 §4.3), a restart of
    * the peer's BGP speaker cannot be the cause.
@@ -81,51 +89,55 @@ export type Event =
   /** Another speaker has confirmed that the peer accepts only an OPEN without capabilities. */
   | Readonly<{ type: 'vouched' }>
   /** The runtime settings have changed. All other settings affect the OPEN and require a new session. */
-  | Readonly<{ type: 'configure'; intervals: Intervals }>
+  | Readonly<{ type: 'configure'; intervals: BgpRuntimeSettings }>
   | Readonly<{ type: 'connected'; id: number }>
   | Readonly<{ type: 'connectFailed'; id: number; why: string }>
   /** The peer has opened an inbound connection. The state machine responds with `adopt` or `refuse`. */
   | Readonly<{ type: 'accepted' }>
   | Readonly<{ type: 'closed'; id: number; why: string }>
-  | Readonly<{ type: 'message'; id: number; message: Message }>
-  | Readonly<{ type: 'malformed'; id: number; malformed: Malformed['malformed'] }>
-  | Readonly<{ type: 'expired'; timer: TimerName }>
+  | Readonly<{ type: 'message'; id: number; message: BgpMessage }>
+  | Readonly<{ type: 'malformed'; id: number; malformed: MalformedMessage['malformed'] }>
+  | Readonly<{ type: 'expired'; timer: BgpTimerName }>
   /** The peer's TCP stack has accepted data since the last check, or no data is queued. */
   | Readonly<{ type: 'sent' }>
 
 /** Side effect that the BGP state machine asks its runner to perform. */
-export type Action =
+export type BgpFsmAction =
   | Readonly<{ type: 'connect'; id: number }>
   | Readonly<{ type: 'adopt'; id: number }>
-  | Readonly<{ type: 'refuse'; message: Message }>
-  | Readonly<{ type: 'send'; id: number; message: Message }>
+  | Readonly<{ type: 'refuse'; message: BgpMessage }>
+  | Readonly<{ type: 'send'; id: number; message: BgpMessage }>
   /** Closes a connection or cancels a pending dial. With `abort`, unsent data is discarded. */
   | Readonly<{ type: 'close'; id: number; abort: boolean }>
-  | Readonly<{ type: 'arm'; timer: TimerName; ms: number }>
-  | Readonly<{ type: 'disarm'; timers: readonly TimerName[] }>
-  | Readonly<{ type: 'established'; negotiated: Negotiated }>
+  | Readonly<{ type: 'arm'; timer: BgpTimerName; ms: number }>
+  | Readonly<{ type: 'disarm'; timers: readonly BgpTimerName[] }>
+  | Readonly<{ type: 'established'; negotiated: NegotiatedSession }>
   /** An Established session has ended. */
   | Readonly<{ type: 'down'; why: string }>
   /** A connection attempt has failed before reaching Established. */
   | Readonly<{ type: 'failed'; why: string }>
-  | Readonly<{ type: 'deliver'; message: Update | RouteRefresh }>
+  | Readonly<{ type: 'deliver'; message: UpdateMessage | RouteRefreshMessage }>
 
 /** Result of one BGP state transition: the next state and the actions to execute in order. */
-export type Step = [Session, Action[]]
+export type BgpFsmStep = [BgpFsmSession, BgpFsmAction[]]
 
 /** Returns the state of a BGP session that has not been started yet. */
-export function initialSession(config: Config, restarting: boolean, offer = FULL_OFFER): Session {
+export function createInitialBgpSession(
+  config: BgpSessionConfig,
+  restarting: boolean,
+  fallback = NO_CAPABILITY_FALLBACK,
+): BgpFsmSession {
   return {
     config,
     state: 'Idle',
     enabled: false,
-    call: null,
+    primary: null,
     negotiated: null,
-    rival: null,
+    colliding: null,
     dialling: null,
     nextId: 1,
     restarting: restarting && config.gracefulRestart !== null,
-    offer,
+    fallback,
     nowMs: 0,
     attempts: 0,
     flaps: 0,
@@ -135,52 +147,56 @@ export function initialSession(config: Config, restarting: boolean, offer = FULL
 }
 
 /** Starts connection setup from Idle or Active: dials the peer, or waits in Active if the session is passive. */
-export function begin(session: Session): Step {
+export function startConnecting(session: BgpFsmSession): BgpFsmStep {
   if (session.config.passive) return [{ ...session, state: 'Active' }, []]
-  return dial(session)
+  return dialPeer(session)
 }
 
 /** Starts a new outbound connection to the BGP peer and enters Connect. */
-export function dial(session: Session): Step {
+export function dialPeer(session: BgpFsmSession): BgpFsmStep {
   const { nextId } = session
-  const next: Session = { ...session, state: 'Connect', dialling: nextId, nextId: nextId + 1 }
-  return [next, [{ type: 'connect', id: nextId }, armDial(session)]]
+  const next: BgpFsmSession = { ...session, state: 'Connect', dialling: nextId, nextId: nextId + 1 }
+  return [next, [{ type: 'connect', id: nextId }, armConnectRetry(session)]]
 }
 
 /**
  * Returns the action that arms the connect retry timer with the configured interval, but at least the time that one
  * dial may take.
  */
-export function armDial({ config }: Session): Action {
-  return arm('connectRetry', Math.max(config.connectMs ?? 0, DIAL_MS))
+export function armConnectRetry({ config }: BgpFsmSession): BgpFsmAction {
+  return armTimer('connectRetry', Math.max(config.connectMs ?? 0, DIAL_RETRY_MS))
 }
 
 /** Returns the action that starts a BGP session timer, or restarts it if it is running. */
-export function arm(timer: TimerName, ms: number): Action {
+export function armTimer(timer: BgpTimerName, ms: number): BgpFsmAction {
   return { type: 'arm', timer, ms }
 }
 
 /** Returns the action that stops BGP session timers. Timers that are not running are ignored. */
-export function disarm(...timers: readonly TimerName[]): Action {
+export function disarmTimers(...timers: readonly BgpTimerName[]): BgpFsmAction {
   return { type: 'disarm', timers }
 }
 
 /** Returns the action that sends a BGP message on a connection. */
-export function send({ id }: Call, message: Message): Action {
+export function sendMessage({ id }: BgpConnectionRef, message: BgpMessage): BgpFsmAction {
   return { type: 'send', id, message }
 }
 
 /** Returns the action that sends the local OPEN for the session's current state. */
-export function sendOpen(session: Session, call: Call): Action {
-  return send(call, ownOpen(session.config, session))
+export function sendOpen(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsmAction {
+  return sendMessage(connection, buildLocalOpen(session.config, session))
 }
 
 /** Returns the action that closes a BGP connection or cancels a pending dial. */
-export function close(id: number, abort = false): Action {
+export function closeConnection(id: number, abort = false): BgpFsmAction {
   return { type: 'close', id, abort }
 }
 
 /** Builds a NOTIFICATION message without a shutdown communication (RFC 4271 §4.5). */
-export function notification(code: number, subcode: number, data: Uint8Array = new Uint8Array(0)): Notification {
+export function buildNotification(
+  code: number,
+  subcode: number,
+  data: Uint8Array = new Uint8Array(0),
+): NotificationMessage {
   return { type: 'notification', code, subcode, data, reason: '' }
 }

@@ -1,20 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Message, Notification, Open, Update } from './codec/message.ts'
-import { type Action, type Call, type Event, initialSession, type Session, type Step, step } from './fsm.ts'
-import { type Config, negotiate, ownOpen } from './negotiate.ts'
-import { FULL_OFFER } from './offer.ts'
-import { TIMERS } from './timing.ts'
+import type { BgpMessage, NotificationMessage, OpenMessage, UpdateMessage } from './codec/message.ts'
+import {
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmEvent,
+  type BgpFsmSession,
+  type BgpFsmStep,
+  createInitialBgpSession,
+  stepBgpSession,
+} from './fsm.ts'
+import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
+import { NO_CAPABILITY_FALLBACK } from './offer.ts'
+import { BGP_TIMER_NAMES } from './timing.ts'
 
-const NOTHING = new Uint8Array(0)
-const OURS = 0x0a_00_00_01
-const LOWER = 0x0a_00_00_00
-const HIGHER = 0x0a_00_00_02
-const config: Config = {
+const NO_BYTES = new Uint8Array(0)
+const LOCAL_ID = 0x0a_00_00_01
+const LOWER_ID = 0x0a_00_00_00
+const HIGHER_ID = 0x0a_00_00_02
+const config: BgpSessionConfig = {
   localAsn: 64_500,
   remoteAs: 64_501,
-  routerId: OURS,
+  routerId: LOCAL_ID,
   holdMs: 90_000,
   keepaliveMs: null,
   connectMs: null,
@@ -24,51 +32,51 @@ const config: Config = {
   gracefulRestart: null,
   hostname: null,
 }
-const restartable: Config = { ...config, gracefulRestart: { restartSeconds: 120 } }
-const notFresh = { restarting: false, offer: FULL_OFFER }
+const restartable: BgpSessionConfig = { ...config, gracefulRestart: { restartSeconds: 120 } }
+const notRestarting = { restarting: false, fallback: NO_CAPABILITY_FALLBACK }
 
 /** Builds the OPEN of a peer whose configuration mirrors the local one. */
-const openOf = (fields: Partial<Config> = {}): Open =>
-  ownOpen({ ...config, localAsn: 64_501, routerId: LOWER, ...fields }, notFresh)
-const agreed = (own: Config, open: Open) => {
-  const outcome = negotiate(own, ownOpen(own, notFresh), open)
-  assert.ok(outcome.ok)
-  return outcome.negotiated
+const makePeerOpen = (fields: Partial<BgpSessionConfig> = {}): OpenMessage =>
+  buildLocalOpen({ ...config, localAsn: 64_501, routerId: LOWER_ID, ...fields }, notRestarting)
+const mustNegotiate = (localConfig: BgpSessionConfig, open: OpenMessage) => {
+  const result = negotiateOpen(localConfig, buildLocalOpen(localConfig, notRestarting), open)
+  assert.ok(result.ok)
+  return result.negotiated
 }
 
 /** Sessions in each state of the transition matrix. */
-const base: Session = { ...initialSession(config, false), enabled: true, nextId: 3 }
-const call: Call = { id: 2, by: 'us' }
-const negotiated = agreed(config, openOf())
+const base: BgpFsmSession = { ...createInitialBgpSession(config, false), enabled: true, nextId: 3 }
+const primary: BgpConnectionRef = { id: 2, initiator: 'us' }
+const negotiated = mustNegotiate(config, makePeerOpen())
 const S = {
-  stopped: initialSession(config, false),
+  stopped: createInitialBgpSession(config, false),
   idle: { ...base, attempts: 1 },
   connect: { ...base, state: 'Connect', dialling: 1 },
   active: { ...base, state: 'Active', attempts: 1 },
-  openSent: { ...base, state: 'OpenSent', call },
-  openConfirm: { ...base, state: 'OpenConfirm', call, negotiated },
-  established: { ...base, state: 'Established', call, negotiated },
-} as const satisfies Record<string, Session>
-type Named = keyof typeof S
-const STATES: readonly Named[] = ['stopped', 'idle', 'connect', 'active', 'openSent', 'openConfirm', 'established']
+  openSent: { ...base, state: 'OpenSent', primary },
+  openConfirm: { ...base, state: 'OpenConfirm', primary, negotiated },
+  established: { ...base, state: 'Established', primary, negotiated },
+} as const satisfies Record<string, BgpFsmSession>
+type StateName = keyof typeof S
+const STATES: readonly StateName[] = ['stopped', 'idle', 'connect', 'active', 'openSent', 'openConfirm', 'established']
 
-const said = (message: Message): Event => ({ type: 'message', id: 2, message })
-const update: Update = {
+const makeMessageEvent = (message: BgpMessage): BgpFsmEvent => ({ type: 'message', id: 2, message })
+const update: UpdateMessage = {
   type: 'update',
   reach: [],
   unreach: [],
   attributes: {},
   endOfRib: null,
-  flaw: null,
+  updateError: null,
 }
-const notified = (code: number, subcode: number): Notification => ({
+const makeNotification = (code: number, subcode: number): NotificationMessage => ({
   type: 'notification',
   code,
   subcode,
-  data: NOTHING,
+  data: NO_BYTES,
   reason: '',
 })
-const refresh = (fields: object = {}): Message => ({
+const makeRefresh = (fields: object = {}): BgpMessage => ({
   type: 'routeRefresh',
   afi: 1,
   safi: 1,
@@ -76,21 +84,21 @@ const refresh = (fields: object = {}): Message => ({
   subtype: 0,
   ...fields,
 })
-const malformed: Event = {
+const malformed: BgpFsmEvent = {
   type: 'malformed',
   id: 2,
-  malformed: { code: 3, subcode: 1, data: NOTHING, why: 'x' },
+  malformed: { code: 3, subcode: 1, data: NO_BYTES, why: 'x' },
 }
-const stop = (kind: 'drain' | 'removed' | 'reconfigured' | 'handover', text = ''): Event => ({
+const makeStopEvent = (kind: 'drain' | 'removed' | 'reconfigured' | 'handover', text = ''): BgpFsmEvent => ({
   type: 'stop',
   reason: { kind, text },
 })
 const EVENTS = {
   start: { type: 'start' },
-  'stop (drain)': stop('drain'),
-  'stop (removed)': stop('removed'),
-  'stop (reconfigured)': stop('reconfigured'),
-  'stop (handover)': stop('handover'),
+  'stop (drain)': makeStopEvent('drain'),
+  'stop (removed)': makeStopEvent('removed'),
+  'stop (reconfigured)': makeStopEvent('reconfigured'),
+  'stop (handover)': makeStopEvent('handover'),
   'peer down (BFD)': { type: 'peerDown', why: 'BFD', independent: false },
   'peer up (BFD)': { type: 'peerUp' },
   'other intervals': { type: 'configure', intervals: { keepaliveMs: 10_000, connectMs: 20_000 } },
@@ -98,14 +106,14 @@ const EVENTS = {
   'connect failed': { type: 'connectFailed', id: 1, why: 'refused' },
   accepted: { type: 'accepted' },
   closed: { type: 'closed', id: 2, why: 'gone' },
-  OPEN: said(openOf()),
-  'OPEN of another AS': said(openOf({ localAsn: 64_999 })),
-  KEEPALIVE: said({ type: 'keepalive' }),
-  UPDATE: said(update),
-  'ROUTE-REFRESH': said(refresh()),
-  'NOTIFICATION 6/2': said(notified(6, 2)),
-  'NOTIFICATION 6/5': said(notified(6, 5)),
-  'NOTIFICATION 2/4': said(notified(2, 4)),
+  OPEN: makeMessageEvent(makePeerOpen()),
+  'OPEN of another AS': makeMessageEvent(makePeerOpen({ localAsn: 64_999 })),
+  KEEPALIVE: makeMessageEvent({ type: 'keepalive' }),
+  UPDATE: makeMessageEvent(update),
+  'ROUTE-REFRESH': makeMessageEvent(makeRefresh()),
+  'NOTIFICATION 6/2': makeMessageEvent(makeNotification(6, 2)),
+  'NOTIFICATION 6/5': makeMessageEvent(makeNotification(6, 5)),
+  'NOTIFICATION 2/4': makeMessageEvent(makeNotification(2, 4)),
   malformed,
   'connectRetry expired': { type: 'expired', timer: 'connectRetry' },
   'hold expired': { type: 'expired', timer: 'hold' },
@@ -116,24 +124,24 @@ const EVENTS = {
   'settled expired': { type: 'expired', timer: 'settled' },
   'stale expired': { type: 'expired', timer: 'stale' },
   sent: { type: 'sent' },
-} as const satisfies Record<string, Event>
+} as const satisfies Record<string, BgpFsmEvent>
 
-const words = (message: Message): string =>
+const formatMessage = (message: BgpMessage): string =>
   message.type === 'notification' ? `NOTIFICATION ${message.code}/${message.subcode}` : message.type.toUpperCase()
 
 /** Formats one action as text for comparison. */
-function show(action: Action): string {
+function formatAction(action: BgpFsmAction): string {
   switch (action.type) {
     case 'refuse':
-      return `refuse ${words(action.message)}`
+      return `refuse ${formatMessage(action.message)}`
     case 'send':
-      return `#${action.id}: ${words(action.message)}`
+      return `#${action.id}: ${formatMessage(action.message)}`
     case 'close':
       return `${action.abort ? 'abort' : 'close'} #${action.id}`
     case 'arm':
       return `${action.timer} ${action.ms / 1000} s`
     case 'disarm':
-      return action.timers.length === TIMERS.length - 1 ? 'disarm all' : `disarm ${action.timers.join(' ')}`
+      return action.timers.length === BGP_TIMER_NAMES.length - 1 ? 'disarm all' : `disarm ${action.timers.join(' ')}`
     case 'down':
     case 'failed':
       return `${action.type}: ${action.why}`
@@ -146,13 +154,14 @@ function show(action: Action): string {
       return action.type
   }
 }
-const outcome = ([next, actions]: [Session, Action[]]): string => [next.state, ...actions.map(show)].join(', ')
+const formatStep = ([next, actions]: [BgpFsmSession, BgpFsmAction[]]): string =>
+  [next.state, ...actions.map(formatAction)].join(', ')
 
 /**
  * The full transition matrix, by event and state. A missing entry means that the state is unchanged and there are no
  * actions.
  */
-const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<Named, string>>>> = {
+const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, string>>>> = {
   start: {
     stopped: 'Connect, connect #1, connectRetry 10 s',
   },
@@ -323,63 +332,78 @@ for (const [name, event] of Object.entries(EVENTS)) {
   for (const state of STATES) {
     const expected = Object.entries(MATRIX).find(([of]) => of === name)?.[1]?.[state]
     test(`BGP FSM in state ${state} on event ${name} produces: ${expected ?? 'nothing'}`, () => {
-      const [next, actions] = step(S[state], event)
-      if (expected !== undefined) assert.equal(outcome([next, actions]), expected)
+      const [next, actions] = stepBgpSession(S[state], event)
+      if (expected !== undefined) assert.equal(formatStep([next, actions]), expected)
       else assert.deepEqual([next.state, actions], [S[state].state, []])
     })
   }
 }
 
-const intervals = (keepaliveMs: number | null, connectMs: number | null): Event => ({
+const makeIntervalsEvent = (keepaliveMs: number | null, connectMs: number | null): BgpFsmEvent => ({
   type: 'configure',
   intervals: { keepaliveMs, connectMs },
 })
-const dials = (passive: boolean): Event => ({
+const makePassiveEvent = (passive: boolean): BgpFsmEvent => ({
   type: 'configure',
   intervals: { keepaliveMs: null, connectMs: null, passive },
 })
-const forEver = agreed({ ...config, holdMs: 0 }, openOf())
+const withoutHoldTimer = mustNegotiate({ ...config, holdMs: 0 }, makePeerOpen())
 /** Unchanged intervals must not restart a timer, and intervals that do not apply yet take effect later. */
-const INTERVALS: readonly (readonly [name: string, session: Session, event: Event, expected: string])[] = [
-  ['unchanged intervals in Established', S.established, intervals(null, null), 'Established'],
-  ['a new connect retry interval in Established', S.established, intervals(null, 5000), 'Established'],
-  ['a keepalive interval of exactly a third of the hold time', S.established, intervals(30_000, null), 'Established'],
-  ['a keepalive interval above a third of the hold time', S.established, intervals(60_000, null), 'Established'],
-  ['a keepalive interval below one second', S.established, intervals(100, null), 'Established, keepalive 1 s'],
+const INTERVALS: readonly (readonly [name: string, session: BgpFsmSession, event: BgpFsmEvent, expected: string])[] = [
+  ['unchanged intervals in Established', S.established, makeIntervalsEvent(null, null), 'Established'],
+  ['a new connect retry interval in Established', S.established, makeIntervalsEvent(null, 5000), 'Established'],
   [
-    'a keepalive interval with hold time 0',
-    { ...S.established, negotiated: forEver },
-    intervals(5000, null),
+    'a keepalive interval of exactly a third of the hold time',
+    S.established,
+    makeIntervalsEvent(30_000, null),
     'Established',
   ],
-  ['a new keepalive interval in Connect', S.connect, intervals(5000, null), 'Connect'],
-  ['a connect retry interval shorter than one dial', S.connect, intervals(null, 1000), 'Connect, connectRetry 10 s'],
-  ['passive mode in Established', S.established, dials(true), 'Established'],
-  ['passive mode in Connect', S.connect, dials(true), 'Active, close #1, disarm connectRetry'],
-  ['passive mode in Active', S.active, dials(true), 'Active, disarm connectRetry'],
-  ['passive mode in OpenSent', S.openSent, dials(true), 'OpenSent'],
-  ['passive mode in Idle', S.idle, dials(true), 'Idle'],
+  [
+    'a keepalive interval above a third of the hold time',
+    S.established,
+    makeIntervalsEvent(60_000, null),
+    'Established',
+  ],
+  ['a keepalive interval below one second', S.established, makeIntervalsEvent(100, null), 'Established, keepalive 1 s'],
+  [
+    'a keepalive interval with hold time 0',
+    { ...S.established, negotiated: withoutHoldTimer },
+    makeIntervalsEvent(5000, null),
+    'Established',
+  ],
+  ['a new keepalive interval in Connect', S.connect, makeIntervalsEvent(5000, null), 'Connect'],
+  [
+    'a connect retry interval shorter than one dial',
+    S.connect,
+    makeIntervalsEvent(null, 1000),
+    'Connect, connectRetry 10 s',
+  ],
+  ['passive mode in Established', S.established, makePassiveEvent(true), 'Established'],
+  ['passive mode in Connect', S.connect, makePassiveEvent(true), 'Active, close #1, disarm connectRetry'],
+  ['passive mode in Active', S.active, makePassiveEvent(true), 'Active, disarm connectRetry'],
+  ['passive mode in OpenSent', S.openSent, makePassiveEvent(true), 'OpenSent'],
+  ['passive mode in Idle', S.idle, makePassiveEvent(true), 'Idle'],
   [
     'passive mode turned off in Active',
     { ...S.active, config: { ...config, passive: true } },
-    dials(false),
+    makePassiveEvent(false),
     'Connect, connect #3, connectRetry 10 s',
   ],
-  ['passive', { ...S.active, config: { ...config, passive: true } }, intervals(null, 1000), 'Active'],
+  ['passive', { ...S.active, config: { ...config, passive: true } }, makeIntervalsEvent(null, 1000), 'Active'],
 ]
 for (const [name, session, event, expected] of INTERVALS) {
   test(`BGP FSM reconfigured with ${name} produces: ${expected}`, () => {
-    assert.equal(outcome(step(session, event)), expected)
+    assert.equal(formatStep(stepBgpSession(session, event)), expected)
   })
 }
 
 test('BGP FSM applies intervals changed in Idle to the next session', () => {
-  const { session } = run(S.idle, intervals(4000, 7000), expired('idleHold'))
+  const { session } = run(S.idle, makeIntervalsEvent(4000, 7000), makeExpiredEvent('idleHold'))
   assert.deepEqual([session.config.keepaliveMs, session.config.connectMs], [4000, 7000])
   const { outcomes } = run(
-    { ...session, state: 'OpenSent', dialling: null, call },
-    on(2, openOf()),
-    expired('keepalive'),
+    { ...session, state: 'OpenSent', dialling: null, primary },
+    receiveOn(2, makePeerOpen()),
+    makeExpiredEvent('keepalive'),
   )
   assert.deepEqual(outcomes, [
     'OpenConfirm, #2: KEEPALIVE, hold 90 s, keepalive 4 s',
@@ -389,46 +413,53 @@ test('BGP FSM applies intervals changed in Idle to the next session', () => {
 
 test('BGP FSM in passive mode starts accepting connections when BFD comes up', () => {
   const passive = { ...config, passive: true }
-  assert.equal(outcome(step({ ...S.idle, config: passive }, { type: 'peerUp' })), 'Active, disarm idleHold')
-  assert.equal(outcome(step({ ...S.active, config: passive }, { type: 'peerUp' })), 'Active')
+  assert.equal(
+    formatStep(stepBgpSession({ ...S.idle, config: passive }, { type: 'peerUp' })),
+    'Active, disarm idleHold',
+  )
+  assert.equal(formatStep(stepBgpSession({ ...S.active, config: passive }, { type: 'peerUp' })), 'Active')
 })
 
 /** Applies events in sequence. Returns the formatted result of each step and the final session. */
-function run(from: Session, ...events: readonly Event[]): { session: Session; outcomes: string[] } {
+function run(from: BgpFsmSession, ...events: readonly BgpFsmEvent[]): { session: BgpFsmSession; outcomes: string[] } {
   let session = from
   const outcomes = events.map((event) => {
-    const result = step(session, event)
+    const result = stepBgpSession(session, event)
     session = result[0]
-    return outcome(result)
+    return formatStep(result)
   })
   return { session, outcomes }
 }
-const on = (id: number, message: Message): Event => ({ type: 'message', id, message })
-const expired = (timer: (typeof TIMERS)[number]): Event => ({ type: 'expired', timer })
-const accepted: Event = { type: 'accepted' }
-const keepalive: Message = { type: 'keepalive' }
-const restarting = (families: readonly ('ipv4' | 'ipv6')[], fields: object = {}): Open => {
-  const { capabilities, ...rest } = openOf()
-  const preserved = families.map((family) => ({ family, preserved: true }))
+const receiveOn = (id: number, message: BgpMessage): BgpFsmEvent => ({ type: 'message', id, message })
+const makeExpiredEvent = (timer: (typeof BGP_TIMER_NAMES)[number]): BgpFsmEvent => ({ type: 'expired', timer })
+const accepted: BgpFsmEvent = { type: 'accepted' }
+const keepalive: BgpMessage = { type: 'keepalive' }
+const makeRestartCapableOpen = (preservedFamilies: readonly ('ipv4' | 'ipv6')[], fields: object = {}): OpenMessage => {
+  const { capabilities, ...rest } = makePeerOpen()
+  const preserved = preservedFamilies.map((family) => ({ family, preserved: true }))
   const restart = { restarting: false, notification: true, restartSeconds: 60, families: preserved, ...fields }
   const others = capabilities.filter(({ type }) => type !== 'gracefulRestart')
   return { ...rest, capabilities: [...others, { type: 'gracefulRestart', ...restart }] }
 }
-const upWith = (own: Config, open: Open): Session => ({ ...S.established, config: own, negotiated: agreed(own, open) })
+const makeEstablished = (localConfig: BgpSessionConfig, open: OpenMessage): BgpFsmSession => ({
+  ...S.established,
+  config: localConfig,
+  negotiated: mustNegotiate(localConfig, open),
+})
 
 // Connection collision (RFC 4271 §6.8): #2 is outbound, #3 is inbound, and our OPEN was sent on both.
-const both: Session = { ...S.openSent, rival: { id: 3, by: 'peer' }, nextId: 4 }
-const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
+const inCollision: BgpFsmSession = { ...S.openSent, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
+const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][] = [
   [
     'outbound wins with the higher local router ID when the OPEN arrives on outbound first',
     {},
-    [on(2, openOf())],
+    [receiveOn(2, makePeerOpen())],
     ['OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s'],
   ],
   [
     'outbound wins with the higher local router ID when the OPEN arrives on inbound first',
     {},
-    [on(3, openOf()), on(2, openOf())],
+    [receiveOn(3, makePeerOpen()), receiveOn(2, makePeerOpen())],
     [
       'OpenSent, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
       'OpenConfirm, #2: KEEPALIVE, hold 90 s, keepalive 30 s',
@@ -437,7 +468,7 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
     'inbound wins with the higher peer router ID when the OPEN arrives on outbound first',
     {},
-    [on(2, openOf({ routerId: HIGHER })), on(3, openOf({ routerId: HIGHER }))],
+    [receiveOn(2, makePeerOpen({ routerId: HIGHER_ID })), receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     [
       'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
@@ -446,7 +477,7 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
     'inbound wins with the higher peer router ID when the OPEN arrives on inbound first',
     {},
-    [on(3, openOf({ routerId: HIGHER }))],
+    [receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     [
       'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
         '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
@@ -455,25 +486,25 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
     'router IDs are compared as unsigned integers',
     { routerId: 0x7f_ff_ff_ff },
-    [on(2, openOf({ routerId: 0xff_00_00_00 }))],
+    [receiveOn(2, makePeerOpen({ routerId: 0xff_00_00_00 }))],
     ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
   ],
   [
     "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
     {},
-    [on(2, openOf({ routerId: OURS }))],
+    [receiveOn(2, makePeerOpen({ routerId: LOCAL_ID }))],
     ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
   ],
   [
     'with equal router IDs, the higher local AS number wins (RFC 6286)',
     { localAsn: 64_502 },
-    [on(3, openOf({ routerId: OURS }))],
+    [receiveOn(3, makePeerOpen({ routerId: LOCAL_ID }))],
     ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm rivalHold'],
   ],
   [
     'inbound continues if the peer ceases outbound before sending an OPEN',
     {},
-    [on(2, notified(6, 7)), on(3, openOf())],
+    [receiveOn(2, makeNotification(6, 7)), receiveOn(3, makePeerOpen())],
     [
       'OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
@@ -494,25 +525,25 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
     'outbound continues if the peer ceases inbound',
     {},
-    [on(3, notified(6, 7))],
+    [receiveOn(3, makeNotification(6, 7))],
     ['OpenSent, close #3, disarm rivalHold'],
   ],
   [
     'outbound continues if the OPEN on inbound has the wrong AS number',
     {},
-    [on(3, openOf({ localAsn: 64_999 }))],
+    [receiveOn(3, makePeerOpen({ localAsn: 64_999 }))],
     ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm rivalHold'],
   ],
   [
     'inbound is closed if its hold timer expires',
     {},
-    [expired('rivalHold')],
+    [makeExpiredEvent('rivalHold')],
     ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm rivalHold'],
   ],
   [
     'inbound is closed if its first message is an UPDATE',
     {},
-    [on(3, update)],
+    [receiveOn(3, update)],
     ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm rivalHold'],
   ],
   [
@@ -525,69 +556,79 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
     'both connections close if the OPEN on outbound has the wrong AS number',
     {},
-    [on(2, openOf({ localAsn: 64_999 }))],
+    [receiveOn(2, makePeerOpen({ localAsn: 64_999 }))],
     [
       'Idle, #2: NOTIFICATION 2/2, close #2, close #3, disarm all, ' +
         'failed: the peer says it is AS 64999, expected 64501, idleHold 0 s',
     ],
   ],
 ]
-for (const [name, own, events, expected] of COLLISIONS) {
+for (const [name, localConfig, events, expected] of COLLISIONS) {
   test(`BGP connection collision: ${name}`, () => {
-    assert.deepEqual(run({ ...both, config: { ...config, ...own } }, ...events).outcomes, expected)
+    assert.deepEqual(run({ ...inCollision, config: { ...config, ...localConfig } }, ...events).outcomes, expected)
   })
 }
 
 // The peer connects while the outbound connection is in OpenConfirm and only awaits a KEEPALIVE.
-const late: Session = { ...S.openConfirm, rival: { id: 3, by: 'peer' }, nextId: 4 }
-const LATE: [string, Session, Event, string][] = [
+const inLateCollision: BgpFsmSession = { ...S.openConfirm, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
+const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
   [
     'outbound wins with the higher local router ID',
-    late,
-    on(3, openOf()),
+    inLateCollision,
+    receiveOn(3, makePeerOpen()),
     'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
   ],
   [
     'inbound wins with the higher peer router ID',
-    late,
-    on(3, openOf({ routerId: HIGHER })),
+    inLateCollision,
+    receiveOn(3, makePeerOpen({ routerId: HIGHER_ID })),
     'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   ],
   [
     'reaching Established closes the other connection',
-    late,
-    on(2, keepalive),
+    inLateCollision,
+    receiveOn(2, keepalive),
     'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, hold 90 s, sendHold 480 s, settled 600 s, established',
   ],
   [
     'inbound continues if the peer ceases outbound to resolve the collision',
-    late,
-    on(2, notified(6, 7)),
+    inLateCollision,
+    receiveOn(2, makeNotification(6, 7)),
     'OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s',
   ],
   [
     'both connections close if outbound is ceased for another reason',
-    late,
-    on(2, notified(6, 2)),
+    inLateCollision,
+    receiveOn(2, makeNotification(6, 2)),
     'Idle, close #2, close #3, disarm all, failed: the peer says: Cease: administrative shutdown, idleHold 0 s',
   ],
   [
     'the newer of two inbound connections wins',
-    { ...late, call: { id: 2, by: 'peer' } },
-    on(3, openOf()),
+    { ...inLateCollision, primary: { id: 2, initiator: 'peer' } },
+    receiveOn(3, makePeerOpen()),
     'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   ],
 ]
 for (const [name, from, event, expected] of LATE) {
-  test(`BGP connection collision in OpenConfirm: ${name}`, () => assert.equal(outcome(step(from, event)), expected))
+  test(`BGP connection collision in OpenConfirm: ${name}`, () =>
+    assert.equal(formatStep(stepBgpSession(from, event)), expected))
 }
 
 test('BGP FSM keeps a pending dial when the peer connects, and resolves the resulting collision', () => {
-  const { session, outcomes } = run(S.connect, accepted, { type: 'connected', id: 1 }, on(1, openOf()), on(3, openOf()))
+  const { session, outcomes } = run(
+    S.connect,
+    accepted,
+    { type: 'connected', id: 1 },
+    receiveOn(1, makePeerOpen()),
+    receiveOn(3, makePeerOpen()),
+  )
   assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, rivalHold 60 s'])
-  assert.deepEqual([session.state, session.call, session.rival], ['OpenConfirm', { id: 1, by: 'us' }, null])
+  assert.deepEqual(
+    [session.state, session.primary, session.colliding],
+    ['OpenConfirm', { id: 1, initiator: 'us' }, null],
+  )
 })
 
 test('BGP FSM ignores a failed dial while an inbound connection is being opened', () => {
@@ -596,7 +637,7 @@ test('BGP FSM ignores a failed dial while an inbound connection is being opened'
 })
 
 test('BGP FSM cancels a pending dial when the inbound connection becomes Established', () => {
-  const { session, outcomes } = run(S.connect, accepted, on(3, openOf()), on(3, keepalive))
+  const { session, outcomes } = run(S.connect, accepted, receiveOn(3, makePeerOpen()), receiveOn(3, keepalive))
   assert.match(outcomes[2] ?? '', /^Established, close #1,/)
   assert.equal(session.dialling, null)
 })
@@ -607,35 +648,35 @@ test('BGP FSM returns to Connect if the inbound connection is lost while a dial 
 })
 
 test('BGP FSM closes a second connection on its OPEN while Established', () => {
-  const { outcomes } = run(S.established, accepted, on(3, openOf()), on(2, keepalive))
+  const { outcomes } = run(S.established, accepted, receiveOn(3, makePeerOpen()), receiveOn(2, keepalive))
   assert.deepEqual(outcomes.slice(1), [
     'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
     'Established, hold 90 s',
   ])
 })
 
-const families = (session: Session): string => session.stale.join(' ')
+const formatStaleFamilies = (session: BgpFsmSession): string => session.stale.join(' ')
 
 test('BGP FSM replaces the established connection when the peer reconnects with the Restart bit (RFC 4724)', () => {
-  const up = upWith(restartable, restarting(['ipv4', 'ipv6']))
-  const again = restarting(['ipv4'], { restarting: true })
-  const { session, outcomes } = run(up, accepted, on(3, again))
+  const up = makeEstablished(restartable, makeRestartCapableOpen(['ipv4', 'ipv6']))
+  const again = makeRestartCapableOpen(['ipv4'], { restarting: true })
+  const { session, outcomes } = run(up, accepted, receiveOn(3, again))
   assert.equal(
     outcomes[1],
     'OpenConfirm, close #2, disarm all, stale 60 s, down: the peer has restarted, idleHold 0 s, disarm idleHold, ' +
       'hold 60 s, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
   )
-  assert.equal(families(session), 'ipv4 ipv6')
-  const back = run(session, on(3, keepalive))
+  assert.equal(formatStaleFamilies(session), 'ipv4 ipv6')
+  const back = run(session, receiveOn(3, keepalive))
   assert.match(back.outcomes[0] ?? '', /stale 360 s, established$/)
-  assert.equal(families(back.session), 'ipv4', 'the peer did not preserve IPv6 forwarding state')
-  const done = run(back.session, on(3, { ...update, endOfRib: 'ipv4' }))
+  assert.equal(formatStaleFamilies(back.session), 'ipv4', 'the peer did not preserve IPv6 forwarding state')
+  const done = run(back.session, receiveOn(3, { ...update, endOfRib: 'ipv4' }))
   assert.equal(done.outcomes[0], 'Established, hold 90 s, deliver update, disarm stale')
-  assert.equal(families(done.session), '')
+  assert.equal(formatStaleFamilies(done.session), '')
 })
 
 test("BGP FSM continues on the peer's new connection when the established one is reset (RFC 4724)", () => {
-  const { session, outcomes } = run(upWith(restartable, restarting(['ipv4'])), accepted, {
+  const { session, outcomes } = run(makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), accepted, {
     type: 'closed',
     id: 2,
     why: 'reset',
@@ -644,36 +685,54 @@ test("BGP FSM continues on the peer's new connection when the established one is
     outcomes[1],
     'OpenSent, close #2, disarm all, stale 60 s, down: reset, idleHold 0 s, disarm idleHold, hold 60 s',
   )
-  assert.deepEqual([session.call?.id, session.rival, families(session)], [3, null, 'ipv4'])
+  assert.deepEqual([session.primary?.id, session.colliding, formatStaleFamilies(session)], [3, null, 'ipv4'])
 })
 
-const KEPT: [string, Config, Open, Event, string][] = [
-  ['connection loss', restartable, restarting(['ipv4']), { type: 'closed', id: 2, why: '' }, 'ipv4'],
-  ['connection loss without preserved families', restartable, restarting([]), { type: 'closed', id: 2, why: '' }, ''],
+const STALE_ROUTE_CASES: [string, BgpSessionConfig, OpenMessage, BgpFsmEvent, string][] = [
+  ['connection loss', restartable, makeRestartCapableOpen(['ipv4']), { type: 'closed', id: 2, why: '' }, 'ipv4'],
   [
-    'connection loss without the graceful restart capability',
+    'connection loss without preserved families',
     restartable,
-    { ...openOf(), capabilities: [] },
+    makeRestartCapableOpen([]),
     { type: 'closed', id: 2, why: '' },
     '',
   ],
-  ['a NOTIFICATION with the N bit on both sides', restartable, restarting(['ipv4']), said(notified(6, 4)), 'ipv4'],
+  [
+    'connection loss without the graceful restart capability',
+    restartable,
+    { ...makePeerOpen(), capabilities: [] },
+    { type: 'closed', id: 2, why: '' },
+    '',
+  ],
+  [
+    'a NOTIFICATION with the N bit on both sides',
+    restartable,
+    makeRestartCapableOpen(['ipv4']),
+    makeMessageEvent(makeNotification(6, 4)),
+    'ipv4',
+  ],
   [
     "a NOTIFICATION without the peer's N bit",
     restartable,
-    restarting(['ipv4'], { notification: false }),
-    said(notified(6, 4)),
+    makeRestartCapableOpen(['ipv4'], { notification: false }),
+    makeMessageEvent(makeNotification(6, 4)),
     '',
   ],
-  ['a NOTIFICATION without the local N bit', config, restarting(['ipv4']), said(notified(6, 4)), ''],
-  ['a Hard Reset', restartable, restarting(['ipv4']), said(notified(6, 9)), ''],
-  ['hold timer expiry with the N bit', restartable, restarting(['ipv4']), expired('hold'), 'ipv4'],
-  ['BFD', restartable, restarting(['ipv4']), { type: 'peerDown', why: '', independent: false }, ''],
-  ['a local stop', restartable, restarting(['ipv4']), stop('drain'), ''],
+  [
+    'a NOTIFICATION without the local N bit',
+    config,
+    makeRestartCapableOpen(['ipv4']),
+    makeMessageEvent(makeNotification(6, 4)),
+    '',
+  ],
+  ['a Hard Reset', restartable, makeRestartCapableOpen(['ipv4']), makeMessageEvent(makeNotification(6, 9)), ''],
+  ['hold timer expiry with the N bit', restartable, makeRestartCapableOpen(['ipv4']), makeExpiredEvent('hold'), 'ipv4'],
+  ['BFD', restartable, makeRestartCapableOpen(['ipv4']), { type: 'peerDown', why: '', independent: false }, ''],
+  ['a local stop', restartable, makeRestartCapableOpen(['ipv4']), makeStopEvent('drain'), ''],
 ]
-for (const [name, own, open, event, expected] of KEPT) {
+for (const [name, localConfig, open, event, expected] of STALE_ROUTE_CASES) {
   test(`BGP graceful restart: stale families after ${name} are: ${expected || 'none'}`, () => {
-    assert.equal(families(step(upWith(own, open), event)[0]), expected)
+    assert.equal(formatStaleFamilies(stepBgpSession(makeEstablished(localConfig, open), event)[0]), expected)
   })
 }
 
@@ -684,10 +743,10 @@ const BFD: readonly (readonly [string, boolean, boolean, string, boolean])[] = [
 ]
 for (const [name, independent, isBack, expected, isUp] of BFD) {
   test(`on BFD down, the peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
-    const before = { ...upWith(restartable, restarting(['ipv4'])), stale: ['ipv4'] as const }
-    const session = isBack ? before : { ...before, state: 'Idle' as const, call: null }
-    const [after, actions] = step(session, { type: 'peerDown', why: 'BFD', independent })
-    assert.deepEqual([families(after), after.state === 'Established'], [expected, isUp])
+    const before = { ...makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), stale: ['ipv4'] as const }
+    const session = isBack ? before : { ...before, state: 'Idle' as const, primary: null }
+    const [after, actions] = stepBgpSession(session, { type: 'peerDown', why: 'BFD', independent })
+    assert.deepEqual([formatStaleFamilies(after), after.state === 'Established'], [expected, isUp])
     assert.equal(
       actions.some(({ type }) => type === 'disarm'),
       expected === '',
@@ -695,63 +754,73 @@ for (const [name, independent, isBack, expected, isUp] of BFD) {
   })
 }
 
-const bfdDown: Event = { type: 'peerDown', why: 'BFD', independent: false }
-const bfdUp: Event = { type: 'peerUp' }
-const endOfRib = on(3, { ...update, endOfRib: 'ipv4' })
-const lost: Event = { type: 'closed', id: 3, why: 'gone' }
+const bfdDown: BgpFsmEvent = { type: 'peerDown', why: 'BFD', independent: false }
+const bfdUp: BgpFsmEvent = { type: 'peerUp' }
+const endOfRib = receiveOn(3, { ...update, endOfRib: 'ipv4' })
+const lost: BgpFsmEvent = { type: 'closed', id: 3, why: 'gone' }
 /**
  * Returns a session that is Established again after the peer's restart and awaits End-of-RIB. The `meanwhile` events
  * are applied before it becomes Established.
  */
-const backWith = (...meanwhile: readonly Event[]): Session => {
-  const up = upWith(restartable, restarting(['ipv4']))
-  const again = on(3, restarting(['ipv4'], { restarting: true }))
-  const { session } = run(up, accepted, again, ...meanwhile, on(3, keepalive))
-  assert.deepEqual([session.state, families(session)], ['Established', 'ipv4'])
+const reestablishAfterRestart = (...meanwhile: readonly BgpFsmEvent[]): BgpFsmSession => {
+  const up = makeEstablished(restartable, makeRestartCapableOpen(['ipv4']))
+  const again = receiveOn(3, makeRestartCapableOpen(['ipv4'], { restarting: true }))
+  const { session } = run(up, accepted, again, ...meanwhile, receiveOn(3, keepalive))
+  assert.deepEqual([session.state, formatStaleFamilies(session)], ['Established', 'ipv4'])
   return session
 }
 const DOWN = 'Idle, #3: NOTIFICATION 6/9, close #3, disarm all, down: BFD, idleHold 1 s'
 const OVER = DOWN.replace('Idle, ', 'Idle, disarm stale, ')
 
 // RFC 5882 §4.3.2: with C=0, the restart itself may take BFD down. Whether it did shows in whether BFD recovers.
-const AFTER_RESTART: readonly (readonly [string, Session, readonly Event[], readonly string[]])[] = [
-  ['closes the session at once if BFD had recovered before BGP', backWith(bfdDown, bfdUp), [bfdDown], [OVER]],
-  ['closes the session at once if BFD recovered after BGP', backWith(bfdDown), [bfdUp, bfdDown], ['Established', OVER]],
+const AFTER_RESTART: readonly (readonly [string, BgpFsmSession, readonly BgpFsmEvent[], readonly string[]])[] = [
+  [
+    'closes the session at once if BFD had recovered before BGP',
+    reestablishAfterRestart(bfdDown, bfdUp),
+    [bfdDown],
+    [OVER],
+  ],
+  [
+    'closes the session at once if BFD recovered after BGP',
+    reestablishAfterRestart(bfdDown),
+    [bfdUp, bfdDown],
+    ['Established', OVER],
+  ],
   [
     'closes the session after a grace period if it is the first BFD event since the restart',
-    backWith(),
-    [bfdDown, expired('stale')],
+    reestablishAfterRestart(),
+    [bfdDown, makeExpiredEvent('stale')],
     ['Established, stale 10 s', DOWN],
   ],
   [
     'does not extend the grace period when repeated',
-    backWith(),
+    reestablishAfterRestart(),
     [bfdDown, bfdDown],
     ['Established, stale 10 s', 'Established'],
   ],
   [
     'closes the session when End-of-RIB ends the restart',
-    backWith(),
+    reestablishAfterRestart(),
     [bfdDown, endOfRib],
     ['Established, stale 10 s', DOWN.replace('Idle, ', 'Idle, hold 90 s, deliver update, disarm stale, ')],
   ],
   [
     'is ignored if BFD recovers in time, but the next failure closes the session at once',
-    backWith(),
+    reestablishAfterRestart(),
     [bfdDown, bfdUp, bfdDown],
     ['Established, stale 10 s', 'Established, stale 360 s', OVER],
   ],
   [
     'does not close the session at End-of-RIB if BFD recovered in time',
-    backWith(),
+    reestablishAfterRestart(),
     [bfdDown, bfdUp, endOfRib],
     ['Established, stale 10 s', 'Established, stale 360 s', 'Established, hold 90 s, deliver update, disarm stale'],
   ],
-  ['lets BGP re-establish if BFD failed twice beforehand', backWith(bfdDown, bfdUp, bfdDown), [], []],
+  ['lets BGP re-establish if BFD failed twice beforehand', reestablishAfterRestart(bfdDown, bfdUp, bfdDown), [], []],
   [
     'keeps a session that was re-established while BFD was already down',
-    backWith(bfdDown),
-    [expired('stale')],
+    reestablishAfterRestart(bfdDown),
+    [makeExpiredEvent('stale')],
     ['Established'],
   ],
 ]
@@ -762,60 +831,69 @@ for (const [name, before, events, expected] of AFTER_RESTART) {
 }
 
 test('BGP FSM does not carry BFD status from one graceful restart over to the next', () => {
-  const { session } = run(backWith(), bfdDown, lost)
+  const { session } = run(reestablishAfterRestart(), bfdDown, lost)
   assert.deepEqual(
-    run(session, expired('stale')).outcomes,
+    run(session, makeExpiredEvent('stale')).outcomes,
     ['Idle'],
     'the earlier BFD failure must have no further effect',
   )
-  const next = run({ ...backWith(bfdUp), rival: { id: 4, by: 'peer' } }, lost)
-  const back = run(next.session, on(4, restarting(['ipv4'], { restarting: true })), on(4, keepalive), bfdDown)
+  const next = run({ ...reestablishAfterRestart(bfdUp), colliding: { id: 4, initiator: 'peer' } }, lost)
+  const back = run(
+    next.session,
+    receiveOn(4, makeRestartCapableOpen(['ipv4'], { restarting: true })),
+    receiveOn(4, keepalive),
+    bfdDown,
+  )
   assert.equal(back.outcomes.at(-1), 'Established, stale 10 s')
 })
 
 test('BGP FSM clears stale families when the stale timer expires', () => {
   const { session } = run(
-    upWith(restartable, restarting(['ipv4'])),
+    makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])),
     { type: 'closed', id: 2, why: '' },
-    expired('stale'),
+    makeExpiredEvent('stale'),
   )
-  assert.equal(families(session), '')
+  assert.equal(formatStaleFamilies(session), '')
 })
 
 test('BGP FSM wraps the Cease in a Hard Reset for drain, removal and BFD down, but not for reconfiguration (RFC 8538)', () => {
-  const up = upWith(restartable, restarting(['ipv4']))
-  const word = (event: Event): Notification | undefined => {
-    const messages = step(up, event)[1].flatMap((one) => (one.type === 'send' ? [one.message] : []))
+  const up = makeEstablished(restartable, makeRestartCapableOpen(['ipv4']))
+  const findNotification = (event: BgpFsmEvent): NotificationMessage | undefined => {
+    const messages = stepBgpSession(up, event)[1].flatMap((one) => (one.type === 'send' ? [one.message] : []))
     return messages.find((message) => message.type === 'notification')
   }
-  const bytes = (event: Event) => [word(event)?.subcode, ...(word(event)?.data ?? [])]
-  assert.deepEqual(bytes(stop('drain', 'é')), [9, 6, 2, 2, 0xc3, 0xa9])
-  assert.deepEqual(bytes(stop('removed', 'x')), [9, 6, 3])
-  assert.deepEqual(bytes(stop('reconfigured')), [6])
+  const bytes = (event: BgpFsmEvent) => [findNotification(event)?.subcode, ...(findNotification(event)?.data ?? [])]
+  assert.deepEqual(bytes(makeStopEvent('drain', 'é')), [9, 6, 2, 2, 0xc3, 0xa9])
+  assert.deepEqual(bytes(makeStopEvent('removed', 'x')), [9, 6, 3])
+  assert.deepEqual(bytes(makeStopEvent('reconfigured')), [6])
   assert.deepEqual(bytes({ type: 'peerDown', why: 'BFD', independent: false }), [9, 6, 10])
-  assert.equal(bytes(stop('drain', 'é'.repeat(200))).length, 3 + 1 + 254)
+  assert.equal(bytes(makeStopEvent('drain', 'é'.repeat(200))).length, 3 + 1 + 254)
 })
 
 test('BGP FSM sends the drain reason as a shutdown communication (RFC 9003)', () => {
-  const sent = step(S.established, stop('drain', 'node goes'))[1].find(({ type }) => type === 'send')
+  const sent = stepBgpSession(S.established, makeStopEvent('drain', 'node goes'))[1].find(({ type }) => type === 'send')
   assert.ok(sent?.type === 'send' && sent.message.type === 'notification')
   assert.equal(sent.message.reason, 'node goes')
 })
 
-const isSet = (session: Session): boolean =>
-  ownOpen(session.config, session).capabilities.some((one) => one.type === 'gracefulRestart' && one.restarting)
+const hasRestartBit = (session: BgpFsmSession): boolean =>
+  buildLocalOpen(session.config, session).capabilities.some((one) => one.type === 'gracefulRestart' && one.restarting)
 
 test('BGP FSM sets the Restart bit in every OPEN until the session is Established', () => {
-  const fresh: Session = { ...S.openConfirm, config: restartable, restarting: true }
-  assert.equal(isSet(initialSession(restartable, true)), true)
-  assert.equal(isSet(initialSession(config, true)), false, 'the bit must be clear without graceful restart')
-  assert.equal(isSet(run(fresh, { type: 'closed', id: 2, why: '' }).session), true)
-  assert.equal(isSet(run(fresh, said(keepalive)).session), false)
+  const fresh: BgpFsmSession = { ...S.openConfirm, config: restartable, restarting: true }
+  assert.equal(hasRestartBit(createInitialBgpSession(restartable, true)), true)
+  assert.equal(
+    hasRestartBit(createInitialBgpSession(config, true)),
+    false,
+    'the bit must be clear without graceful restart',
+  )
+  assert.equal(hasRestartBit(run(fresh, { type: 'closed', id: 2, why: '' }).session), true)
+  assert.equal(hasRestartBit(run(fresh, makeMessageEvent(keepalive)).session), false)
 })
 
 /** Applies `once` `count` times and returns the idle hold time in seconds after each. */
-function pauses(count: number, once: (session: Session) => Step): number[] {
-  let session: Session = { ...S.idle, attempts: 0 }
+function collectIdleHolds(count: number, once: (session: BgpFsmSession) => BgpFsmStep): number[] {
+  let session: BgpFsmSession = { ...S.idle, attempts: 0 }
   return Array.from({ length: count }, () => {
     const [next, actions] = once(session)
     session = next
@@ -823,49 +901,55 @@ function pauses(count: number, once: (session: Session) => Step): number[] {
   })
 }
 
-const flap = (session: Session): Step => step({ ...session, state: 'Established', call, negotiated }, malformed)
+const flap = (session: BgpFsmSession): BgpFsmStep =>
+  stepBgpSession({ ...session, state: 'Established', primary, negotiated }, malformed)
 
 test('BGP FSM backs off exponentially when a malformed UPDATE follows every reconnect', () => {
-  assert.deepEqual(pauses(11, flap), [0, 1, 2, 4, 8, 16, 32, 64, 120, 120, 120])
+  assert.deepEqual(collectIdleHolds(11, flap), [0, 1, 2, 4, 8, 16, 32, 64, 120, 120, 120])
 })
 
-const fail = (session: Session): Step => step({ ...session, state: 'OpenSent', call }, said(notified(2, 2)))
+const fail = (session: BgpFsmSession): BgpFsmStep =>
+  stepBgpSession({ ...session, state: 'OpenSent', primary }, makeMessageEvent(makeNotification(2, 2)))
 
 test('BGP FSM backs off after failed attempts and resets the attempt counter on success', () => {
-  assert.deepEqual(pauses(4, fail), [0, 1, 2, 4])
-  const { session } = run({ ...S.openConfirm, attempts: 9 }, said(keepalive), { type: 'closed', id: 2, why: '' })
+  assert.deepEqual(collectIdleHolds(4, fail), [0, 1, 2, 4])
+  const { session } = run({ ...S.openConfirm, attempts: 9 }, makeMessageEvent(keepalive), {
+    type: 'closed',
+    id: 2,
+    why: '',
+  })
   assert.deepEqual([session.attempts, session.flaps], [0, 1])
 })
 
 test('BGP FSM resets the flap counter once a session has been stable', () => {
-  const { session, outcomes } = run({ ...S.established, flaps: 5 }, expired('settled'), malformed)
+  const { session, outcomes } = run({ ...S.established, flaps: 5 }, makeExpiredEvent('settled'), malformed)
   assert.equal(session.flaps, 1)
   assert.match(outcomes[1] ?? '', /idleHold 0 s$/)
 })
 
-const retries = (own: Config): string[] => {
-  let session: Session = { ...S.connect, config: own }
+const collectRetryDelays = (localConfig: BgpSessionConfig): string[] => {
+  let session: BgpFsmSession = { ...S.connect, config: localConfig }
   return Array.from({ length: 7 }, () => {
     const failed = run(session, { type: 'connectFailed', id: session.dialling ?? 0, why: 'x' })
-    session = run(failed.session, expired('connectRetry')).session
+    session = run(failed.session, makeExpiredEvent('connectRetry')).session
     return failed.outcomes[0]?.split(', ').at(-1) ?? ''
   })
 }
 
 test('BGP FSM retries failed dials after 1, 2, 4, 8 and 10 s, or at the configured interval', () => {
   assert.deepEqual(
-    retries(config),
+    collectRetryDelays(config),
     ['1', '2', '4', '8', '10', '10', '10'].map((s) => `connectRetry ${s} s`),
   )
-  assert.deepEqual(new Set(retries({ ...config, connectMs: 5000 })), new Set(['connectRetry 5 s']))
+  assert.deepEqual(new Set(collectRetryDelays({ ...config, connectMs: 5000 })), new Set(['connectRetry 5 s']))
 })
 
 test('BGP FSM retries within 10 s while another process on this node holds the session with the peer', () => {
-  let session: Session = S.openSent
+  let session: BgpFsmSession = S.openSent
   const waits = Array.from({ length: 7 }, () => {
-    const id = session.call?.id ?? 0
-    const refused = run(session, on(id, openOf()), on(id, notified(6, 7)))
-    const dialled = run(refused.session, expired('connectRetry'))
+    const id = session.primary?.id ?? 0
+    const refused = run(session, receiveOn(id, makePeerOpen()), receiveOn(id, makeNotification(6, 7)))
+    const dialled = run(refused.session, makeExpiredEvent('connectRetry'))
     session = run(dialled.session, { type: 'connected', id: dialled.session.dialling ?? 0 }).session
     return refused.outcomes.at(-1)?.split(', ').at(-1)
   })
@@ -876,7 +960,7 @@ test('BGP FSM retries within 10 s while another process on this node holds the s
 })
 
 test('BGP FSM never dials in passive mode', () => {
-  const passive: Session = { ...S.stopped, config: { ...config, passive: true } }
+  const passive: BgpFsmSession = { ...S.stopped, config: { ...config, passive: true } }
   const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, why: 'x' }, accepted, {
     ...malformed,
     id: 2,
@@ -889,7 +973,13 @@ test('BGP FSM never dials in passive mode', () => {
 })
 
 test('BGP FSM with hold time 0 runs no hold timer and sends no KEEPALIVEs once Established', () => {
-  const { outcomes } = run(S.openSent, said(openOf({ holdMs: 0 })), said(keepalive), said(update), expired('keepalive'))
+  const { outcomes } = run(
+    S.openSent,
+    makeMessageEvent(makePeerOpen({ holdMs: 0 })),
+    makeMessageEvent(keepalive),
+    makeMessageEvent(update),
+    makeExpiredEvent('keepalive'),
+  )
   assert.deepEqual(outcomes, [
     'OpenConfirm, #2: KEEPALIVE, disarm keepalive, hold 60 s',
     'Established, disarm hold, sendHold 480 s, settled 600 s, established',
@@ -899,7 +989,7 @@ test('BGP FSM with hold time 0 runs no hold timer and sends no KEEPALIVEs once E
 })
 
 test('BGP FSM with hold time 0 still times out if the peer never confirms the OPEN', () => {
-  const { session, outcomes } = run(S.openSent, said(openOf({ holdMs: 0 })), expired('hold'))
+  const { session, outcomes } = run(S.openSent, makeMessageEvent(makePeerOpen({ holdMs: 0 })), makeExpiredEvent('hold'))
   assert.equal(session.state, 'Idle')
   assert.equal(
     outcomes[1],
@@ -907,16 +997,16 @@ test('BGP FSM with hold time 0 still times out if the peer never confirms the OP
   )
 })
 
-const REFRESHES: [string, Open, object, boolean][] = [
-  ['for a negotiated family', openOf(), {}, true],
-  ['for a family that was not negotiated', openOf({ families: ['ipv4'] }), { family: 'ipv6', afi: 2 }, false],
-  ['for an unknown family', openOf(), { family: null, afi: 25 }, false],
-  ['with an RFC 7313 subtype', openOf(), { subtype: 1 }, false],
-  ['from a peer without the capability', { ...openOf(), capabilities: [] }, {}, false],
+const REFRESHES: [string, OpenMessage, object, boolean][] = [
+  ['for a negotiated family', makePeerOpen(), {}, true],
+  ['for a family that was not negotiated', makePeerOpen({ families: ['ipv4'] }), { family: 'ipv6', afi: 2 }, false],
+  ['for an unknown family', makePeerOpen(), { family: null, afi: 25 }, false],
+  ['with an RFC 7313 subtype', makePeerOpen(), { subtype: 1 }, false],
+  ['from a peer without the capability', { ...makePeerOpen(), capabilities: [] }, {}, false],
 ]
 for (const [name, open, fields, isDelivered] of REFRESHES) {
   test(`a ROUTE-REFRESH ${name} is ${isDelivered ? 'answered' : 'ignored'}`, () => {
-    const [next, actions] = step(upWith(config, open), said(refresh(fields)))
+    const [next, actions] = stepBgpSession(makeEstablished(config, open), makeMessageEvent(makeRefresh(fields)))
     assert.equal(next.state, 'Established')
     assert.equal(
       actions.some(({ type }) => type === 'deliver'),
@@ -926,12 +1016,12 @@ for (const [name, open, fields, isDelivered] of REFRESHES) {
 }
 
 test('BGP FSM ignores events from connections that are already closed', () => {
-  for (const event of [on(7, keepalive), { ...malformed, id: 7 }, { type: 'closed', id: 7, why: '' }] as const) {
-    assert.deepEqual(step(S.established, event), [S.established, []])
+  for (const event of [receiveOn(7, keepalive), { ...malformed, id: 7 }, { type: 'closed', id: 7, why: '' }] as const) {
+    assert.deepEqual(stepBgpSession(S.established, event), [S.established, []])
   }
 })
 
 test('BGP FSM resets its attempt and flap counters when stopped and restarted', () => {
-  const { session } = run({ ...S.idle, attempts: 9, flaps: 9 }, stop('drain'), { type: 'start' })
+  const { session } = run({ ...S.idle, attempts: 9, flaps: 9 }, makeStopEvent('drain'), { type: 'start' })
   assert.deepEqual([session.state, session.attempts, session.flaps], ['Connect', 0, 0])
 })

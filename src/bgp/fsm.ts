@@ -12,10 +12,10 @@
  * rejects (NOTIFICATION 6/5), leads to Active instead of Idle, so that the peer can connect to us. The timeout for the
  * peer's OPEN is one minute instead of four, and also applies to its first KEEPALIVE if the hold time is 0.
  */
-import type { Message, Update } from './codec/message.ts'
+import type { BgpMessage, UpdateMessage } from './codec/message.ts'
 import {
-  dropRival,
-  fall,
+  closeCollidingConnection,
+  finishPeerRestart,
   onAddressLost,
   onClosed,
   onHoldExpired,
@@ -23,37 +23,52 @@ import {
   onPeerDown,
   onStop,
   onUnexpected,
-  restartOver,
+  transitionToIdle,
 } from './fsm-ending.ts'
-import { HOLD_EXPIRED } from './fsm-notification.ts'
-import { onAccepted, onConnected, onConnectFailed, onOpeningMessage, onRivalMessage } from './fsm-opening.ts'
+import { HOLD_TIMER_EXPIRED_CODE } from './fsm-notification.ts'
+import { onAccepted, onCollidingMessage, onConnected, onConnectFailed, onOpeningMessage } from './fsm-opening.ts'
 import {
-  type Action,
-  arm,
-  armDial,
-  begin,
-  type Call,
-  close,
-  dial,
-  disarm,
-  type Event,
-  type Intervals,
-  notification,
-  type Session,
-  type Step,
-  send,
+  armConnectRetry,
+  armTimer,
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmEvent,
+  type BgpFsmSession,
+  type BgpFsmStep,
+  type BgpRuntimeSettings,
+  buildNotification,
+  closeConnection,
+  dialPeer,
+  disarmTimers,
+  sendMessage,
+  startConnecting,
 } from './fsm-state.ts'
-import { afterVouching } from './offer.ts'
-import { connectRetryMs, keepaliveMs, STALE_ROUTES_MS, sendHoldMs, type TimerName } from './timing.ts'
+import { skipLastFallbackDelay } from './offer.ts'
+import {
+  type BgpTimerName,
+  computeConnectRetryMs,
+  computeKeepaliveMs,
+  computeSendHoldMs,
+  STALE_ROUTES_TIMEOUT_MS,
+} from './timing.ts'
 
-export type { Action, Call, Event, Intervals, Session, State, Step, StopReason } from './fsm-state.ts'
-export { initialSession } from './fsm-state.ts'
+export type {
+  BgpConnectionRef,
+  BgpFsmAction,
+  BgpFsmEvent,
+  BgpFsmSession,
+  BgpFsmStep,
+  BgpRuntimeSettings,
+  BgpState,
+  BgpStopReason,
+} from './fsm-state.ts'
+export { createInitialBgpSession } from './fsm-state.ts'
 
 /** Applies an event to the BGP state machine. Returns the next state and the actions to execute in order. */
-export function step(session: Session, event: Event): Step {
+export function stepBgpSession(session: BgpFsmSession, event: BgpFsmEvent): BgpFsmStep {
   switch (event.type) {
     case 'start':
-      return session.enabled ? [session, []] : begin({ ...session, enabled: true })
+      return session.enabled ? [session, []] : startConnecting({ ...session, enabled: true })
     case 'stop':
       return session.enabled ? onStop(session, event.reason) : [session, []]
     case 'peerDown':
@@ -63,9 +78,9 @@ export function step(session: Session, event: Event): Step {
     case 'addressLost':
       return onAddressLost(session, event.address)
     case 'retry':
-      return hurry(session)
+      return skipBackoff(session)
     case 'vouched':
-      return [{ ...session, offer: afterVouching(session.offer) }, []]
+      return [{ ...session, fallback: skipLastFallbackDelay(session.fallback) }, []]
     case 'configure':
       return onConfigure(session, event.intervals)
     case 'connected':
@@ -87,11 +102,11 @@ export function step(session: Session, event: Event): Step {
   }
 }
 
-function onMessage(session: Session, id: number, message: Message): Step {
-  const { call, rival, state } = session
-  if (id === rival?.id) return onRivalMessage(session, rival, message)
-  if (id !== call?.id) return [session, []]
-  if (state !== 'Established') return onOpeningMessage(session, call, message)
+function onMessage(session: BgpFsmSession, id: number, message: BgpMessage): BgpFsmStep {
+  const { primary: connection, colliding, state } = session
+  if (id === colliding?.id) return onCollidingMessage(session, colliding, message)
+  if (id !== connection?.id) return [session, []]
+  if (state !== 'Established') return onOpeningMessage(session, connection, message)
   switch (message.type) {
     case 'notification':
       return onNotification(session, message)
@@ -100,100 +115,111 @@ function onMessage(session: Session, id: number, message: Message): Step {
     case 'keepalive':
       return [session, armHold(session)]
     case 'routeRefresh':
-      return [session, [...armHold(session), ...(isAnswered(session, message) ? [deliver(message)] : [])]]
+      return [session, [...armHold(session), ...(shouldHandleRefresh(session, message) ? [deliver(message)] : [])]]
     case 'update':
       return onUpdate(session, message)
   }
 }
 
-function onUpdate(session: Session, update: Update): Step {
+function onUpdate(session: BgpFsmSession, update: UpdateMessage): BgpFsmStep {
   const actions = [...armHold(session), deliver(update)]
   if (update.endOfRib === null || !session.stale.includes(update.endOfRib)) return [session, actions]
   const stale = session.stale.filter((family) => family !== update.endOfRib)
   if (stale.length > 0) return [{ ...session, stale }, actions]
-  const [next, more] = restartOver(session)
-  return [next, [...actions, disarm('stale'), ...more]]
+  const [next, moreActions] = finishPeerRestart(session)
+  return [next, [...actions, disarmTimers('stale'), ...moreActions]]
 }
 
 /**
  * Returns whether a ROUTE-REFRESH should be handled. It is ignored if the capability or family was not negotiated (RFC
  * 2918 §4), or if it has an RFC 7313 subtype.
  */
-function isAnswered({ negotiated }: Session, { family, subtype }: Extract<Message, { type: 'routeRefresh' }>): boolean {
+function shouldHandleRefresh(
+  { negotiated }: BgpFsmSession,
+  { family, subtype }: Extract<BgpMessage, { type: 'routeRefresh' }>,
+): boolean {
   if (negotiated?.routeRefresh !== true || family === null || subtype !== 0) return false
-  return negotiated.dialect.families.has(family)
+  return negotiated.codecOptions.families.has(family)
 }
 
-function deliver(message: Extract<Action, { type: 'deliver' }>['message']): Action {
+function deliver(message: Extract<BgpFsmAction, { type: 'deliver' }>['message']): BgpFsmAction {
   return { type: 'deliver', message }
 }
 
 /**
  * Returns the action that restarts the hold timer, if there is one. Any received message shows that the peer is alive.
  */
-function armHold({ negotiated }: Session): Action[] {
-  return negotiated === null || negotiated.holdMs === 0 ? [] : [arm('hold', negotiated.holdMs)]
+function armHold({ negotiated }: BgpFsmSession): BgpFsmAction[] {
+  return negotiated === null || negotiated.holdMs === 0 ? [] : [armTimer('hold', negotiated.holdMs)]
 }
 
-function armSendHold({ negotiated }: Session): Action {
-  return arm('sendHold', sendHoldMs(negotiated?.holdMs ?? 0))
+function armSendHold({ negotiated }: BgpFsmSession): BgpFsmAction {
+  return armTimer('sendHold', computeSendHoldMs(negotiated?.holdMs ?? 0))
 }
 
 function onMalformed(
-  session: Session,
+  session: BgpFsmSession,
   id: number,
-  malformed: Extract<Event, { type: 'malformed' }>['malformed'],
-): Step {
+  malformed: Extract<BgpFsmEvent, { type: 'malformed' }>['malformed'],
+): BgpFsmStep {
   const { code, subcode, data, why } = malformed
-  const say = notification(code, subcode, data)
-  if (id === session.rival?.id) return dropRival(session, say)
-  if (id !== session.call?.id) return [session, []]
+  const outgoing = buildNotification(code, subcode, data)
+  if (id === session.colliding?.id) return closeCollidingConnection(session, outgoing)
+  if (id !== session.primary?.id) return [session, []]
   const keepsRoutes = session.negotiated?.notificationRestart === true
-  return fall(session, { why: `the peer sent what cannot be read: ${why}`, say, keepsRoutes })
+  return transitionToIdle(session, {
+    why: `the peer sent what cannot be read: ${why}`,
+    notification: outgoing,
+    keepsRoutes,
+  })
 }
 
-function onExpired(session: Session, timer: TimerName): Step {
-  const { state, call } = session
+function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
+  const { state, primary: connection } = session
   switch (timer) {
     case 'idleHold':
-      return state === 'Idle' && session.enabled ? begin(session) : [session, []]
+      return state === 'Idle' && session.enabled ? startConnecting(session) : [session, []]
     case 'connectRetry':
       return onConnectRetry(session)
     case 'hold':
-      return call === null ? [session, []] : onHoldExpired(session)
+      return connection === null ? [session, []] : onHoldExpired(session)
     case 'rivalHold':
-      return dropRival(session, notification(HOLD_EXPIRED, 0))
+      return closeCollidingConnection(session, buildNotification(HOLD_TIMER_EXPIRED_CODE, 0))
     case 'keepalive':
-      return call === null ? [session, []] : [session, sendKeepalive(session, call)]
+      return connection === null ? [session, []] : [session, sendKeepalive(session, connection)]
     case 'sendHold':
       return state === 'Established' ? onSendHoldExpired(session) : [session, []]
     case 'settled':
       return [{ ...session, flaps: 0 }, []]
     case 'stale':
-      return restartOver(session)
+      return finishPeerRestart(session)
   }
 }
 
 /** Handles expiry of the connect retry timer: abandons any pending dial and dials again (RFC 4271 §8.2.2, event 9). */
-function onConnectRetry(session: Session): Step {
-  if (session.state === 'Active') return begin(session)
+function onConnectRetry(session: BgpFsmSession): BgpFsmStep {
+  if (session.state === 'Active') return startConnecting(session)
   if (session.state !== 'Connect' || session.dialling === null) return [session, []]
-  const [next, actions] = dial({ ...session, attempts: session.attempts + 1 })
-  return [next, [close(session.dialling), ...actions]]
+  const [next, actions] = dialPeer({ ...session, attempts: session.attempts + 1 })
+  return [next, [closeConnection(session.dialling), ...actions]]
 }
 
-function sendKeepalive({ negotiated }: Session, call: Call): Action[] {
+function sendKeepalive({ negotiated }: BgpFsmSession, connection: BgpConnectionRef): BgpFsmAction[] {
   if (negotiated === null || negotiated.keepaliveMs === 0) return []
-  return [send(call, { type: 'keepalive' }), arm('keepalive', negotiated.keepaliveMs)]
+  return [sendMessage(connection, { type: 'keepalive' }), armTimer('keepalive', negotiated.keepaliveMs)]
 }
 
 /**
  * Aborts the session when the send hold timer expires (RFC 9687 §4.2). No NOTIFICATION is sent, because it would queue
  * behind data that the peer is not reading.
  */
-function onSendHoldExpired(session: Session): Step {
-  const seconds = sendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
-  return fall(session, { why: `the peer has read nothing for ${seconds} s`, say: null, abort: true })
+function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
+  const seconds = computeSendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
+  return transitionToIdle(session, {
+    why: `the peer has read nothing for ${seconds} s`,
+    notification: null,
+    abort: true,
+  })
 }
 
 /**
@@ -202,48 +228,48 @@ function onSendHoldExpired(session: Session): Step {
  * A session that is backing off before it dials or accepts connections resumes immediately. A pending dial is left
  * alone, because the kernel retransmits its SYN every few seconds.
  */
-function onPeerUp(before: Session): Step {
-  if (before.stale.length === 0) return hurry(before)
-  const [session, actions] = hurry({ ...before, bfd: 'back' })
-  const isForgiven = typeof before.bfd === 'object'
-  return [session, [...(isForgiven ? [arm('stale', STALE_ROUTES_MS)] : []), ...actions]]
+function onPeerUp(before: BgpFsmSession): BgpFsmStep {
+  if (before.stale.length === 0) return skipBackoff(before)
+  const [session, actions] = skipBackoff({ ...before, bfd: 'back' })
+  const hasBfdRecovered = typeof before.bfd === 'object'
+  return [session, [...(hasBfdRecovered ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []), ...actions]]
 }
 
-function hurry(session: Session): Step {
+function skipBackoff(session: BgpFsmSession): BgpFsmStep {
   const { state, enabled, config } = session
-  if (state === 'Active' && !config.passive) return begin(session)
+  if (state === 'Active' && !config.passive) return startConnecting(session)
   if (state !== 'Idle' || !enabled) return [session, []]
-  const [next, actions] = begin(session)
-  return [next, [disarm('idleHold'), ...actions]]
+  const [next, actions] = startConnecting(session)
+  return [next, [disarmTimers('idleHold'), ...actions]]
 }
 
 /** Applies new runtime settings to the BGP session. A running timer restarts only if its interval has changed. */
-function onConfigure(session: Session, intervals: Intervals): Step {
+function onConfigure(session: BgpFsmSession, intervals: BgpRuntimeSettings): BgpFsmStep {
   const config = { ...session.config, ...intervals }
-  const next: Session = { ...session, config }
-  if (session.negotiated !== null) return withKeepalive(next)
-  if (config.passive !== session.config.passive) return onPassive(next)
+  const next: BgpFsmSession = { ...session, config }
+  if (session.negotiated !== null) return updateKeepaliveInterval(next)
+  if (config.passive !== session.config.passive) return onPassiveChanged(next)
   if (config.connectMs === session.config.connectMs) return [next, []]
-  if (session.state === 'Connect') return [next, [armDial(next)]]
+  if (session.state === 'Connect') return [next, [armConnectRetry(next)]]
   if (session.state !== 'Active' || config.passive) return [next, []]
-  return [next, [arm('connectRetry', connectRetryMs(session.attempts, config.connectMs))]]
+  return [next, [armTimer('connectRetry', computeConnectRetryMs(session.attempts, config.connectMs))]]
 }
 
 /**
  * Handles a change of passive mode. A session that becomes active dials immediately, and one that becomes passive
  * cancels its pending dial.
  */
-function onPassive(session: Session): Step {
+function onPassiveChanged(session: BgpFsmSession): BgpFsmStep {
   const { state, config, dialling } = session
-  if (state === 'Active') return config.passive ? [session, [disarm('connectRetry')]] : begin(session)
+  if (state === 'Active') return config.passive ? [session, [disarmTimers('connectRetry')]] : startConnecting(session)
   if (state !== 'Connect' || dialling === null) return [session, []]
-  return [{ ...session, state: 'Active', dialling: null }, [close(dialling), disarm('connectRetry')]]
+  return [{ ...session, state: 'Active', dialling: null }, [closeConnection(dialling), disarmTimers('connectRetry')]]
 }
 
-function withKeepalive(session: Session): Step {
+function updateKeepaliveInterval(session: BgpFsmSession): BgpFsmStep {
   const { negotiated, config } = session
   if (negotiated === null) return [session, []]
-  const ms = keepaliveMs(negotiated.holdMs, config.keepaliveMs)
+  const ms = computeKeepaliveMs(negotiated.holdMs, config.keepaliveMs)
   if (ms === negotiated.keepaliveMs) return [session, []]
-  return [{ ...session, negotiated: { ...negotiated, keepaliveMs: ms } }, [arm('keepalive', ms)]]
+  return [{ ...session, negotiated: { ...negotiated, keepaliveMs: ms } }, [armTimer('keepalive', ms)]]
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Capability, Open } from './codec/message.ts'
-import { type Config, negotiate, ownOpen } from './negotiate.ts'
-import { FULL_OFFER } from './offer.ts'
+import type { BgpCapability, OpenMessage } from './codec/message.ts'
+import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
+import { NO_CAPABILITY_FALLBACK } from './offer.ts'
 
-const config: Config = {
+const config: BgpSessionConfig = {
   localAsn: 64_500,
   remoteAs: 64_501,
   routerId: 0x0a_00_00_01,
@@ -18,32 +18,47 @@ const config: Config = {
   gracefulRestart: null,
   hostname: null,
 }
-const usual = { restarting: false, offer: FULL_OFFER }
-const ipv4: Capability = { type: 'multiprotocol', family: 'ipv4' }
-const ipv6: Capability = { type: 'multiprotocol', family: 'ipv6' }
-const as4 = (asn: number): Capability => ({ type: 'fourOctetAs', asn })
-const theirs: Open = {
+const defaultOpenState = { restarting: false, fallback: NO_CAPABILITY_FALLBACK }
+const ipv4: BgpCapability = { type: 'multiprotocol', family: 'ipv4' }
+const ipv6: BgpCapability = { type: 'multiprotocol', family: 'ipv6' }
+const as4 = (asn: number): BgpCapability => ({ type: 'fourOctetAs', asn })
+const peerOpen: OpenMessage = {
   type: 'open',
   asn: 64_501,
   holdSeconds: 180,
   routerId: 0x0a_00_00_02,
   capabilities: [ipv4, ipv6, as4(64_501)],
 }
-const judge = (own: Partial<Config>, open: Partial<Open>, plain = false) => {
-  const whole = { ...config, ...own }
-  return negotiate(whole, ownOpen(whole, { restarting: false, offer: { ...FULL_OFFER, step: plain ? 3 : 0 } }), {
-    ...theirs,
-    ...open,
-  })
+const negotiateWith = (
+  overrides: Partial<BgpSessionConfig>,
+  open: Partial<OpenMessage>,
+  withoutCapabilities = false,
+) => {
+  const merged = { ...config, ...overrides }
+  return negotiateOpen(
+    merged,
+    buildLocalOpen(merged, {
+      restarting: false,
+      fallback: { ...NO_CAPABILITY_FALLBACK, step: withoutCapabilities ? 3 : 0 },
+    }),
+    {
+      ...peerOpen,
+      ...open,
+    },
+  )
 }
-const agreed = (own: Partial<Config>, open: Partial<Open>, plain = false) => {
-  const outcome = judge(own, open, plain)
-  assert.ok(outcome.ok, outcome.ok ? '' : outcome.why)
-  return outcome.negotiated
+const mustNegotiate = (
+  overrides: Partial<BgpSessionConfig>,
+  open: Partial<OpenMessage>,
+  withoutCapabilities = false,
+) => {
+  const result = negotiateWith(overrides, open, withoutCapabilities)
+  assert.ok(result.ok, result.ok ? '' : result.why)
+  return result.negotiated
 }
 
 // OPEN validation (RFC 4271 §6.2). The expected result is `ok` or the OPEN Message Error subcode.
-const JUDGED: [string, Partial<Config>, Partial<Open>, 'ok' | number][] = [
+const OPEN_CASES: [string, Partial<BgpSessionConfig>, Partial<OpenMessage>, 'ok' | number][] = [
   ['the expected AS number', {}, {}, 'ok'],
   ['an unexpected AS number', { remoteAs: 64_502 }, {}, 2],
   ['the expected 2-octet AS number and no 4-octet capability', {}, { capabilities: [] }, 'ok'],
@@ -106,44 +121,47 @@ const JUDGED: [string, Partial<Config>, Partial<Open>, 'ok' | number][] = [
   ['no common address family', {}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] }, 7],
   ['no address families when only IPv6 is configured', { families: ['ipv6'] }, { capabilities: [] }, 7],
 ]
-for (const [name, own, open, expected] of JUDGED) {
+for (const [name, overrides, open, expected] of OPEN_CASES) {
   test(`negotiateOpen validates an OPEN with ${name} (result or error subcode: ${expected})`, () => {
-    const outcome = judge(own, open)
-    assert.equal(outcome.ok ? 'ok' : outcome.subcode, expected)
+    const result = negotiateWith(overrides, open)
+    assert.equal(result.ok ? 'ok' : result.subcode, expected)
   })
 }
 
 test('negotiateOpen lists the missing capabilities in the error data (RFC 5492 §5)', () => {
-  const outcome = judge({}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }] })
-  assert.deepEqual(outcome.ok ? null : [...outcome.data], [1, 4, 0, 1, 0, 1, 1, 4, 0, 2, 0, 1])
+  const result = negotiateWith({}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }] })
+  assert.deepEqual(result.ok ? null : [...result.data], [1, 4, 0, 1, 0, 1, 1, 4, 0, 2, 0, 1])
 })
 
-const refused = judge({ remoteAs: 64_502 }, {})
+const rejection = negotiateWith({ remoteAs: 64_502 }, {})
 test('negotiateOpen names the received and the expected AS number when they differ', () => {
-  assert.equal(refused.ok ? '' : refused.why, 'the peer says it is AS 64501, expected 64502')
+  assert.equal(rejection.ok ? '' : rejection.why, 'the peer says it is AS 64501, expected 64502')
 })
 
-const FAMILIES: [string, Partial<Config>, readonly Capability[], boolean, string][] = [
+const FAMILIES: [string, Partial<BgpSessionConfig>, readonly BgpCapability[], boolean, string][] = [
   ['both', {}, [ipv4, ipv6], false, 'ipv4 ipv6'],
   ['the peer advertises only IPv4', {}, [ipv4], false, 'ipv4'],
   ['the peer advertises no families', {}, [], false, 'ipv4'],
   ['only IPv6 is configured', { families: ['ipv6'] }, [ipv4, ipv6], false, 'ipv6'],
   ['the local OPEN has no capabilities', {}, [ipv4, ipv6], true, 'ipv4'],
 ]
-for (const [name, own, capabilities, plain, expected] of FAMILIES) {
+for (const [name, overrides, capabilities, withoutCapabilities, expected] of FAMILIES) {
   test(`negotiateOpen selects address families (${name}): ${expected}`, () => {
-    assert.equal([...agreed(own, { capabilities }, plain).dialect.families].join(' '), expected)
+    assert.equal(
+      [...mustNegotiate(overrides, { capabilities }, withoutCapabilities).codecOptions.families].join(' '),
+      expected,
+    )
   })
 }
 
 test('negotiateOpen enables only the capabilities that both sides advertise', () => {
-  const extended: Capability[] = [
+  const extended: BgpCapability[] = [
     { type: 'extendedMessage' },
     { type: 'routeRefresh' },
     { type: 'extendedNextHop', family: 'ipv4' },
   ]
-  const all = agreed({ extendedNextHop: true }, { capabilities: [ipv4, as4(64_501), ...extended] })
-  assert.deepEqual(all.dialect, {
+  const all = mustNegotiate({ extendedNextHop: true }, { capabilities: [ipv4, as4(64_501), ...extended] })
+  assert.deepEqual(all.codecOptions, {
     fourOctetAs: true,
     families: new Set(['ipv4']),
     extendedNextHop: new Set(['ipv4']),
@@ -151,10 +169,10 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
     internal: false,
   })
   assert.equal(all.routeRefresh, true)
-  const unwanted = agreed({}, { capabilities: [ipv4, as4(64_501), ...extended] })
-  assert.equal(unwanted.dialect.extendedNextHop.size, 0)
-  const none = agreed({ extendedNextHop: true }, { capabilities: [] })
-  assert.deepEqual(none.dialect, {
+  const unwanted = mustNegotiate({}, { capabilities: [ipv4, as4(64_501), ...extended] })
+  assert.equal(unwanted.codecOptions.extendedNextHop.size, 0)
+  const none = mustNegotiate({ extendedNextHop: true }, { capabilities: [] })
+  assert.deepEqual(none.codecOptions, {
     fourOctetAs: false,
     families: new Set(['ipv4']),
     extendedNextHop: new Set(),
@@ -165,13 +183,13 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
 })
 
 test('negotiateOpen selects the shorter hold time and a third of it as the keepalive interval', () => {
-  const { holdMs, keepaliveMs } = agreed({ holdMs: 30_500 }, {})
+  const { holdMs, keepaliveMs } = mustNegotiate({ holdMs: 30_500 }, {})
   assert.deepEqual([holdMs, keepaliveMs], [30_000, 10_000])
 })
 
 const gracefulRestart = { restartSeconds: 120 }
 test('negotiateOpen enables graceful restart on NOTIFICATION only if both sides set the N bit (RFC 8538)', () => {
-  const restart: Capability = {
+  const restart: BgpCapability = {
     type: 'gracefulRestart',
     restarting: false,
     notification: true,
@@ -179,16 +197,17 @@ test('negotiateOpen enables graceful restart on NOTIFICATION only if both sides 
     families: [],
   }
   const capabilities = [ipv4, restart]
-  assert.equal(agreed({ gracefulRestart }, { capabilities }).notificationRestart, true)
-  assert.equal(agreed({}, { capabilities }).notificationRestart, false)
+  assert.equal(mustNegotiate({ gracefulRestart }, { capabilities }).notificationRestart, true)
+  assert.equal(mustNegotiate({}, { capabilities }).notificationRestart, false)
   assert.equal(
-    agreed({ gracefulRestart }, { capabilities: [ipv4, { ...restart, notification: false }] }).notificationRestart,
+    mustNegotiate({ gracefulRestart }, { capabilities: [ipv4, { ...restart, notification: false }] })
+      .notificationRestart,
     false,
   )
 })
 
 test('buildLocalOpen advertises the default capabilities', () => {
-  assert.deepEqual(ownOpen(config, usual), {
+  assert.deepEqual(buildLocalOpen(config, defaultOpenState), {
     type: 'open',
     asn: 64_500,
     holdSeconds: 90,
@@ -205,13 +224,21 @@ test('buildLocalOpen advertises the default capabilities', () => {
 })
 
 test('buildLocalOpen rounds the hold time down to seconds and caps it at 65,535', () => {
-  const told = [3999, 65_535_000, 86_400_000].map((holdMs) => ownOpen({ ...config, holdMs }, usual).holdSeconds)
-  assert.deepEqual(told, [3, 65_535, 65_535])
+  const holdTimes = [3999, 65_535_000, 86_400_000].map(
+    (holdMs) => buildLocalOpen({ ...config, holdMs }, defaultOpenState).holdSeconds,
+  )
+  assert.deepEqual(holdTimes, [3, 65_535, 65_535])
 })
 
 test('buildLocalOpen advertises all optional capabilities when they are configured', () => {
-  const all: Config = { ...config, localAsn: 4_200_000_000, extendedNextHop: true, gracefulRestart, hostname: 'node1' }
-  const { asn, capabilities } = ownOpen(all, { restarting: true, offer: FULL_OFFER })
+  const all: BgpSessionConfig = {
+    ...config,
+    localAsn: 4_200_000_000,
+    extendedNextHop: true,
+    gracefulRestart,
+    hostname: 'node1',
+  }
+  const { asn, capabilities } = buildLocalOpen(all, { restarting: true, fallback: NO_CAPABILITY_FALLBACK })
   assert.equal(asn, 23_456)
   assert.deepEqual(capabilities.slice(3), [
     { type: 'extendedNextHop', family: 'ipv4' },
@@ -232,5 +259,8 @@ test('buildLocalOpen advertises all optional capabilities when they are configur
 })
 
 test('buildLocalOpen sends no capabilities at the last fallback step (RFC 5492 §3)', () => {
-  assert.deepEqual(ownOpen(config, { restarting: false, offer: { ...FULL_OFFER, step: 3 } }).capabilities, [])
+  assert.deepEqual(
+    buildLocalOpen(config, { restarting: false, fallback: { ...NO_CAPABILITY_FALLBACK, step: 3 } }).capabilities,
+    [],
+  )
 })

@@ -4,13 +4,19 @@
  * parameters from both.
  */
 import { AS_TRANS } from './codec/as-path.ts'
-import { PLAIN_MAX_BYTES } from './codec/header.ts'
-import type { AddressFamily, Capability, Dialect, GracefulRestart, Open } from './codec/message.ts'
-import { OPEN_SUBCODES } from './codec/open.ts'
-import { type Feature, featuresOf, leftOutBy, type OpenOffer } from './offer.ts'
-import { keepaliveMs, negotiatedHoldMs } from './timing.ts'
+import { MAX_STANDARD_MESSAGE_BYTES } from './codec/header.ts'
+import type {
+  AddressFamily,
+  BgpCapability,
+  CodecOptions,
+  GracefulRestartCapability,
+  OpenMessage,
+} from './codec/message.ts'
+import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
+import { type CapabilityFallback, type CapabilityName, selectOmittedCapabilities, toCapabilityNames } from './offer.ts'
+import { computeKeepaliveMs, negotiateHoldTimeMs } from './timing.ts'
 
-export type Config = Readonly<{
+export type BgpSessionConfig = Readonly<{
   /** Local AS number as seen by the peer. */
   localAsn: number
   /** Expected AS number of the peer. `internal` accepts only the local AS, and `external` any other. */
@@ -43,16 +49,16 @@ export type Config = Readonly<{
 }>
 
 /** Session state that affects the contents of the local OPEN. */
-export type Circumstances = Readonly<{
+export type LocalOpenState = Readonly<{
   /** True if this speaker has restarted and the session is not re-established yet (Restart bit, RFC 4724). */
   restarting: boolean
   /** Determines which capabilities are omitted for a peer that rejects them. */
-  offer: OpenOffer
+  fallback: CapabilityFallback
 }>
 
 /** Parameters of a BGP session, as negotiated from both OPEN messages. */
-export type Negotiated = Readonly<{
-  dialect: Dialect
+export type NegotiatedSession = Readonly<{
+  codecOptions: CodecOptions
   peerAsn: number
   peerRouterId: number
   internal: boolean
@@ -66,67 +72,70 @@ export type Negotiated = Readonly<{
    * The peer's graceful restart capability, or null if it was not negotiated, in which case the peer does not support
    * End-of-RIB (RFC 4724 §2).
    */
-  peerRestart: GracefulRestart | null
+  peerRestart: GracefulRestartCapability | null
   /** True if both sides retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
   notificationRestart: boolean
-  sent: Open
-  received: Open
+  sent: OpenMessage
+  received: OpenMessage
 }>
 
-type Refusal = Readonly<{ ok: false; subcode: number; data: Uint8Array; why: string }>
-type Outcome = Readonly<{ ok: true; negotiated: Negotiated }> | Refusal
+type OpenRejection = Readonly<{ ok: false; subcode: number; data: Uint8Array; why: string }>
+type NegotiationResult = Readonly<{ ok: true; negotiated: NegotiatedSession }> | OpenRejection
 
-const MOST_2_OCTETS = 65_535
-const MOST_EXTENDED_BYTES = 65_535
-const NOTHING = new Uint8Array(0)
+const MAX_UINT16 = 65_535
+const MAX_EXTENDED_MESSAGE_BYTES = 65_535
+const NO_BYTES = new Uint8Array(0)
 
 /** Builds the OPEN message to send to a BGP peer, without the capabilities that the fallback omits. */
-export function ownOpen(config: Config, { restarting, offer }: Circumstances): Open {
+export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback }: LocalOpenState): OpenMessage {
   const { localAsn, holdMs, routerId } = config
-  const leftOut = leftOutBy(offer, ownFeatures(config))
-  const isOffered = (one: Capability) => !featuresOf([one]).some((feature) => leftOut.includes(feature))
+  const omitted = selectOmittedCapabilities(fallback, listLocalFeatures(config))
+  const isOffered = (one: BgpCapability) => !toCapabilityNames([one]).some((feature) => omitted.includes(feature))
   return {
     type: 'open',
-    asn: localAsn > MOST_2_OCTETS ? AS_TRANS : localAsn,
-    holdSeconds: Math.min(Math.floor(holdMs / 1000), MOST_2_OCTETS),
+    asn: localAsn > MAX_UINT16 ? AS_TRANS : localAsn,
+    holdSeconds: Math.min(Math.floor(holdMs / 1000), MAX_UINT16),
     routerId,
-    capabilities: ownCapabilities(config, restarting).filter(isOffered),
+    capabilities: buildLocalCapabilities(config, restarting).filter(isOffered),
   }
 }
 
 /** Returns the capability names of the local OPEN when nothing is omitted. */
-export function ownFeatures(config: Config): Feature[] {
-  return featuresOf(ownCapabilities(config, false))
+export function listLocalFeatures(config: BgpSessionConfig): CapabilityName[] {
+  return toCapabilityNames(buildLocalCapabilities(config, false))
 }
 
 /** Returns the names of the local capabilities that the OPEN `sent` omits. */
-export function leftOutOf(config: Config, sent: Open): Feature[] {
-  const offered = featuresOf(sent.capabilities)
-  return ownFeatures(config).filter((feature) => !offered.includes(feature))
+export function listOmittedFeatures(config: BgpSessionConfig, sent: OpenMessage): CapabilityName[] {
+  const offered = toCapabilityNames(sent.capabilities)
+  return listLocalFeatures(config).filter((feature) => !offered.includes(feature))
 }
 
 /** Returns the names of the capabilities that the configuration requests but the BGP session did not negotiate. */
-export function lacksOf(config: Config, { dialect, peerRestart, sent }: Negotiated): Feature[] {
-  const leftOut = leftOutOf(config, sent)
+export function listMissingFeatures(
+  config: BgpSessionConfig,
+  { codecOptions, peerRestart, sent }: NegotiatedSession,
+): CapabilityName[] {
+  const omitted = listOmittedFeatures(config, sent)
   const families = config.families
-    .filter((family) => !dialect.families.has(family))
-    .map((family): Feature => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
+    .filter((family) => !codecOptions.families.has(family))
+    .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
   return [
-    ...families.filter((family) => !config.isAnyFamilyEnough || leftOut.includes(family)),
-    ...leftOut.filter((feature) => feature === 'extended next hop'),
+    ...families.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family)),
+    ...omitted.filter((feature) => feature === 'extended next hop'),
     ...(config.gracefulRestart !== null && peerRestart === null ? ['graceful restart' as const] : []),
-    ...(config.localAsn > MOST_2_OCTETS && !dialect.fourOctetAs ? ['4-octet AS' as const] : []),
+    ...(config.localAsn > MAX_UINT16 && !codecOptions.fourOctetAs ? ['4-octet AS' as const] : []),
   ]
 }
 
-function ownCapabilities(config: Config, restarting: boolean): Capability[] {
+function buildLocalCapabilities(config: BgpSessionConfig, restarting: boolean): BgpCapability[] {
   const { families, extendedNextHop, localAsn, hostname } = config
   return [
     ...families.map((family) => ({ type: 'multiprotocol', family }) as const),
     { type: 'routeRefresh' },
     ...(extendedNextHop && families.includes('ipv4') ? [{ type: 'extendedNextHop', family: 'ipv4' } as const] : []),
     { type: 'extendedMessage' },
-    ownRestart(config, restarting),
+    buildRestartCapability(config, restarting),
     { type: 'fourOctetAs', asn: localAsn },
     ...(hostname === null ? [] : [{ type: 'hostname', host: hostname, domain: '' } as const]),
   ]
@@ -136,7 +145,10 @@ function ownCapabilities(config: Config, restarting: boolean): Capability[] {
  * Builds the local graceful restart capability. Without address families it signals only that we support the peer's
  * restarts and send End-of-RIB (RFC 4724 §3).
  */
-function ownRestart({ gracefulRestart, families }: Config, restarting: boolean): GracefulRestart {
+function buildRestartCapability(
+  { gracefulRestart, families }: BgpSessionConfig,
+  restarting: boolean,
+): GracefulRestartCapability {
   if (gracefulRestart === null) {
     return { type: 'gracefulRestart', restarting: false, notification: false, restartSeconds: 0, families: [] }
   }
@@ -150,45 +162,58 @@ function ownRestart({ gracefulRestart, families }: Config, restarting: boolean):
  * Validates the peer's OPEN (RFC 4271 §6.2) and combines it with the local one. Returns the negotiated parameters, or
  * the OPEN error subcode, data and reason.
  */
-export function negotiate(config: Config, sent: Open, received: Open): Outcome {
-  const peerAsn = asnOf(received)
+export function negotiateOpen(config: BgpSessionConfig, sent: OpenMessage, received: OpenMessage): NegotiationResult {
+  const peerAsn = getPeerAsn(received)
   const internal = peerAsn === config.localAsn
-  if (peerAsn === null || !isExpected(config, peerAsn)) {
-    return refused('peerAs', `the peer says it is AS ${peerAsn ?? received.asn}, expected ${expectation(config)}`)
+  if (peerAsn === null || !isExpectedAsn(config, peerAsn)) {
+    return rejectOpen(
+      'peerAs',
+      `the peer says it is AS ${peerAsn ?? received.asn}, expected ${describeExpectedAsn(config)}`,
+    )
   }
-  if (received.routerId === 0) return refused('identifier', 'the peer has no router ID')
+  if (received.routerId === 0) return rejectOpen('identifier', 'the peer has no router ID')
   // RFC 6286 §2.2: a router ID must be unique within an AS.
   if (internal && received.routerId === config.routerId) {
-    return refused('identifier', 'the peer has our own router ID')
+    return rejectOpen('identifier', 'the peer has our own router ID')
   }
   if (received.holdSeconds === 1 || received.holdSeconds === 2) {
-    return refused('holdTime', `the peer wants a hold time of ${received.holdSeconds} s`)
+    return rejectOpen('holdTime', `the peer wants a hold time of ${received.holdSeconds} s`)
   }
-  const families = commonFamilies(sent, received, config.families)
+  const families = findCommonFamilies(sent, received, config.families)
   if (families.size === 0) {
-    return { ...refused('capability', 'the peer has none of our address families'), data: lacking(config) }
+    return {
+      ...rejectOpen('capability', 'the peer has none of our address families'),
+      data: encodeRequiredCapabilities(config),
+    }
   }
-  return { ok: true, negotiated: combined(config, { sent, received, families, peerAsn, internal }) }
+  return { ok: true, negotiated: buildNegotiatedSession(config, { sent, received, families, peerAsn, internal }) }
 }
 
-type Agreed = Pick<Negotiated, 'sent' | 'received' | 'peerAsn' | 'internal'> &
+type NegotiationInput = Pick<NegotiatedSession, 'sent' | 'received' | 'peerAsn' | 'internal'> &
   Readonly<{ families: ReadonlySet<AddressFamily> }>
 
-function combined(config: Config, { sent, received, families, peerAsn, internal }: Agreed): Negotiated {
-  const both = (type: Capability['type']): boolean => has(sent, type) && has(received, type)
-  const holdMs = negotiatedHoldMs(sent.holdSeconds, received.holdSeconds)
-  const extendedNextHop = extendedNextHops(sent).intersection(extendedNextHops(received)).intersection(families)
-  const maxBytes = both('extendedMessage') ? MOST_EXTENDED_BYTES : PLAIN_MAX_BYTES
+function buildNegotiatedSession(
+  config: BgpSessionConfig,
+  { sent, received, families, peerAsn, internal }: NegotiationInput,
+): NegotiatedSession {
+  const bothSupport = (type: BgpCapability['type']): boolean =>
+    hasCapability(sent, type) && hasCapability(received, type)
+  const holdMs = negotiateHoldTimeMs(sent.holdSeconds, received.holdSeconds)
+  const extendedNextHop = getExtendedNextHopFamilies(sent)
+    .intersection(getExtendedNextHopFamilies(received))
+    .intersection(families)
+  const maxBytes = bothSupport('extendedMessage') ? MAX_EXTENDED_MESSAGE_BYTES : MAX_STANDARD_MESSAGE_BYTES
   return {
-    dialect: { fourOctetAs: both('fourOctetAs'), families, extendedNextHop, maxBytes, internal },
+    codecOptions: { fourOctetAs: bothSupport('fourOctetAs'), families, extendedNextHop, maxBytes, internal },
     peerAsn,
     peerRouterId: received.routerId,
     internal,
     holdMs,
-    keepaliveMs: keepaliveMs(holdMs, config.keepaliveMs),
-    routeRefresh: both('routeRefresh'),
-    peerRestart: both('gracefulRestart') ? restartOf(received) : null,
-    notificationRestart: restartOf(sent)?.notification === true && restartOf(received)?.notification === true,
+    keepaliveMs: computeKeepaliveMs(holdMs, config.keepaliveMs),
+    routeRefresh: bothSupport('routeRefresh'),
+    peerRestart: bothSupport('gracefulRestart') ? findRestartCapability(received) : null,
+    notificationRestart:
+      findRestartCapability(sent)?.notification === true && findRestartCapability(received)?.notification === true,
     sent,
     received,
   }
@@ -198,19 +223,19 @@ function combined(config: Config, { sent, received, families, peerAsn, internal 
  * Returns the peer's AS number from its OPEN. Returns null if the number is invalid, or if the 2-octet field
  * contradicts the 4-octet capability (RFC 6793 §4.1, RFC 7607).
  */
-function asnOf({ asn, capabilities }: Open): number | null {
+function getPeerAsn({ asn, capabilities }: OpenMessage): number | null {
   const capability = capabilities.find((one) => one.type === 'fourOctetAs')
   const real = capability?.asn ?? asn
   if (real === 0 || real === AS_TRANS) return null
   return asn === real || asn === AS_TRANS ? real : null
 }
 
-function isExpected({ remoteAs, localAsn }: Config, peerAsn: number): boolean {
+function isExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig, peerAsn: number): boolean {
   if (remoteAs === 'internal') return peerAsn === localAsn
   return remoteAs === 'external' ? peerAsn !== localAsn : peerAsn === remoteAs
 }
 
-function expectation({ remoteAs, localAsn }: Config): string {
+function describeExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig): string {
   if (remoteAs === 'internal') return `our own, ${localAsn}`
   return remoteAs === 'external' ? `any but our own, ${localAsn}` : `${remoteAs}`
 }
@@ -219,27 +244,31 @@ function expectation({ remoteAs, localAsn }: Config): string {
  * Returns the configured address families that both OPENs advertise. An OPEN without families implies IPv4 (RFC 4760
  * §8).
  */
-function commonFamilies(sent: Open, received: Open, own: readonly AddressFamily[]): Set<AddressFamily> {
-  const [ours, theirs] = [familiesOf(sent), familiesOf(received)]
-  return new Set(own.filter((family) => ours.has(family) && theirs.has(family)))
+function findCommonFamilies(
+  sent: OpenMessage,
+  received: OpenMessage,
+  configured: readonly AddressFamily[],
+): Set<AddressFamily> {
+  const [localFamilies, peerFamilies] = [getAdvertisedFamilies(sent), getAdvertisedFamilies(received)]
+  return new Set(configured.filter((family) => localFamilies.has(family) && peerFamilies.has(family)))
 }
 
-function familiesOf({ capabilities }: Open): ReadonlySet<AddressFamily> {
+function getAdvertisedFamilies({ capabilities }: OpenMessage): ReadonlySet<AddressFamily> {
   const named = capabilities.filter(({ type }) => type === 'multiprotocol' || type === 'otherFamily')
   if (named.length === 0) return new Set(['ipv4'])
   return new Set(named.flatMap((one) => (one.type === 'multiprotocol' ? [one.family] : [])))
 }
 
-function extendedNextHops({ capabilities }: Open): Set<AddressFamily> {
+function getExtendedNextHopFamilies({ capabilities }: OpenMessage): Set<AddressFamily> {
   return new Set(capabilities.flatMap((one) => (one.type === 'extendedNextHop' ? [one.family] : [])))
 }
 
-function restartOf({ capabilities }: Open): GracefulRestart | null {
+function findRestartCapability({ capabilities }: OpenMessage): GracefulRestartCapability | null {
   // RFC 4724 §3: only the last instance of the capability applies.
   return capabilities.findLast((one) => one.type === 'gracefulRestart') ?? null
 }
 
-function has({ capabilities }: Open, type: Capability['type']): boolean {
+function hasCapability({ capabilities }: OpenMessage, type: BgpCapability['type']): boolean {
   return capabilities.some((one) => one.type === type)
 }
 
@@ -247,10 +276,10 @@ function has({ capabilities }: Open, type: Capability['type']): boolean {
  * Encodes the multiprotocol capabilities that the peer is missing (RFC 4760 §8), as data for an Unsupported Capability
  * NOTIFICATION (RFC 5492 §5).
  */
-function lacking({ families }: Config): Uint8Array {
+function encodeRequiredCapabilities({ families }: BgpSessionConfig): Uint8Array {
   return Uint8Array.from(families.flatMap((family) => [1, 4, 0, family === 'ipv4' ? 1 : 2, 0, 1]))
 }
 
-function refused(subcode: keyof typeof OPEN_SUBCODES, why: string): Refusal {
-  return { ok: false, subcode: OPEN_SUBCODES[subcode], data: NOTHING, why }
+function rejectOpen(subcode: keyof typeof OPEN_ERROR_SUBCODES, why: string): OpenRejection {
+  return { ok: false, subcode: OPEN_ERROR_SUBCODES[subcode], data: NO_BYTES, why }
 }

@@ -4,13 +4,13 @@
  * 5492 §3 requires peers to ignore unknown capabilities, but some respond with a NOTIFICATION, and others close the
  * connection just as a restarting peer does.
  */
-import { listedCapabilities } from './codec/capabilities.ts'
-import { ERROR_CODES } from './codec/header.ts'
-import type { Capability, Notification } from './codec/message.ts'
-import { OPEN_SUBCODES } from './codec/open.ts'
-import { MOST_RETRY_MS } from './timing.ts'
+import { parseUnsupportedCapabilities } from './codec/capabilities.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { BgpCapability, NotificationMessage } from './codec/message.ts'
+import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
+import { MAX_CONNECT_RETRY_MS } from './timing.ts'
 
-const FEATURES = {
+const CAPABILITY_NAMES = {
   hostname: 'hostname',
   extendedMessage: 'extended message',
   gracefulRestart: 'graceful restart',
@@ -21,29 +21,34 @@ const FEATURES = {
   ipv6: 'IPv6',
 } as const
 /** Human-readable name of a capability in the local OPEN. */
-export type Feature = (typeof FEATURES)[keyof typeof FEATURES]
+export type CapabilityName = (typeof CAPABILITY_NAMES)[keyof typeof CAPABILITY_NAMES]
 
-const EXTRAS: readonly Feature[] = ['hostname', 'extended message', 'graceful restart']
+const NONESSENTIAL_CAPABILITIES: readonly CapabilityName[] = ['hostname', 'extended message', 'graceful restart']
 /** Capabilities omitted at each fallback step. */
-const STEPS = [[], EXTRAS, [...EXTRAS, 'route refresh', 'extended next hop'], Object.values(FEATURES)] as const
-const [BASIC, BARE] = [2, 3]
+const FALLBACK_STEPS = [
+  [],
+  NONESSENTIAL_CAPABILITIES,
+  [...NONESSENTIAL_CAPABILITIES, 'route refresh', 'extended next hop'],
+  Object.values(CAPABILITY_NAMES),
+] as const
+const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
 
 /**
  * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
  */
-export const REFUSING_MS = 60_000
+export const LAST_FALLBACK_DELAY_MS = 60_000
 /** Time for which a reduced OPEN that the peer accepted is reused for new sessions. */
-export const REMEMBERED_MS = 86_400_000
+export const CAPABILITY_FALLBACK_TTL_MS = 86_400_000
 /** Maximum backoff before sending an OPEN that differs from the rejected one. */
-const NEXT_OFFER_MS = 2000
+const MAX_CHANGED_OPEN_DELAY_MS = 2000
 /**
  * Maximum number of consecutive unrelated failures within a series of OPEN rejections. More than that mean that the
  * peer was unavailable, and end the series.
  */
-const MOST_BETWEEN = 2
+const MAX_UNRELATED_FAILURES = 2
 
 /** A series of consecutive OPEN rejections by one peer. Times are monotonic, in milliseconds. */
-type Series = Readonly<{
+type RejectionSeries = Readonly<{
   sinceMs: number
   /** The session's count of failed attempts at the most recent rejection. */
   attempts: number
@@ -51,155 +56,198 @@ type Series = Readonly<{
    * True if closed connections appear unrelated to our OPEN. They then do not advance the fallback until
    * LAST_FALLBACK_DELAY_MS has elapsed.
    */
-  waits: boolean
+  ignoresCloses: boolean
   /** True if the most recent rejection changed the set of omitted capabilities. */
-  isNew: boolean
+  changedOpen: boolean
 }>
 
 /** Per-peer state that determines which capabilities the local OPEN omits after rejections. */
-export type OpenOffer = Readonly<{
+export type CapabilityFallback = Readonly<{
   /** Current index into FALLBACK_STEPS. */
   step: number
   /** Capabilities that the peer rejected explicitly in a NOTIFICATION. */
-  named: readonly Feature[]
+  rejectedByPeer: readonly CapabilityName[]
   /** Capabilities that the BGPPeer requests and the peer's OPEN advertises. Only the last fallback step omits them. */
-  shown: readonly Feature[]
+  advertisedByPeer: readonly CapabilityName[]
   /**
    * True if the peer has accepted an OPEN containing `advertisedByPeer`, so those are not the cause of its rejections.
    */
-  isShownTaken: boolean
+  isAdvertisedAccepted: boolean
   /** Monotonic time at which this set of capabilities first led to a session, or null if it has not. */
-  workedMs: number | null
-  series: Series | null
+  firstSuccessMs: number | null
+  series: RejectionSeries | null
 }>
 
 /** Initial capability fallback state, in which the OPEN omits nothing. */
-export const FULL_OFFER: OpenOffer = {
+export const NO_CAPABILITY_FALLBACK: CapabilityFallback = {
   step: 0,
-  named: [],
-  shown: [],
-  isShownTaken: false,
-  workedMs: null,
+  rejectedByPeer: [],
+  advertisedByPeer: [],
+  isAdvertisedAccepted: false,
+  firstSuccessMs: null,
   series: null,
 }
 
 /** Returns the human-readable names of the given BGP capabilities, in order. */
-export function featuresOf(capabilities: readonly Capability[]): Feature[] {
-  const names: Partial<Record<string, Feature>> = FEATURES
+export function toCapabilityNames(capabilities: readonly BgpCapability[]): CapabilityName[] {
+  const names: Partial<Record<string, CapabilityName>> = CAPABILITY_NAMES
   return capabilities.flatMap((one) => names[one.type === 'multiprotocol' ? one.family : one.type] ?? [])
 }
 
 /** Returns the identifiers that `BGPSessionState.status.omittedCapabilities` uses for these features. */
-export function toCapabilityIds(features: readonly Feature[]): readonly string[] {
-  return Object.entries(FEATURES).flatMap(([id, feature]) => (features.includes(feature) ? id : []))
+export function toCapabilityIds(features: readonly CapabilityName[]): readonly string[] {
+  return Object.entries(CAPABILITY_NAMES).flatMap(([id, feature]) => (features.includes(feature) ? id : []))
 }
 
 /** Reports whether an OPEN that omits the capabilities with these identifiers is the last fallback, which has none at all. */
 export function omitsAllCapabilities(omittedIds: readonly unknown[]): boolean {
-  const omittedLast: readonly (keyof typeof FEATURES)[] = ['ipv4', 'fourOctetAs']
+  const omittedLast: readonly (keyof typeof CAPABILITY_NAMES)[] = ['ipv4', 'fourOctetAs']
   return omittedLast.every((id) => omittedIds.includes(id))
 }
 
 /** Returns the local capabilities that the OPEN omits in the given fallback state. */
-export function leftOutBy({ step, named, shown }: OpenOffer, ours: readonly Feature[]): Feature[] {
+export function selectOmittedCapabilities(
+  { step, rejectedByPeer, advertisedByPeer }: CapabilityFallback,
+  localCapabilities: readonly CapabilityName[],
+): CapabilityName[] {
   // An OPEN without families implies IPv4 (RFC 4760 §8), which is useless for an IPv6-only session.
-  const hasIpv4 = ours.includes('IPv4')
-  const guessed: readonly Feature[] = STEPS[hasIpv4 ? step : Math.min(step, BASIC)] ?? []
-  const isGuessed = (one: Feature) => guessed.includes(one) && (step === BARE || !shown.includes(one))
-  return ours.filter((one) => isGuessed(one) || (named.includes(one) && (hasIpv4 || one !== 'IPv6')))
+  const hasIpv4 = localCapabilities.includes('IPv4')
+  const guessed: readonly CapabilityName[] = FALLBACK_STEPS[hasIpv4 ? step : Math.min(step, BASIC_STEP)] ?? []
+  const isGuessed = (one: CapabilityName) =>
+    guessed.includes(one) && (step === NO_CAPABILITIES_STEP || !advertisedByPeer.includes(one))
+  return localCapabilities.filter(
+    (one) => isGuessed(one) || (rejectedByPeer.includes(one) && (hasIpv4 || one !== 'IPv6')),
+  )
 }
 
 /**
  * Returns whether a NOTIFICATION may have been caused by our capabilities: OPEN Message Error with subcode 0, 4 or 7.
  */
-export function mayConcernCapabilities({ code, subcode }: Notification): boolean {
-  const { unspecific, parameter, capability } = OPEN_SUBCODES
-  return code === ERROR_CODES.open && (subcode === unspecific || subcode === parameter || subcode === capability)
+export function mayBeCapabilityRejection({ code, subcode }: NotificationMessage): boolean {
+  const { unspecific, parameter, capability } = OPEN_ERROR_SUBCODES
+  return (
+    code === NOTIFICATION_ERROR_CODES.open &&
+    (subcode === unspecific || subcode === parameter || subcode === capability)
+  )
 }
 
-export type RefusedOpen = Readonly<{
+export type RejectedOpen = Readonly<{
   /** All capabilities of the local OPEN when nothing is omitted. */
-  ours: readonly Feature[]
+  localCapabilities: readonly CapabilityName[]
   /** The peer's NOTIFICATION, or null if it closed the connection before sending its OPEN. */
-  answer: Notification | null
+  response: NotificationMessage | null
   /** Number of consecutive failed attempts, including this one. */
   attempts: number
   nowMs: number
 }>
 
 /** Returns the next capability fallback state after the peer rejected our OPEN. */
-export function afterRefusal(offer: OpenOffer, attempt: RefusedOpen): OpenOffer {
-  const { ours, attempts, nowMs } = attempt
-  const between = attempts - 1 - (offer.series?.attempts ?? attempts)
-  const goesOn = between >= 0 && between <= MOST_BETWEEN
-  const series = (goesOn && offer.series) || { sinceMs: nowMs, waits: offer.workedMs !== null, attempts, isNew: false }
-  const next = nextOffer(offer, series, attempt)
-  const isNew = leftOutBy(next, ours).join() !== leftOutBy(offer, ours).join()
-  return { ...next, workedMs: isNew ? null : offer.workedMs, series: { ...next.series, attempts, isNew } }
+export function advanceFallbackOnRejection(fallback: CapabilityFallback, attempt: RejectedOpen): CapabilityFallback {
+  const { localCapabilities, attempts, nowMs } = attempt
+  const unrelatedFailures = attempts - 1 - (fallback.series?.attempts ?? attempts)
+  const continuesSeries = unrelatedFailures >= 0 && unrelatedFailures <= MAX_UNRELATED_FAILURES
+  const series = (continuesSeries && fallback.series) || {
+    sinceMs: nowMs,
+    ignoresCloses: fallback.firstSuccessMs !== null,
+    attempts,
+    changedOpen: false,
+  }
+  const next = computeNextFallback(fallback, series, attempt)
+  const changedOpen =
+    selectOmittedCapabilities(next, localCapabilities).join() !==
+    selectOmittedCapabilities(fallback, localCapabilities).join()
+  return {
+    ...next,
+    firstSuccessMs: changedOpen ? null : fallback.firstSuccessMs,
+    series: { ...next.series, attempts, changedOpen },
+  }
 }
 
-function nextOffer(
-  offer: OpenOffer,
-  series: Series,
-  { ours, answer, nowMs }: RefusedOpen,
-): OpenOffer & { series: Series } {
-  const same = { ...offer, series }
-  const listed = answer?.subcode === OPEN_SUBCODES.capability ? featuresIn(answer.data) : []
-  const without = { ...same, named: [...new Set([...offer.named, ...listed])] }
-  if (leftOutBy(without, ours).length > leftOutBy(offer, ours).length) return without
-  const [isClosed, isLate] = [answer === null, nowMs - series.sinceMs >= REFUSING_MS]
-  if (isClosed && series.waits && !isLate) return same
-  if (offer.step < BASIC) return { ...same, step: offer.step + 1 }
+function computeNextFallback(
+  fallback: CapabilityFallback,
+  series: RejectionSeries,
+  { localCapabilities, response, nowMs }: RejectedOpen,
+): CapabilityFallback & { series: RejectionSeries } {
+  const unchanged = { ...fallback, series }
+  const listed = response?.subcode === OPEN_ERROR_SUBCODES.capability ? parseRejectedCapabilities(response.data) : []
+  const without = { ...unchanged, rejectedByPeer: [...new Set([...fallback.rejectedByPeer, ...listed])] }
+  if (
+    selectOmittedCapabilities(without, localCapabilities).length >
+    selectOmittedCapabilities(fallback, localCapabilities).length
+  )
+    return without
+  const [isClosed, isLate] = [response === null, nowMs - series.sinceMs >= LAST_FALLBACK_DELAY_MS]
+  if (isClosed && series.ignoresCloses && !isLate) return unchanged
+  if (fallback.step < BASIC_STEP) return { ...unchanged, step: fallback.step + 1 }
   // Omitting capabilities has not helped. If the peer only closes the connection, it may be restarting or not
   // configured for this node yet, and should get the full OPEN afterwards.
-  if (offer.step === BASIC && !isLate)
-    return isClosed ? { ...offer, step: 0, series: { ...series, waits: true } } : same
-  if (offer.step === BASIC && ours.includes('IPv4')) return { ...same, step: BARE }
-  return { ...offer, step: 0, named: [], series: { ...series, sinceMs: nowMs, waits: true } }
+  if (fallback.step === BASIC_STEP && !isLate)
+    return isClosed ? { ...fallback, step: 0, series: { ...series, ignoresCloses: true } } : unchanged
+  if (fallback.step === BASIC_STEP && localCapabilities.includes('IPv4'))
+    return { ...unchanged, step: NO_CAPABILITIES_STEP }
+  return { ...fallback, step: 0, rejectedByPeer: [], series: { ...series, sinceMs: nowMs, ignoresCloses: true } }
 }
 
-function featuresIn(data: Uint8Array): Feature[] {
-  const names: Partial<Record<string, Feature>> = FEATURES
-  return listedCapabilities(data).flatMap((name) => names[name] ?? [])
+function parseRejectedCapabilities(data: Uint8Array): CapabilityName[] {
+  const names: Partial<Record<string, CapabilityName>> = CAPABILITY_NAMES
+  return parseUnsupportedCapabilities(data).flatMap((name) => names[name] ?? [])
 }
 
 /**
  * Returns a fallback state that restores capabilities which were omitted speculatively, although the BGPPeer requests
  * them and the peer's OPEN advertises them. Returns null if there are none, or if restoring them has already failed.
  */
-export function afterShowing(offer: OpenOffer, missed: readonly Feature[]): OpenOffer | null {
-  const { named, shown, isShownTaken } = offer
-  const news = missed.filter((one) => !named.includes(one) && (isShownTaken || !shown.includes(one)))
-  return news.length === 0 ? null : { ...FULL_OFFER, named, shown: [...new Set([...shown, ...news])] }
+export function restorePeerCapabilities(
+  fallback: CapabilityFallback,
+  missed: readonly CapabilityName[],
+): CapabilityFallback | null {
+  const { rejectedByPeer, advertisedByPeer, isAdvertisedAccepted } = fallback
+  const restorable = missed.filter(
+    (one) => !rejectedByPeer.includes(one) && (isAdvertisedAccepted || !advertisedByPeer.includes(one)),
+  )
+  return restorable.length === 0
+    ? null
+    : {
+        ...NO_CAPABILITY_FALLBACK,
+        rejectedByPeer,
+        advertisedByPeer: [...new Set([...advertisedByPeer, ...restorable])],
+      }
 }
 
 /**
  * Returns a fallback state that skips the wait before an OPEN without capabilities. Used when another speaker has
  * already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
  */
-export function afterVouching(offer: OpenOffer): OpenOffer {
-  return { ...offer, series: offer.series && { ...offer.series, sinceMs: Number.NEGATIVE_INFINITY } }
+export function skipLastFallbackDelay(fallback: CapabilityFallback): CapabilityFallback {
+  return { ...fallback, series: fallback.series && { ...fallback.series, sinceMs: Number.NEGATIVE_INFINITY } }
 }
 
 /** Returns the capability fallback state after its OPEN led to an established session. */
-export function afterSuccess(offer: OpenOffer, nowMs: number): OpenOffer {
-  return { ...offer, isShownTaken: offer.step < BARE, workedMs: offer.workedMs ?? nowMs, series: null }
+export function recordFallbackSuccess(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
+  return {
+    ...fallback,
+    isAdvertisedAccepted: fallback.step < NO_CAPABILITIES_STEP,
+    firstSuccessMs: fallback.firstSuccessMs ?? nowMs,
+    series: null,
+  }
 }
 
 /**
  * Returns the capability fallback state for a new connection, reset to the full OPEN if a reduced one has been in use
  * for a day.
  */
-export function offerAt(offer: OpenOffer, nowMs: number): OpenOffer {
-  const isSmaller = offer.step > 0 || offer.named.length > 0
-  return isSmaller && offer.workedMs !== null && nowMs - offer.workedMs >= REMEMBERED_MS ? FULL_OFFER : offer
+export function expireCapabilityFallback(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
+  const isReduced = fallback.step > 0 || fallback.rejectedByPeer.length > 0
+  return isReduced && fallback.firstSuccessMs !== null && nowMs - fallback.firstSuccessMs >= CAPABILITY_FALLBACK_TTL_MS
+    ? NO_CAPABILITY_FALLBACK
+    : fallback
 }
 
 /**
  * Returns the upper limit in milliseconds for the backoff after `attempts` failures. The limit is infinite unless the
  * last attempt was an OPEN rejection.
  */
-export function mostPauseMs({ series }: OpenOffer, attempts: number): number {
+export function getMaxFallbackDelayMs({ series }: CapabilityFallback, attempts: number): number {
   if (series?.attempts !== attempts) return Number.POSITIVE_INFINITY
-  return series.isNew ? NEXT_OFFER_MS : MOST_RETRY_MS
+  return series.changedOpen ? MAX_CHANGED_OPEN_DELAY_MS : MAX_CONNECT_RETRY_MS
 }

@@ -3,7 +3,7 @@
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Rib } from './rib.ts'
 
-export type OutletOptions = Readonly<{
+export type UpdateSenderOptions = Readonly<{
   rib: Rib
   peer: string
   clock: Clock
@@ -15,43 +15,43 @@ export type OutletOptions = Readonly<{
 }>
 
 /** Send buffer size below which sending resumes: half of a socket's high-water mark. */
-const LITTLE_BYTES = 32 * 1024
+const LOW_WATER_MARK_BYTES = 32 * 1024
 /** Initial interval for polling the send buffer. It doubles up to the maximum while the peer is not reading. */
-const FIRST_LOOK_MS = 5
-const MOST_LOOK_MS = 50
+const INITIAL_POLL_INTERVAL_MS = 5
+const MAX_POLL_INTERVAL_MS = 50
 
-export class Outlet {
-  readonly #options: OutletOptions
+export class UpdateSender {
+  readonly #options: UpdateSenderOptions
   #round: Generator<Uint8Array | null, void> | null = null
-  #look: Timer | null = null
+  #pollTimer: Timer | null = null
   #isClosed = false
-  #onSettled: (() => void)[] = []
+  #flushWaiters: (() => void)[] = []
 
-  constructor(options: OutletOptions) {
+  constructor(options: UpdateSenderOptions) {
     this.#options = options
   }
 
   /** True if all pending UPDATEs have been written to the socket, or the session has ended. */
-  get isSettled(): boolean {
+  get isFlushed(): boolean {
     const { rib, peer } = this.#options
     return this.#isClosed || (this.#round === null && !rib.isPending(peer))
   }
 
   /** Waits until all pending UPDATEs have been written to the socket, or the session has ended. */
-  settled(): Promise<void> {
-    if (this.isSettled) return Promise.resolve()
-    return new Promise((resolve) => this.#onSettled.push(resolve))
+  waitForFlush(): Promise<void> {
+    if (this.isFlushed) return Promise.resolve()
+    return new Promise((resolve) => this.#flushWaiters.push(resolve))
   }
 
   /** Sends all pending UPDATEs, yielding after each one. Stops early if the send buffer fills up. */
   *run(): Generator<void> {
     const { send } = this.#options
-    while (!this.#isClosed && this.#look === null) {
-      const round = this.#begun()
-      if (round === null) return this.#settle()
+    while (!this.#isClosed && this.#pollTimer === null) {
+      const round = this.#getOrStartRound()
+      if (round === null) return this.#resolveFlushWaiters()
       const next = round.next()
       if (next.done === true) this.#round = null
-      else if (next.value !== null && !send(next.value)) this.#wait(FIRST_LOOK_MS)
+      else if (next.value !== null && !send(next.value)) this.#pollSendBuffer(INITIAL_POLL_INTERVAL_MS)
       else yield
     }
   }
@@ -60,28 +60,28 @@ export class Outlet {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#look?.cancel()
+    this.#pollTimer?.cancel()
     this.#round?.return()
     this.#round = null
-    this.#settle()
+    this.#resolveFlushWaiters()
   }
 
-  #begun(): Generator<Uint8Array | null, void> | null {
+  #getOrStartRound(): Generator<Uint8Array | null, void> | null {
     const { rib, peer } = this.#options
-    if (this.#round === null && rib.isPending(peer)) this.#round = rib.updates(peer)
+    if (this.#round === null && rib.isPending(peer)) this.#round = rib.generateUpdates(peer)
     return this.#round
   }
 
-  #wait(ms: number): void {
+  #pollSendBuffer(ms: number): void {
     if (this.#isClosed) return // Sending may have ended the session.
-    this.#look = this.#options.clock.after(ms, () => {
-      this.#look = null
-      if (this.#options.waitingBytes() < LITTLE_BYTES) this.#options.onReady()
-      else this.#wait(Math.min(2 * ms, MOST_LOOK_MS))
+    this.#pollTimer = this.#options.clock.after(ms, () => {
+      this.#pollTimer = null
+      if (this.#options.waitingBytes() < LOW_WATER_MARK_BYTES) this.#options.onReady()
+      else this.#pollSendBuffer(Math.min(2 * ms, MAX_POLL_INTERVAL_MS))
     })
   }
 
-  #settle(): void {
-    for (const resolve of this.#onSettled.splice(0)) resolve()
+  #resolveFlushWaiters(): void {
+    for (const resolve of this.#flushWaiters.splice(0)) resolve()
   }
 }

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the configuration, status and events of one BGP peer of this node. */
-import type { PeerDial } from '../lib/peer-sockets.ts'
+import type { BgpDialOptions as PeerDial } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import type { OwnAddresses } from './attributes.ts'
-import type { Config } from './negotiate.ts'
-import type { Counts } from './rib.ts'
-import type { SessionView } from './view.ts'
+import type { NextHopAddresses } from './attributes.ts'
+import type { BgpSessionConfig } from './negotiate.ts'
+import type { PeerRouteCounts } from './rib.ts'
+import type { BgpSessionStatus } from './view.ts'
 
 /** Reason why a BGP peer is not being dialed: an error code from docs/errors.md and a message. */
-export type Withheld = Readonly<{
+export type BgpDialBlocker = Readonly<{
   reason:
     | 'notListening'
     | 'sourceAddressMissing'
@@ -21,37 +21,45 @@ export type Withheld = Readonly<{
 }>
 
 /** Dial blockers that persist until an administrator changes the node. The others may clear at any moment. */
-const LASTING: ReadonlySet<Withheld['reason']> = new Set(['notListening', 'sourceAddressMissing', 'interfaceMissing'])
+const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
+  'notListening',
+  'sourceAddressMissing',
+  'interfaceMissing',
+])
 
 /**
  * Returns why this node cannot establish a session with the BGP peer until an administrator changes the node, or null
  * if nothing of that kind blocks it.
  */
-export function whyDeaf({ withheld, session }: Pick<PeerView, 'withheld' | 'session'>): string | null {
-  return withheld && LASTING.has(withheld.reason) && session.state !== 'Established' ? withheld.message : null
+export function findSessionBlocker({ withheld, session }: Pick<BgpPeerStatus, 'withheld' | 'session'>): string | null {
+  return withheld && PERSISTENT_BLOCKERS.has(withheld.reason) && session.state !== 'Established'
+    ? withheld.message
+    : null
 }
 
-export type Dial = Omit<PeerDial, 'timeoutMs'>
+export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>
 
 /** Address and socket options for dialing a BGP peer, or the reason why it cannot be dialed. */
-export type PeerReach = Readonly<{ dial: Dial; withheld: null }> | Readonly<{ dial: null; withheld: Withheld }>
+export type BgpPeerTransport =
+  | Readonly<{ dial: BgpDialOptions; withheld: null }>
+  | Readonly<{ dial: null; withheld: BgpDialBlocker }>
 
 /** Desired configuration of one BGP peer: its name, session parameters and transport. */
-export type PeerSetup = Readonly<{ name: string; config: Config; reach: PeerReach }>
+export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>
 
 /** Status of a BGP peer. `withheld` is null if the peer is being dialed or may connect to us. */
-export type PeerView = Readonly<{
+export type BgpPeerStatus = Readonly<{
   name: string
   /** Socket address of the peer, or null if unknown. */
   to: SocketAddress | null
-  withheld: Withheld | null
-  session: SessionView
-  routes: Counts
+  withheld: BgpDialBlocker | null
+  session: BgpSessionStatus
+  routes: PeerRouteCounts
   /** Number of prefixes in UPDATEs received since the session came up. Received routes are never used. */
   received: Readonly<{ announced: number; withdrawn: number }>
 }>
 
-export type PeerEvent =
+export type BgpPeerEvent =
   /** The session is Established. `warning` is set if it lacks a capability that the configuration requests. */
   | Readonly<{ type: 'up'; peer: string; local: SocketAddress | null; warning?: string }>
   /** An Established session has ended. */
@@ -60,4 +68,4 @@ export type PeerEvent =
   | Readonly<{ type: 'failed'; peer: string; why: string }>
 
 /** Returns the local next hop addresses for a BGP peer. `local` is the local end of the connection. */
-export type OwnAddressesOf = (peer: string, local: SocketAddress) => OwnAddresses
+export type NextHopResolver = (peer: string, local: SocketAddress) => NextHopAddresses

@@ -1,41 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Interned } from './rib-intern.ts'
+import { RefCountedInterner } from './rib-intern.ts'
 
 test('RefCountedInterner keeps the first of equal values until its last reference is released', () => {
-  const interned = new Interned<{ key: string; from: number }>()
+  const interner = new RefCountedInterner<{ key: string; from: number }>()
   const first = { key: 'a', from: 1 }
-  assert.equal(interned.take(first), first)
-  assert.equal(interned.take({ key: 'a', from: 2 }), first)
-  assert.equal(interned.take({ key: 'b', from: 3 }).from, 3)
-  assert.equal(interned.size, 2)
-  interned.release(first)
-  assert.equal(interned.take({ key: 'a', from: 4 }), first)
-  interned.release(first)
-  interned.release(first)
-  assert.equal(interned.take({ key: 'a', from: 5 }).from, 5)
+  assert.equal(interner.intern(first), first)
+  assert.equal(interner.intern({ key: 'a', from: 2 }), first)
+  assert.equal(interner.intern({ key: 'b', from: 3 }).from, 3)
+  assert.equal(interner.size, 2)
+  interner.release(first)
+  assert.equal(interner.intern({ key: 'a', from: 4 }), first)
+  interner.release(first)
+  interner.release(first)
+  assert.equal(interner.intern({ key: 'a', from: 5 }).from, 5)
 })
 
 test('RefCountedInterner.internByKey reuses an existing value and counts the reference', () => {
-  const interned = new Interned<{ key: string; from: number }>()
-  const made: string[] = []
-  const make = (key: string) => {
-    made.push(key)
-    return { key, from: made.length }
+  const interner = new RefCountedInterner<{ key: string; from: number }>()
+  const created: string[] = []
+  const create = (key: string) => {
+    created.push(key)
+    return { key, from: created.length }
   }
-  const first = interned.use('a', make)
-  assert.equal(interned.use('a', make), first)
-  assert.equal(interned.use('b', make).from, 2)
-  assert.deepEqual(made, ['a', 'b'])
-  interned.release(first)
-  assert.equal(interned.take({ key: 'a', from: 9 }), first)
-  interned.release(first)
-  interned.release(first)
-  assert.equal(interned.use('a', make).from, 3)
+  const first = interner.internByKey('a', create)
+  assert.equal(interner.internByKey('a', create), first)
+  assert.equal(interner.internByKey('b', create).from, 2)
+  assert.deepEqual(created, ['a', 'b'])
+  interner.release(first)
+  assert.equal(interner.intern({ key: 'a', from: 9 }), first)
+  interner.release(first)
+  interner.release(first)
+  assert.equal(interner.internByKey('a', create).from, 3)
 })
 
 test('RefCountedInterner throws when releasing a value that is not interned', () => {
-  const interned = new Interned<{ key: string }>()
-  assert.throws(() => interned.release({ key: 'a' }), assert.AssertionError)
+  const interner = new RefCountedInterner<{ key: string }>()
+  assert.throws(() => interner.release({ key: 'a' }), assert.AssertionError)
 })

@@ -5,7 +5,7 @@
  */
 import type { PeerRoute } from './rib-offers.ts'
 
-export class RibKeys {
+export class RibPeerKeys {
   /**
    * RIB keys by BGPPeer name. A BGPPeer without an entry uses its name as the key, unless a renamed BGPPeer still holds
    * that key.
@@ -13,7 +13,7 @@ export class RibKeys {
   readonly #renamed = new Map<string, string>()
 
   /** Returns the RIB key for a BGPPeer name or session name. */
-  of(session: string): string {
+  getKey(session: string): string {
     if (this.#renamed.size === 0) return session
     const name = bgpPeerOf(session)
     let key = this.#renamed.get(name)
@@ -26,17 +26,17 @@ export class RibKeys {
   }
 
   /** Returns the routes with each peer name replaced by its RIB key. */
-  routes(routes: readonly PeerRoute[]): readonly PeerRoute[] {
-    return this.#renamed.size === 0 ? routes : routes.map(({ peer, route }) => ({ peer: this.of(peer), route }))
+  mapRoutes(routes: readonly PeerRoute[]): readonly PeerRoute[] {
+    return this.#renamed.size === 0 ? routes : routes.map(({ peer, route }) => ({ peer: this.getKey(peer), route }))
   }
 
   rename(from: string, to: string): void {
-    this.#renamed.set(to, this.of(from))
+    this.#renamed.set(to, this.getKey(from))
     this.#renamed.delete(from)
   }
 
   /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
-  keep(sessions: Iterable<string>): void {
+  retainOnly(sessions: Iterable<string>): void {
     const names = new Set(Array.from(sessions, bgpPeerOf))
     for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)
   }

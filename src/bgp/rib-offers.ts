@@ -4,48 +4,52 @@
  * paths are interned and each prefix costs one small object.
  */
 import type { Cidr } from '../lib/prefix.ts'
-import { Interned } from './rib-intern.ts'
-import { type Path, pathKey, type Route, routesEqual, unitePaths } from './route.ts'
+import { RefCountedInterner } from './rib-intern.ts'
+import { areRoutesEqual, type BgpPath, type BgpRoute, formatPathKey, mergePaths } from './route.ts'
 
 /** A BGP route and the name of the peer to which it is advertised. */
-export type PeerRoute = Readonly<{ peer: string; route: Route }>
+export type PeerRoute = Readonly<{ peer: string; route: BgpRoute }>
 
 /** A set of path attributes and the peers to which it is advertised. */
-type Offer = Readonly<{ key: string; peers: ReadonlySet<string>; path: Path }>
+type PathGroup = Readonly<{ key: string; peers: ReadonlySet<string>; path: BgpPath }>
 
 /**
  * A locally originated prefix with its reference-counted paths. It is kept while a Service originates it or it is
  * advertised to a peer.
  */
-export type OfferedPrefix = Readonly<{ key: string; prefix: Cidr; offers: { readonly offer: Offer; uses: number }[] }>
+export type OriginatedPrefix = Readonly<{
+  key: string
+  prefix: Cidr
+  pathGroups: { readonly pathGroup: PathGroup; refCount: number }[]
+}>
 
 /** The path that one Service contributes to one prefix. */
-export type Contribution = Readonly<{ entry: OfferedPrefix; offer: Offer }>
+export type RouteContribution = Readonly<{ entry: OriginatedPrefix; pathGroup: PathGroup }>
 
-export class Offers {
-  readonly #services = new Map<string, readonly Contribution[]>()
-  readonly #entries = new Map<string, OfferedPrefix>()
-  readonly #offers = new Interned<Offer>()
+export class OriginatedRouteTable {
+  readonly #services = new Map<string, readonly RouteContribution[]>()
+  readonly #entries = new Map<string, OriginatedPrefix>()
+  readonly #pathGroups = new RefCountedInterner<PathGroup>()
 
   /**
    * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
    * changed.
    */
-  set(service: string, routes: readonly PeerRoute[]): readonly Contribution[] {
+  set(service: string, routes: readonly PeerRoute[]): readonly RouteContribution[] {
     const before = this.#services.get(service) ?? []
-    const after = this.#contributions(routes)
-    for (const contribution of after) count(contribution, 1)
+    const after = this.#buildContributions(routes)
+    for (const contribution of after) adjustRefCount(contribution, 1)
     for (const contribution of before) {
-      count(contribution, -1)
-      this.#offers.release(contribution.offer)
+      adjustRefCount(contribution, -1)
+      this.#pathGroups.release(contribution.pathGroup)
     }
     if (after.length > 0) this.#services.set(service, after)
     else this.#services.delete(service)
-    return sameContributions(before, after) ? [] : [...before, ...after]
+    return areContributionsEqual(before, after) ? [] : [...before, ...after]
   }
 
   /** Returns all originated prefixes. The iterator may include prefixes that are added during iteration. */
-  entries(): Iterable<OfferedPrefix> {
+  entries(): Iterable<OriginatedPrefix> {
     return this.#entries.values()
   }
 
@@ -54,47 +58,49 @@ export class Offers {
   }
 
   /** True if any Service originates a route. */
-  get hasOffers(): boolean {
+  get hasRoutes(): boolean {
     return this.#services.size > 0
   }
 
   /** Removes a prefix that no Service originates and that is not advertised to any peer. */
-  forget(entry: OfferedPrefix): void {
+  removePrefix(entry: OriginatedPrefix): void {
     // A new entry may have replaced this one.
     if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
   }
 
-  #contributions(routes: readonly PeerRoute[]): readonly Contribution[] {
-    return grouped(routes).map(({ route, prefix, path, peers }) => {
-      const offer = this.#offers.use(`${peers.join()}|${path}`, (key) => offerOf(key, peers, route))
-      return { entry: this.#entry(prefix, route.prefix), offer }
+  #buildContributions(routes: readonly PeerRoute[]): readonly RouteContribution[] {
+    return groupEqualRoutes(routes).map(({ route, prefix, path, peers }) => {
+      const pathGroup = this.#pathGroups.internByKey(`${peers.join()}|${path}`, (key) =>
+        createPathGroup(key, peers, route),
+      )
+      return { entry: this.#getOrCreateEntry(prefix, route.prefix), pathGroup }
     })
   }
 
-  #entry(key: string, prefix: Cidr): OfferedPrefix {
-    const known = this.#entries.get(key)
-    if (known) return known
-    const entry: OfferedPrefix = { key, prefix, offers: [] }
+  #getOrCreateEntry(key: string, prefix: Cidr): OriginatedPrefix {
+    const existing = this.#entries.get(key)
+    if (existing) return existing
+    const entry: OriginatedPrefix = { key, prefix, pathGroups: [] }
     this.#entries.set(key, entry)
     return entry
   }
 }
 
 /** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
-type Group = Readonly<{ index: number; route: Route; prefix: string; path: string; peers: string[] }>
+type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefix: string; path: string; peers: string[] }>
 
 /**
  * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
  * group after the previous match is tried first, which avoids building keys.
  */
-function grouped(routes: readonly PeerRoute[]): readonly Group[] {
-  const groups: Group[] = []
-  const byKey = new Map<string, Group>()
+function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
+  const groups: RouteGroup[] = []
+  const byKey = new Map<string, RouteGroup>()
   let next = 0
   for (const { peer, route } of routes) {
     let group = groups[next]
-    if (group === undefined || !routesEqual(group.route, route)) {
-      const [prefix, path] = [prefixKey(route.prefix), pathKey(route)]
+    if (group === undefined || !areRoutesEqual(group.route, route)) {
+      const [prefix, path] = [formatPrefixKey(route.prefix), formatPathKey(route)]
       const key = `${prefix}|${path}`
       group = byKey.get(key) ?? { index: groups.length, route, prefix, path, peers: [] }
       if (group.index === groups.length) {
@@ -109,15 +115,15 @@ function grouped(routes: readonly PeerRoute[]): readonly Group[] {
 }
 
 /** Returns the path to advertise to a peer for a prefix, merged from all Services, or null if there is none. */
-export function pathFor({ offers }: OfferedPrefix, peer: string): Path | null {
-  const [first, second] = offers
-  if (first && !second) return first.offer.peers.has(peer) ? first.offer.path : null
-  const paths = offers.filter(({ offer }) => offer.peers.has(peer)).map(({ offer }) => offer.path)
+export function getMergedPath({ pathGroups }: OriginatedPrefix, peer: string): BgpPath | null {
+  const [first, second] = pathGroups
+  if (first && !second) return first.pathGroup.peers.has(peer) ? first.pathGroup.path : null
+  const paths = pathGroups.filter(({ pathGroup }) => pathGroup.peers.has(peer)).map(({ pathGroup }) => pathGroup.path)
   if (paths.length < 2) return paths[0] ?? null
-  return unitePaths(paths)
+  return mergePaths(paths)
 }
 
-function offerOf(key: string, peers: readonly string[], route: Route): Offer {
+function createPathGroup(key: string, peers: readonly string[], route: BgpRoute): PathGroup {
   const { localPref, communities, largeCommunities, med, prepend } = route
   return { key, peers: new Set(peers), path: { localPref, communities, largeCommunities, med, prepend } }
 }
@@ -126,20 +132,23 @@ function offerOf(key: string, peers: readonly string[], route: Route): Offer {
  * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
  * distinct advertisement rather than per Service.
  */
-function count({ entry: { offers }, offer }: Contribution, by: 1 | -1): void {
-  const at = offers.findIndex((one) => one.offer === offer)
-  const known = offers[at]
-  if (!known) offers.push({ offer, uses: 1 })
+function adjustRefCount({ entry: { pathGroups }, pathGroup }: RouteContribution, delta: 1 | -1): void {
+  const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)
+  const existing = pathGroups[at]
+  if (!existing) pathGroups.push({ pathGroup, refCount: 1 })
   else {
-    known.uses += by
-    if (known.uses === 0) offers.splice(at, 1)
+    existing.refCount += delta
+    if (existing.refCount === 0) pathGroups.splice(at, 1)
   }
 }
 
-function sameContributions(a: readonly Contribution[], b: readonly Contribution[]): boolean {
-  return a.length === b.length && a.every(({ entry, offer }, at) => entry === b[at]?.entry && offer === b[at]?.offer)
+function areContributionsEqual(a: readonly RouteContribution[], b: readonly RouteContribution[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every(({ entry, pathGroup }, at) => entry === b[at]?.entry && pathGroup === b[at]?.pathGroup)
+  )
 }
 
-function prefixKey({ family, first, prefixBits }: Cidr): string {
+function formatPrefixKey({ family, first, prefixBits }: Cidr): string {
   return `${family === 'ipv4' ? 4 : 6}/${first.toString(16)}/${prefixBits}`
 }

@@ -4,91 +4,100 @@
  * that still need to be re-evaluated. A route is recorded as advertised as soon as its change is returned, because
  * changes are either sent in order or the session ends.
  */
-import { attributesFor, type Egress, type HeldBack, type Outgoing } from './attributes.ts'
+import {
+  buildOutboundAttributes,
+  type EgressContext,
+  type OutboundAttributes,
+  type RouteSuppressionReason,
+} from './attributes.ts'
 import type { AddressFamily } from './codec/message.ts'
-import { Interned } from './rib-intern.ts'
-import type { OfferedPrefix } from './rib-offers.ts'
-import type { Path } from './route.ts'
+import { RefCountedInterner } from './rib-intern.ts'
+import type { OriginatedPrefix } from './rib-offers.ts'
+import type { BgpPath } from './route.ts'
 
 /**
  * Prefixes to evaluate in one round of UPDATEs: all of them, or only the `dirty` ones. Prefixes of `refreshed` families
  * are sent even if unchanged.
  */
-export type Round = Readonly<{ all: boolean; some: ReadonlySet<OfferedPrefix>; refreshed: ReadonlySet<AddressFamily> }>
+export type UpdateRound = Readonly<{
+  all: boolean
+  dirty: ReadonlySet<OriginatedPrefix>
+  refreshed: ReadonlySet<AddressFamily>
+}>
 
 export class AdjRibOut {
-  #egress: Egress
+  #egress: EgressContext
   /** Cache of the outbound attributes for each path. An entry lasts as long as its path. */
-  #outgoing = newCache()
-  readonly #sent = new Map<OfferedPrefix, Outgoing>()
-  readonly #kept = new Interned<Outgoing>()
-  #all = true
-  #some = new Set<OfferedPrefix>()
+  #attributeCache = newCache()
+  readonly #sent = new Map<OriginatedPrefix, OutboundAttributes>()
+  readonly #interner = new RefCountedInterner<OutboundAttributes>()
+  #isAllDirty = true
+  #dirty = new Set<OriginatedPrefix>()
   #refreshed = new Set<AddressFamily>()
-  readonly #endOfRibOwed: Set<AddressFamily>
+  readonly #pendingEndOfRib: Set<AddressFamily>
 
-  constructor(egress: Egress) {
+  constructor(egress: EgressContext) {
     this.#egress = egress
-    this.#endOfRibOwed = new Set(egress.dialect.families)
+    this.#pendingEndOfRib = new Set(egress.codecOptions.families)
   }
 
-  get egress(): Egress {
+  get egress(): EgressContext {
     return this.#egress
   }
 
   /** Replaces the egress context after a change of next hops or drain state, and marks all prefixes dirty. */
-  change(egress: Egress): void {
+  updateEgress(egress: EgressContext): void {
     this.#egress = egress
-    this.#outgoing = newCache()
-    this.#all = true
+    this.#attributeCache = newCache()
+    this.#isAllDirty = true
   }
 
   /** Schedules all routes of a family to be advertised again after a ROUTE-REFRESH (RFC 2918 §4). */
   refresh(family: AddressFamily): void {
-    if (!this.#egress.dialect.families.has(family)) return
+    if (!this.#egress.codecOptions.families.has(family)) return
     this.#refreshed.add(family)
-    this.#all = true
+    this.#isAllDirty = true
   }
 
   /** Marks a prefix for re-evaluation because its originated paths have changed. */
-  touch(entry: OfferedPrefix): void {
-    this.#some.add(entry)
+  markDirty(entry: OriginatedPrefix): void {
+    this.#dirty.add(entry)
   }
 
-  get isAllTouched(): boolean {
-    return this.#all
+  get isAllDirty(): boolean {
+    return this.#isAllDirty
   }
 
-  get touched(): number {
-    return this.#some.size
+  get dirtyCount(): number {
+    return this.#dirty.size
   }
 
-  get owesEndOfRib(): boolean {
-    return this.#endOfRibOwed.size > 0
+  get hasPendingEndOfRib(): boolean {
+    return this.#pendingEndOfRib.size > 0
   }
 
   /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
-  begin(): Round {
-    const round = { all: this.#all, some: this.#some, refreshed: this.#refreshed }
-    this.#all = false
-    this.#some = new Set()
+  beginRound(): UpdateRound {
+    const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
+    this.#isAllDirty = false
+    this.#dirty = new Set()
     this.#refreshed = new Set()
     return round
   }
 
   /** Returns the families whose End-of-RIB marker is pending, and records it as sent. */
   takeEndOfRib(): AddressFamily[] {
-    const owed = [...this.#endOfRibOwed]
-    this.#endOfRibOwed.clear()
-    return owed
+    const pending = [...this.#pendingEndOfRib]
+    this.#pendingEndOfRib.clear()
+    return pending
   }
 
   /** Returns the attributes to advertise for a path, or the reason why it is suppressed. The result is cached. */
-  outgoingFor(path: Path, family: AddressFamily): Outgoing | HeldBack {
-    const known = this.#outgoing[family].get(path)
-    if (known !== undefined) return known
-    const outgoing = attributesFor(path, family, this.#egress)
-    this.#outgoing[family].set(path, outgoing)
+  getOutboundAttributes(path: BgpPath, family: AddressFamily): OutboundAttributes | RouteSuppressionReason {
+    const cached = this.#attributeCache[family].get(path)
+    if (cached !== undefined) return cached
+    const outgoing = buildOutboundAttributes(path, family, this.#egress)
+    this.#attributeCache[family].set(path, outgoing)
     return outgoing
   }
 
@@ -96,15 +105,19 @@ export class AdjRibOut {
    * Updates the Adj-RIB-Out entry for a prefix. Returns the attributes to announce, `withdraw`, or null if the peer is
    * already up to date.
    */
-  tell(entry: OfferedPrefix, path: Path | null, refreshed: ReadonlySet<AddressFamily>): Outgoing | 'withdraw' | null {
+  updatePrefix(
+    entry: OriginatedPrefix,
+    path: BgpPath | null,
+    refreshed: ReadonlySet<AddressFamily>,
+  ): OutboundAttributes | 'withdraw' | null {
     const { family } = entry.prefix
     const before = this.#sent.get(entry)
-    const wanted = path && this.outgoingFor(path, family)
-    const after = typeof wanted === 'string' ? null : wanted
+    const desired = path && this.getOutboundAttributes(path, family)
+    const after = typeof desired === 'string' ? null : desired
     if (before && before.key === after?.key) return refreshed.has(family) ? before : null
-    if (before) this.#kept.release(before)
+    if (before) this.#interner.release(before)
     if (after) {
-      const outgoing = this.#kept.take(after)
+      const outgoing = this.#interner.intern(after)
       this.#sent.set(entry, outgoing)
       return outgoing
     }
@@ -112,15 +125,15 @@ export class AdjRibOut {
   }
 
   get attributeSets(): number {
-    return this.#kept.size
+    return this.#interner.size
   }
 
   /** Routes currently advertised to the peer, by prefix. */
-  get sent(): ReadonlyMap<OfferedPrefix, Outgoing> {
+  get sent(): ReadonlyMap<OriginatedPrefix, OutboundAttributes> {
     return this.#sent
   }
 }
 
-function newCache(): Readonly<Record<AddressFamily, WeakMap<Path, Outgoing | HeldBack>>> {
+function newCache(): Readonly<Record<AddressFamily, WeakMap<BgpPath, OutboundAttributes | RouteSuppressionReason>>> {
   return { ipv4: new WeakMap(), ipv6: new WeakMap() }
 }

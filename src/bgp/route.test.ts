@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseCidr } from '../lib/prefix.ts'
-import { type Route, routesEqual, uniteRoutes } from './route.ts'
+import { areRoutesEqual, type BgpRoute, mergeRoutes } from './route.ts'
 
 const prefix = parseCidr('192.0.2.0/24') ?? assert.fail()
-const BARE: Route = { prefix, localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
+const BASE_ROUTE: BgpRoute = { prefix, localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
 
-type Fields = Partial<Route>
-const UNIONS: [string, Fields, Fields, Fields][] = [
+type Fields = Partial<BgpRoute>
+const MERGE_CASES: [string, Fields, Fields, Fields][] = [
   ['leaves unset attributes unset', {}, {}, {}],
   [
     'sorts and deduplicates communities',
@@ -36,16 +36,16 @@ const UNIONS: [string, Fields, Fields, Fields][] = [
     { prepend: [5, 7] },
   ],
 ]
-for (const [name, a, b, united] of UNIONS) {
+for (const [name, a, b, merged] of MERGE_CASES) {
   test(`mergeRoutes ${name}`, () => {
-    assert.deepEqual(uniteRoutes({ ...BARE, ...a }, { ...BARE, ...b }), { ...BARE, ...united })
-    assert.deepEqual(uniteRoutes({ ...BARE, ...b }, { ...BARE, ...a }), { ...BARE, ...united })
+    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...a }, { ...BASE_ROUTE, ...b }), { ...BASE_ROUTE, ...merged })
+    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...b }, { ...BASE_ROUTE, ...a }), { ...BASE_ROUTE, ...merged })
   })
 }
 
 test('mergeRoutes rejects routes with different prefixes', () => {
   const other = parseCidr('192.0.2.0/25') ?? assert.fail()
-  assert.throws(() => uniteRoutes(BARE, { ...BARE, prefix: other }), assert.AssertionError)
+  assert.throws(() => mergeRoutes(BASE_ROUTE, { ...BASE_ROUTE, prefix: other }), assert.AssertionError)
 })
 
 const CHANGES: [string, Fields][] = [
@@ -60,13 +60,13 @@ const CHANGES: [string, Fields][] = [
 ]
 for (const [name, change] of CHANGES) {
   test(`areRoutesEqual detects a difference in ${name}`, () => {
-    assert.equal(routesEqual(BARE, { ...BARE, ...change }), false)
-    assert.equal(routesEqual({ ...BARE, ...change }, structuredClone({ ...BARE, ...change })), true)
+    assert.equal(areRoutesEqual(BASE_ROUTE, { ...BASE_ROUTE, ...change }), false)
+    assert.equal(areRoutesEqual({ ...BASE_ROUTE, ...change }, structuredClone({ ...BASE_ROUTE, ...change })), true)
   })
 }
 
 const small = fc.integer({ min: 0, max: 3 })
-const routes: fc.Arbitrary<Route> = fc.record({
+const routes: fc.Arbitrary<BgpRoute> = fc.record({
   prefix: fc.constant(prefix),
   localPref: fc.option(small),
   communities: fc.uniqueArray(small).map((values) => values.toSorted((a, b) => a - b)),
@@ -79,9 +79,9 @@ const routes: fc.Arbitrary<Route> = fc.record({
 test('mergeRoutes is commutative, associative and idempotent', () => {
   fc.assert(
     fc.property(routes, routes, routes, (a, b, c) => {
-      assert.deepEqual(uniteRoutes(a, b), uniteRoutes(b, a))
-      assert.deepEqual(uniteRoutes(uniteRoutes(a, b), c), uniteRoutes(a, uniteRoutes(b, c)))
-      assert.ok(routesEqual(uniteRoutes(a, a), a))
+      assert.deepEqual(mergeRoutes(a, b), mergeRoutes(b, a))
+      assert.deepEqual(mergeRoutes(mergeRoutes(a, b), c), mergeRoutes(a, mergeRoutes(b, c)))
+      assert.ok(areRoutesEqual(mergeRoutes(a, a), a))
     }),
   )
 })

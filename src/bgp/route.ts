@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { type Cidr, sameCidr } from '../lib/prefix.ts'
+import { type Cidr, isSameCidr } from '../lib/prefix.ts'
 
 /** A BGP route for one session, before the session adds the local AS path and next hop. */
-export type Route = Readonly<{
+export type BgpRoute = Readonly<{
   prefix: Cidr
   /** LOCAL_PREF from the BGPAdvertisement, or null if unset. Sent only to iBGP peers. */
   localPref: number | null
@@ -17,62 +17,62 @@ export type Route = Readonly<{
 }>
 
 /** The attributes of a BGP route, without its prefix. */
-export type Path = Omit<Route, 'prefix'>
+export type BgpPath = Omit<BgpRoute, 'prefix'>
 
 /**
  * Merges two routes for the same prefix that different advertisements or Services send on one session. The result has
  * all communities, the highest localPref, the lowest MED and the longest prepend. Unset values are ignored, and the
  * order of merging does not matter.
  */
-export function uniteRoutes(a: Route, b: Route): Route {
-  assert(sameCidr(a.prefix, b.prefix), 'only routes for one prefix can be united')
-  return { prefix: a.prefix, ...unitePaths([a, b]) }
+export function mergeRoutes(a: BgpRoute, b: BgpRoute): BgpRoute {
+  assert(isSameCidr(a.prefix, b.prefix), 'only routes for one prefix can be united')
+  return { prefix: a.prefix, ...mergePaths([a, b]) }
 }
 
 /**
  * Merges the attributes of one or more routes for a prefix, by the rules of `mergeRoutes`. Sorts the communities only
  * once.
  */
-export function unitePaths(paths: readonly Path[]): Path {
+export function mergePaths(paths: readonly BgpPath[]): BgpPath {
   const [first, ...others] = paths
   assert(first, 'nothing cannot be united')
   let { localPref, med, prepend } = first
   const communities = new Set(first.communities)
   const largeCommunities = new Set(first.largeCommunities)
   for (const path of others) {
-    localPref = pick(localPref, path.localPref, Math.max)
-    med = pick(med, path.med, Math.min)
-    prepend = longerPrepend(prepend, path.prepend)
+    localPref = pickNonNull(localPref, path.localPref, Math.max)
+    med = pickNonNull(med, path.med, Math.min)
+    prepend = pickLongerPrepend(prepend, path.prepend)
     for (const value of path.communities) communities.add(value)
     for (const value of path.largeCommunities) largeCommunities.add(value)
   }
   return {
     localPref,
     communities: [...communities].toSorted((one, other) => one - other),
-    largeCommunities: [...largeCommunities].toSorted(compareLarge),
+    largeCommunities: [...largeCommunities].toSorted(compareLargeCommunities),
     med,
     prepend,
   }
 }
 
 /** Returns a string key that is equal for two BGP paths exactly if their attributes are equal. */
-export function pathKey({ localPref, med, communities, largeCommunities, prepend }: Path): string {
+export function formatPathKey({ localPref, med, communities, largeCommunities, prepend }: BgpPath): string {
   return `${localPref}|${med}|${communities.join(' ')}|${largeCommunities.join(' ')}|${prepend.join(' ')}`
 }
 
 /** Returns whether two BGP routes have the same prefix and attributes. */
-export function routesEqual(a: Route, b: Route): boolean {
+export function areRoutesEqual(a: BgpRoute, b: BgpRoute): boolean {
   return (
-    sameCidr(a.prefix, b.prefix) &&
+    isSameCidr(a.prefix, b.prefix) &&
     a.localPref === b.localPref &&
     a.med === b.med &&
-    sameList(a.communities, b.communities) &&
-    sameList(a.largeCommunities, b.largeCommunities) &&
-    sameList(a.prepend, b.prepend)
+    areListsEqual(a.communities, b.communities) &&
+    areListsEqual(a.largeCommunities, b.largeCommunities) &&
+    areListsEqual(a.prepend, b.prepend)
   )
 }
 
-function compareLarge(a: string, b: string): number {
+function compareLargeCommunities(a: string, b: string): number {
   const right = b.split(':')
   for (const [at, part] of a.split(':').entries()) {
     const difference = Number(part) - Number(right[at])
@@ -81,7 +81,7 @@ function compareLarge(a: string, b: string): number {
   return 0
 }
 
-function pick(a: number | null, b: number | null, better: (a: number, b: number) => number): number | null {
+function pickNonNull(a: number | null, b: number | null, better: (a: number, b: number) => number): number | null {
   if (a === null || b === null) return a ?? b
   return better(a, b)
 }
@@ -90,12 +90,12 @@ function pick(a: number | null, b: number | null, better: (a: number, b: number)
  * Returns the longer of two AS path prepends. Ties go to the numerically lower list, so that the argument order does
  * not matter.
  */
-function longerPrepend(a: readonly number[], b: readonly number[]): readonly number[] {
+function pickLongerPrepend(a: readonly number[], b: readonly number[]): readonly number[] {
   if (a.length !== b.length) return a.length > b.length ? a : b
   const at = a.findIndex((asn, index) => asn !== b[index])
   return (a[at] ?? 0) <= (b[at] ?? 0) ? a : b
 }
 
-function sameList<T>(a: readonly T[], b: readonly T[]): boolean {
+function areListsEqual<T>(a: readonly T[], b: readonly T[]): boolean {
   return a.length === b.length && a.every((item, at) => item === b[at])
 }

@@ -1,23 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the messages and state changes of a BGP session, and records its most recent errors. */
-import type { Malformed, Message } from './codec/message.ts'
-import type { Counters, LastError, MessageCounts } from './view.ts'
+import type { BgpMessage, MalformedMessage } from './codec/message.ts'
+import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './view.ts'
 
 /**
  * Callback for every BGP message of a session. Received messages are passed decoded, and sent messages as their
  * complete encoded bytes.
  */
-export type OnMessage = (direction: 'sent' | 'received', message: Message | Malformed | Uint8Array) => void
+export type BgpMessageObserver = (
+  direction: 'sent' | 'received',
+  message: BgpMessage | MalformedMessage | Uint8Array,
+) => void
 
-type Writable = { -readonly [Name in keyof Counters]: Counters[Name] }
+type Writable = { -readonly [Name in keyof BgpSessionCounts]: BgpSessionCounts[Name] }
 
 /** BGP message types in the order of their type codes, starting at 1 (RFC 4271 §4.1). */
-const TYPES: readonly Message['type'][] = ['open', 'update', 'notification', 'keepalive', 'routeRefresh']
+const MESSAGE_TYPES_BY_CODE: readonly BgpMessage['type'][] = [
+  'open',
+  'update',
+  'notification',
+  'keepalive',
+  'routeRefresh',
+]
 
-export class Counting {
+export class BgpSessionCounters {
   readonly counters: Writable = {
-    sent: none(),
-    received: none(),
+    sent: createZeroCounts(),
+    received: createZeroCounts(),
     ups: 0,
     downs: 0,
     failures: 0,
@@ -25,40 +34,40 @@ export class Counting {
     flaws: 0,
   }
 
-  lastError: LastError | null = null
+  lastError: TimestampedError | null = null
   /** Most recent error that ended an Established session. */
-  lastDown: LastError | null = null
-  readonly #onMessage: OnMessage | null
+  lastDown: TimestampedError | null = null
+  readonly #onMessage: BgpMessageObserver | null
 
-  constructor(onMessage: OnMessage | null = null) {
+  constructor(onMessage: BgpMessageObserver | null = null) {
     this.#onMessage = onMessage
   }
 
-  up(): void {
+  recordUp(): void {
     this.counters.ups++
   }
 
-  ended(type: 'down' | 'failed', error: LastError): void {
+  recordEnd(type: 'down' | 'failed', error: TimestampedError): void {
     this.counters[type === 'down' ? 'downs' : 'failures']++
     this.lastError = error
     if (type === 'down') this.lastDown = error
   }
 
-  received(message: Message | Malformed): void {
+  received(message: BgpMessage | MalformedMessage): void {
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
-    if ('flaw' in message && message.flaw !== null) this.counters.flaws++
+    if ('updateError' in message && message.updateError !== null) this.counters.flaws++
     this.#onMessage?.('received', message)
   }
 
   /** Counts one complete encoded message as sent. */
   sent(bytes: Uint8Array): void {
-    const type = TYPES[(bytes[18] ?? 0) - 1]
+    const type = MESSAGE_TYPES_BY_CODE[(bytes[18] ?? 0) - 1]
     if (type !== undefined) this.counters.sent[type]++
     this.#onMessage?.('sent', bytes)
   }
 }
 
-function none(): MessageCounts {
+function createZeroCounts(): BgpMessageCounts {
   return { open: 0, update: 0, notification: 0, keepalive: 0, routeRefresh: 0 }
 }

@@ -4,193 +4,197 @@
  * decisions.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import { Fault } from '../lib/fault.ts'
-import type { PeerStream } from '../lib/peer-sockets.ts'
+import { OperationalError } from '../lib/fault.ts'
+import type { BgpStream } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import { supervise } from '../lib/supervise.ts'
-import type { AddressFamily, Update } from './codec/message.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import type { AddressFamily, UpdateMessage } from './codec/message.ts'
 import {
-  type Action,
-  type Event,
-  type Intervals,
-  initialSession,
-  type Session as Machine,
-  type StopReason,
-  step,
+  type BgpFsmAction,
+  type BgpFsmEvent,
+  type BgpRuntimeSettings,
+  type BgpStopReason,
+  createInitialBgpSession,
+  type BgpFsmSession as Machine,
+  stepBgpSession,
 } from './fsm.ts'
-import type { Config, Negotiated } from './negotiate.ts'
-import type { OpenOffer } from './offer.ts'
-import { Connections } from './session-connection.ts'
-import { Counting, type OnMessage } from './session-counters.ts'
-import { jitteredMs, LAST_LOOK_MS, type TimerName } from './timing.ts'
-import { type SessionView, viewOf } from './view.ts'
+import type { BgpSessionConfig, NegotiatedSession } from './negotiate.ts'
+import type { CapabilityFallback } from './offer.ts'
+import { BgpConnectionSet } from './session-connection.ts'
+import { type BgpMessageObserver, BgpSessionCounters } from './session-counters.ts'
+import { applyTimerJitter, type BgpTimerName, HOLD_TIMER_GRACE_MS } from './timing.ts'
+import { type BgpSessionStatus, buildBgpSessionStatus } from './view.ts'
 
 /** Sends one complete encoded BGP message. Returns false if the send buffer is full or the session has ended. */
-export type Send = (bytes: Uint8Array) => boolean
+export type SendMessageFn = (bytes: Uint8Array) => boolean
 
-export type SessionOptions = Readonly<{
-  config: Config
+export type BgpSessionOptions = Readonly<{
+  config: BgpSessionConfig
   /** True if this speaker has restarted, so that the peer may have retained its routes (RFC 4724). */
   restarting: boolean
   /** Capability fallback state inherited from an earlier session with the same peer. */
-  offer?: OpenOffer | undefined
+  fallback?: CapabilityFallback | undefined
   /** Opens a TCP connection to the peer. Rejects with an OperationalError on failure. */
-  connect(): Promise<PeerStream>
+  connect(): Promise<BgpStream>
   clock: Clock
   /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
   /** Called when the session becomes Established. `local` is the local end of the connection, or null if unknown. */
-  onEstablished(negotiated: Negotiated, send: Send, local: SocketAddress | null): void
+  onEstablished(negotiated: NegotiatedSession, send: SendMessageFn, local: SocketAddress | null): void
   /** Called when an Established session ends. */
   onDown(why: string): void
   /** Called when a connection attempt fails. The session retries automatically. */
   onFailed(why: string): void
-  onUpdate(update: Update): void
+  onUpdate(update: UpdateMessage): void
   /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
   onRefresh(family: AddressFamily): void
   /** Optional observer that is called with every sent and received message. */
-  onMessage?: OnMessage
+  onMessage?: BgpMessageObserver
 }>
 
 /** BGP session with one peer. It is inactive until `start` is called. */
 export class BgpSession {
-  readonly #options: SessionOptions
+  readonly #options: BgpSessionOptions
   readonly #timers: SessionTimers
-  readonly #counting: Counting
-  readonly #connections: Connections
+  readonly #counters: BgpSessionCounters
+  readonly #connections: BgpConnectionSet
   /** Inbound connections that the state machine has not adopted or rejected yet. */
-  readonly #offered: PeerStream[] = []
-  readonly #events: Event[] = []
+  readonly #pendingInbound: BgpStream[] = []
+  readonly #events: BgpFsmEvent[] = []
   #isBusy = false
   #machine: Machine
   #sinceMs: number
 
-  constructor(options: SessionOptions) {
+  constructor(options: BgpSessionOptions) {
     const { config, restarting, clock, random } = options
     this.#options = options
-    this.#counting = new Counting(options.onMessage)
-    this.#machine = initialSession(config, restarting, options.offer)
+    this.#counters = new BgpSessionCounters(options.onMessage)
+    this.#machine = createInitialBgpSession(config, restarting, options.fallback)
     this.#sinceMs = clock.wallMs()
     this.#timers = new SessionTimers({ clock, random, onExpired: (timer) => this.#onExpired(timer) })
-    this.#connections = new Connections({ clock, counting: this.#counting, feed: (event) => this.#feed(event) })
+    this.#connections = new BgpConnectionSet({
+      clock,
+      counters: this.#counters,
+      dispatch: (event) => this.#dispatch(event),
+    })
   }
 
-  get offer(): OpenOffer {
-    return this.#machine.offer
+  get fallback(): CapabilityFallback {
+    return this.#machine.fallback
   }
 
   start(): void {
-    this.#feed({ type: 'start' })
+    this.#dispatch({ type: 'start' })
   }
 
   /** Stops the BGP session until `start` is called again. */
-  stop(reason: StopReason): void {
-    this.#feed({ type: 'stop', reason })
+  stop(reason: BgpStopReason): void {
+    this.#dispatch({ type: 'stop', reason })
   }
 
   /** Handles BFD reporting the peer as unreachable: the BGP session is closed and reconnects. */
   peerDown(why: string, independent: boolean): void {
-    this.#feed({ type: 'peerDown', why, independent })
+    this.#dispatch({ type: 'peerDown', why, independent })
   }
 
   /** Handles BFD reporting the peer as reachable: a session in backoff dials immediately. */
   peerUp(): void {
-    this.#feed({ type: 'peerUp' })
+    this.#dispatch({ type: 'peerUp' })
   }
 
   /**
    * Closes the connection if its local address is among the addresses that this node has lost. Returns whether it did.
    */
-  addressesLost(lost: ReadonlySet<string>): boolean {
-    const connection = this.#connections.at(this.#machine.call)
+  onAddressesLost(lost: ReadonlySet<string>): boolean {
+    const connection = this.#connections.get(this.#machine.primary)
     const [address = ''] = connection?.local?.address.split('%') ?? []
     if (!connection || !lost.has(address)) return false
     // Keep sending from the lost address. Without our NOTIFICATION the peer would use the old next hop until its hold
     // time expires.
     connection.keepSource()
-    this.#feed({ type: 'addressLost', address })
+    this.#dispatch({ type: 'addressLost', address })
     return true
   }
 
   /** Probes the TCP connection of an Established session, and calls `onUnanswered` if the probe is not acknowledged. */
   probe(onUnanswered: () => void): void {
-    if (this.#machine.state === 'Established') this.#connections.at(this.#machine.call)?.probe(onUnanswered)
+    if (this.#machine.state === 'Established') this.#connections.get(this.#machine.primary)?.probe(onUnanswered)
   }
 
   /** Makes a session in backoff dial immediately. */
   retry(): void {
-    this.#feed({ type: 'retry' })
+    this.#dispatch({ type: 'retry' })
   }
 
   /**
    * Records that the peer accepted only an OPEN without capabilities from another speaker, so that this session can try
    * one without waiting.
    */
-  vouched(): void {
-    this.#feed({ type: 'vouched' })
+  confirmFallback(): void {
+    this.#dispatch({ type: 'vouched' })
   }
 
   /** Applies new runtime settings without closing any connection. */
-  configure(intervals: Intervals): void {
-    this.#feed({ type: 'configure', intervals })
+  configure(intervals: BgpRuntimeSettings): void {
+    this.#dispatch({ type: 'configure', intervals })
   }
 
   /** Handles an inbound connection from the peer. The session takes ownership of the stream. */
-  accept(stream: PeerStream): void {
+  accept(stream: BgpStream): void {
     if (this.#connections.isFull) return stream.destroy()
-    this.#offered.push(stream)
-    this.#feed({ type: 'accepted' })
+    this.#pendingInbound.push(stream)
+    this.#dispatch({ type: 'accepted' })
   }
 
-  view(): SessionView {
-    const leading = this.#connections.at(this.#machine.call)
-    return viewOf(this.#machine, {
+  getStatus(): BgpSessionStatus {
+    const primary = this.#connections.get(this.#machine.primary)
+    return buildBgpSessionStatus(this.#machine, {
       sinceMs: this.#sinceMs,
-      local: leading?.local ?? null,
-      remote: leading?.remote ?? null,
+      local: primary?.local ?? null,
+      remote: primary?.remote ?? null,
       timersMs: this.#timers.leftMs(),
-      waitingBytes: leading?.waitingBytes ?? 0,
-      counters: this.#counting.counters,
-      lastError: this.#counting.lastError,
-      lastDown: this.#counting.lastDown,
+      waitingBytes: primary?.waitingBytes ?? 0,
+      counters: this.#counters.counters,
+      lastError: this.#counters.lastError,
+      lastDown: this.#counters.lastDown,
     })
   }
 
   /** Waits until all current connections are closed, which is at most 2 s after they were ended. */
-  gone(): Promise<void> {
-    return this.#connections.gone()
+  waitForClose(): Promise<void> {
+    return this.#connections.waitForClose()
   }
 
   /** Queues an event and processes the queue in order, including events that are raised while actions execute. */
-  #feed(event: Event): void {
+  #dispatch(event: BgpFsmEvent): void {
     this.#events.push(event)
     if (this.#isBusy) return
     this.#isBusy = true
     for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) {
-      const [machine, actions] = step({ ...this.#machine, nowMs: this.#options.clock.monotonicMs() }, next)
+      const [machine, actions] = stepBgpSession({ ...this.#machine, nowMs: this.#options.clock.monotonicMs() }, next)
       if (machine.state !== this.#machine.state) this.#sinceMs = this.#options.clock.wallMs()
       this.#machine = machine
-      this.#connections.speak(machine.call, machine.negotiated)
-      for (const action of actions) this.#carryOut(action)
+      this.#connections.applyCodecOptions(machine.primary, machine.negotiated)
+      for (const action of actions) this.#execute(action)
     }
     this.#isBusy = false
   }
 
-  #onExpired(timer: TimerName): void {
+  #onExpired(timer: BgpTimerName): void {
     // RFC 9687: a peer that is still reading is not stalled, however slow it is.
-    const isTaking = this.#connections.at(this.#machine.call)?.hasTaken() === true
-    if (isTaking) this.#feed({ type: 'sent' })
-    if (timer !== 'sendHold' || !isTaking) this.#feed({ type: 'expired', timer })
+    const isSendProgressing = this.#connections.get(this.#machine.primary)?.hasMadeSendProgress() === true
+    if (isSendProgressing) this.#dispatch({ type: 'sent' })
+    if (timer !== 'sendHold' || !isSendProgressing) this.#dispatch({ type: 'expired', timer })
   }
 
-  #carryOut(action: Action): void {
+  #execute(action: BgpFsmAction): void {
     switch (action.type) {
       case 'connect':
-        return supervise('dialling a BGP peer', this.#dial(action.id))
+        return runInBackground('dialling a BGP peer', this.#dial(action.id))
       case 'adopt':
-        return this.#connections.add(action.id, this.#offered.shift())
+        return this.#connections.add(action.id, this.#pendingInbound.shift())
       case 'refuse':
-        return this.#connections.refuse(this.#offered.shift(), action.message)
+        return this.#connections.reject(this.#pendingInbound.shift(), action.message)
       case 'send':
         return this.#connections.send(action.id, action.message)
       case 'close':
@@ -204,11 +208,11 @@ export class BgpSession {
     }
   }
 
-  #report(action: Extract<Action, { type: 'established' | 'down' | 'failed' | 'deliver' }>): void {
+  #report(action: Extract<BgpFsmAction, { type: 'established' | 'down' | 'failed' | 'deliver' }>): void {
     const { clock, onEstablished, onDown, onFailed, onUpdate, onRefresh } = this.#options
     if (action.type === 'established') {
-      this.#counting.up()
-      const connection = this.#connections.at(this.#machine.call)
+      this.#counters.recordUp()
+      const connection = this.#connections.get(this.#machine.primary)
       const send = (bytes: Uint8Array): boolean => connection?.sendBytes(bytes) ?? false
       onEstablished(action.negotiated, send, connection?.local ?? null)
     } else if (action.type === 'deliver') {
@@ -216,58 +220,59 @@ export class BgpSession {
       if (message.type === 'update') onUpdate(message)
       else if (message.family !== null) onRefresh(message.family)
     } else {
-      this.#counting.ended(action.type, { why: action.why, atMs: clock.wallMs() })
+      this.#counters.recordEnd(action.type, { why: action.why, atMs: clock.wallMs() })
       if (action.type === 'down') onDown(action.why)
       else onFailed(action.why)
     }
   }
 
   async #dial(id: number): Promise<void> {
-    let stream: PeerStream
+    let stream: BgpStream
     try {
       stream = await this.#options.connect()
-    } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      return this.#feed({ type: 'connectFailed', id, why: thrown.message })
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      return this.#dispatch({ type: 'connectFailed', id, why: error.message })
     }
     this.#connections.add(id, stream)
-    this.#feed({ type: 'connected', id })
+    this.#dispatch({ type: 'connected', id })
   }
 }
 
-type TimersOptions = Readonly<{ clock: Clock; random: () => number; onExpired(timer: TimerName): void }>
+type TimersOptions = Readonly<{ clock: Clock; random: () => number; onExpired(timer: BgpTimerName): void }>
 
 /** Manages the named timers of one BGP session. */
 class SessionTimers {
   readonly #options: TimersOptions
-  readonly #armed = new Map<TimerName, Readonly<{ timer: Timer; atMs: number }>>()
+  readonly #armed = new Map<BgpTimerName, Readonly<{ timer: Timer; atMs: number }>>()
 
   constructor(options: TimersOptions) {
     this.#options = options
   }
 
   /** Starts a timer with jitter, or restarts it if it is running. */
-  arm(name: TimerName, ms: number): void {
+  arm(name: BgpTimerName, ms: number): void {
     const { clock, random, onExpired } = this.#options
     this.#armed.get(name)?.timer.cancel()
-    const delayMs = jitteredMs(name, ms, random())
+    const delayMs = applyTimerJitter(name, ms, random())
     const atMs = clock.monotonicMs() + delayMs
     const expire = (): void => {
       this.#armed.delete(name)
       onExpired(name)
     }
     // After a process stall, the hold timer fires before buffered data is read, so it gets HOLD_TIMER_GRACE_MS extra.
-    const due = (): void => void this.#armed.set(name, { timer: clock.after(LAST_LOOK_MS, expire), atMs })
-    this.#armed.set(name, { timer: clock.after(delayMs, name === 'hold' ? due : expire), atMs })
+    const startGracePeriod = (): void =>
+      void this.#armed.set(name, { timer: clock.after(HOLD_TIMER_GRACE_MS, expire), atMs })
+    this.#armed.set(name, { timer: clock.after(delayMs, name === 'hold' ? startGracePeriod : expire), atMs })
   }
 
-  disarm(name: TimerName): void {
+  disarm(name: BgpTimerName): void {
     this.#armed.get(name)?.timer.cancel()
     this.#armed.delete(name)
   }
 
   /** Returns the remaining time in milliseconds of each running timer. */
-  leftMs(): Partial<Record<TimerName, number>> {
+  leftMs(): Partial<Record<BgpTimerName, number>> {
     const nowMs = this.#options.clock.monotonicMs()
     return Object.fromEntries([...this.#armed].map(([name, { atMs }]) => [name, Math.max(0, atMs - nowMs)]))
   }

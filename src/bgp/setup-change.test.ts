@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Config } from './negotiate.ts'
-import type { Dial } from './peer-setup.ts'
-import { needsNewSession, sameDial } from './speaker-peer.ts'
+import type { BgpSessionConfig } from './negotiate.ts'
+import type { BgpDialOptions } from './peer-setup.ts'
+import { isSameDial, needsNewSession } from './speaker-peer.ts'
 
-const config: Config = {
+const config: BgpSessionConfig = {
   localAsn: 64_500,
   remoteAs: 64_501,
   routerId: 1,
@@ -19,7 +19,7 @@ const config: Config = {
   hostname: null,
 }
 
-const CHANGES: readonly (readonly [Partial<Config>, needed: boolean])[] = [
+const CHANGES: readonly (readonly [Partial<BgpSessionConfig>, needed: boolean])[] = [
   [{}, false],
   [{ keepaliveMs: 1000 }, false],
   [{ connectMs: 1000 }, false],
@@ -42,8 +42,8 @@ for (const [fields, needed] of CHANGES) {
   })
 }
 
-const dial: Dial = { to: { address: '192.0.2.1', port: 179 } }
-const WAYS: readonly (readonly [Partial<Dial>, same: boolean])[] = [
+const dial: BgpDialOptions = { to: { address: '192.0.2.1', port: 179 } }
+const DIAL_CASES: readonly (readonly [Partial<BgpDialOptions>, same: boolean])[] = [
   [{}, true],
   [{ minTtl: 0 }, true],
   [{ to: { address: '192.0.2.2', port: 179 } }, false],
@@ -53,8 +53,8 @@ const WAYS: readonly (readonly [Partial<Dial>, same: boolean])[] = [
   [{ md5: 'secret' }, false],
   [{ minTtl: 255 }, false],
 ]
-for (const [fields, same] of WAYS) {
+for (const [fields, same] of DIAL_CASES) {
   test(`isSameDial treats BGP dial options with ${JSON.stringify(fields)} as ${same ? 'equal to the original' : 'different from the original'}`, () => {
-    assert.equal(sameDial(dial, { ...dial, ...fields }), same)
+    assert.equal(isSameDial(dial, { ...dial, ...fields }), same)
   })
 }

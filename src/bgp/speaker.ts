@@ -25,86 +25,86 @@
  * - TCP-AO (5925): peers use TCP MD5.
  */
 import type { Clock } from '../lib/clock.ts'
-import { Loop } from '../lib/loop.ts'
-import type { PeerSockets, PeerStream } from '../lib/peer-sockets.ts'
+import { SyncLoop } from '../lib/loop.ts'
+import type { BgpSockets, BgpStream } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import { supervise } from '../lib/supervise.ts'
-import type { StopReason } from './fsm.ts'
-import type { OwnAddressesOf, PeerEvent, PeerSetup, PeerView } from './peer-setup.ts'
-import { type HeldRoute, Rib, type SentRoute } from './rib.ts'
-import { bgpPeerOf, RibKeys } from './rib-keys.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import type { BgpStopReason } from './fsm.ts'
+import type { BgpPeerConfig, BgpPeerEvent, BgpPeerStatus, NextHopResolver } from './peer-setup.ts'
+import { type AdvertisedRoute, Rib, type SuppressedRoute } from './rib.ts'
+import { bgpPeerOf, RibPeerKeys } from './rib-keys.ts'
 import type { PeerRoute } from './rib-offers.ts'
-import { deviceOf, placeOf, SpeakerListener } from './speaker-listener.ts'
-import { type Around, SpeakerPeer } from './speaker-peer.ts'
+import { BgpListener, getListenDevice, getScopedPeerAddress } from './speaker-listener.ts'
+import { type BgpPeerDeps, BgpPeerRunner } from './speaker-peer.ts'
 
-export type BgpSpeakerOptions = Readonly<{
-  sockets: PeerSockets
+export type BgpServerOptions = Readonly<{
+  sockets: BgpSockets
   clock: Clock
   /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
   /** True if this process has restarted and its predecessor may have advertised routes (Restart bit, RFC 4724). */
   restarting: boolean
-  ownAddresses: OwnAddressesOf
-  onEvent(event: PeerEvent): void
+  resolveNextHops: NextHopResolver
+  onEvent(event: BgpPeerEvent): void
   /** Called with errors of the BGP listener, for logging. */
-  onFault(fault: Error): void
-  tookBareOpen?: Around['tookBareOpen']
+  onFault(error: Error): void
+  acceptedOpenWithoutCapabilities?: BgpPeerDeps['acceptedOpenWithoutCapabilities']
   /** Optional observer that is called with every message of every peer. */
-  onMessage?: Around['onMessage']
+  onMessage?: BgpPeerDeps['onMessage']
 }>
 
-const REMOVED: StopReason = { kind: 'removed', text: '' }
+const REMOVED: BgpStopReason = { kind: 'removed', text: '' }
 
 /** BGP speaker of one node. Maintains the sessions with all peers and advertises the routes of Services to them. */
-export class BgpSpeaker {
+export class BgpServer {
   readonly #rib = new Rib()
-  readonly #peers = new Map<string, SpeakerPeer>()
-  readonly #keys = new RibKeys()
+  readonly #peers = new Map<string, BgpPeerRunner>()
+  readonly #keys = new RibPeerKeys()
   /** Promises that resolve when the session of a removed peer is closed, by RIB key. */
-  readonly #leaving = new Map<string, Promise<void>>()
-  readonly #listener: SpeakerListener
-  readonly #around: Around
-  readonly #loop = new Loop(() => this.#sendAll())
+  readonly #closing = new Map<string, Promise<void>>()
+  readonly #listener: BgpListener
+  readonly #deps: BgpPeerDeps
+  readonly #loop = new SyncLoop(() => this.#sendAll())
   #draining = false
   #isClosed = false
 
-  constructor(options: BgpSpeakerOptions) {
-    const { sockets, clock, random, restarting, ownAddresses, onEvent, onFault, onMessage } = options
-    const beganMs = clock.monotonicMs()
-    this.#around = {
+  constructor(options: BgpServerOptions) {
+    const { sockets, clock, random, restarting, resolveNextHops, onEvent, onFault, onMessage } = options
+    const startedMs = clock.monotonicMs()
+    this.#deps = {
       sockets,
       clock,
       random,
       rib: this.#rib,
-      ownAddresses,
+      resolveNextHops,
       onEvent,
-      tookBareOpen: options.tookBareOpen,
-      poke: () => this.#loop.poke(),
+      acceptedOpenWithoutCapabilities: options.acceptedOpenWithoutCapabilities,
+      triggerSend: () => this.#loop.trigger(),
       isDraining: () => this.#draining,
       ...(onMessage && { onMessage }),
-      isRestarting: (seconds) => restarting && clock.monotonicMs() - beganMs < 1000 * seconds,
+      isRestarting: (seconds) => restarting && clock.monotonicMs() - startedMs < 1000 * seconds,
     }
-    const onStream = (stream: PeerStream, device: string): void => this.#accept(stream, device)
-    this.#listener = new SpeakerListener({ sockets, clock, onStream, onFault })
+    const onStream = (stream: BgpStream, device: string): void => this.#accept(stream, device)
+    this.#listener = new BgpListener({ sockets, clock, onStream, onError: onFault })
   }
 
   /**
    * Reconciles the BGP sessions with the given peers. A session continues if its configuration is unchanged or differs
    * only in runtime settings. Sessions with removed peers end with `stopReason`.
    */
-  configure(peers: readonly PeerSetup[], farewell: StopReason = REMOVED): void {
+  configure(peers: readonly BgpPeerConfig[], stopReason: BgpStopReason = REMOVED): void {
     if (this.#isClosed) return
     const names = new Set(peers.map(({ name }) => name))
-    for (const [name, peer] of this.#peers) if (!names.has(name)) this.#remove(name, peer, farewell)
-    this.#keys.keep(names)
+    for (const [name, peer] of this.#peers) if (!names.has(name)) this.#remove(name, peer, stopReason)
+    this.#keys.retainOnly(names)
     this.#listener.setPeers(peers)
-    for (const setup of peers) {
-      const known = this.#peers.get(setup.name)
-      if (known) known.configure(setup)
+    for (const peerConfig of peers) {
+      const existing = this.#peers.get(peerConfig.name)
+      if (existing) existing.configure(peerConfig)
       else {
-        const key = this.#keys.of(setup.name)
-        const before = this.#leaving.get(key) ?? null
-        this.#peers.set(setup.name, new SpeakerPeer(setup, this.#around, { key, before }))
+        const key = this.#keys.getKey(peerConfig.name)
+        const before = this.#closing.get(key) ?? null
+        this.#peers.set(peerConfig.name, new BgpPeerRunner(peerConfig, this.#deps, { key, before }))
       }
     }
   }
@@ -135,8 +135,8 @@ export class BgpSpeaker {
    * iteration are sent together.
    */
   set(service: string, routes: readonly PeerRoute[]): void {
-    this.#rib.set(service, this.#keys.routes(routes))
-    this.#loop.poke()
+    this.#rib.set(service, this.#keys.mapRoutes(routes))
+    this.#loop.trigger()
   }
 
   /** True if any Service originates a route, whether or not a session is established. */
@@ -145,9 +145,9 @@ export class BgpSpeaker {
   }
 
   /** Records that all Services have been planned once, which allows End-of-RIB to be sent. */
-  planned(): void {
+  markPlanned(): void {
     this.#rib.setPlanned()
-    this.#loop.poke()
+    this.#loop.trigger()
   }
 
   /**
@@ -156,13 +156,13 @@ export class BgpSpeaker {
    */
   drain(isDraining: boolean, peer?: string): void {
     if (peer !== undefined) {
-      this.#rib.change(this.#keys.of(peer), { draining: isDraining })
-      return this.#loop.poke()
+      this.#rib.updateEgress(this.#keys.getKey(peer), { draining: isDraining })
+      return this.#loop.trigger()
     }
     if (this.#draining === isDraining) return
     this.#draining = isDraining
-    for (const { key } of this.#peers.values()) this.#rib.change(key, { draining: isDraining })
-    this.#loop.poke()
+    for (const { key } of this.#peers.values()) this.#rib.updateEgress(key, { draining: isDraining })
+    this.#loop.trigger()
   }
 
   /**
@@ -170,7 +170,7 @@ export class BgpSpeaker {
    * all next hops.
    */
   addressesChanged(lost: ReadonlySet<string> = new Set()): void {
-    for (const peer of this.#peers.values()) peer.lookAtAddresses(lost)
+    for (const peer of this.#peers.values()) peer.onAddressesChanged(lost)
   }
 
   /**
@@ -195,26 +195,28 @@ export class BgpSpeaker {
   }
 
   /** Yields the current status of every BGP peer. */
-  *peers(): Generator<PeerView> {
-    for (const peer of this.#peers.values()) yield peer.view()
+  *peers(): Generator<BgpPeerStatus> {
+    for (const peer of this.#peers.values()) yield peer.getStatus()
   }
 
   /** Returns the routes that are currently advertised to the named peer. */
-  sent(name: string): Iterable<SentRoute> {
-    return this.#rib.sent(this.#keys.of(name))
+  sent(name: string): Iterable<AdvertisedRoute> {
+    return this.#rib.sent(this.#keys.getKey(name))
   }
 
   /** Returns the routes that are intended for the named peer but cannot be advertised. */
-  held(name: string): Iterable<HeldRoute> {
-    return this.#rib.held(this.#keys.of(name))
+  listSuppressed(name: string): Iterable<SuppressedRoute> {
+    return this.#rib.listSuppressed(this.#keys.getKey(name))
   }
 
   /** Waits until the pending UPDATEs of all established sessions have been written to their sockets. */
-  async settled(): Promise<void> {
+  async waitForFlush(): Promise<void> {
     for (;;) {
-      const busy = [...this.#peers.values()].flatMap(({ outlet }) => (outlet?.isSettled === false ? [outlet] : []))
+      const busy = [...this.#peers.values()].flatMap(({ updateSender: sender }) =>
+        sender?.isFlushed === false ? [sender] : [],
+      )
       if (busy.length === 0) return
-      await Promise.all(busy.map((outlet) => outlet.settled()))
+      await Promise.all(busy.map((sender) => sender.waitForFlush()))
     }
   }
 
@@ -222,40 +224,41 @@ export class BgpSpeaker {
    * Stops all BGP sessions, each with the reason that `reason` returns for it. Resolves when their connections are
    * closed, after at most 2 s.
    */
-  async close(reason: (name: string) => StopReason): Promise<void> {
+  async close(reason: (name: string) => BgpStopReason): Promise<void> {
     this.#isClosed = true
     this.#listener.close()
-    const endings = [...this.#peers.values()].map((peer) => peer.stop(reason(peer.name)))
-    await Promise.all([...endings, ...this.#leaving.values()])
+    const closings = [...this.#peers.values()].map((peer) => peer.stop(reason(peer.name)))
+    await Promise.all([...closings, ...this.#closing.values()])
     this.#loop.close()
   }
 
-  #remove(name: string, peer: SpeakerPeer, farewell: StopReason): void {
+  #remove(name: string, peer: BgpPeerRunner, stopReason: BgpStopReason): void {
     this.#peers.delete(name)
-    const ending = peer.stop(farewell) // This also waits for an earlier peer with the same key.
+    const closing = peer.stop(stopReason) // This also waits for an earlier peer with the same key.
     const { key } = peer
-    this.#leaving.set(key, ending)
-    const forget = (): unknown => this.#leaving.get(key) === ending && this.#leaving.delete(key)
-    supervise('ending a BGP session', ending.then(forget))
+    this.#closing.set(key, closing)
+    const forget = (): unknown => this.#closing.get(key) === closing && this.#closing.delete(key)
+    runInBackground('ending a BGP session', closing.then(forget))
   }
 
   /**
    * Hands an inbound connection to the matching peer, or closes it if there is none. If several peers share the
    * address, prefers one without an established session.
    */
-  #accept(stream: PeerStream, device: string): void {
-    const here = [...this.#peers.values()].filter(({ setup: { reach } }) => {
-      const { dial } = reach
-      const isThere = dial !== null && deviceOf(dial) === device && placeOf(dial) === stream.remote.address
-      return isThere && this.#listener.admits(dial)
+  #accept(stream: BgpStream, device: string): void {
+    const candidates = [...this.#peers.values()].filter(({ peerConfig: { transport } }) => {
+      const { dial } = transport
+      const matchesAddress =
+        dial !== null && getListenDevice(dial) === device && getScopedPeerAddress(dial) === stream.remote.address
+      return matchesAddress && this.#listener.enforcesAccess(dial)
     })
-    const inOrder = here.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    const peer = inOrder.find(({ isUp }) => !isUp) ?? inOrder[0]
+    const sorted = candidates.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    const peer = sorted.find(({ isUp }) => !isUp) ?? sorted[0]
     if (peer) peer.accept(stream)
     else stream.destroy()
   }
 
   *#sendAll(): Generator<void> {
-    for (const peer of this.#peers.values()) yield* peer.outlet?.run() ?? []
+    for (const peer of this.#peers.values()) yield* peer.updateSender?.run() ?? []
   }
 }

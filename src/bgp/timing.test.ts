@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { jitteredMs, keepaliveMs, negotiatedHoldMs, sendHoldMs, TIMERS } from './timing.ts'
+import {
+  applyTimerJitter,
+  BGP_TIMER_NAMES,
+  computeKeepaliveMs,
+  computeSendHoldMs,
+  negotiateHoldTimeMs,
+} from './timing.ts'
 
 const HOLDS: [number, number, number][] = [
   [90, 180, 90],
@@ -11,9 +17,9 @@ const HOLDS: [number, number, number][] = [
   [0, 90, 0],
   [3, 65_535, 3],
 ]
-for (const [own, peer, seconds] of HOLDS) {
-  test(`BGP hold time is ${seconds} s if the local OPEN proposes ${own} s and the peer's ${peer} s`, () => {
-    assert.equal(negotiatedHoldMs(own, peer), seconds * 1000)
+for (const [local, peer, seconds] of HOLDS) {
+  test(`BGP hold time is ${seconds} s if the local OPEN proposes ${local} s and the peer's ${peer} s`, () => {
+    assert.equal(negotiateHoldTimeMs(local, peer), seconds * 1000)
   })
 }
 
@@ -28,21 +34,21 @@ const KEEPALIVES: [number, number | null, number][] = [
   [0, null, 0],
   [0, 10, 0],
 ]
-for (const [hold, wanted, seconds] of KEEPALIVES) {
-  test(`BGP keepalive interval is ${seconds} s with hold time ${hold} s and ${wanted ?? 'nothing'} configured`, () => {
-    assert.equal(keepaliveMs(hold * 1000, wanted === null ? null : wanted * 1000), seconds * 1000)
+for (const [hold, configured, seconds] of KEEPALIVES) {
+  test(`BGP keepalive interval is ${seconds} s with hold time ${hold} s and ${configured ?? 'nothing'} configured`, () => {
+    assert.equal(computeKeepaliveMs(hold * 1000, configured === null ? null : configured * 1000), seconds * 1000)
   })
 }
 
 test('BGP send hold time is the larger of eight minutes and twice the hold time (RFC 9687)', () => {
-  assert.deepEqual([0, 90_000, 240_000, 300_000].map(sendHoldMs), [480_000, 480_000, 480_000, 600_000])
+  assert.deepEqual([0, 90_000, 240_000, 300_000].map(computeSendHoldMs), [480_000, 480_000, 480_000, 600_000])
 })
 
 test('jitter shortens only the recurring BGP timers, by up to 25 % (RFC 4271 §10)', () => {
-  const shortened = TIMERS.filter((timer) => jitteredMs(timer, 1000, 0.999) < 1000)
+  const shortened = BGP_TIMER_NAMES.filter((timer) => applyTimerJitter(timer, 1000, 0.999) < 1000)
   assert.deepEqual(shortened, ['connectRetry', 'keepalive', 'idleHold'])
   assert.deepEqual(
-    [0, 0.5, 1].map((chance) => jitteredMs('keepalive', 1000, chance)),
+    [0, 0.5, 1].map((random) => applyTimerJitter('keepalive', 1000, random)),
     [1000, 875, 750],
   )
 })

@@ -2,7 +2,7 @@
 /** Defines the timers of a BGP session: their names, durations, backoff and jitter. */
 import { computeBackoffMs } from '../lib/backoff.ts'
 
-export const TIMERS = [
+export const BGP_TIMER_NAMES = [
   'connectRetry',
   'hold',
   'keepalive',
@@ -15,98 +15,101 @@ export const TIMERS = [
   /** Limits how long the routes of a restarting peer are retained as stale (RFC 4724 §4.2). */
   'stale',
 ] as const
-export type TimerName = (typeof TIMERS)[number]
+export type BgpTimerName = (typeof BGP_TIMER_NAMES)[number]
 
 /**
  * Timeout for receiving the peer's OPEN. RFC 4271 §8.2.2 suggests 4 minutes, but a peer that sends nothing for one
  * minute will not respond at all.
  */
-export const OPEN_HOLD_MS = 60_000
+export const OPEN_TIMEOUT_MS = 60_000
 /** Time after which an unanswered BGP connection attempt is repeated. */
-export const DIAL_MS = 10_000
+export const DIAL_RETRY_MS = 10_000
 /**
  * Timeout of one TCP connection attempt. It expires before DIAL_RETRY_MS even with jitter, so that the attempt can
  * report its cause, such as a wrong password.
  */
-export const DIAL_LIMIT_MS = 7000
+export const DIAL_TIMEOUT_MS = 7000
 /**
  * Extra time after the hold time expires for reading buffered data. It covers several event loop iterations, even on a
  * CPU-starved node.
  */
-export const LAST_LOOK_MS = 100
+export const HOLD_TIMER_GRACE_MS = 100
 /** Minimum uptime after which the end of a BGP session is not counted as a flap. */
-export const SETTLED_MS = 600_000
+export const STABLE_SESSION_MS = 600_000
 /**
  * Time allowed for a restarted peer to re-advertise all its routes. RFC 4724 §4.2 leaves the value to the
  * implementation.
  */
-export const STALE_ROUTES_MS = 360_000
+export const STALE_ROUTES_TIMEOUT_MS = 360_000
 /**
  * Time allowed for BFD to come Up after a restarted peer has re-established BGP. The BFD handshake takes about a second
  * in each direction.
  */
-export const BFD_RETURN_MS = 10_000
+export const BFD_RECOVERY_TIMEOUT_MS = 10_000
 
 /** Maximum backoff in Idle after a BGP session or an attempt to open one has failed. */
-export const MOST_IDLE_MS = 120_000
+export const MAX_IDLE_HOLD_MS = 120_000
 /**
  * Maximum backoff between BGP connection attempts. It is short because an attempt costs one packet and a recovered
  * router should be noticed quickly.
  */
-export const MOST_RETRY_MS = 10_000
+export const MAX_CONNECT_RETRY_MS = 10_000
 
-const FIRST_PAUSE_MS = 1000
+const INITIAL_BACKOFF_MS = 1000
 
 /** Timers to which jitter is applied. RFC 4271 §10 requires it for connectRetry and keepalive. */
-const JITTERED: ReadonlySet<TimerName> = new Set(['connectRetry', 'keepalive', 'idleHold'])
-const LEAST_KEEPALIVE_MS = 1000
-const LEAST_SEND_HOLD_MS = 480_000
+const JITTERED_TIMERS: ReadonlySet<BgpTimerName> = new Set(['connectRetry', 'keepalive', 'idleHold'])
+const MIN_KEEPALIVE_MS = 1000
+const MIN_SEND_HOLD_MS = 480_000
 
 /**
  * Returns the negotiated hold time in milliseconds: the smaller of the two OPEN values, which are in seconds (RFC 4271
  * §4.2). The result is 0, which disables the timer, if either side proposes 0.
  */
-export function negotiatedHoldMs(ownSeconds: number, peerSeconds: number): number {
-  return Math.min(ownSeconds, peerSeconds) * 1000
+export function negotiateHoldTimeMs(localSeconds: number, peerSeconds: number): number {
+  return Math.min(localSeconds, peerSeconds) * 1000
 }
 
 /**
  * Returns the KEEPALIVE interval in milliseconds: a third of the hold time, or the configured interval if shorter, but
  * at least one second (RFC 4271 §4.4). Returns 0 if no KEEPALIVEs are sent.
  */
-export function keepaliveMs(holdMs: number, wantedMs: number | null): number {
+export function computeKeepaliveMs(holdMs: number, configuredMs: number | null): number {
   if (holdMs === 0) return 0
-  return Math.max(Math.min(wantedMs === null || wantedMs === 0 ? holdMs : wantedMs, holdMs / 3), LEAST_KEEPALIVE_MS)
+  return Math.max(
+    Math.min(configuredMs === null || configuredMs === 0 ? holdMs : configuredMs, holdMs / 3),
+    MIN_KEEPALIVE_MS,
+  )
 }
 
 /**
  * Returns the send hold time in milliseconds, for which a peer may stop reading before the session is closed (RFC 9687
  * §6).
  */
-export function sendHoldMs(holdMs: number): number {
-  return Math.max(LEAST_SEND_HOLD_MS, 2 * holdMs)
+export function computeSendHoldMs(holdMs: number): number {
+  return Math.max(MIN_SEND_HOLD_MS, 2 * holdMs)
 }
 
 /**
  * Returns a timer duration reduced by up to 25 % if the timer uses jitter, so that many timers do not expire together.
  * `random` is in [0, 1).
  */
-export function jitteredMs(timer: TimerName, ms: number, chance: number): number {
-  return JITTERED.has(timer) ? ms * (1 - chance / 4) : ms
+export function applyTimerJitter(timer: BgpTimerName, ms: number, random: number): number {
+  return JITTERED_TIMERS.has(timer) ? ms * (1 - random / 4) : ms
 }
 
 /**
  * Returns the idle hold time in milliseconds after the given number of consecutive failures: 0, then 1, 2, 4 and more
  * seconds (RFC 4271 §8.1.1, DampPeerOscillations).
  */
-export function idleHoldMs(failures: number): number {
-  return failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: FIRST_PAUSE_MS, maxMs: MOST_IDLE_MS })
+export function computeIdleHoldMs(failures: number): number {
+  return failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_IDLE_HOLD_MS })
 }
 
 /**
  * Returns the delay in milliseconds after the given number of consecutive failed dials: exponential backoff from 1 s,
  * or always `connectMs` if set.
  */
-export function connectRetryMs(failures: number, connectMs: number | null): number {
-  return connectMs ?? computeBackoffMs(failures - 1, { initialMs: FIRST_PAUSE_MS, maxMs: MOST_RETRY_MS })
+export function computeConnectRetryMs(failures: number, connectMs: number | null): number {
+  return connectMs ?? computeBackoffMs(failures - 1, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_CONNECT_RETRY_MS })
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the status of a BGP session, as shown by the admin API, the CLI and metrics. */
 import type { SocketAddress } from '../lib/sockets.ts'
-import type { AddressFamily, Message, Open } from './codec/message.ts'
-import type { Session, State } from './fsm.ts'
-import { lacksOf, leftOutOf, ownOpen } from './negotiate.ts'
-import type { Feature } from './offer.ts'
-import type { TimerName } from './timing.ts'
+import type { AddressFamily, BgpMessage, OpenMessage } from './codec/message.ts'
+import type { BgpFsmSession, BgpState } from './fsm.ts'
+import { buildLocalOpen, listMissingFeatures, listOmittedFeatures } from './negotiate.ts'
+import type { CapabilityName } from './offer.ts'
+import type { BgpTimerName } from './timing.ts'
 
-export type MessageCounts = Record<Message['type'], number>
+export type BgpMessageCounts = Record<BgpMessage['type'], number>
 
 /** Counters of a BGP session since its creation. They are never reset. */
-export type Counters = Readonly<{
-  sent: MessageCounts
-  received: MessageCounts
+export type BgpSessionCounts = Readonly<{
+  sent: BgpMessageCounts
+  received: BgpMessageCounts
   /** Number of times the session became Established. `downs` counts how often it ended after that. */
   ups: number
   downs: number
@@ -27,10 +27,10 @@ export type Counters = Readonly<{
 }>
 
 /** An error message and its time in milliseconds since the Unix epoch. */
-export type LastError = Readonly<{ why: string; atMs: number }>
+export type TimestampedError = Readonly<{ why: string; atMs: number }>
 
-export type SessionView = Readonly<{
-  state: State
+export type BgpSessionStatus = Readonly<{
+  state: BgpState
   /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
   /** False if the session has not been started or has been stopped. */
@@ -41,25 +41,25 @@ export type SessionView = Readonly<{
   /** True if the peer initiated the connection. */
   isAccepted: boolean
   /** The local OPEN as it was or will be sent. `received` is the peer's OPEN, or null until it arrives. */
-  sent: Open
-  received: Open | null
+  sent: OpenMessage
+  received: OpenMessage | null
   /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
-  leftOut: readonly Feature[]
+  leftOut: readonly CapabilityName[]
   /** Capabilities that the configuration requests but the session did not negotiate. */
-  lacks: readonly Feature[]
+  missingCapabilities: readonly CapabilityName[]
   peerAsn: number | null
   families: readonly AddressFamily[]
   /** Negotiated hold time and keepalive interval in milliseconds. 0 disables the respective timer. */
   holdMs: number | null
   keepaliveMs: number | null
   /** Remaining time in milliseconds of each running timer. */
-  timersMs: Partial<Record<TimerName, number>>
+  timersMs: Partial<Record<BgpTimerName, number>>
   /** Number of queued bytes that the peer has not accepted yet. */
   waitingBytes: number
-  counters: Counters
-  lastError: LastError | null
+  counters: BgpSessionCounts
+  lastError: TimestampedError | null
   /** Reason why the last Established session ended. Later failed attempts do not overwrite it. */
-  lastDown: LastError | null
+  lastDown: TimestampedError | null
   /** Number of consecutive failed attempts. `flaps` is the number of consecutive short-lived sessions. */
   attempts: number
   flaps: number
@@ -68,32 +68,32 @@ export type SessionView = Readonly<{
 }>
 
 /** Fields of the BGP session status that do not come from the state machine. */
-type Surroundings = Pick<
-  SessionView,
+type RuntimeStatusFields = Pick<
+  BgpSessionStatus,
   'sinceMs' | 'local' | 'remote' | 'timersMs' | 'waitingBytes' | 'counters' | 'lastError' | 'lastDown'
 >
 
 /** Returns a status snapshot of a BGP session. */
-export function viewOf(session: Session, around: Surroundings): SessionView {
-  const { config, state, enabled, call, negotiated, attempts, flaps, stale } = session
-  const sent = negotiated?.sent ?? ownOpen(config, session)
+export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeStatusFields): BgpSessionStatus {
+  const { config, state, enabled, primary, negotiated, attempts, flaps, stale } = session
+  const sent = negotiated?.sent ?? buildLocalOpen(config, session)
   return {
     state,
     enabled,
-    isAccepted: call?.by === 'peer',
+    isAccepted: primary?.initiator === 'peer',
     sent,
-    leftOut: leftOutOf(config, sent),
-    lacks: negotiated ? lacksOf(config, negotiated) : [],
+    leftOut: listOmittedFeatures(config, sent),
+    missingCapabilities: negotiated ? listMissingFeatures(config, negotiated) : [],
     received: negotiated?.received ?? null,
     peerAsn: negotiated?.peerAsn ?? null,
-    families: [...(negotiated?.dialect.families ?? [])],
+    families: [...(negotiated?.codecOptions.families ?? [])],
     holdMs: negotiated?.holdMs ?? null,
     keepaliveMs: negotiated?.keepaliveMs ?? null,
     attempts,
     flaps,
     stale,
-    ...around,
-    counters: structuredClone(around.counters),
+    ...runtime,
+    counters: structuredClone(runtime.counters),
   }
 }
 
@@ -101,11 +101,16 @@ export function viewOf(session: Session, around: Surroundings): SessionView {
  * Returns a message that lists the capabilities omitted from the OPEN and those missing from the session, or an empty
  * string if there are none.
  */
-export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'lacks'>): string {
-  const advice = 'enable that on the router, or change the BGPPeer'
+export function describeCapabilityLimits({
+  leftOut,
+  missingCapabilities,
+}: Pick<BgpSessionStatus, 'leftOut' | 'missingCapabilities'>): string {
+  const remediation = 'enable that on the router, or change the BGPPeer'
   return [
     ...(leftOut.length === 0 ? [] : [`the router refused our OPEN, so we left out ${leftOut.join(', ')}`]),
-    ...(lacks.length === 0 ? [] : [`the session lacks ${lacks.join(', ')}, which the BGPPeer asks for: ${advice}`]),
+    ...(missingCapabilities.length === 0
+      ? []
+      : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer asks for: ${remediation}`]),
   ].join('; ')
 }
 
@@ -113,6 +118,6 @@ export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'la
  * Returns the `warning` field for a session-up event if the session lacks a requested capability, and an empty object
  * otherwise.
  */
-export function warningOf(session: SessionView): Readonly<{ warning?: string }> {
-  return session.lacks.length === 0 ? {} : { warning: limitsText(session) }
+export function buildCapabilityWarning(session: BgpSessionStatus): Readonly<{ warning?: string }> {
+  return session.missingCapabilities.length === 0 ? {} : { warning: describeCapabilityLimits(session) }
 }

@@ -3,27 +3,27 @@ import { connect, type Socket } from 'node:net'
 import { getSystemErrorName } from 'node:util'
 import type { Clock, Timer } from '../lib/clock.ts'
 import {
-  type ConnectionCounters,
-  type ConnectionList,
-  decodeReport,
-  encodeOrder,
-  MOST_ENTRIES,
-  REPORT_BYTES,
-  type WriterReport,
+  AGENT_REPORT_BYTES,
+  decodeAgentReport,
+  encodeCommand,
+  type ForwardingAgentReport,
+  type ForwardingCounters,
+  MAX_FORWARDING_ENTRIES,
+  type ServiceForwardingRules,
 } from './codec.ts'
-import { Entries, MAX_ENTRIES_PER_NAMESPACE } from './entries.ts'
+import { ForwardingEntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entries.ts'
 
 /**
  * Path of the Unix socket on which the connection forwarding agent listens, unless --socket overrides it. The Helm
  * chart mounts this directory in both containers.
  */
-export const CONNECTIONS_SOCKET = '/run/metallb-connections/socket'
+export const FORWARDING_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
 const RETRY_MS = 200
 /**
  * If the pending changes outnumber the entries by more than this, the client sends the full list instead of the
  * changes.
  */
-const SPARE_CHANGES = 1000
+const MAX_EXCESS_CHANGES = 1000
 
 /**
  * State of the connection forwarding agent, as seen by the speaker.
@@ -33,21 +33,23 @@ const SPARE_CHANGES = 1000
  * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
  * - `failing`: the kernel rejects the rules. The agent retries every second.
  */
-export type WriterState = Readonly<{ code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; why: string }>
+export type ForwardingAgentState = Readonly<
+  { code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; reason: string }
+>
 
-export type ConnectionRulesOptions = Readonly<{
+export type ForwardingAgentClientOptions = Readonly<{
   socketPath: string
   clock: Clock
   /** Called when the state of the forwarding agent changes. */
-  onChange(state: WriterState): void
+  onChange(state: ForwardingAgentState): void
 }>
 
-const CURES: Readonly<Record<string, string>> = {
+const REMEDIATIONS: Readonly<Record<string, string>> = {
   EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
   ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  E2BIG: `it takes ${MOST_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
+  E2BIG: `it takes ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
 }
 
 /**
@@ -55,17 +57,17 @@ const CURES: Readonly<Record<string, string>> = {
  * event-loop iteration, reconnects automatically, and resends the full list after reconnecting. Agent failures are
  * reported through `state` and never thrown.
  */
-export class ConnectionRules {
-  state: WriterState = { code: 'starting' }
+export class ForwardingAgentClient {
+  state: ForwardingAgentState = { code: 'starting' }
   /** The agent's last reported counters. They are at most one second old while the agent is responsive. */
-  counters: ConnectionCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
-  readonly #options: ConnectionRulesOptions
-  readonly #entries = new Entries()
+  counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
+  readonly #options: ForwardingAgentClientOptions
+  readonly #entries = new ForwardingEntryTable()
   #socket: Socket | undefined
   #timer: Timer | undefined
   #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
   /** What remains to be sent to the agent. */
-  #due: 'nothing' | 'changes' | 'everything' = 'everything'
+  #pending: 'nothing' | 'changes' | 'everything' = 'everything'
   /**
    * Number of `commit` and `remove` records sent on this connection, and number of those that the agent has applied.
    */
@@ -79,7 +81,7 @@ export class ConnectionRules {
   #count: PromiseWithResolvers<number | null> | null = null
   #countsDone = 0
 
-  constructor(options: ConnectionRulesOptions) {
+  constructor(options: ForwardingAgentClientOptions) {
     this.#options = options
     this.#connect()
   }
@@ -98,14 +100,14 @@ export class ConnectionRules {
    * Replaces the forwarding entries of one Service. Empty lists remove the Service. The cost is independent of the
    * number of Services.
    */
-  set(service: string, list: ConnectionList): void {
+  set(service: string, list: ServiceForwardingRules): void {
     if (!this.#entries.set(service, list)) return
-    if (this.#due === 'nothing') {
-      this.#due = 'changes'
+    if (this.#pending === 'nothing') {
+      this.#pending = 'changes'
       setImmediate(() => this.#send())
     }
-    if (this.#entries.changed > this.#entries.size + SPARE_CHANGES) this.#due = 'everything'
-    if (this.#due === 'everything') this.#entries.takeChanges()
+    if (this.#entries.changed > this.#entries.size + MAX_EXCESS_CHANGES) this.#pending = 'everything'
+    if (this.#pending === 'everything') this.#entries.drainChanges()
   }
 
   /**
@@ -122,7 +124,7 @@ export class ConnectionRules {
    */
   countOpenConnections(): Promise<number | null> {
     if (!this.#socket || this.#phase !== 'running') return Promise.resolve(null)
-    if (!this.#count) this.#socket.write(encodeOrder('count'))
+    if (!this.#count) this.#socket.write(encodeCommand('count'))
     this.#count ??= Promise.withResolvers()
     return this.#count.promise
   }
@@ -131,7 +133,7 @@ export class ConnectionRules {
    * Starts sending entries to the agent. Call it once all Services have been set. Until then, the kernel keeps the
    * rules of the previous speaker process.
    */
-  begin(): void {
+  start(): void {
     if (this.#phase !== 'collecting') return
     this.#phase = 'running'
     this.#send()
@@ -141,8 +143,8 @@ export class ConnectionRules {
    * Resolves when the agent has acknowledged all entries set so far, or after `close`. Callers must apply their own
    * timeout.
    */
-  written(): Promise<void> {
-    const idle = this.#due === 'nothing'
+  waitUntilWritten(): Promise<void> {
+    const idle = this.#pending === 'nothing'
     if (this.#phase === 'closed' || (idle && this.#done === this.#sent)) return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push({ done: idle ? this.#sent : 0, resolve }))
   }
@@ -154,9 +156,9 @@ export class ConnectionRules {
   remove(): Promise<void> {
     if (this.#phase === 'closed') return Promise.resolve()
     this.#phase = 'removing'
-    this.#due = 'everything'
+    this.#pending = 'everything'
     this.#send()
-    return this.written()
+    return this.waitUntilWritten()
   }
 
   /** Closes the socket and leaves the rules in place. An agent that has already been asked to terminate exits now. */
@@ -171,33 +173,36 @@ export class ConnectionRules {
     const { socketPath, clock } = this.#options
     const socket = connect(socketPath, () => {
       this.#socket = socket
-      this.#enter({ code: 'starting' })
+      this.#setState({ code: 'starting' })
       if (this.#phase === 'closed') socket.destroy()
       else this.#send()
     })
-    let why = 'it closed the connection'
+    let reason = 'it closed the connection'
     let unread: Buffer = Buffer.alloc(0)
     socket.on('data', (bytes: Buffer) => {
       unread = Buffer.concat([unread, bytes])
-      for (; unread.length >= REPORT_BYTES && !socket.destroyed; unread = unread.subarray(REPORT_BYTES)) {
-        const report = decodeReport(unread)
-        if (report) this.#hear(report)
+      for (; unread.length >= AGENT_REPORT_BYTES && !socket.destroyed; unread = unread.subarray(AGENT_REPORT_BYTES)) {
+        const report = decodeAgentReport(unread)
+        if (report) this.#onReport(report)
         else socket.destroy(new Error('it is of another version than the speaker'))
       }
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      why = error.code ?? error.message
+      reason = error.code ?? error.message
     })
     socket.on('close', () => {
-      this.#endCount(0, null)
+      this.#resolveCount(0, null)
       if (this.#phase === 'closed') return
       this.#socket = undefined
-      this.#due = 'everything'
+      this.#pending = 'everything'
       this.#sent = 0
       this.#done = 0
       for (const waiter of this.#waiting) waiter.done = 0
       this.#timer = clock.after(RETRY_MS, () => this.#connect())
-      this.#enter({ code: 'absent', why: `the program "connections" does not answer at ${socketPath} (${why})` })
+      this.#setState({
+        code: 'absent',
+        reason: `the program "connections" does not answer at ${socketPath} (${reason})`,
+      })
     })
   }
 
@@ -206,46 +211,46 @@ export class ConnectionRules {
    * older ones, so memory use stays bounded.
    */
   #send(): void {
-    if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#due === 'nothing') return
+    if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#pending === 'nothing') return
     if (!this.#socket || this.#done < this.#sent) return
-    if (this.#isFull && this.#entries.size <= MOST_ENTRIES) this.#due = 'everything'
-    const changes = this.#entries.takeChanges()
-    const list = this.#due === 'everything' ? [encodeOrder('whole'), ...this.#entries.all()] : changes
-    const records = this.#phase === 'removing' ? [encodeOrder('remove')] : [...list, encodeOrder('commit')]
+    if (this.#isFull && this.#entries.size <= MAX_FORWARDING_ENTRIES) this.#pending = 'everything'
+    const changes = this.#entries.drainChanges()
+    const list = this.#pending === 'everything' ? [encodeCommand('whole'), ...this.#entries.all()] : changes
+    const records = this.#phase === 'removing' ? [encodeCommand('remove')] : [...list, encodeCommand('commit')]
     this.#socket.write(Buffer.concat(records))
-    this.#due = 'nothing'
+    this.#pending = 'nothing'
     this.#sent++
     for (const waiter of this.#waiting) waiter.done ||= this.#sent
   }
 
-  #endCount(countsDone: number, openConnections: number | null): void {
+  #resolveCount(countsDone: number, openConnections: number | null): void {
     this.#countsDone = countsDone
     this.#count?.resolve(openConnections)
     this.#count = null
   }
 
-  #hear({ errno, done, counters, countsDone, openConnections }: WriterReport): void {
-    if (countsDone !== this.#countsDone) this.#endCount(countsDone, openConnections)
+  #onReport({ errno, done, counters, countsDone, openConnections }: ForwardingAgentReport): void {
+    if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
     this.counters = counters
     this.#done = done
     this.#isFull = errno !== 0 && getSystemErrorName(-errno) === 'E2BIG'
-    if (errno !== 0) this.#enter({ code: 'failing', why: refusal(errno) })
-    else if (done > 0) this.#enter({ code: 'writing' })
+    if (errno !== 0) this.#setState({ code: 'failing', reason: formatWriteError(errno) })
+    else if (done > 0) this.#setState({ code: 'writing' })
     const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
     this.#waiting = waiting.on ?? []
     for (const { resolve } of waiting.over ?? []) resolve()
     this.#send()
   }
 
-  #enter(state: WriterState): void {
+  #setState(state: ForwardingAgentState): void {
     if (this.#phase === 'closed' || JSON.stringify(state) === JSON.stringify(this.state)) return
     this.state = state
     this.#options.onChange(state)
   }
 }
 
-function refusal(errno: number): string {
+function formatWriteError(errno: number): string {
   const name = getSystemErrorName(-errno)
-  const cure = CURES[name] ?? 'read the log of the container "connections"'
-  return `the program "connections" cannot write its rules (${name}): ${cure}`
+  const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
+  return `the program "connections" cannot write its rules (${name}): ${remediation}`
 }

@@ -38,20 +38,20 @@
  *    open: the result of the last `count`; all bits are set if it failed.
  */
 import type { Ip } from '../lib/ip.ts'
-import { ipBytes } from '../lib/ip-bytes.ts'
+import { ipToBytes } from '../lib/ip-bytes.ts'
 import type { Cidr } from '../lib/prefix.ts'
 
 /**
  * Maximum number of times a packet is forwarded between nodes. The last hop returns it to the node at which it arrived.
  */
-export const MOST_PASSES = 4
+export const MAX_FORWARDING_HOPS = 4
 /**
  * Maximum number of entries per IP family that the forwarding agent accepts. It drops further entries and reports E2BIG
  * until it receives a `whole` record.
  */
-export const MOST_ENTRIES = 131_072
-export const RECORD_BYTES = 84
-export const REPORT_BYTES = 48
+export const MAX_FORWARDING_ENTRIES = 131_072
+export const AGENT_RECORD_BYTES = 84
+export const AGENT_REPORT_BYTES = 48
 /** The prefix length of a source range is a multiple of this, because each length costs the kernel a set and a rule. */
 export const PREFIX_STEP_BITS = 4
 const VERSION = 3
@@ -59,8 +59,8 @@ const FAMILY_MASK = 0x07
 const RESTRICTED_FLAG = 0x08
 const TYPE_MASK = 0xf0
 const TYPES = { port: 0x00, ingress: 0x10, transit: 0x20, asymmetric: 0x30, source: 0x40, icmp: 0x80 } as const
-const AT_MATCH = 20
-const AT_PREFIX_BITS = 36
+const MATCH_OFFSET = 20
+const PREFIX_BITS_OFFSET = 36
 const UNKNOWN_COUNT = 0xffff_ffff
 const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as const
 
@@ -72,10 +72,10 @@ const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as
  * - `transit`: other nodes send their forwarded copies there. Only packets with the TTL of a copy pass, with the loose
  *   check.
  */
-export type AdmittedLink = Readonly<{ name: string; role: 'ingress' | 'asymmetric' | 'transit' }>
+export type ForwardingInterface = Readonly<{ name: string; role: 'ingress' | 'asymmetric' | 'transit' }>
 
 /** Specifies where this node forwards a TCP packet for `ip` and `port` that belongs to no local connection. */
-export type ConnectionSearch = Readonly<{
+export type ForwardingEntry = Readonly<{
   ip: Ip
   port: number
   /**
@@ -84,12 +84,12 @@ export type ConnectionSearch = Readonly<{
    * end of the list, kube-proxy handles the packet. If the list is empty, this node only counts the connections that
    * other nodes forward to it.
    */
-  ask: readonly Ip[]
+  targets: readonly Ip[]
   /**
    * Interfaces on which packets are forwarded; packets from any other interface are left to the host. The list must be
    * equal for all ports of an address. Defaults to none.
    */
-  links?: readonly AdmittedLink[]
+  links?: readonly ForwardingInterface[]
   /**
    * Source ranges whose packets are forwarded; other packets are left to the host. Prefix lengths are positive
    * multiples of PREFIX_STEP_BITS. Defaults to any source.
@@ -98,8 +98,8 @@ export type ConnectionSearch = Readonly<{
 }>
 
 /** The connection forwarding entries and reject rules that one Service needs on this node. */
-export type ConnectionList = Readonly<{
-  finds: readonly ConnectionSearch[]
+export type ServiceForwardingRules = Readonly<{
+  forwards: readonly ForwardingEntry[]
   /** Addresses for which the node rejects packets that match no Service, instead of routing them back to the router. */
   rejects: readonly Ip[]
 }>
@@ -108,7 +108,7 @@ export type ConnectionList = Readonly<{
  * Connection forwarding counters that the kernel has kept since the tables were created. They survive a restart of the
  * agent, but not `nft flush ruleset`.
  */
-export type ConnectionCounters = Readonly<{
+export type ForwardingCounters = Readonly<{
   /**
    * Number of local connections whose packets arrived at another node and were forwarded here. Each connection is
    * counted once.
@@ -125,12 +125,12 @@ export type ConnectionCounters = Readonly<{
   blocked: number
 }>
 
-export type WriterReport = Readonly<{
+export type ForwardingAgentReport = Readonly<{
   /** The errno(3) value with which writing the list to the kernel failed, or 0 on success. */
   errno: number
   /** Number of `commit` and `remove` records of this connection that the agent has applied. */
   done: number
-  counters: ConnectionCounters
+  counters: ForwardingCounters
   /** Number of `count` records of this connection that the agent has completed. */
   countsDone: number
   /** The result of the last `count`; null if the conntrack table could not be read. */
@@ -138,8 +138,8 @@ export type WriterReport = Readonly<{
 }>
 
 /** Encodes a command record for the forwarding agent, which carries no entry. */
-export function encodeOrder(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
-  const record = Buffer.alloc(RECORD_BYTES)
+export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
+  const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS[kind]
   return record
 }
@@ -148,21 +148,23 @@ export function encodeOrder(kind: 'whole' | 'commit' | 'remove' | 'count'): Buff
  * Encodes the `put` record of a forwarding entry. Port 0 denotes the reject rule. Throws a RangeError if there are too
  * many targets or one is in another IP family.
  */
-export function encodePut({ ip, port, ask, sourceRanges }: ConnectionSearch): Buffer {
-  if (ask.length > (port === 0 ? 0 : MOST_PASSES) || ask.some(({ family }) => family !== ip.family)) {
-    throw new RangeError(`an entry names at most ${MOST_PASSES} nodes, in the family of its address, and has a port`)
+export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
+  if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
+    throw new RangeError(
+      `an entry names at most ${MAX_FORWARDING_HOPS} nodes, in the family of its address, and has a port`,
+    )
   }
-  const record = Buffer.alloc(RECORD_BYTES)
+  const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS.put
   record[1] = (ip.family === 'ipv4' ? 4 : 6) | (sourceRanges ? RESTRICTED_FLAG : 0)
   record.writeUInt16BE(port, 2)
-  for (const [index, address] of [ip, ...ask].entries()) record.set(ipBytes(address), 4 + 16 * index)
+  for (const [index, address] of [ip, ...targets].entries()) record.set(ipToBytes(address), 4 + 16 * index)
   return record
 }
 
 /** Encodes the `put` that forwards the ICMP errors for `ip` to these nodes, one for each hop. Throws like `encodePut`. */
 export function encodeIcmpPut(ip: Ip, targets: readonly Ip[]): Buffer {
-  const record = encodePut({ ip, port: 1, ask: targets })
+  const record = encodePut({ ip, port: 1, targets })
   record.writeUInt8(record.readUInt8(1) | TYPES.icmp, 1)
   return record.fill(0, 2, 4)
 }
@@ -176,18 +178,18 @@ export function isEncodableLinkName(name: string): boolean {
 }
 
 /** Encodes the `put` that admits packets for `ip` on an interface. The name must pass `isEncodableLinkName`. */
-export function encodeLinkPut(ip: Ip, { name, role }: AdmittedLink): Buffer {
-  const record = encodePut({ ip, port: 0, ask: [] })
+export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buffer {
+  const record = encodePut({ ip, port: 0, targets: [] })
   record.writeUInt8(record.readUInt8(1) | TYPES[role], 1)
-  record.write(name, AT_MATCH, 'latin1')
+  record.write(name, MATCH_OFFSET, 'latin1')
   return record
 }
 
 /** Encodes the `put` that admits packets for `ip` and `port` from one source range of the same family. */
 export function encodeSourcePut(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
-  const record = encodePut({ ip, port, ask: [{ family, bits: first }] })
+  const record = encodePut({ ip, port, targets: [{ family, bits: first }] })
   record.writeUInt8(record.readUInt8(1) | TYPES.source, 1)
-  record[AT_PREFIX_BITS] = prefixBits
+  record[PREFIX_BITS_OFFSET] = prefixBits
   return record
 }
 
@@ -208,26 +210,26 @@ export function isLoosePut(put: Buffer): boolean {
   return type === TYPES.transit || type === TYPES.asymmetric
 }
 
-/** Returns the `entryKey` of the ICMP entry for the address of a `put`. */
+/** Returns the `getEntryKey` of the ICMP entry for the address of a `put`. */
 export function getIcmpKey(put: Buffer): string {
   const icmp = Buffer.from(put).fill(0, 2, 4)
   icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
-  return entryKey(icmp)
+  return getEntryKey(icmp)
 }
 
 /** Encodes the `delete` record that removes the entry of a `put` record. */
 export function encodeDelete(put: Buffer): Buffer {
   return Buffer.from(put)
     .fill(KINDS.delete, 0, 1)
-    .fill(0, hasMatch(put) ? RECORD_BYTES : AT_MATCH)
+    .fill(0, hasMatch(put) ? AGENT_RECORD_BYTES : MATCH_OFFSET)
 }
 
 /**
  * Returns a Map key that identifies the entry of a `put` record: family, type, port, address, and interface or source
  * range.
  */
-export function entryKey(put: Buffer): string {
-  const end = hasMatch(put) ? AT_PREFIX_BITS + 1 : (put.readUInt8(1) & FAMILY_MASK) === 4 ? 8 : AT_MATCH
+export function getEntryKey(put: Buffer): string {
+  const end = hasMatch(put) ? PREFIX_BITS_OFFSET + 1 : (put.readUInt8(1) & FAMILY_MASK) === 4 ? 8 : MATCH_OFFSET
   const key = Buffer.from(put.subarray(1, end))
   key.writeUInt8(key.readUInt8(0) & ~RESTRICTED_FLAG)
   return key.toString('latin1')
@@ -237,8 +239,8 @@ export function entryKey(put: Buffer): string {
  * Decodes a status report of the forwarding agent. Returns undefined if the input is too short or has another protocol
  * version.
  */
-export function decodeReport(bytes: Buffer): WriterReport | undefined {
-  if (bytes.length < REPORT_BYTES || bytes[0] !== VERSION) return undefined
+export function decodeAgentReport(bytes: Buffer): ForwardingAgentReport | undefined {
+  if (bytes.length < AGENT_REPORT_BYTES || bytes[0] !== VERSION) return undefined
   const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
   return {
     errno: bytes.readUInt16BE(2),

@@ -4,31 +4,38 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { type Ip, parseIp } from '../lib/ip.ts'
 import { type Cidr, parseCidr } from '../lib/prefix.ts'
-import { type AdmittedLink, type ConnectionList, decodeReport, encodeLinkPut, encodePut, entryKey } from './codec.ts'
-import { Entries } from './entries.ts'
+import {
+  decodeAgentReport,
+  encodeLinkPut,
+  encodePut,
+  type ForwardingInterface,
+  getEntryKey,
+  type ServiceForwardingRules,
+} from './codec.ts'
+import { ForwardingEntryTable } from './entries.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const ADDRESS = ip('192.0.2.1')
-const NONE: ConnectionList = { finds: [], rejects: [] }
-const REJECT: ConnectionList = { finds: [], rejects: [ADDRESS] }
-const asking = (node: number): ConnectionList => ({
-  finds: [{ ip: ADDRESS, port: 80, ask: [ip(`10.0.0.${node}`)] }],
+const NONE: ServiceForwardingRules = { forwards: [], rejects: [] }
+const REJECT: ServiceForwardingRules = { forwards: [], rejects: [ADDRESS] }
+const forwardTo = (node: number): ServiceForwardingRules => ({
+  forwards: [{ ip: ADDRESS, port: 80, targets: [ip(`10.0.0.${node}`)] }],
   rejects: [],
 })
 /** Formats a record as its kind, its port, and the last byte of its first target. */
-const brief = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
+const formatRecord = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
 const isIcmp = (record: Buffer) => record[1] === 128 + 4
-const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(brief)
+const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(formatRecord)
 
-type Step = [service: string, list: ConnectionList]
+type Step = [service: string, list: ServiceForwardingRules]
 const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
-  ['emits a put for a new Service', [], ['a', asking(1)], ['put 80 1'], ['put 80 1']],
-  ['emits nothing for an unchanged list', [['a', asking(1)]], ['a', asking(1)], [], ['put 80 1']],
-  ['emits a put when the target node changes', [['a', asking(1)]], ['a', asking(2)], ['put 80 2'], ['put 80 2']],
-  ['emits a delete when a Service is removed', [['a', asking(1)]], ['a', NONE], ['delete 80 0'], []],
+  ['emits a put for a new Service', [], ['a', forwardTo(1)], ['put 80 1'], ['put 80 1']],
+  ['emits nothing for an unchanged list', [['a', forwardTo(1)]], ['a', forwardTo(1)], [], ['put 80 1']],
+  ['emits a put when the target node changes', [['a', forwardTo(1)]], ['a', forwardTo(2)], ['put 80 2'], ['put 80 2']],
+  ['emits a delete when a Service is removed', [['a', forwardTo(1)]], ['a', NONE], ['delete 80 0'], []],
   [
     'replaces a forwarding entry with the reject rule',
-    [['a', asking(1)]],
+    [['a', forwardTo(1)]],
     ['a', REJECT],
     ['delete 80 0', 'put 0 0'],
     ['put 0 0'],
@@ -46,8 +53,8 @@ const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
   [
     "keeps the new Service's entry when the previous owner of the port is removed later",
     [
-      ['a', asking(1)],
-      ['b', asking(2)],
+      ['a', forwardTo(1)],
+      ['b', forwardTo(2)],
     ],
     ['a', NONE],
     ['put 80 2'],
@@ -56,32 +63,32 @@ const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
 ]
 for (const [name, before, step, changes, all] of CASES) {
   test(`ForwardingEntryTable ${name}`, () => {
-    const entries = new Entries()
+    const entries = new ForwardingEntryTable()
     for (const earlier of before) entries.set(...earlier)
-    entries.takeChanges()
+    entries.drainChanges()
     entries.set(...step)
-    assert.deepEqual([summarize(entries.takeChanges()), summarize(entries.all())], [changes, all])
+    assert.deepEqual([summarize(entries.drainChanges()), summarize(entries.all())], [changes, all])
   })
 }
 
 test('ForwardingEntryTable adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
-  const entries = new Entries()
+  const entries = new ForwardingEntryTable()
   entries.set('a', {
-    finds: [80, 443].map((port) => ({ ip: ADDRESS, port, ask: [ip('10.0.0.2')] })),
+    forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
     rejects: [ADDRESS],
   })
-  assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['put 0 2'])
+  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['put 0 2'])
   entries.set('a', REJECT)
-  assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['delete 0 0'])
+  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['delete 0 0'])
 })
 
 test('ForwardingEntryTable.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
-  const entries = new Entries()
-  entries.set('old', { ...asking(1), rejects: [ADDRESS] })
+  const entries = new ForwardingEntryTable()
+  entries.set('old', { ...forwardTo(1), rejects: [ADDRESS] })
   entries.retain('old', 'copy')
   entries.set('old', NONE)
   assert.deepEqual(summarize(entries.all()), ['put 80 1'])
-  entries.set('new', asking(2))
+  entries.set('new', forwardTo(2))
   assert.deepEqual(summarize(entries.all()), ['put 80 2'])
   entries.set('copy', NONE)
   entries.set('new', NONE)
@@ -89,11 +96,11 @@ test('ForwardingEntryTable.retain keeps forwarding entries without the reject ru
 })
 
 test('ForwardingEntryTable replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
-  const entries = new Entries()
-  const [entry = assert.fail()] = asking(1).finds
+  const entries = new ForwardingEntryTable()
+  const [entry = assert.fail()] = forwardTo(1).forwards
   const set = (name: string, sourceRanges?: readonly Cidr[]) => {
-    entries.set('a', { finds: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
-    const changes = entries.takeChanges().filter((record) => !isIcmp(record))
+    entries.set('a', { forwards: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
+    const changes = entries.drainChanges().filter((record) => !isIcmp(record))
     return changes.map((record) => `${record.toString('hex', 0, 2)} ${record.toString('hex', 20, 22)} ${record[36]}`)
   }
   set('a')
@@ -107,13 +114,16 @@ test('ForwardingEntryTable replaces the entry of a port when it gets source rang
 })
 
 test('encodePut produces the documented 84-byte record layout', () => {
-  const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
+  const record = encodePut({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
   assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
 })
 
 test('encodePut throws a RangeError for a target in another IP family or for more than four targets', () => {
-  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ip('fd00::1')] }), RangeError)
-  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: Array.from({ length: 5 }, () => ADDRESS) }), RangeError)
+  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
+  assert.throws(
+    () => encodePut({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
+    RangeError,
+  )
 })
 
 test('decodeAgentReport parses the documented layout and rejects short reports and other protocol versions', () => {
@@ -122,47 +132,51 @@ test('decodeAgentReport parses the documented layout and rejects short reports a
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
-  assert.deepEqual(decodeReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
-  assert.equal(decodeReport(bytes.fill(0xff, 44))?.openConnections, null)
-  assert.equal(decodeReport(bytes.subarray(0, 47)), undefined)
-  assert.equal(decodeReport(bytes.fill(1, 0, 1)), undefined)
+  assert.deepEqual(decodeAgentReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
+  assert.equal(decodeAgentReport(bytes.fill(0xff, 44))?.openConnections, null)
+  assert.equal(decodeAgentReport(bytes.subarray(0, 47)), undefined)
+  assert.equal(decodeAgentReport(bytes.fill(1, 0, 1)), undefined)
 })
 
-const listFor = (host: number): ConnectionList => {
+const buildHostRules = (host: number): ServiceForwardingRules => {
   const address = ip(`192.0.2.${host}`)
-  return { finds: [80, 81].map((port) => ({ ip: address, port, ask: [ip('10.0.0.1')] })), rejects: [address] }
+  return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [ip('10.0.0.1')] })), rejects: [address] }
 }
 
 test('ForwardingEntryTable keeps only reject rules and no retained copies for a namespace at its quota, without affecting other namespaces', () => {
-  const entries = new Entries(10)
-  for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, listFor(host))
-  entries.set('bank/db', listFor(9))
+  const entries = new ForwardingEntryTable(10)
+  for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, buildHostRules(host))
+  entries.set('bank/db', buildHostRules(9))
   assert.deepEqual([entries.size, [...entries.overQuota]], [4 + 4 + 1 + 4, ['tenant/s3']])
   entries.retain('tenant/s1', 'tenant/s1 0')
   entries.set('tenant/s1', NONE)
   assert.equal(entries.size, 4 + 1 + 4)
-  entries.set('tenant/s3', listFor(3))
+  entries.set('tenant/s3', buildHostRules(3))
   assert.deepEqual([entries.size, entries.overQuota.size], [4 + 4 + 4, 0])
 })
 
 /** Returns the rules for one port of the address, with the given roles for the interface `ext`. */
-const admitting = (port: number, roles: readonly AdmittedLink['role'][], ask = [ip('10.0.0.1')]): ConnectionList => ({
-  finds: [{ ip: ADDRESS, port, ask, links: roles.map((role) => ({ name: 'ext', role })) }],
+const buildRulesWithRoles = (
+  port: number,
+  roles: readonly ForwardingInterface['role'][],
+  targets = [ip('10.0.0.1')],
+): ServiceForwardingRules => ({
+  forwards: [{ ip: ADDRESS, port, targets, links: roles.map((role) => ({ name: 'ext', role })) }],
   rejects: [],
 })
 
 for (const role of ['asymmetric', 'transit'] as const) {
   test(`ForwardingEntryTable writes the interface role ${role} only while all Services that forward for the address have it`, () => {
-    const key = entryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
-    const [loose, strict] = [admitting(80, [role]), admitting(81, ['ingress'])]
-    const choices = [NONE, loose, strict, admitting(82, [role], [])]
+    const key = getEntryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
+    const [loose, strict] = [buildRulesWithRoles(80, [role]), buildRulesWithRoles(81, ['ingress'])]
+    const choices = [NONE, loose, strict, buildRulesWithRoles(82, [role], [])]
     const step = fc.record({
       service: fc.constantFrom('a', 'b', 'c'),
       list: fc.constantFrom(...choices),
       isRetained: fc.boolean(),
     })
     const property = fc.property(fc.array(step), (steps) => {
-      const [entries, lists] = [new Entries(), new Map<string, ConnectionList>()]
+      const [entries, lists] = [new ForwardingEntryTable(), new Map<string, ServiceForwardingRules>()]
       let isWritten = false
       for (const { service, list, isRetained } of steps) {
         const copy = `${service} copy`
@@ -170,10 +184,10 @@ for (const role of ['asymmetric', 'transit'] as const) {
         if (isRetained) entries.retain(service, copy)
         lists.set(copy, (isRetained && lists.get(service)) || NONE).set(service, list)
         entries.set(service, list)
-        for (const record of entries.takeChanges()) if (entryKey(record) === key) isWritten = record[0] === 2
+        for (const record of entries.drainChanges()) if (getEntryKey(record) === key) isWritten = record[0] === 2
         const present = new Set(lists.values())
         const expected = present.has(loose) && !present.has(strict)
-        assert.deepEqual([isWritten, entries.all().map(entryKey).includes(key)], [expected, expected])
+        assert.deepEqual([isWritten, entries.all().map(getEntryKey).includes(key)], [expected, expected])
       }
     })
     fc.assert(property)

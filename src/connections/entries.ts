@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import { getTenant, TenantQuota } from '../lib/fair-share.ts'
 import {
-  type ConnectionList,
   encodeDelete,
   encodeIcmpPut,
   encodeLinkPut,
   encodePut,
   encodeSourcePut,
-  entryKey,
+  getEntryKey,
   getIcmpKey,
   isLoosePut,
   isRejectPut,
+  type ServiceForwardingRules,
 } from './codec.ts'
 
 /**
@@ -24,7 +24,7 @@ export const MAX_ENTRIES_PER_NAMESPACE = 60_000
  * entry, because they share an address or the address is moving between them. The entry remains until the last of them
  * releases it.
  */
-export class Entries {
+export class ForwardingEntryTable {
   /** Records by Service. They are stored as latin1 strings, which need less memory than Buffers. */
   readonly #lists = new Map<string, readonly string[]>()
   /** For each entry key, the records that Services have for it. The last record wins. */
@@ -49,7 +49,7 @@ export class Entries {
     return this.#records.size
   }
 
-  /** Returns the number of records that `takeChanges` would return. */
+  /** Returns the number of records that `drainChanges` would return. */
   get changed(): number {
     return this.#changes.size
   }
@@ -58,15 +58,15 @@ export class Entries {
    * Replaces the entries of a Service and returns whether they changed. If the namespace would exceed its quota, only
    * the `rejects` are kept, because they prevent routing loops and need just one entry per address.
    */
-  set(service: string, list: ConnectionList): boolean {
+  set(service: string, list: ServiceForwardingRules): boolean {
     const namespace = getTenant(service)
     const before = this.#lists.get(service) ?? []
     let records = encodeList(list)
     const growth = records.length - before.length
     this.overQuota.delete(service)
-    if (list.finds.length > 0 && growth > 0 && !this.#quota.allows(namespace, growth)) {
+    if (list.forwards.length > 0 && growth > 0 && !this.#quota.allows(namespace, growth)) {
       this.overQuota.add(service)
-      records = encodeList({ ...list, finds: [] })
+      records = encodeList({ ...list, forwards: [] })
     }
     this.#quota.charge(namespace, records.length - before.length)
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
@@ -75,9 +75,9 @@ export class Entries {
     // A retained copy precedes a Service's equal record, and must keep that position when the Service is removed.
     const find = (all: readonly string[], record: string) =>
       this.#copies.has(service) ? all.indexOf(record) : all.lastIndexOf(record)
-    for (const record of before) this.#change(record, (all) => all.toSpliced(find(all, record), 1))
+    for (const record of before) this.#updateEntry(record, (all) => all.toSpliced(find(all, record), 1))
     this.#copies.delete(service)
-    for (const record of records) this.#change(record, (all) => [...all, record])
+    for (const record of records) this.#updateEntry(record, (all) => [...all, record])
     return true
   }
 
@@ -91,11 +91,11 @@ export class Entries {
     this.#quota.charge(getTenant(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
-    for (const record of records) this.#records.get(entryKey(Buffer.from(record, 'latin1')))?.unshift(record)
+    for (const record of records) this.#records.get(getEntryKey(Buffer.from(record, 'latin1')))?.unshift(record)
   }
 
   /** Returns a `put` or `delete` record for each entry modified since the last call, and clears the pending changes. */
-  takeChanges(): Buffer[] {
+  drainChanges(): Buffer[] {
     const changes = [...this.#changes.values()]
     this.#changes.clear()
     return changes
@@ -113,13 +113,13 @@ export class Entries {
    * ports of the address. Each list with forwarding targets has exactly one ICMP record, so the counts can be compared.
    */
   #isUnanimous(loosePut: Buffer): boolean {
-    const count = this.#records.get(entryKey(loosePut))?.length
+    const count = this.#records.get(getEntryKey(loosePut))?.length
     return count !== undefined && count === this.#records.get(getIcmpKey(loosePut))?.length
   }
 
-  #change(record: string, change: (all: readonly string[]) => string[]): void {
+  #updateEntry(record: string, change: (all: readonly string[]) => string[]): void {
     const put = Buffer.from(record, 'latin1')
-    const key = entryKey(put)
+    const key = getEntryKey(put)
     const all = change(this.#records.get(key) ?? [])
     const last = all.at(-1)
     if (last === undefined) this.#records.delete(key)
@@ -135,22 +135,22 @@ export class Entries {
     // Only the key of an ICMP entry can be found in `#looseRecords`.
     for (const loose of isLoosePut(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
       const loosePut = Buffer.from(loose, 'latin1')
-      this.#changes.set(entryKey(loosePut), this.#isUnanimous(loosePut) ? loosePut : encodeDelete(loosePut))
+      this.#changes.set(getEntryKey(loosePut), this.#isUnanimous(loosePut) ? loosePut : encodeDelete(loosePut))
     }
   }
 }
 
-function encodeList({ finds, rejects }: ConnectionList): readonly string[] {
-  const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
+function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly string[] {
+  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0, targets: [] }))].map(encodePut)
   // All ports of an address have the same targets, so any port can supply the targets for its ICMP errors.
-  const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
-  for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
-  for (const { ip, ask, links = [] } of byAddress.values()) {
+  const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
+  for (const { ip, targets } of byAddress.values()) if (targets.length > 0) puts.push(encodeIcmpPut(ip, targets))
+  for (const { ip, targets, links = [] } of byAddress.values()) {
     const linkPuts = links.map((link) => encodeLinkPut(ip, link))
     // A list without targets does not constrain where copies go, so it must not relax the check for another list.
-    puts.push(...linkPuts.filter((put) => ask.length > 0 || !isLoosePut(put)))
+    puts.push(...linkPuts.filter((put) => targets.length > 0 || !isLoosePut(put)))
   }
-  for (const { ip, port, sourceRanges = [] } of finds) {
+  for (const { ip, port, sourceRanges = [] } of forwards) {
     puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
   }
   return puts.map((put) => put.toString('latin1'))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
-import { balancerCommands, balancerPortsIn } from './balancer-port.ts'
+import { buildHaproxyCommands, parseHaproxyBackends } from './balancer-port.ts'
 
 /** Header line of the response to `show servers state` in HAProxy 2.6. */
 const COLUMNS =
@@ -13,9 +13,9 @@ const BITS = { used: 4, empty: 5, draining: 12 }
  * Formats a response to `show servers state`. Each slot is `server address port weight state`, as in `active1 192.0.2.1
  * 80 1 used`.
  */
-function answer(backend: string, ...places: readonly string[]): string {
-  const lines = places.map((place, index) => {
-    const [server, address, port, weight, use] = place.split(' ')
+function formatServerState(backend: string, ...slots: readonly string[]): string {
+  const lines = slots.map((slot, index) => {
+    const [server, address, port, weight, use] = slot.split(' ')
     const bits = Object.entries(BITS).find(([name]) => name === use)?.[1]
     return `2 ${backend} ${index + 1} ${server} ${address} 2 ${bits} ${weight} 1 0 1 0 2 6 0 0 0 - ${port} - 0 0 - - 0`
   })
@@ -38,7 +38,7 @@ const FILLED = [
  * Parses targets written as `a70 c | b`: serving clusters with their weights, then the backups. The address of cluster
  * b ends in 2.
  */
-function decided(text: string) {
+function parseTargets(text: string) {
   const [serving = '', backups = ''] = text.split('|').map((part) => part.trim())
   const targets = [serving, backups].flatMap((part, index) => {
     return [...part.matchAll(/([abc])(\d*)/g)].map(([, cluster = '', weight]) => {
@@ -78,7 +78,7 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
   ],
   [
     'weights',
-    FILLED.map((place) => place.replace('active2 0.0.0.0', 'active2 192.0.2.2')),
+    FILLED.map((slot) => slot.replace('active2 0.0.0.0', 'active2 192.0.2.2')),
     'a70 b20 | c',
     'backup2 state maint',
     'active1 weight 70',
@@ -95,7 +95,7 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
   ],
   [
     'buildHaproxyCommands enables the new cluster before it disables the only active one',
-    FILLED.filter((place) => place.startsWith('active')),
+    FILLED.filter((slot) => slot.startsWith('active')),
     'c |',
     'active3 addr 192.0.2.3 port 80',
     'active3 state ready',
@@ -109,12 +109,12 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
   ],
   ['buildHaproxyCommands leaves the backend unchanged when no address is known', FILLED, '|'],
 ]
-for (const [name, places, targets, ...commands] of CASES) {
+for (const [name, slots, targets, ...commands] of CASES) {
   test(name, () => {
-    const [port] = balancerPortsIn(answer('80:default:shop', ...places)) ?? []
+    const [port] = parseHaproxyBackends(formatServerState('80:default:shop', ...slots)) ?? []
     assert.ok(port)
     assert.deepEqual(
-      balancerCommands(port, decided(targets)),
+      buildHaproxyCommands(port, parseTargets(targets)),
       commands.map((command) => `set server 80:default:shop/${command}`),
     )
   })
@@ -127,7 +127,7 @@ const NAMES: readonly (readonly [backend: string, service: string | undefined, t
 ]
 for (const [backend, service, targetPort] of NAMES) {
   test(`parseHaproxyBackends maps the backend ${backend} to the GlobalService ${service}`, () => {
-    const ports = balancerPortsIn(answer(backend, ...EMPTY))
+    const ports = parseHaproxyBackends(formatServerState(backend, ...EMPTY))
     assert.deepEqual(
       ports?.map((port) => [port.service, port.targetPort]),
       service === undefined ? [] : [[service, targetPort]],
@@ -136,5 +136,5 @@ for (const [backend, service, targetPort] of NAMES) {
 }
 
 test('parseHaproxyBackends returns null for a response that is not a server state dump', () => {
-  assert.equal(balancerPortsIn('Permission denied\n'), null)
+  assert.equal(parseHaproxyBackends('Permission denied\n'), null)
 })

@@ -9,65 +9,65 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
-import type { FleetOutcome } from './outcome-types.ts'
-import type { Target } from './targets.ts'
+import type { GlobalServiceEvaluation } from './outcome-types.ts'
+import type { TrafficTarget } from './targets.ts'
 
 /** Current state of one server slot in an HAProxy backend. */
-type Place = Readonly<{ server: string; ip: string; port: number; weight: number; isUsed: boolean }>
+type ServerSlot = Readonly<{ server: string; ip: string; port: number; weight: number; isEnabled: boolean }>
 
-export type BalancerPort = Readonly<{
+export type HaproxyBackend = Readonly<{
   /** Backend name: `80:default:shop`, or `80:default:shop:8080` if the Service port differs from the listening port. */
   name: string
   /** `namespace/name` of the GlobalService. */
   service: string
   /** Port of the Service in the member clusters. */
   targetPort: number
-  places: readonly Place[]
+  slots: readonly ServerSlot[]
 }>
 
 /** The member clusters of a GlobalService and the targets to which HAProxy should send its clients. */
-export type Destinations = Pick<FleetOutcome, 'members' | 'targets'>
+export type BackendTargets = Pick<GlobalServiceEvaluation, 'members' | 'targets'>
 
 /** Bits of srv_admin_state that `state ready` clears: maintenance and drain, both as forced through the runtime API. */
-const OUT_OF_USE = 0x01 | 0x08
+const MAINT_OR_DRAIN_MASK = 0x01 | 0x08
 /** Maximum server weight that HAProxy accepts. */
-const MOST_WEIGHT = 256
+const MAX_SERVER_WEIGHT = 256
 
 /**
  * Parses the response to HAProxy's `show servers state`. Skips backends whose names do not refer to a GlobalService.
  * Returns null if the response is not a server state dump.
  */
-export function balancerPortsIn(answer: string): readonly BalancerPort[] | null {
-  const lines = answer.split('\n')
+export function parseHaproxyBackends(response: string): readonly HaproxyBackend[] | null {
+  const lines = response.split('\n')
   const columns = lines
     .find((line) => line.startsWith('# '))
     ?.slice(2)
     .split(' ')
   if (!columns?.includes('srv_admin_state')) return null
-  const ports = new Map<string, BalancerPort & { places: Place[] }>()
+  const backends = new Map<string, HaproxyBackend & { slots: ServerSlot[] }>()
   for (const line of lines) {
     const values = line.split(' ')
     if (line.startsWith('#') || values.length !== columns.length) continue
-    const at = (column: string) => values[columns.indexOf(column)] ?? ''
-    const name = at('be_name')
-    const port = ports.get(name) ?? portNamed(name)
+    const readColumn = (column: string) => values[columns.indexOf(column)] ?? ''
+    const name = readColumn('be_name')
+    const port = backends.get(name) ?? parseBackendName(name)
     if (!port) continue
-    ports.set(name, port)
-    port.places.push({
-      server: at('srv_name'),
-      ip: at('srv_addr'),
-      port: Number(at('srv_port')),
-      weight: Number(at('srv_uweight')),
-      isUsed: (Number(at('srv_admin_state')) & OUT_OF_USE) === 0,
+    backends.set(name, port)
+    port.slots.push({
+      server: readColumn('srv_name'),
+      ip: readColumn('srv_addr'),
+      port: Number(readColumn('srv_port')),
+      weight: Number(readColumn('srv_uweight')),
+      isEnabled: (Number(readColumn('srv_admin_state')) & MAINT_OR_DRAIN_MASK) === 0,
     })
   }
-  return [...ports.values()]
+  return [...backends.values()]
 }
 
-function portNamed(name: string): (BalancerPort & { places: Place[] }) | null {
-  const [, listening = '', namespace = '', service = '', target = listening] =
+function parseBackendName(name: string): (HaproxyBackend & { slots: ServerSlot[] }) | null {
+  const [, listenPort = '', namespace = '', service = '', target = listenPort] =
     /^(\d+):([^:]+):([^:]+)(?::(\d+))?$/.exec(name) ?? []
-  return service === '' ? null : { name, service: `${namespace}/${service}`, targetPort: Number(target), places: [] }
+  return service === '' ? null : { name, service: `${namespace}/${service}`, targetPort: Number(target), slots: [] }
 }
 
 /**
@@ -77,21 +77,21 @@ function portNamed(name: string): (BalancerPort & { places: Place[] }) | null {
  * Clusters that no longer serve are disabled first, so that no client reaches them once another cluster gets traffic.
  * If they are the only enabled servers, they are disabled last. Without targets, the backend is left unchanged.
  */
-export function balancerCommands(
-  { name, targetPort, places }: BalancerPort,
-  { members, targets }: Destinations,
+export function buildHaproxyCommands(
+  { name, targetPort, slots }: HaproxyBackend,
+  { members, targets }: BackendTargets,
 ): readonly string[] {
-  const wanted = placesOf(members, targets)
-  if (wanted.size === 0) return []
-  const filling = places.flatMap((place) => {
-    const target = wanted.get(place.server)
-    return target ? fill(place, { ...target, port: targetPort }) : []
+  const desired = assignServerSlots(members, targets)
+  if (desired.size === 0) return []
+  const enableCommands = slots.flatMap((slot) => {
+    const target = desired.get(slot.server)
+    return target ? buildSlotCommands(slot, { ...target, port: targetPort }) : []
   })
-  const [kept = [], left = []] = [true, false].map((isWanted) => {
-    return places.filter(({ server, isUsed }) => isUsed && wanted.has(server) === isWanted)
+  const [kept = [], obsolete = []] = [true, false].map((isWanted) => {
+    return slots.filter(({ server, isEnabled }) => isEnabled && desired.has(server) === isWanted)
   })
-  const emptying = left.map(({ server }) => `${server} state maint`)
-  const changes = kept.length > 0 ? [...emptying, ...filling] : [...filling, ...emptying]
+  const disableCommands = obsolete.map(({ server }) => `${server} state maint`)
+  const changes = kept.length > 0 ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
   return changes.map((change) => `set server ${name}/${change}`)
 }
 
@@ -99,44 +99,55 @@ export function balancerCommands(
  * Returns the HAProxy command that sets the deadline for using the slot `own`, or no command if the GlobalService is
  * not strict. HAProxy 2.6 accepts `set var` only in experimental mode.
  */
-export function deadlineCommands({ name }: BalancerPort, { targets }: Destinations): readonly string[] {
+export function buildDeadlineCommands({ name }: HaproxyBackend, { targets }: BackendTargets): readonly string[] {
   return targets.flatMap(({ untilSeconds }) =>
-    untilSeconds === undefined ? [] : `experimental-mode on; set var ${deadlineOf(name)} int(${untilSeconds})`,
+    untilSeconds === undefined
+      ? []
+      : `experimental-mode on; set var ${formatDeadlineVariable(name)} int(${untilSeconds})`,
   )
 }
 
 /** Returns the name of the HAProxy variable that stores a backend's deadline, in Unix seconds. */
-export function deadlineOf(backend: string): string {
+export function formatDeadlineVariable(backend: string): string {
   return `proc.until_${backend.split(':', 1)[0]}`
 }
 
-type Wanted = Readonly<{ ip: string; weight: number }>
+type DesiredServer = Readonly<{ ip: string; weight: number }>
 
 /** Assigns the targets to HAProxy server slots. Returns the desired address and weight, keyed by slot name. */
-function placesOf(members: readonly string[], targets: readonly Target[]): ReadonlyMap<string, Wanted> {
-  const most = Math.max(...targets.map(({ weight }) => weight))
-  const scaled = (weight: number) => (most > MOST_WEIGHT ? Math.ceil((weight * MOST_WEIGHT) / most) : weight)
-  const own = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
+function assignServerSlots(
+  members: readonly string[],
+  targets: readonly TrafficTarget[],
+): ReadonlyMap<string, DesiredServer> {
+  const maxWeight = Math.max(...targets.map(({ weight }) => weight))
+  const scaleWeight = (weight: number) =>
+    maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
+  const local = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
   // From inside this cluster, Kubernetes routes the address to the local Pods even if another cluster announces it.
-  const usual = targets.filter(({ ips }) => !own.some((one) => isDeepStrictEqual(one.ips[0], ips[0])))
-  const active = usual.filter(({ isServing }) => isServing)
-  const backups = usual.filter(({ isServing }) => !isServing)
+  const regularTargets = targets.filter(({ ips }) => !local.some((target) => isDeepStrictEqual(target.ips[0], ips[0])))
+  const active = regularTargets.filter(({ isServing }) => isServing)
+  const backups = regularTargets.filter(({ isServing }) => !isServing)
   const found = [
-    ...own.map((one) => ['own', one.ips[0], 0] as const),
-    ...active.map((one) => [`active${members.indexOf(one.cluster) + 1}`, one.ips[0], scaled(one.weight)] as const),
-    ...backups.map((one, index) => [`backup${index + 1}`, one.ips[0], 1] as const),
+    ...local.map((target) => ['own', target.ips[0], 0] as const),
+    ...active.map(
+      (target) => [`active${members.indexOf(target.cluster) + 1}`, target.ips[0], scaleWeight(target.weight)] as const,
+    ),
+    ...backups.map((target, index) => [`backup${index + 1}`, target.ips[0], 1] as const),
   ]
   return new Map(found.flatMap(([server, ip, weight]) => (ip ? [[server, { ip: formatIp(ip), weight }]] : [])))
 }
 
-function fill(has: Place, { ip, port, weight }: Wanted & Readonly<{ port: number }>): readonly string[] {
-  const { server, isUsed } = has
-  const isMoved = has.ip !== ip || has.port !== port
+function buildSlotCommands(
+  current: ServerSlot,
+  { ip, port, weight }: DesiredServer & Readonly<{ port: number }>,
+): readonly string[] {
+  const { server, isEnabled } = current
+  const isMoved = current.ip !== ip || current.port !== port
   return [
     ...(isMoved ? [`${server} addr ${ip} port ${port}`] : []),
     // HAProxy's health check results refer to the cluster that occupied this slot before.
-    ...(isMoved && isUsed ? [`${server} health up`] : []),
-    ...(has.weight === weight ? [] : [`${server} weight ${weight}`]),
-    ...(isUsed ? [] : [`${server} state ready`]),
+    ...(isMoved && isEnabled ? [`${server} health up`] : []),
+    ...(current.weight === weight ? [] : [`${server} weight ${weight}`]),
+    ...(isEnabled ? [] : [`${server} state ready`]),
   ]
 }

@@ -8,10 +8,10 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseIp } from '../lib/ip.ts'
 import type { GlobalService } from './global-service.ts'
-import { conclude } from './outcome.ts'
-import type { FleetOutcome, FleetSituation } from './outcome-types.ts'
-import { type FleetStatus, reportOf } from './report.ts'
-import type { Seen } from './sighting.ts'
+import { evaluateGlobalService } from './outcome.ts'
+import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from './outcome-types.ts'
+import { type MemberClusterStatus, parseGlobalServiceStatus } from './report.ts'
+import type { ObservedHealth } from './sighting.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const ADDRESS = parseIp('203.0.113.10') ?? null
@@ -32,14 +32,14 @@ const SERVICE: GlobalService = {
 const MEMBER = {
   type: 'LoadBalancer',
   ips: ADDRESS ? [ADDRESS] : [],
-  refusal: null,
-  silence: null,
+  allocationError: null,
+  notAnnouncedReason: null,
   probeAt: [],
   ports: [80],
 }
 
 /** Generates a status, without the cluster name, as the API server of a compromised cluster might return it. */
-const aStatus = fc.record({
+const statusArbitrary = fc.record({
   endpoints: fc.nat(2),
   drained: fc.boolean(),
   announces: fc.boolean(),
@@ -62,64 +62,73 @@ const aStatus = fc.record({
  * Generates the remote statuses and local probe results at one point in time. The local cluster never observes itself
  * as down.
  */
-const aMoment = fc.record({
-  said: fc.dictionary(fc.constantFrom(...NAMES), aStatus),
-  seen: fc.dictionary(fc.constantFrom(...NAMES), fc.constantFrom('up', 'down', 'unknown')),
-  own: fc.constantFrom('up', 'unknown'),
+const stepArbitrary = fc.record({
+  remoteStatuses: fc.dictionary(fc.constantFrom(...NAMES), statusArbitrary),
+  probedHealth: fc.dictionary(fc.constantFrom(...NAMES), fc.constantFrom('up', 'down', 'unknown')),
+  localHealth: fc.constantFrom('up', 'unknown'),
   isConnected: fc.boolean(),
-  passedMs: fc.constantFrom<number>(0, 200, 1000, 6000, 70_000),
+  elapsedMs: fc.constantFrom<number>(0, 200, 1000, 6000, 70_000),
 })
-const aStory = fc.array(aMoment, { minLength: 1, maxLength: 8 })
-type Moment = (typeof aStory extends fc.Arbitrary<infer Story extends readonly unknown[]> ? Story : never)[number]
+const scenarioArbitrary = fc.array(stepArbitrary, { minLength: 1, maxLength: 8 })
+type Step = (typeof scenarioArbitrary extends fc.Arbitrary<infer Steps extends readonly unknown[]>
+  ? Steps
+  : never)[number]
 
-type Place = Pick<FleetSituation, 'service' | 'self' | 'before'>
+type ClusterSetup = Pick<GlobalServiceEvaluationInput, 'service' | 'self' | 'previous'>
 
 /** Evaluates the GlobalService at each step in a healthy cluster. Only the statuses of `readableClusters` are used. */
-function* outcomes(story: readonly Moment[], place: Place, speakers: readonly string[]): Generator<FleetOutcome> {
-  const { service, self } = place
-  let { before } = place
+function* evaluateSteps(
+  scenario: readonly Step[],
+  setup: ClusterSetup,
+  readableClusters: readonly string[],
+): Generator<GlobalServiceEvaluation> {
+  const { service, self } = setup
+  let { previous } = setup
   let nowMs = 1e6
-  for (const { said, seen, own, isConnected, passedMs } of story) {
-    nowMs += passedMs
-    const heard = speakers.flatMap((name): [string, FleetStatus][] => {
-      const status = name !== self && said[name] ? reportOf({ ...said[name], cluster: name }) : null
+  for (const { remoteStatuses, probedHealth, localHealth, isConnected, elapsedMs } of scenario) {
+    nowMs += elapsedMs
+    const statuses = readableClusters.flatMap((name): [string, MemberClusterStatus][] => {
+      const status =
+        name !== self && remoteStatuses[name]
+          ? parseGlobalServiceStatus({ ...remoteStatuses[name], cluster: name })
+          : null
       return status ? [[name, status]] : []
     })
-    const sightings = NAMES.map((name): [string, Seen] => {
-      return [name, { health: name === self ? own : (seen[name] ?? 'unknown'), sinceMs: 0, why: '' }]
+    const observedHealth = NAMES.map((name): [string, ObservedHealth] => {
+      return [name, { health: name === self ? localHealth : (probedHealth[name] ?? 'unknown'), sinceMs: 0, reason: '' }]
     })
-    const outcome = conclude({
+    const outcome = evaluateGlobalService({
       service,
       self,
       members: NAMES,
-      own: { member: MEMBER, endpoints: 1, isDrained: false },
-      said: new Map(heard),
+      local: { member: MEMBER, endpoints: 1, isDrained: false },
+      remoteStatuses: new Map(statuses),
       problems: new Map(),
-      sightings: new Map(sightings),
+      observedHealth: new Map(observedHealth),
       addresses: new Map(NAMES.map((name) => [name, MEMBER.ips])),
       isConnected,
       hasWitness: false,
-      before,
+      previous,
       nowMs,
     })
-    before = outcome.memory
+    previous = outcome.decision
     yield outcome
   }
 }
 
 for (const policy of ['all', 'failover', 'weighted'] as const) {
   test(`policy ${policy}: statuses of remote clusters never worsen the route rank of a healthy cluster`, () => {
-    const property = fc.property(aStory, fc.constantFrom(...NAMES), (story, self) => {
-      const place = { service: { ...SERVICE, policy }, self, before: null }
-      const alone = outcomes(story, place, [])
+    const property = fc.property(scenarioArbitrary, fc.constantFrom(...NAMES), (scenario, self) => {
+      const setup = { service: { ...SERVICE, policy }, self, previous: null }
+      const baseline = evaluateSteps(scenario, setup, [])
       let hasSeenFailure = false
-      for (const { route, choices, status } of outcomes(story, place, NAMES)) {
+      for (const { route, candidates, status } of evaluateSteps(scenario, setup, NAMES)) {
         // The cluster may take rank 0 to replace a cluster that it has observed as down.
-        hasSeenFailure ||= [...status.report.sightings.values()].some(({ health }) => health === 'down')
+        hasSeenFailure ||= [...status.report.observedHealth.values()].some(({ health }) => health === 'down')
         const rank: number = hasSeenFailure && status.report.rank === 0 ? 0 : 1 + NAMES.indexOf(self)
         assert.deepEqual(route, { announces: true, rank: policy === 'failover' ? rank : null })
-        assert.equal(choices.find(({ name }) => name === self)?.flaw, null)
-        const { value } = alone.next()
+        assert.equal(candidates.find(({ name }) => name === self)?.impairment, null)
+        const { value } = baseline.next()
         const report = { ...value?.status.report, rank: status.report.rank }
         assert.deepEqual([status.report, status.problems], [report, value?.status.problems])
       }
@@ -128,34 +137,34 @@ for (const policy of ['all', 'failover', 'weighted'] as const) {
   })
 }
 
-const HOLDING = { route: { announces: true, rank: 1 }, fineSinceMs: new Map() } as const
+const HOLDING = { route: { announces: true, rank: 1 }, healthySinceMs: new Map() } as const
 const WAITING = { ...HOLDING, route: { announces: true, rank: 1 + NAMES.length } } as const
 
 for (const failbackMs of [60_000, 'manual'] as const) {
   test(`failback ${failbackMs}: the preferred cluster keeps its traffic regardless of remote statuses`, () => {
-    const place = { service: { ...SERVICE, failbackMs }, self: 'a', before: HOLDING }
-    const property = fc.property(aStory, (story) => {
-      for (const { route } of outcomes(story, place, NAMES)) assert.deepEqual(route, HOLDING.route)
+    const setup = { service: { ...SERVICE, failbackMs }, self: 'a', previous: HOLDING }
+    const property = fc.property(scenarioArbitrary, (scenario) => {
+      for (const { route } of evaluateSteps(scenario, setup, NAMES)) assert.deepEqual(route, HOLDING.route)
     })
     fc.assert(property, { numRuns: 1000 })
   })
 }
 
 const SERVES = { endpoints: 1, drained: false, announces: true, rank: 0, connected: true, traffic: 'c', members: [] }
-const aLie = (passedMs: number): Moment => {
-  return { said: { c: SERVES }, seen: { b: 'up' }, own: 'up', isConnected: true, passedMs }
+const buildForgedStep = (elapsedMs: number): Step => {
+  return { remoteStatuses: { c: SERVES }, probedHealth: { b: 'up' }, localHealth: 'up', isConnected: true, elapsedMs }
 }
 
 test('a less preferred cluster that always claims to be active cannot prevent failback to the preferred cluster', () => {
-  const place = { service: { ...SERVICE, failbackMs: 60_000 }, self: 'a', before: WAITING }
-  const ranks = [...outcomes([0, 59_000, 7000].map(aLie), place, ['c'])].map(({ route }) => route)
+  const setup = { service: { ...SERVICE, failbackMs: 60_000 }, self: 'a', previous: WAITING }
+  const ranks = [...evaluateSteps([0, 59_000, 7000].map(buildForgedStep), setup, ['c'])].map(({ route }) => route)
   assert.deepEqual(ranks, [WAITING.route, WAITING.route, HOLDING.route])
 })
 
 test('DNS targets follow the order of spec.clusters even if a remote cluster reports a better rank', () => {
-  const story = [{ ...aLie(0), said: { b: { ...SERVES, rank: 1 }, c: SERVES } }]
-  const place = { service: { ...SERVICE, address: null }, self: 'd', before: null }
-  const [outcome] = outcomes(story, place, ['b', 'c'])
+  const scenario = [{ ...buildForgedStep(0), remoteStatuses: { b: { ...SERVES, rank: 1 }, c: SERVES } }]
+  const setup = { service: { ...SERVICE, address: null }, self: 'd', previous: null }
+  const [outcome] = evaluateSteps(scenario, setup, ['b', 'c'])
   assert.deepEqual(
     outcome?.targets.map(({ cluster }) => cluster),
     ['b', 'c', 'd', 'a'],

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkHistories, happen } from '../../test/sim/fleet-histories.ts'
+import { applyFleetEvent, checkFleetFailoverHistories } from '../../test/sim/fleet-histories.ts'
 import { FleetModel } from '../../test/sim/fleet-model.ts'
-import type { FleetScene } from './decide.ts'
+import type { RouteRankInput } from './decide.ts'
 
-type Policy = FleetScene['service']
+type Policy = RouteRankInput['service']
 const ANYCAST: Policy = { policy: 'all', failbackMs: 0 }
 const ORDERED: Policy = { policy: 'failover', failbackMs: 0 }
-const LATER: Policy = { policy: 'failover', failbackMs: 60_000 }
+const DELAYED: Policy = { policy: 'failover', failbackMs: 60_000 }
 const MANUAL: Policy = { policy: 'failover', failbackMs: 'manual' }
 
 /**
@@ -74,31 +74,31 @@ const CASES: readonly Case[] = [
     MANUAL,
     '-a +a >b a/b >b a/c >b a|b a|c >b',
   ],
-  ['delayed failback: traffic returns after one minute', LATER, '-a >b +a 30 >b 40 >a'],
-  ['delayed failback: each failure restarts the delay', LATER, '-a +a 50 -a +a 50 >b 20 >a'],
+  ['delayed failback: traffic returns after one minute', DELAYED, '-a >b +a 30 >b 40 >a'],
+  ['delayed failback: each failure restarts the delay', DELAYED, '-a +a 50 -a +a 50 >b 20 >a'],
 ]
 
-function playStory(names: readonly string[], service: Policy, story: string): void {
+function runScenario(names: readonly string[], service: Policy, scenario: string): void {
   const fleet = new FleetModel({ names, service })
   fleet.settle()
-  for (const [index, word] of story.split(' ').entries()) {
-    if (word.startsWith('>')) assert.equal(fleet.serving, word.slice(1), `at step ${index}, ${word}`)
-    else happen(fleet, word)
+  for (const [index, step] of scenario.split(' ').entries()) {
+    if (step.startsWith('>')) assert.equal(fleet.serving, step.slice(1), `at step ${index}, ${step}`)
+    else applyFleetEvent(fleet, step)
     fleet.settle()
   }
 }
 
-for (const [name, service, story] of CASES) {
-  test(`${name} (${story})`, () => playStory(['a', 'b', 'c'], service, story))
+for (const [name, service, scenario] of CASES) {
+  test(`${name} (${scenario})`, () => runScenario(['a', 'b', 'c'], service, scenario))
 }
 
 test('two clusters without a witness: a partition moves no traffic although it resembles a lost cluster', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL })
   fleet.settle()
-  happen(fleet, 'a/b')
+  applyFleetEvent(fleet, 'a/b')
   fleet.settle()
   assert.equal(fleet.serving, 'a')
-  happen(fleet, 'a|b')
+  applyFleetEvent(fleet, 'a|b')
   fleet.settle()
   assert.equal(fleet.serving, 'a')
 })
@@ -115,34 +115,34 @@ const WITHOUT_WITNESS: readonly Case[] = [
     MANUAL,
     '-a >b a/b 10 +a 10 >b a|b 10 >b',
   ],
-  ['a partition does not shorten the failback delay', LATER, '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a'],
+  ['a partition does not shorten the failback delay', DELAYED, '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a'],
   ['a lost active cluster does not get the traffic back', MANUAL, '-a +a >b xb >a 10 >a ob >a 60 >a'],
   ['an active cluster that fails during a partition yields', MANUAL, '-a +a a/b 10 -b >a a|b >a +b >a'],
   ['an active cluster that is drained during a partition yields', MANUAL, '-a +a a/b 10 ~b >a a|b >a =b >a'],
 ]
-for (const [name, service, story] of WITHOUT_WITNESS) {
-  test(`two clusters without a witness: ${name} (${story})`, () => playStory(['a', 'b'], service, story))
+for (const [name, service, scenario] of WITHOUT_WITNESS) {
+  test(`two clusters without a witness: ${name} (${scenario})`, () => runScenario(['a', 'b'], service, scenario))
 }
 
 test('two clusters with a witness: a partition between them moves no traffic', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
   fleet.settle()
-  happen(fleet, 'a/b')
+  applyFleetEvent(fleet, 'a/b')
   fleet.settle()
   assert.equal(fleet.serving, 'a')
 })
 
 test('two clusters with a witness: a cluster that reaches neither its peer nor the witness does not take traffic back', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
-  for (const word of ['-a', '+a']) {
+  for (const step of ['-a', '+a']) {
     fleet.settle()
-    happen(fleet, word)
+    applyFleetEvent(fleet, step)
   }
   // Cluster a detects the two cuts one after the other, and reaches the witness again before it has read cluster b.
-  for (const word of ['a/b', 'a/*', '60', 'a|*', 'a|b']) {
+  for (const step of ['a/b', 'a/*', '60', 'a|*', 'a|b']) {
     fleet.settle()
-    assert.equal(fleet.serving, 'b', `before ${word}`)
-    happen(fleet, word)
+    assert.equal(fleet.serving, 'b', `before ${step}`)
+    applyFleetEvent(fleet, step)
   }
   fleet.settle()
   assert.equal(fleet.serving, 'b')
@@ -152,12 +152,12 @@ test('manual failback: traffic stays moved even if the drain ends as soon as ano
   // Cluster b learns of the drain several rounds later.
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, delay: () => 3 })
   fleet.settle()
-  happen(fleet, '~a')
+  applyFleetEvent(fleet, '~a')
   for (let round = 0; fleet.serving !== 'b'; round++) {
     assert.ok(round < 10)
-    fleet.round()
+    fleet.runRound()
   }
-  happen(fleet, '=a')
+  applyFleetEvent(fleet, '=a')
   fleet.settle()
   assert.equal(fleet.serving, 'b')
 })
@@ -166,13 +166,13 @@ for (const service of [ANYCAST, ORDERED, MANUAL]) {
   test(`policy ${service.policy}, failback ${service.failbackMs}: the address stays reachable when all clusters are drained at once`, () => {
     const fleet = new FleetModel({ names: ['a', 'b'], service })
     fleet.settle()
-    for (const word of ['~a', '~b']) happen(fleet, word)
+    for (const step of ['~a', '~b']) applyFleetEvent(fleet, step)
     for (let round = 0; round < 20; round++) {
-      fleet.round()
+      fleet.runRound()
       assert.notEqual(fleet.serving, '', `round ${round}`)
     }
   })
 }
 
 test('routes, DNS and the balancer all send clients to a serving cluster in random failure histories', () =>
-  checkHistories(300, 1))
+  checkFleetFailoverHistories(300, 1))

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
-import { type DnsRecord, recordsOf } from './dns-endpoint.ts'
-import type { FleetOutcome } from './outcome-types.ts'
+import { buildDnsEndpointRecords, type DnsEndpointRecord } from './dns-endpoint.ts'
+import type { GlobalServiceEvaluation } from './outcome-types.ts'
 
-type Scene = Readonly<{
+type Fixture = Readonly<{
   /** The readable clusters, separated by spaces. The last one is the local cluster. */
-  heard: string
+  readable: string
   members?: string
   hostnames?: readonly string[]
   /** Addresses by cluster. Those of the clusters in `serving` are published. */
@@ -17,9 +17,9 @@ type Scene = Readonly<{
   hasWitness?: boolean
 }>
 
-const BOTH = { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2 2001:db8::2', c: '192.0.2.3 2001:db8::3' }
+const DUAL_STACK = { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2 2001:db8::2', c: '192.0.2.3 2001:db8::3' }
 
-const SERVICE: FleetOutcome['service'] = {
+const SERVICE: GlobalServiceEvaluation['service'] = {
   namespace: 'default',
   name: 'shop',
   createdMs: 0,
@@ -34,20 +34,25 @@ const SERVICE: FleetOutcome['service'] = {
   isStrict: false,
 }
 
-function lineOf({ dnsName, recordTTL, recordType, targets }: DnsRecord): string {
+function formatRecord({ dnsName, recordTTL, recordType, targets }: DnsEndpointRecord): string {
   return `${dnsName} ${recordTTL} ${recordType} ${targets.join(',')}`
 }
 
 /** Returns the records on one line, or null if the existing records are kept. */
-function written({ heard, members = 'a b c', hostnames = ['shop.example.com'], ...scene }: Scene): string | null {
-  const { addresses = BOTH, serving = 'a', isConnected = true, hasWitness = false } = scene
+function formatWrittenRecords({
+  readable,
+  members = 'a b c',
+  hostnames = ['shop.example.com'],
+  ...fixture
+}: Fixture): string | null {
+  const { addresses = DUAL_STACK, serving = 'a', isConnected = true, hasWitness = false } = fixture
   const report = {
-    cluster: heard.split(' ').at(-1) ?? '',
+    cluster: readable.split(' ').at(-1) ?? '',
     endpoints: 1,
     isDrained: false,
     rank: 0,
     isConnected,
-    sightings: new Map(),
+    observedHealth: new Map(),
   }
   const service = { ...SERVICE, hostnames }
   const targets = Object.entries(addresses).map(([cluster, text]) => ({
@@ -56,52 +61,55 @@ function written({ heard, members = 'a b c', hostnames = ['shop.example.com'], .
     weight: 1,
     isServing: serving.split(' ').includes(cluster),
   }))
-  const reports = new Map(heard.split(' ').map((name) => [name, report]))
-  const records = recordsOf({ members: members.split(' '), reports, service, targets, status: { report } }, hasWitness)
-  return records && records.map(lineOf).join('; ')
+  const reports = new Map(readable.split(' ').map((name) => [name, report]))
+  const records = buildDnsEndpointRecords(
+    { members: members.split(' '), reports, service, targets, status: { report } },
+    hasWitness,
+  )
+  return records && records.map(formatRecord).join('; ')
 }
 
 const A = 'shop.example.com 10 A 192.0.2.1; shop.example.com 10 AAAA 2001:db8::1'
 
-const CASES: readonly (readonly [string, Scene, string | null])[] = [
-  ['buildDnsEndpointRecords returns the records in the first member cluster', { heard: 'b c a' }, A],
-  ['buildDnsEndpointRecords returns no records in the other member clusters', { heard: 'a c b' }, ''],
-  ['buildDnsEndpointRecords makes the second cluster the writer when the first is unreachable', { heard: 'c b' }, A],
-  ['buildDnsEndpointRecords returns no records in a non-member cluster', { heard: 'd', members: 'a b' }, ''],
+const CASES: readonly (readonly [string, Fixture, string | null])[] = [
+  ['buildDnsEndpointRecords returns the records in the first member cluster', { readable: 'b c a' }, A],
+  ['buildDnsEndpointRecords returns no records in the other member clusters', { readable: 'a c b' }, ''],
+  ['buildDnsEndpointRecords makes the second cluster the writer when the first is unreachable', { readable: 'c b' }, A],
+  ['buildDnsEndpointRecords returns no records in a non-member cluster', { readable: 'd', members: 'a b' }, ''],
   [
     'buildDnsEndpointRecords returns no records in an isolated cluster of three',
-    { heard: 'a', isConnected: false },
+    { readable: 'a', isConnected: false },
     '',
   ],
   [
     'buildDnsEndpointRecords returns the records in an isolated cluster of two without a witness',
-    { heard: 'b', members: 'a b', isConnected: false },
+    { readable: 'b', members: 'a b', isConnected: false },
     A,
   ],
   [
     'buildDnsEndpointRecords returns no records in a cluster of two that cannot reach the witness either',
-    { heard: 'b', members: 'a b', isConnected: false, hasWitness: true },
+    { readable: 'b', members: 'a b', isConnected: false, hasWitness: true },
     '',
   ],
   [
     'buildDnsEndpointRecords returns no records for a GlobalService without hostnames',
-    { heard: 'b a', hostnames: [] },
+    { readable: 'b a', hostnames: [] },
     '',
   ],
   [
     'buildDnsEndpointRecords keeps the existing records when no cluster holds the Leases of a strict GlobalService',
-    { heard: 'b a', serving: '' },
+    { readable: 'b a', serving: '' },
     null,
   ],
   [
     'buildDnsEndpointRecords keeps the existing records when no address is known',
-    { heard: 'b a', addresses: {} },
+    { readable: 'b a', addresses: {} },
     null,
   ],
   [
     'buildDnsEndpointRecords lists all serving clusters under each hostname',
     {
-      heard: 'a',
+      readable: 'a',
       hostnames: ['x.example.com', 'y.example.com'],
       addresses: { b: '192.0.2.2', a: '192.0.2.1' },
       serving: 'a b',
@@ -110,20 +118,20 @@ const CASES: readonly (readonly [string, Scene, string | null])[] = [
   ],
   [
     'buildDnsEndpointRecords lists an address that clusters share only once',
-    { heard: 'a', addresses: { a: '192.0.2.1', b: '192.0.2.1' }, serving: 'a b' },
+    { readable: 'a', addresses: { a: '192.0.2.1', b: '192.0.2.1' }, serving: 'a b' },
     'shop.example.com 10 A 192.0.2.1',
   ],
   [
     'buildDnsEndpointRecords omits AAAA records when only some clusters have IPv6',
-    { heard: 'a', addresses: { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2' } },
+    { readable: 'a', addresses: { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2' } },
     'shop.example.com 10 A 192.0.2.1',
   ],
   [
     "buildDnsEndpointRecords uses the serving cluster's IP family when the clusters have none in common",
-    { heard: 'a', addresses: { a: '192.0.2.1', b: '2001:db8::2' }, serving: 'b' },
+    { readable: 'a', addresses: { a: '192.0.2.1', b: '2001:db8::2' }, serving: 'b' },
     'shop.example.com 10 AAAA 2001:db8::2',
   ],
 ]
-for (const [name, scene, expected] of CASES) {
-  test(name, () => assert.equal(written(scene), expected))
+for (const [name, fixture, expected] of CASES) {
+  test(name, () => assert.equal(formatWrittenRecords(fixture), expected))
 }

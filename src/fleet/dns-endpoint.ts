@@ -5,33 +5,36 @@
  * docs/dev/decisions/0023-names-and-balancers.md describes what happens when the writer changes.
  */
 import { formatIp } from '../lib/ip.ts'
-import { RECORD_TYPES } from './name-servers.ts'
-import type { FleetOutcome } from './outcome-types.ts'
+import { ADDRESS_RECORD_TYPES } from './name-servers.ts'
+import type { GlobalServiceEvaluation } from './outcome-types.ts'
 
 /** An entry of `spec.endpoints` of a DNSEndpoint. */
-export type DnsRecord = Readonly<{
+export type DnsEndpointRecord = Readonly<{
   dnsName: string
   recordType: 'A' | 'AAAA'
   recordTTL: number
   targets: readonly string[]
 }>
 
-type Decided = Pick<FleetOutcome, 'members' | 'reports' | 'service' | 'targets'> &
-  Readonly<{ status: Pick<FleetOutcome['status'], 'report'> }>
+type RecordInput = Pick<GlobalServiceEvaluation, 'members' | 'reports' | 'service' | 'targets'> &
+  Readonly<{ status: Pick<GlobalServiceEvaluation['status'], 'report'> }>
 
 /**
  * Returns the DNSEndpoint records that the local cluster writes for a GlobalService, or an empty list if another
  * cluster is the writer. Returns null if no target is serving, in which case the existing records are kept.
  */
-export function recordsOf(outcome: Decided, hasWitness: boolean): readonly DnsRecord[] | null {
-  const { service, targets } = outcome
-  if (service.hostnames.length === 0 || !isWriter(outcome, hasWitness)) return []
+export function buildDnsEndpointRecords(
+  evaluation: RecordInput,
+  hasWitness: boolean,
+): readonly DnsEndpointRecord[] | null {
+  const { service, targets } = evaluation
+  if (service.hostnames.length === 0 || !isWriter(evaluation, hasWitness)) return []
   if (!targets.some(({ isServing }) => isServing)) return null
-  const has = ({ ips }: (typeof targets)[number], wanted: string) => ips.some(({ family }) => family === wanted)
+  const hasFamily = ({ ips }: (typeof targets)[number], wanted: string) => ips.some(({ family }) => family === wanted)
   // ExternalDNS is not allowed to delete records here, so a record type that only some clusters have would remain after
   // those clusters are lost.
-  const common = RECORD_TYPES.filter(([family]) => targets.every((target) => has(target, family)))
-  return (common.length > 0 ? common : RECORD_TYPES).flatMap(([family, recordType]) => {
+  const common = ADDRESS_RECORD_TYPES.filter(([family]) => targets.every((target) => hasFamily(target, family)))
+  return (common.length > 0 ? common : ADDRESS_RECORD_TYPES).flatMap(([family, recordType]) => {
     const serving = targets.filter(({ isServing }) => isServing).flatMap(({ ips }) => ips)
     const addresses = new Set(serving.filter((ip) => ip.family === family).map(formatIp))
     if (addresses.size === 0) return []
@@ -44,7 +47,7 @@ export function recordsOf(outcome: Decided, hasWitness: boolean): readonly DnsRe
  * Returns whether the local cluster writes the DNS records. With two clusters and no witness, a cluster cannot tell
  * whether it is isolated, so it writes.
  */
-function isWriter({ members, reports, status: { report } }: Decided, hasWitness: boolean): boolean {
-  const isCutOff = !report.isConnected && (hasWitness || members.length > 2)
-  return !isCutOff && members.find((cluster) => reports.has(cluster)) === report.cluster
+function isWriter({ members, reports, status: { report } }: RecordInput, hasWitness: boolean): boolean {
+  const isIsolated = !report.isConnected && (hasWitness || members.length > 2)
+  return !isIsolated && members.find((cluster) => reports.has(cluster)) === report.cluster
 }

@@ -2,12 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/object.ts'
-import { annotationProblem, endpointProblem, type FoundEndpoint, foundEndpoint, rivalsIn } from './dns-rivals.ts'
+import {
+  checkDnsEndpointConflict,
+  checkHostnameAnnotations,
+  type DnsEndpointSummary,
+  indexForeignDnsEndpoints,
+  parseDnsEndpoint,
+} from './dns-rivals.ts'
 
 const [NEW, OLD] = ['external-dns.kubernetes.io/', 'external-dns.alpha.kubernetes.io/']
 const GLOBAL = { key: 'default/shop', hostnames: ['shop.example.com'] }
 
-function service(annotations: Readonly<Record<string, string>>): KubeObject {
+function buildService(annotations: Readonly<Record<string, string>>): KubeObject {
   const metadata = { namespace: 'default', name: 'shop', labels: {}, annotations }
   return { apiVersion: 'v1', kind: 'Service', metadata }
 }
@@ -51,25 +57,31 @@ const ANNOTATIONS: readonly (readonly [string, string, Readonly<Record<string, s
 ]
 for (const [name, prefix, annotations, expected] of ANNOTATIONS) {
   test(`checkHostnameAnnotations ${name}`, () => {
-    const problem = annotationProblem(GLOBAL, service(annotations), prefix)
+    const problem = checkHostnameAnnotations(GLOBAL, buildService(annotations), prefix)
     if (expected === null) assert.equal(problem, null)
     else assert.match(problem?.message ?? '', expected)
   })
 }
 
-function endpoint(name: string, labels: object, dnsName: string): FoundEndpoint {
-  return foundEndpoint({ metadata: { namespace: 'default', name, labels }, spec: { endpoints: [{ dnsName }] } })
+function buildEndpoint(name: string, labels: object, dnsName: string): DnsEndpointSummary {
+  return parseDnsEndpoint({ metadata: { namespace: 'default', name, labels }, spec: { endpoints: [{ dnsName }] } })
 }
 
 test('checkDnsEndpointConflict reports an unmanaged DNSEndpoint with the same hostname', () => {
-  const ours = endpoint('metallb-shop', { 'fleet.metallb.io/global-service': 'shop' }, 'shop.example.com')
-  const other = endpoint('web', {}, 'www.example.com')
-  assert.equal(endpointProblem(GLOBAL, rivalsIn([ours, other])), null)
-  const rival = endpoint('old', {}, 'SHOP.example.com.')
-  assert.match(endpointProblem(GLOBAL, rivalsIn([ours, other, rival]))?.message ?? '', /^DNSEndpoint default\/old has/)
+  const managed = buildEndpoint('metallb-shop', { 'fleet.metallb.io/global-service': 'shop' }, 'shop.example.com')
+  const other = buildEndpoint('web', {}, 'www.example.com')
+  assert.equal(checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([managed, other])), null)
+  const conflicting = buildEndpoint('old', {}, 'SHOP.example.com.')
+  assert.match(
+    checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([managed, other, conflicting]))?.message ?? '',
+    /^DNSEndpoint default\/old has/,
+  )
 })
 
 test('checkDnsEndpointConflict does not reveal the name of a DNSEndpoint in another namespace', () => {
-  const rival = { ...endpoint('secret', {}, 'shop.example.com'), namespace: 'secret' }
-  assert.match(endpointProblem(GLOBAL, rivalsIn([rival]))?.message ?? '', /^a DNSEndpoint of another namespace has/)
+  const conflicting = { ...buildEndpoint('secret', {}, 'shop.example.com'), namespace: 'secret' }
+  assert.match(
+    checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([conflicting]))?.message ?? '',
+    /^a DNSEndpoint of another namespace has/,
+  )
 })

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { differences, fingerprintsOf } from './fingerprint.ts'
+import { computeSpecFingerprints, diffSpecFingerprints } from './fingerprint.ts'
 
 const CRD = join(import.meta.dirname, '../../deploy/helm/metallb/files/crds/globalservices.fleet.metallb.io.yaml')
 const [A, B] = [{ name: 'a' }, { name: 'b' }]
 const SPEC = { clusters: [A, B], policy: 'failover', healthCheck: { tcp: {} } }
 const WEIGHTED = { policy: 'weighted' }
 
-function of(fields: object) {
+function fingerprintSpec(fields: object) {
   const metadata = { name: 'shop', namespace: 'default', labels: {}, annotations: {} }
   const spec = { ...SPEC, ...fields }
-  return fingerprintsOf({ apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec })
+  return computeSpecFingerprints({ apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec })
 }
 
 /** Each case has a name, the local spec fields, the remote spec fields, and the paths that are expected to differ. */
@@ -38,9 +38,9 @@ const CASES: readonly (readonly [string, object, object, string])[] = [
   ['two identical invalid specs', { policy: 'nearest' }, { policy: 'nearest' }, ''],
   ['an oversized remote spec', {}, { colour: 'x'.repeat(50_000) }, 'spec'],
 ]
-for (const [name, ours, theirs, expected] of CASES) {
+for (const [name, local, remote, expected] of CASES) {
   test(`diffSpecFingerprints reports ${expected || 'nothing'} for ${name}`, () => {
-    assert.equal(differences(of(ours), of(theirs)).join(' '), expected)
+    assert.equal(diffSpecFingerprints(fingerprintSpec(local), fingerprintSpec(remote)).join(' '), expected)
   })
 }
 

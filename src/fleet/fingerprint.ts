@@ -12,45 +12,45 @@ import { parseGlobalService } from './parse-global-service.ts'
  * Short hash of each field of a GlobalService spec, keyed by field path, such as `spec.policy`. An invalid spec has
  * only the key `spec`.
  */
-export type Fingerprints = Readonly<Record<string, unknown>>
+export type SpecFingerprints = Readonly<Record<string, unknown>>
 
 /**
  * Maximum length of a spec as JSON, in characters. It fits 100 hostnames and 100 clusters of maximum length. A longer
  * spec is untrusted input and is not parsed.
  */
-const LONGEST_SPEC = 40_000
+const MAX_SPEC_LENGTH = 40_000
 
 /**
  * Returns a hash of each spec field of a GlobalService, after parsing and defaulting. An invalid or oversized spec is
  * hashed as a whole.
  */
-export function fingerprintsOf(object: KubeObject): Fingerprints {
-  const read = JSON.stringify(object.spec ?? {}).length <= LONGEST_SPEC ? parseGlobalService(object) : null
-  if (!read?.ok) return { spec: fingerprintOf(object.spec) }
-  const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = read.service
+export function computeSpecFingerprints(object: KubeObject): SpecFingerprints {
+  const parsed = JSON.stringify(object.spec ?? {}).length <= MAX_SPEC_LENGTH ? parseGlobalService(object) : null
+  if (!parsed?.ok) return { spec: computeFingerprint(object.spec) }
+  const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = parsed.service
   const clusters = fields.clusters?.map((cluster) => [cluster, weights.get(cluster) ?? 1])
   // A parsed field is named after its spec field, optionally with a unit suffix or an `is` prefix.
-  const named = Object.entries({ ...fields, clusters }).map(([key, value]) => {
+  const entries = Object.entries({ ...fields, clusters }).map(([key, value]) => {
     return [
       `spec.${key.replace(/(?:Ms|Seconds)$/, '').replace(/^is([A-Z])/, (_, first: string) => first.toLowerCase())}`,
-      fingerprintOf(value),
+      computeFingerprint(value),
     ]
   })
-  return Object.fromEntries(named)
+  return Object.fromEntries(entries)
 }
 
 /** Returns the paths of the spec fields whose fingerprints differ between the local and a remote GlobalService. */
-export function differences(ours: Fingerprints, theirs: Fingerprints): readonly string[] {
-  const paths = 'spec' in theirs ? ['spec'] : Object.keys(ours)
-  return paths.filter((path) => ours[path] !== theirs[path])
+export function diffSpecFingerprints(local: SpecFingerprints, remote: SpecFingerprints): readonly string[] {
+  const paths = 'spec' in remote ? ['spec'] : Object.keys(local)
+  return paths.filter((path) => local[path] !== remote[path])
 }
 
 /** Returns a 12-character hash of a value. Equal values have the same hash regardless of key order. */
-export function fingerprintOf(value: unknown): string {
-  return hash('sha256', JSON.stringify(value, inOrder) ?? '', 'base64').slice(0, 12)
+export function computeFingerprint(value: unknown): string {
+  return hash('sha256', JSON.stringify(value, sortKeysReplacer) ?? '', 'base64').slice(0, 12)
 }
 
-function inOrder(_key: string, value: unknown): unknown {
+function sortKeysReplacer(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return String(value)
   if (value instanceof Map || value instanceof Set) return [...value]
   if (!isRecord(value)) return value

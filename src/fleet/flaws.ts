@@ -10,11 +10,11 @@ import type { ClusterReport } from './report.ts'
  * Reasons to avoid a member cluster, ordered from best to worst. Null means that it can serve, as recently observed by
  * at least the cluster itself. `unknown` means that it is unreachable and no other cluster observes it.
  */
-export const FLAWS = [null, 'drained', 'unknown', 'failing', 'withoutEndpoints'] as const
-export type MemberFlaw = (typeof FLAWS)[number]
+export const MEMBER_IMPAIRMENTS = [null, 'drained', 'unknown', 'failing', 'withoutEndpoints'] as const
+export type MemberImpairment = (typeof MEMBER_IMPAIRMENTS)[number]
 
 /** The rank and drain state that a cluster reported when it was last read, with the monotonic time of that read. */
-export type LastWord = Pick<ClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
+export type LastClusterReport = Pick<ClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
 
 export type FleetView = Readonly<{
   /** Name of the local cluster. */
@@ -24,7 +24,7 @@ export type FleetView = Readonly<{
   /** Current reports of the local cluster and of the reachable remote clusters, keyed by cluster. */
   reports: ReadonlyMap<string, ClusterReport>
   /** Last report of each cluster, including clusters that are no longer reachable. */
-  lastWords: ReadonlyMap<string, LastWord>
+  lastReports: ReadonlyMap<string, LastClusterReport>
   /** Whether the fleet has a witness: an address outside all clusters that is probed to detect isolation. */
   hasWitness: boolean
 }>
@@ -34,26 +34,26 @@ export type FleetView = Readonly<{
  * clusters that observe it see it fail, because it may be mistaken or compromised. Their DNS servers and balancers then
  * send clients elsewhere. The member still controls its routes.
  */
-export function flawOf(member: string, { self, reports, lastWords }: FleetView): MemberFlaw {
+export function getMemberImpairment(member: string, { self, reports, lastReports }: FleetView): MemberImpairment {
   const report = reports.get(member)
   if (report?.endpoints === 0) return 'withoutEndpoints'
-  const own = report?.sightings.get(member)
-  if (own?.health === 'down') return 'failing'
+  const selfObserved = report?.observedHealth.get(member)
+  if (selfObserved?.health === 'down') return 'failing'
   const others = [...reports].filter(([name]) => name !== member)
-  const seen = others.flatMap(([, { sightings }]) => sightings.get(member)?.health ?? [])
-  const known = seen.filter((health) => health !== 'unknown')
+  const observed = others.flatMap(([, { observedHealth }]) => observedHealth.get(member)?.health ?? [])
+  const known = observed.filter((health) => health !== 'unknown')
   // After a restart, the local cluster need not wait for more probes if its first probe agrees with all other clusters.
-  const isOpen = member !== self || (own?.health === 'unknown' && own.why !== '')
-  if (isOpen && known.length > 0 && known.every((health) => health === 'down')) return 'failing'
+  const trustsOthers = member !== self || (selfObserved?.health === 'unknown' && selfObserved.reason !== '')
+  if (trustsOthers && known.length > 0 && known.every((health) => health === 'down')) return 'failing'
   if (!report && known.length === 0) return 'unknown'
-  return (report ?? lastWords.get(member))?.isDrained ? 'drained' : null
+  return (report ?? lastReports.get(member))?.isDrained ? 'drained' : null
 }
 
 /**
  * Returns whether the local cluster reaches no other cluster or witness and may be the isolated side of a partition.
  * Always false for two clusters without a witness, where this cannot be determined.
  */
-export function isIsolated({ self, members, reports, hasWitness }: FleetView): boolean {
+export function isLocalClusterIsolated({ self, members, reports, hasWitness }: FleetView): boolean {
   const isConnected = reports.get(self)?.isConnected ?? true
   return !isConnected && (members.length > 2 || (members.length === 2 && hasWitness))
 }

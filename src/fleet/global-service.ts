@@ -6,18 +6,18 @@ import type { Ip } from '../lib/ip.ts'
  * The request with which a member cluster is probed. `port` is a port of its Service; null selects the first port, or
  * 443 for HTTPS if the Service has it. `host` is the hostname to request; null uses the probed address.
  */
-export type HealthProbe =
+export type HealthProbeConfig =
   | Readonly<{ type: 'http' | 'https'; path: string; host: string | null; port: number | null }>
   | Readonly<{ type: 'tcp'; port: number | null }>
 
-export type HealthCheck = Readonly<{
-  probe: HealthProbe
+export type HealthCheckConfig = Readonly<{
+  probe: HealthProbeConfig
   intervalMs: number
   timeoutMs: number
   /** Number of consecutive successful probes after which a member is up. */
-  passes: number
+  successThreshold: number
   /** Number of consecutive failed probes after which a member is down. */
-  fails: number
+  failureThreshold: number
 }>
 
 export type GlobalService = Readonly<{
@@ -41,7 +41,7 @@ export type GlobalService = Readonly<{
   /** Traffic weight by cluster; the default is 1. A cluster with weight 0 serves only when no other cluster can. */
   weights: ReadonlyMap<string, number>
   /** Active health check, or null if a member is up whenever it has ready endpoints. */
-  healthCheck: HealthCheck | null
+  healthCheck: HealthCheckConfig | null
   /**
    * Time in ms for which a preferred cluster must be up before traffic returns to it, or 'manual' if only an operator
    * moves it back.

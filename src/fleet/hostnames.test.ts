@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { shareHostnames } from './hostnames.ts'
+import { assignHostnames } from './hostnames.ts'
 
-const SETUP = { zones: ['lb.example.com', 'eu.lb.example.com'], nameServers: [{ cluster: 'a', ips: [] }] }
+const DNS_CONFIG = { zones: ['lb.example.com', 'eu.lb.example.com'], nameServers: [{ cluster: 'a', ips: [] }] }
 
 /**
  * Each case has a name, the creation time and hostnames of each GlobalService, the expected owners, and the expected
@@ -58,11 +58,11 @@ for (const [name, claims, expected, codes] of CASES) {
     const entries = Object.entries(claims).map(([key, [createdMs, hostnames]]) => {
       return [key, { createdMs, hostnames: hostnames.split(' ') }] as const
     })
-    const { owners, problems } = shareHostnames(new Map(entries), SETUP)
-    const said = [...owners].flatMap(([zone, names]) =>
+    const { owners, problems } = assignHostnames(new Map(entries), DNS_CONFIG)
+    const assignments = [...owners].flatMap(([zone, names]) =>
       [...names].map(([hostname, key]) => `${hostname}: ${key}${zone.startsWith('eu') ? ' in eu' : ''}`),
     )
-    assert.equal(said.join(', '), expected)
+    assert.equal(assignments.join(', '), expected)
     assert.equal([...problems].map(([key, { code }]) => `${key} ${code}`).join(', '), codes)
   })
 }
@@ -73,7 +73,7 @@ test('assignHostnames includes a remediation in each problem message', () => {
     ['d/old', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
     ['d/out', { createdMs: 1, hostnames: ['shop.example.org'] }],
   ])
-  const { problems } = shareHostnames(claims, SETUP)
+  const { problems } = assignHostnames(claims, DNS_CONFIG)
   assert.equal(
     problems.get('d/new')?.message,
     'GlobalService d/old is older and has shop.lb.example.com; remove the name from one of the two',
@@ -90,7 +90,7 @@ test('assignHostnames does not reveal the name of a GlobalService in another nam
     ['dd/secret', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
   ])
   assert.equal(
-    shareHostnames(claims, SETUP).problems.get('d/new')?.message,
+    assignHostnames(claims, DNS_CONFIG).problems.get('d/new')?.message,
     'a GlobalService of another namespace is older and has shop.lb.example.com; remove the name from one of the two',
   )
 })

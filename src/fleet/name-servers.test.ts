@@ -2,19 +2,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
-import { delegationOf, forwardBlockOf, hostOf, withJoined } from './name-servers.ts'
+import {
+  buildDelegationRecords,
+  formatCoreDnsForwardBlock,
+  formatNameServerHostname,
+  mergeJoinedNameServers,
+} from './name-servers.ts'
 
-const ips = (...texts: readonly string[]) => texts.flatMap((text) => parseIp(text) ?? [])
-const SETUP = {
+const parseIps = (...texts: readonly string[]) => texts.flatMap((text) => parseIp(text) ?? [])
+const DNS_CONFIG = {
   zones: ['lb.example.com'],
   nameServers: [
-    { cluster: 'a', ips: ips('192.0.2.53', '2001:db8::53') },
-    { cluster: 'b', ips: ips('198.51.100.53') },
+    { cluster: 'a', ips: parseIps('192.0.2.53', '2001:db8::53') },
+    { cluster: 'b', ips: parseIps('198.51.100.53') },
   ],
 }
 
 test('buildDelegationRecords returns an NS record and glue records for each name server', () => {
-  assert.deepEqual(delegationOf('lb.example.com', SETUP), [
+  assert.deepEqual(buildDelegationRecords('lb.example.com', DNS_CONFIG), [
     'lb.example.com. 3600 IN NS ns-a.lb.example.com.',
     'lb.example.com. 3600 IN NS ns-b.lb.example.com.',
     'ns-a.lb.example.com. 3600 IN A 192.0.2.53',
@@ -25,24 +30,27 @@ test('buildDelegationRecords returns an NS record and glue records for each name
 
 test("formatCoreDnsForwardBlock lists the local cluster's name server first", () => {
   assert.match(
-    forwardBlockOf('lb.example.com', SETUP, 'b'),
+    formatCoreDnsForwardBlock('lb.example.com', DNS_CONFIG, 'b'),
     /^lb\.example\.com:53 \{[^]* 198\.51\.100\.53 192\.0\.2\.53 2001:db8::53 \{/,
   )
 })
 
 test('mergeJoinedNameServers adds one address per family for a joined cluster and keeps the configured servers unchanged', () => {
-  const told = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
+  const advertised = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
   assert.deepEqual(
-    withJoined(SETUP.nameServers, new Map(Object.entries(told)), () => true),
+    mergeJoinedNameServers(DNS_CONFIG.nameServers, new Map(Object.entries(advertised)), () => true),
     [
-      ...SETUP.nameServers,
-      { cluster: 'c', ips: ips('203.0.113.53', '2001:db8:c::53') },
-      { cluster: 'd', ips: ips('192.0.2.1') },
+      ...DNS_CONFIG.nameServers,
+      { cluster: 'c', ips: parseIps('203.0.113.53', '2001:db8:c::53') },
+      { cluster: 'd', ips: parseIps('192.0.2.1') },
     ],
   )
 })
 
 test('formatNameServerHostname replaces invalid characters and truncates the label to 63 characters', () => {
-  assert.equal(hostOf({ cluster: 'Frankfurt_1.dc', ips: [] }, 'lb.example.com'), 'ns-frankfurt-1-dc.lb.example.com')
-  assert.equal(hostOf({ cluster: 'a'.repeat(63), ips: [] }, 'lb'), `ns-${'a'.repeat(60)}.lb`)
+  assert.equal(
+    formatNameServerHostname({ cluster: 'Frankfurt_1.dc', ips: [] }, 'lb.example.com'),
+    'ns-frankfurt-1-dc.lb.example.com',
+  )
+  assert.equal(formatNameServerHostname({ cluster: 'a'.repeat(63), ips: [] }, 'lb'), `ns-${'a'.repeat(60)}.lb`)
 })

@@ -7,14 +7,14 @@ import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 
 /** The authoritative DNS server of one cluster. */
 export type NameServer = Readonly<{ cluster: string; ips: readonly Ip[] }>
-export type DnsSetup = Readonly<{
+export type FleetDnsConfig = Readonly<{
   /** Zones that the DNS servers are authoritative for, such as `lb.example.com`. */
   zones: readonly string[]
   nameServers: readonly NameServer[]
 }>
 
 /** DNS address record type for each IP family. */
-export const RECORD_TYPES = [
+export const ADDRESS_RECORD_TYPES = [
   ['ipv4', 'A'],
   ['ipv6', 'AAAA'],
 ] as const
@@ -23,50 +23,54 @@ export const RECORD_TYPES = [
 export const NAME_SERVER_TTL_SECONDS = 3600
 
 /** Maximum length of a DNS label in characters (RFC 1035 §2.3.4). */
-const LONGEST_LABEL = 63
+const MAX_LABEL_LENGTH = 63
 
 /**
  * Returns the name servers configured by flags, followed by those of clusters that have joined since. `advertised` maps
  * each cluster to a comma-separated list of addresses. The remote cluster supplied them, so only the first address of
  * each family is used, and only if `isAllowed` accepts it for that cluster.
  */
-export function withJoined(
-  known: readonly NameServer[],
-  told: ReadonlyMap<string, string>,
+export function mergeJoinedNameServers(
+  configured: readonly NameServer[],
+  advertised: ReadonlyMap<string, string>,
   isAllowed: (cluster: string, ip: Ip) => boolean,
 ): readonly NameServer[] {
-  const joined = [...told].flatMap(([cluster, text]) => {
-    if (known.some((server) => server.cluster === cluster)) return []
-    const all = text.split(',', RECORD_TYPES.length).flatMap((one) => parseIp(one) ?? [])
-    const ips = RECORD_TYPES.flatMap(([family]) => all.find((ip) => ip.family === family) ?? [])
+  const joined = [...advertised].flatMap(([cluster, text]) => {
+    if (configured.some((server) => server.cluster === cluster)) return []
+    const all = text.split(',', ADDRESS_RECORD_TYPES.length).flatMap((one) => parseIp(one) ?? [])
+    const ips = ADDRESS_RECORD_TYPES.flatMap(([family]) => all.find((ip) => ip.family === family) ?? [])
     const allowed = ips.filter((ip) => isAllowed(cluster, ip))
     return allowed.length === 0 ? [] : { cluster, ips: allowed }
   })
-  return [...known, ...joined]
+  return [...configured, ...joined]
 }
 
 /**
  * Returns the hostname of a cluster's name server in a zone, such as `ns-a.lb.example.com`. Replaces characters of the
  * cluster name that are invalid in hostnames.
  */
-export function hostOf({ cluster }: NameServer, zone: string): string {
+export function formatNameServerHostname({ cluster }: NameServer, zone: string): string {
   const label = `ns-${cluster.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')}`
-  return `${label.slice(0, LONGEST_LABEL)}.${zone}`
+  return `${label.slice(0, MAX_LABEL_LENGTH)}.${zone}`
 }
 
 /**
  * Returns the NS and glue records with which the parent zone delegates a zone to the fleet's name servers, in zone file
  * format (RFC 1035 §5).
  */
-export function delegationOf(zone: string, { nameServers }: DnsSetup): readonly string[] {
-  const names = nameServers.map((server) => line(zone, 'NS', `${hostOf(server, zone)}.`))
+export function buildDelegationRecords(zone: string, { nameServers }: FleetDnsConfig): readonly string[] {
+  const names = nameServers.map((server) =>
+    formatZoneFileLine(zone, 'NS', `${formatNameServerHostname(server, zone)}.`),
+  )
   const glue = nameServers.flatMap((server) =>
-    server.ips.map((ip) => line(hostOf(server, zone), ip.family === 'ipv4' ? 'A' : 'AAAA', formatIp(ip))),
+    server.ips.map((ip) =>
+      formatZoneFileLine(formatNameServerHostname(server, zone), ip.family === 'ipv4' ? 'A' : 'AAAA', formatIp(ip)),
+    ),
   )
   return [...names, ...glue]
 }
 
-function line(name: string, type: string, value: string): string {
+function formatZoneFileLine(name: string, type: string, value: string): string {
   return `${name}. ${NAME_SERVER_TTL_SECONDS} IN ${type} ${value}`
 }
 
@@ -74,9 +78,9 @@ function line(name: string, type: string, value: string): string {
  * Returns a CoreDNS server block that forwards a zone to the fleet's name servers, trying the server of cluster `self`
  * first.
  */
-export function forwardBlockOf(zone: string, { nameServers }: DnsSetup, self: string): string {
-  const ownFirst = nameServers.toSorted((a, b) => Number(b.cluster === self) - Number(a.cluster === self))
-  const ips = ownFirst.flatMap((server) => server.ips.map(formatIp))
+export function formatCoreDnsForwardBlock(zone: string, { nameServers }: FleetDnsConfig, self: string): string {
+  const localFirst = nameServers.toSorted((a, b) => Number(b.cluster === self) - Number(a.cluster === self))
+  const ips = localFirst.flatMap((server) => server.ips.map(formatIp))
   return `${zone}:53 {
     errors
     forward . ${ips.join(' ')} {

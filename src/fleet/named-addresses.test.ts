@@ -1,47 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { core, node, pool } from '../../test/model/objects.ts'
+import { buildCoreObject, buildNodeObject, buildPoolObject } from '../../test/model/objects.ts'
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { parseCidr } from '../lib/prefix.ts'
-import { admit, type Borders } from './named-addresses.ts'
-import { networksAround, networksOf } from './own-networks.ts'
+import { type AddressAllowlist, filterAllowedAddresses } from './named-addresses.ts'
+import { extractLocalNetworks, findProtectedNetworks } from './own-networks.ts'
 
-const OWN = [
+const LOCAL_NETWORKS = [
   {
-    ...node('n1', {}, { addresses: ['10.0.0.1', '2001:db8:a::1', 'n1'].map((address) => ({ address })) }),
+    ...buildNodeObject('n1', {}, { addresses: ['10.0.0.1', '2001:db8:a::1', 'n1'].map((address) => ({ address })) }),
     spec: { podCIDRs: ['10.244.0.0/24', 'fd00::/64'] },
   },
-  core('ServiceCIDR', 'kubernetes', { spec: { cidrs: ['10.96.0.0/16'] } }),
-  pool('lan', ['192.0.2.0/28', '192.0.2.100-192.0.2.110']),
-].flatMap(networksOf)
+  buildCoreObject('ServiceCIDR', 'kubernetes', { spec: { cidrs: ['10.96.0.0/16'] } }),
+  buildPoolObject('lan', ['192.0.2.0/28', '192.0.2.100-192.0.2.110']),
+].flatMap(extractLocalNetworks)
 
-const ips = (text: string): readonly Ip[] => text.split(' ').flatMap((one) => parseIp(one) ?? [])
-const networks = (text: string) => {
+const parseIps = (text: string): readonly Ip[] => text.split(' ').flatMap((one) => parseIp(one) ?? [])
+const parseNetworks = (text: string) => {
   return text.split(' ').flatMap((one) => {
     const value = parseCidr(one)
     return value ? { name: 'b', value } : []
   })
 }
 
-function borders(services = '', nodes = ''): Borders {
+function buildAllowlist(services = '', nodes = ''): AddressAllowlist {
   return {
-    services: networks(services),
-    nodes: networks(nodes),
-    around: (ip) => networksAround(ip, OWN),
+    services: parseNetworks(services),
+    nodes: parseNetworks(nodes),
+    findProtectedNetworks: (ip) => findProtectedNetworks(ip, LOCAL_NETWORKS),
   }
 }
 
 /** Returns which of these addresses are allowed as Service addresses and which as probe addresses. */
-function counted(text: string, rules: Borders, shared = '') {
-  const addresses = ips(text)
+function filterAddresses(text: string, allowlist: AddressAllowlist, shared = '') {
+  const addresses = parseIps(text)
   const places = addresses.map((ip) => (ip.family === 'ipv4' ? `${formatIp(ip)}:80` : `[${formatIp(ip)}]:80`))
-  const admitted = admit({ cluster: 'b', places, addresses, shared: ips(shared) }, rules)
-  return { ...admitted, addresses: admitted.addresses.map(formatIp).join(' '), places: admitted.places.join(' ') }
+  const allowed = filterAllowedAddresses(
+    { cluster: 'b', probeAddresses: places, addresses, shared: parseIps(shared) },
+    allowlist,
+  )
+  return {
+    ...allowed,
+    addresses: allowed.addresses.map(formatIp).join(' '),
+    probeAddresses: allowed.probeAddresses.join(' '),
+  }
 }
 
 /** Addresses that a compromised cluster might report, each with the description expected in the status. */
-const REFUSED: readonly (readonly [string, string])[] = [
+const REJECTED: readonly (readonly [string, string])[] = [
   ['127.0.0.9', 'a loopback address'],
   ['::ffff:127.0.0.9', 'a loopback address'],
   ['0.0.0.0', 'reserved'],
@@ -67,16 +74,22 @@ const REFUSED: readonly (readonly [string, string])[] = [
   ['192.0.2.7', 'in our pool lan'],
   ['192.0.2.105', 'in our pool lan'],
 ]
-for (const [address, what] of REFUSED) {
-  test(`filterAllowedAddresses rejects ${address}, which is ${what}`, () => {
-    const { refused, ...others } = counted(address, borders())
-    assert.deepEqual(others, { addresses: '', places: '' })
-    assert.ok(refused?.message.includes(`, which is ${what}, so nothing is sent there; if it is right, add it to `))
-    const wide = counted(address, borders('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
-    assert.deepEqual([wide.addresses, wide.places], ['', ''], 'a wider allowed network must not cover the address')
-    const [text = ''] = ips(address).map((ip) => `${formatIp(ip)}/${ip.family === 'ipv4' ? 32 : 128}`)
+for (const [address, description] of REJECTED) {
+  test(`filterAllowedAddresses rejects ${address}, which is ${description}`, () => {
+    const { violation, ...others } = filterAddresses(address, buildAllowlist())
+    assert.deepEqual(others, { addresses: '', probeAddresses: '' })
+    assert.ok(
+      violation?.message.includes(`, which is ${description}, so nothing is sent there; if it is right, add it to `),
+    )
+    const wide = filterAddresses(address, buildAllowlist('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
+    assert.deepEqual(
+      [wide.addresses, wide.probeAddresses],
+      ['', ''],
+      'a wider allowed network must not cover the address',
+    )
+    const [text = ''] = parseIps(address).map((ip) => `${formatIp(ip)}/${ip.family === 'ipv4' ? 32 : 128}`)
     assert.equal(
-      counted(address, borders(text)).refused,
+      filterAddresses(address, buildAllowlist(text)).violation,
       null,
       'an explicit allowlist entry must override the protection',
     )
@@ -84,54 +97,54 @@ for (const [address, what] of REFUSED) {
 }
 
 /** Each case has a name, the reported addresses, the allowlist, and the expected Service and probe addresses. */
-const CASES: readonly (readonly [string, string, Borders, string, string])[] = [
+const CASES: readonly (readonly [string, string, AddressAllowlist, string, string])[] = [
   [
     'filterAllowedAddresses allows any unprotected address if no network is configured',
     '10.0.0.2 203.0.113.9',
-    borders(),
+    buildAllowlist(),
     '10.0.0.2 203.0.113.9',
     '10.0.0.2:80 203.0.113.9:80',
   ],
   [
     'filterAllowedAddresses allows only the configured Service network',
     '10.0.0.2 203.0.113.9',
-    borders('203.0.113.0/24'),
+    buildAllowlist('203.0.113.0/24'),
     '203.0.113.9',
     '203.0.113.9:80',
   ],
   [
     "filterAllowedAddresses allows the cluster's node network for health checks only",
     '10.0.0.2 203.0.113.9 8.8.8.8',
-    borders('203.0.113.0/24', '10.0.0.0/24'),
+    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
     '203.0.113.9',
     '10.0.0.2:80 203.0.113.9:80',
   ],
   [
     'filterAllowedAddresses rejects a local Node address inside the remote node network',
     '10.0.0.1',
-    borders('203.0.113.0/24', '10.0.0.0/24'),
+    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
     '',
     '',
   ],
 ]
-for (const [name, address, rules, addresses, places] of CASES) {
+for (const [name, address, allowlist, addresses, places] of CASES) {
   test(name, () => {
-    const found = counted(address, rules)
-    assert.deepEqual([found.addresses, found.places], [addresses, places])
+    const found = filterAddresses(address, allowlist)
+    assert.deepEqual([found.addresses, found.probeAddresses], [addresses, places])
   })
 }
 
 test('filterAllowedAddresses allows an address in a local pool if the clusters share it', () => {
-  const { addresses, places, refused } = counted('192.0.2.7 192.0.2.8', borders(), '192.0.2.7')
-  assert.deepEqual([addresses, places], ['192.0.2.7', ''])
+  const { addresses, probeAddresses, violation } = filterAddresses('192.0.2.7 192.0.2.8', buildAllowlist(), '192.0.2.7')
+  assert.deepEqual([addresses, probeAddresses], ['192.0.2.7', ''])
   assert.match(
-    refused?.message ?? '',
+    violation?.message ?? '',
     /^cluster b names 192\.0\.2\.8, .* add it to fleet\.clusterNetworks\.b in the values/,
   )
 })
 
-for (const [address, what] of REFUSED.filter(([, network]) => !network.includes('our pool'))) {
-  test(`filterAllowedAddresses rejects ${address}, which is ${what}, even if it is the shared spec.address`, () => {
-    assert.equal(counted(address, borders(), address).addresses, '')
+for (const [address, description] of REJECTED.filter(([, network]) => !network.includes('our pool'))) {
+  test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
+    assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
   })
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Detects overlapping IPAddressPools in different clusters. */
-import { type KubeObject, refOf } from '../lib/object.ts'
-import type { Range } from '../lib/prefix.ts'
+import { type KubeObject, toObjectRef } from '../lib/object.ts'
+import type { IpRange } from '../lib/prefix.ts'
 import type { Problem } from '../lib/problem.ts'
-import { SHARED } from '../model/fleet.ts'
+import { SHARED_POOL_ANNOTATION } from '../model/fleet.ts'
 import { parsePool } from '../model/parse-pool.ts'
-import { Report } from '../model/report.ts'
-import { list, quote } from '../model/wording.ts'
+import { ProblemCollector } from '../model/report.ts'
+import { formatList, quote } from '../model/wording.ts'
 
 export type ClusterPools = Readonly<{
   /** Display name of the cluster: a path, a kubeconfig context, or a cluster name. */
@@ -15,9 +15,16 @@ export type ClusterPools = Readonly<{
   pools: readonly KubeObject[]
 }>
 /** A problem with an IPAddressPool of one cluster. `cluster` is an index into the input list. */
-export type FleetProblem = Readonly<{ cluster: number; problem: Problem }>
+export type ClusterPoolProblem = Readonly<{ cluster: number; problem: Problem }>
 
-type Entry = Readonly<{ cluster: number; pool: KubeObject; field: string; text: string; range: Range; shared: boolean }>
+type PoolRange = Readonly<{
+  cluster: number
+  pool: KubeObject
+  field: string
+  text: string
+  range: IpRange
+  shared: boolean
+}>
 
 /**
  * Returns the validation errors of individual pools, and a problem for each range that overlaps a range of an earlier
@@ -26,11 +33,11 @@ type Entry = Readonly<{ cluster: number; pool: KubeObject; field: string; text: 
  * It sweeps the ranges by first address and compares each with the furthest-reaching range of every other cluster.
  * Pools within one cluster do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
  */
-export function fleetProblems(clusters: readonly ClusterPools[]): readonly FleetProblem[] {
-  const read = clusters.map(({ pools }, cluster) => entriesOf(pools, cluster))
-  const overlaps = new Map<Entry, Entry[]>()
-  const furthest = new Map<string, Entry>()
-  for (const entry of read.flatMap(({ entries }) => entries).toSorted(byRange)) {
+export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly ClusterPoolProblem[] {
+  const parsed = clusters.map(({ pools }, cluster) => parsePoolRanges(pools, cluster))
+  const overlaps = new Map<PoolRange, PoolRange[]>()
+  const furthest = new Map<string, PoolRange>()
+  for (const entry of parsed.flatMap(({ entries }) => entries).toSorted(compareByRange)) {
     for (const other of furthest.values()) {
       if (!isConflict(entry, other)) continue
       const [earlier, later] = other.cluster < entry.cluster ? [other, entry] : [entry, other]
@@ -43,38 +50,42 @@ export function fleetProblems(clusters: readonly ClusterPools[]): readonly Fleet
     if (!known || known.range.last < entry.range.last) furthest.set(key, entry)
   }
   const found = [...overlaps].map(([entry, others]) => {
-    return { cluster: entry.cluster, problem: problemOf(entry, others, clusters) }
+    return { cluster: entry.cluster, problem: buildOverlapProblem(entry, others, clusters) }
   })
-  return [...read.flatMap(({ flaws }) => flaws), ...found]
+  return [...parsed.flatMap(({ errors }) => errors), ...found]
 }
 
-function entriesOf(pools: readonly KubeObject[], cluster: number) {
-  const report = new Report('')
-  const entries = pools.flatMap((object): Entry[] => {
-    const { pool, positions } = parsePool(object, new Map(), report.on(refOf(object)))
-    const shared = object.metadata.annotations[SHARED] === 'true'
+function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
+  const report = new ProblemCollector('')
+  const entries = pools.flatMap((object): PoolRange[] => {
+    const { pool, positions } = parsePool(object, new Map(), report.forObject(toObjectRef(object)))
+    const shared = object.metadata.annotations[SHARED_POOL_ANNOTATION] === 'true'
     return pool.blocks.map(({ text, range }, index) => {
       return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }
     })
   })
-  const errors = report.problems().filter(({ severity }) => severity === 'error')
-  return { entries, flaws: errors.map((problem) => ({ cluster, problem })) }
+  const errors = report.list().filter(({ severity }) => severity === 'error')
+  return { entries, errors: errors.map((problem) => ({ cluster, problem })) }
 }
 
-function isConflict(entry: Entry, earlier: Entry): boolean {
-  const isApart = earlier.range.family !== entry.range.family || earlier.range.last < entry.range.first
-  return !isApart && earlier.cluster !== entry.cluster && !(earlier.shared && entry.shared)
+function isConflict(entry: PoolRange, earlier: PoolRange): boolean {
+  const isDisjoint = earlier.range.family !== entry.range.family || earlier.range.last < entry.range.first
+  return !isDisjoint && earlier.cluster !== entry.cluster && !(earlier.shared && entry.shared)
 }
 
-function byRange({ range: a }: Entry, { range: b }: Entry): number {
+function compareByRange({ range: a }: PoolRange, { range: b }: PoolRange): number {
   if (a.family !== b.family) return a.family === 'ipv4' ? -1 : 1
   return a.first === b.first ? 0 : a.first < b.first ? -1 : 1
 }
 
-function problemOf({ pool, field, text }: Entry, others: readonly Entry[], clusters: readonly ClusterPools[]): Problem {
-  const named = others.map((other) => {
+function buildOverlapProblem(
+  { pool, field, text }: PoolRange,
+  others: readonly PoolRange[],
+  clusters: readonly ClusterPools[],
+): Problem {
+  const descriptions = others.map((other) => {
     return `${quote(other.text)} of pool ${other.pool.metadata.name} in ${clusters[other.cluster]?.name}`
   })
-  const message = `${quote(text)} overlaps ${list(named)}; give each cluster its own range, or if they share it on purpose, set the annotation ${SHARED}: "true" on all of these pools`
-  return { severity: 'error', object: refOf(pool), field, code: 'poolOverlapsCluster', message, transient: false }
+  const message = `${quote(text)} overlaps ${formatList(descriptions)}; give each cluster its own range, or if they share it on purpose, set the annotation ${SHARED_POOL_ANNOTATION}: "true" on all of these pools`
+  return { severity: 'error', object: toObjectRef(pool), field, code: 'poolOverlapsCluster', message, transient: false }
 }

@@ -10,7 +10,7 @@ const META = { name: 'demo-app', namespace: 'default', creationTimestamp: CREATE
 const parse = (spec: unknown) =>
   parseGlobalService({ apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata: META, spec })
 
-const SHORTEST: GlobalService = {
+const DEFAULTS: GlobalService = {
   namespace: 'default',
   name: 'demo-app',
   createdMs: Date.UTC(2026, 0, 2, 3, 4, 5),
@@ -24,10 +24,10 @@ const SHORTEST: GlobalService = {
   failbackMs: 0,
   isStrict: false,
 }
-const CHECK = { intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 }
+const CHECK = { intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
 const clusters = [{ name: 'a' }, { name: 'b' }]
 const healthCheck = { tcp: {} }
-const ordered = (failback: string) => ({ clusters, policy: 'failover', healthCheck, failback })
+const buildFailoverSpec = (failback: string) => ({ clusters, policy: 'failover', healthCheck, failback })
 const ORDERED: Partial<GlobalService> = {
   clusters: ['a', 'b'],
   policy: 'failover',
@@ -81,8 +81,8 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
         probe: { type: 'http', path: '/health?a=1', host: null, port: 80 },
         intervalMs: 90_000,
         timeoutMs: 500,
-        passes: 1,
-        fails: 100,
+        successThreshold: 1,
+        failureThreshold: 100,
       },
     },
   ],
@@ -91,39 +91,44 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
     { healthCheck: { tcp: { port: 5432 }, http: null } },
     { healthCheck: { ...CHECK, probe: { type: 'tcp', port: 5432 } } },
   ],
-  ['immediate failback', ordered('immediate'), ORDERED],
-  ['manual failback', ordered('manual'), { ...ORDERED, failbackMs: 'manual' }],
-  ['a failback delay', ordered('5m'), { ...ORDERED, failbackMs: 300_000 }],
+  ['immediate failback', buildFailoverSpec('immediate'), ORDERED],
+  ['manual failback', buildFailoverSpec('manual'), { ...ORDERED, failbackMs: 'manual' }],
+  ['a failback delay', buildFailoverSpec('5m'), { ...ORDERED, failbackMs: 300_000 }],
 ]
 for (const [name, spec, expected] of VALID) {
   test(`parseGlobalService accepts ${name}`, () =>
-    assert.deepEqual(parse(spec), { ok: true, service: { ...SHORTEST, ...expected } }))
+    assert.deepEqual(parse(spec), { ok: true, service: { ...DEFAULTS, ...expected } }))
 }
 
-const wrong = (found: string, expected: string) => `schema this is ${found}, expected ${expected}; correct it`
-const text = (found: string, expected: string) => wrong(`the text "${found}"`, expected)
+const formatSchemaError = (found: string, expected: string) =>
+  `schema this is ${found}, expected ${expected}; correct it`
+const formatStringError = (found: string, expected: string) => formatSchemaError(`the text "${found}"`, expected)
 const ADDRESS = 'one IPv4 or IPv6 address, without a prefix length'
 const NAME = 'a name of at most 63 letters and digits, with "-", "_" and "." between them'
 const PATH = 'a path that starts with "/" and has no spaces'
 const FAILBACK = 'immediate, manual, or a duration such as 5m'
-const http = (path: string) => ({ healthCheck: { http: { path } } })
-const tcp = (fields: object) => ({ healthCheck: { tcp: {}, ...fields } })
+const buildHttpSpec = (path: string) => ({ healthCheck: { http: { path } } })
+const buildTcpSpec = (fields: object) => ({ healthCheck: { tcp: {}, ...fields } })
 
 /** Invalid specs with the expected field, relative to `spec.`, and the expected code and message. */
 const INVALID: readonly (readonly [spec: unknown, field: string, problem: string])[] = [
-  [{ address: '203.0.113.0/24' }, 'address', text('203.0.113.0/24', ADDRESS)],
-  [{ address: '203.0.113.10,2001:db8::1' }, 'address', text('203.0.113.10,2001:db8::1', ADDRESS)],
-  [{ address: '' }, 'address', text('', ADDRESS)],
-  [{ address: 7 }, 'address', wrong('7', 'text')],
-  [{ policy: 'fastest' }, 'policy', text('fastest', 'all or failover or weighted')],
-  [{ hostnames: ['shop.example.com', 'shop'] }, 'hostnames[1]', text('shop', 'a name such as shop.example.com')],
-  [{ hostnames: [7] }, 'hostnames[0]', wrong('7', 'text')],
+  [{ address: '203.0.113.0/24' }, 'address', formatStringError('203.0.113.0/24', ADDRESS)],
+  [{ address: '203.0.113.10,2001:db8::1' }, 'address', formatStringError('203.0.113.10,2001:db8::1', ADDRESS)],
+  [{ address: '' }, 'address', formatStringError('', ADDRESS)],
+  [{ address: 7 }, 'address', formatSchemaError('7', 'text')],
+  [{ policy: 'fastest' }, 'policy', formatStringError('fastest', 'all or failover or weighted')],
+  [
+    { hostnames: ['shop.example.com', 'shop'] },
+    'hostnames[1]',
+    formatStringError('shop', 'a name such as shop.example.com'),
+  ],
+  [{ hostnames: [7] }, 'hostnames[0]', formatSchemaError('7', 'text')],
   [
     { hostnames: ['shop.example.com', 'Shop.example.com'] },
     'hostnames[1]',
     'duplicateEntry this name is the same as spec.hostnames[0]; remove one of the two',
   ],
-  [{ ttl: '0s' }, 'ttl', text('0s', 'a duration from 1s to 24h')],
+  [{ ttl: '0s' }, 'ttl', formatStringError('0s', 'a duration from 1s to 24h')],
   [
     { clusters: [{ name: 'a', weight: 1 }] },
     'clusters',
@@ -137,16 +142,16 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
   [
     { policy: 'weighted', clusters: [{ name: 'a', weight: 1001 }] },
     'clusters[0].weight',
-    wrong('1001', 'a whole number from 0 to 1000'),
+    formatSchemaError('1001', 'a whole number from 0 to 1000'),
   ],
   [
     { policy: 'failover' },
     'clusters',
     'missingClusters the policy failover needs the clusters in order of preference; list them here',
   ],
-  [{ clusters: [{}] }, 'clusters[0].name', text('', NAME)],
-  [{ clusters: [{ name: 'a,b' }] }, 'clusters[0].name', text('a,b', NAME)],
-  [{ clusters: [{ name: 'a'.repeat(64) }] }, 'clusters[0].name', text(`${'a'.repeat(60)}…`, NAME)],
+  [{ clusters: [{}] }, 'clusters[0].name', formatStringError('', NAME)],
+  [{ clusters: [{ name: 'a,b' }] }, 'clusters[0].name', formatStringError('a,b', NAME)],
+  [{ clusters: [{ name: 'a'.repeat(64) }] }, 'clusters[0].name', formatStringError(`${'a'.repeat(60)}…`, NAME)],
   [
     { clusters: [...clusters, { name: 'a' }] },
     'clusters[2]',
@@ -157,21 +162,21 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
     'healthCheck',
     'invalidHealthCheck neither http nor tcp is set; add one of the two, such as http: {path: /health}',
   ],
-  [tcp({ http: {} }), 'healthCheck', 'invalidHealthCheck http and tcp are both set; remove one of the two'],
-  [http('health'), 'healthCheck.http.path', text('health', PATH)],
+  [buildTcpSpec({ http: {} }), 'healthCheck', 'invalidHealthCheck http and tcp are both set; remove one of the two'],
+  [buildHttpSpec('health'), 'healthCheck.http.path', formatStringError('health', PATH)],
   ...['', 'shop.example.com:443', '*.example.com', 'https://shop', 'shop X'].map((host) => {
-    const problem = text(host, 'a name such as shop.example.com, without a port')
+    const problem = formatStringError(host, 'a name such as shop.example.com, without a port')
     return [{ healthCheck: { http: { host } } }, 'healthCheck.http.host', problem] as const
   }),
-  [http('/a b'), 'healthCheck.http.path', text('/a b', PATH)],
-  [tcp({ tcp: { port: 0 } }), 'healthCheck.tcp.port', wrong('0', 'a port from 1 to 65535')],
-  [tcp({ interval: '5' }), 'healthCheck.interval', text('5', 'a duration from 1s to 1h')],
-  [tcp({ interval: '999ms' }), 'healthCheck.interval', text('999ms', 'a duration from 1s to 1h')],
-  [tcp({ timeout: '61s' }), 'healthCheck.timeout', text('61s', 'a duration from 100ms to 1m')],
-  [tcp({ passes: 0 }), 'healthCheck.passes', wrong('0', 'a whole number from 1 to 100')],
-  [tcp({ fails: 1.5 }), 'healthCheck.fails', wrong('1.5', 'a whole number from 1 to 100')],
-  [ordered('soon'), 'failback', text('soon', FAILBACK)],
-  [ordered('-5m'), 'failback', text('-5m', FAILBACK)],
+  [buildHttpSpec('/a b'), 'healthCheck.http.path', formatStringError('/a b', PATH)],
+  [buildTcpSpec({ tcp: { port: 0 } }), 'healthCheck.tcp.port', formatSchemaError('0', 'a port from 1 to 65535')],
+  [buildTcpSpec({ interval: '5' }), 'healthCheck.interval', formatStringError('5', 'a duration from 1s to 1h')],
+  [buildTcpSpec({ interval: '999ms' }), 'healthCheck.interval', formatStringError('999ms', 'a duration from 1s to 1h')],
+  [buildTcpSpec({ timeout: '61s' }), 'healthCheck.timeout', formatStringError('61s', 'a duration from 100ms to 1m')],
+  [buildTcpSpec({ passes: 0 }), 'healthCheck.passes', formatSchemaError('0', 'a whole number from 1 to 100')],
+  [buildTcpSpec({ fails: 1.5 }), 'healthCheck.fails', formatSchemaError('1.5', 'a whole number from 1 to 100')],
+  [buildFailoverSpec('soon'), 'failback', formatStringError('soon', FAILBACK)],
+  [buildFailoverSpec('-5m'), 'failback', formatStringError('-5m', FAILBACK)],
   [
     { healthCheck, failback: 'manual' },
     'failback',

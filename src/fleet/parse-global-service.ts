@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { parseIp } from '../lib/ip.ts'
-import { type KubeObject, refOf } from '../lib/object.ts'
-import { describeLimit, findTruncated } from '../lib/object-limits.ts'
+import { type KubeObject, toObjectRef } from '../lib/object.ts'
+import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
 import { reportDuplicates } from '../model/duplicates.ts'
 import { parseDuration } from '../model/duration.ts'
-import { ObjectProblems, Section } from '../model/read.ts'
-import type { GlobalService, HealthCheck, HealthProbe } from './global-service.ts'
-import { isName } from './report.ts'
+import { FieldErrorCollector, FieldReader } from '../model/read.ts'
+import type { GlobalService, HealthCheckConfig, HealthProbeConfig } from './global-service.ts'
+import { isValidClusterName } from './report.ts'
 
 /**
  * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code
@@ -33,98 +33,99 @@ export type ParsedGlobalService =
  */
 export function parseGlobalService(object: KubeObject): ParsedGlobalService {
   const { namespace, name, creationTimestamp = '' } = object.metadata
-  const flaws = new ObjectProblems(refOf(object))
-  const truncated = findTruncated(object.metadata, 'spec', 'metadata.annotations')
-  if (truncated) flaws.error('objectTooLarge', truncated, `${describeLimit(truncated)}; make that field smaller`)
-  const spec = new Section(object.spec, 'spec', flaws)
-  const policy = spec.oneOf('policy', ['all', 'failover', 'weighted']) ?? 'all'
-  const members = spec.sections('clusters')
-  const clusters = readClusters(members, flaws)
+  const errors = new FieldErrorCollector(toObjectRef(object))
+  const truncated = findTruncatedField(object.metadata, 'spec', 'metadata.annotations')
+  if (truncated) errors.error('objectTooLarge', truncated, `${describeLimit(truncated)}; make that field smaller`)
+  const spec = new FieldReader(object.spec, 'spec', errors)
+  const policy = spec.getEnum('policy', ['all', 'failover', 'weighted']) ?? 'all'
+  const members = spec.getSections('clusters')
+  const clusters = readClusters(members, errors)
   const address = readAddress(spec)
   if (policy === 'failover' && clusters.length === 0) {
     const message = 'the policy failover needs the clusters in order of preference; list them here'
-    flaws.error('missingClusters', 'spec.clusters', message)
+    errors.error('missingClusters', 'spec.clusters', message)
   }
-  const isStrict = spec.boolean('strict') ?? false
+  const isStrict = spec.getBoolean('strict') ?? false
   if (isStrict && policy !== 'failover') {
-    flaws.error('invalidStrict', 'spec.strict', `strict only works with policy: failover; the policy is ${policy}`)
+    errors.error('invalidStrict', 'spec.strict', `strict only works with policy: failover; the policy is ${policy}`)
   }
   const service = {
     namespace,
     name,
     createdMs: Date.parse(creationTimestamp) || 0,
     address,
-    hostnames: readHostnames(spec, flaws),
+    hostnames: readHostnames(spec, errors),
     ttlSeconds: Math.round((readDuration(spec, 'ttl', { least: '1s', most: '24h' }) ?? 10_000) / 1000),
     clusters: clusters.length === 0 ? null : clusters,
     policy,
-    weights: readWeights(members, { policy, address }, flaws),
-    healthCheck: spec.has('healthCheck') ? readHealthCheck(spec.section('healthCheck'), flaws) : null,
-    failbackMs: readFailback(spec, policy, flaws),
+    weights: readWeights(members, { policy, address }, errors),
+    healthCheck: spec.has('healthCheck') ? readHealthCheck(spec.getSection('healthCheck'), errors) : null,
+    failbackMs: readFailback(spec, policy, errors),
     isStrict,
   }
-  return flaws.problems.length === 0 ? { ok: true, service } : { ok: false, problems: flaws.problems }
+  return errors.problems.length === 0 ? { ok: true, service } : { ok: false, problems: errors.problems }
 }
 
-function readAddress(spec: Section): GlobalService['address'] {
-  const text = spec.string('address')
+function readAddress(spec: FieldReader): GlobalService['address'] {
+  const text = spec.getString('address')
   if (text === undefined) return null
   const ip = parseIp(text)
-  if (!ip) spec.refuse('address', 'one IPv4 or IPv6 address, without a prefix length', text)
+  if (!ip) spec.reportInvalid('address', 'one IPv4 or IPv6 address, without a prefix length', text)
   return ip ?? null
 }
 
-function readClusters(members: readonly Section[], flaws: ObjectProblems): readonly string[] {
+function readClusters(members: readonly FieldReader[], errors: FieldErrorCollector): readonly string[] {
   const names = members.map((cluster) => {
-    const name = cluster.string('name') ?? ''
-    if (!isName(name))
-      cluster.refuse('name', 'a name of at most 63 letters and digits, with "-", "_" and "." between them', name)
+    const name = cluster.getString('name') ?? ''
+    if (!isValidClusterName(name))
+      cluster.reportInvalid('name', 'a name of at most 63 letters and digits, with "-", "_" and "." between them', name)
     return name
   })
-  reportDuplicates(names, 'spec.clusters', { reporter: flaws, what: 'this cluster' })
+  reportDuplicates(names, 'spec.clusters', { reporter: errors, what: 'this cluster' })
   return names
 }
 
 /** Matches an RFC 1123 hostname, optionally with a leading wildcard label (RFC 4592). */
-const HOSTNAME = /^(?=.{1,253}$)(?:\*\.)?(?:[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?\.)+[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?$/
+const HOSTNAME_PATTERN =
+  /^(?=.{1,253}$)(?:\*\.)?(?:[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?\.)+[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?$/
 
 /**
  * Maximum number of hostnames per GlobalService. It is limited because all GlobalServices of a zone share one DNS
  * server.
  */
-const MOST_HOSTNAMES = 100
+const MAX_HOSTNAMES = 100
 
-function readHostnames(spec: Section, flaws: ObjectProblems): readonly string[] {
-  const names = spec.strings('hostnames').map((text) => text.toLowerCase())
-  if (names.length > MOST_HOSTNAMES) {
-    const message = `these are ${names.length} names, and a GlobalService has ${MOST_HOSTNAMES} at most; remove some`
-    flaws.error('schema', 'spec.hostnames', message)
+function readHostnames(spec: FieldReader, errors: FieldErrorCollector): readonly string[] {
+  const names = spec.getStrings('hostnames').map((text) => text.toLowerCase())
+  if (names.length > MAX_HOSTNAMES) {
+    const message = `these are ${names.length} names, and a GlobalService has ${MAX_HOSTNAMES} at most; remove some`
+    errors.error('schema', 'spec.hostnames', message)
   }
   for (const [index, name] of names.entries()) {
-    if (!HOSTNAME.test(name)) flaws.add(`spec.hostnames[${index}]`, 'a name such as shop.example.com', name)
+    if (!HOSTNAME_PATTERN.test(name)) errors.add(`spec.hostnames[${index}]`, 'a name such as shop.example.com', name)
   }
-  reportDuplicates(names, 'spec.hostnames', { reporter: flaws, what: 'this name' })
+  reportDuplicates(names, 'spec.hostnames', { reporter: errors, what: 'this name' })
   return names
 }
 
-const MOST_WEIGHT = 1000
+const MAX_WEIGHT = 1000
 
 function readWeights(
-  members: readonly Section[],
+  members: readonly FieldReader[],
   { policy, address }: Pick<GlobalService, 'policy' | 'address'>,
-  flaws: ObjectProblems,
+  errors: FieldErrorCollector,
 ): GlobalService['weights'] {
   const weights = new Map<string, number>()
   for (const cluster of members) {
-    const weight = cluster.integer('weight', { least: 0, most: MOST_WEIGHT })
-    if (weight !== undefined) weights.set(cluster.string('name') ?? '', weight)
+    const weight = cluster.getInteger('weight', { min: 0, max: MAX_WEIGHT })
+    if (weight !== undefined) weights.set(cluster.getString('name') ?? '', weight)
   }
-  const wrong = (field: string, message: string) => flaws.error('invalidWeight', field, message)
+  const reportInvalid = (field: string, message: string) => errors.error('invalidWeight', field, message)
   if (policy !== 'weighted' && weights.size > 0) {
-    wrong('spec.clusters', `a weight only counts with policy: weighted; the policy is ${policy}`)
+    reportInvalid('spec.clusters', `a weight only counts with policy: weighted; the policy is ${policy}`)
   }
   if (policy === 'weighted' && address) {
-    wrong(
+    reportInvalid(
       'spec.address',
       'routers cannot share one address by weight; remove it, so that each cluster has its own, and set hostnames',
     )
@@ -132,65 +133,66 @@ function readWeights(
   return weights
 }
 
-const TIMES = { least: 1, most: 100 }
+const THRESHOLD_RANGE = { min: 1, max: 100 }
 
-function readHealthCheck(section: Section, flaws: ObjectProblems): HealthCheck {
+function readHealthCheck(section: FieldReader, errors: FieldErrorCollector): HealthCheckConfig {
   const [http, tcp] = [section.has('http'), section.has('tcp')]
   if (http === tcp) {
     const message = http
       ? 'http and tcp are both set; remove one of the two'
       : 'neither http nor tcp is set; add one of the two, such as http: {path: /health}'
-    flaws.error('invalidHealthCheck', 'spec.healthCheck', message)
+    errors.error('invalidHealthCheck', 'spec.healthCheck', message)
   }
   return {
     probe: http
-      ? readHttp(section.section('http'))
-      : { type: 'tcp', port: section.section('tcp').port('port') ?? null },
+      ? readHttp(section.getSection('http'))
+      : { type: 'tcp', port: section.getSection('tcp').getPort('port') ?? null },
     intervalMs: readDuration(section, 'interval', { least: '1s', most: '1h' }) ?? 5000,
     timeoutMs: readDuration(section, 'timeout', { least: '100ms', most: '1m' }) ?? 1000,
-    passes: section.integer('passes', TIMES) ?? 2,
-    fails: section.integer('fails', TIMES) ?? 3,
+    successThreshold: section.getInteger('passes', THRESHOLD_RANGE) ?? 2,
+    failureThreshold: section.getInteger('fails', THRESHOLD_RANGE) ?? 3,
   }
 }
 
-const HOST = /^[a-zA-Z\d][-.a-zA-Z\d]{0,252}$/
+const HOST_PATTERN = /^[a-zA-Z\d][-.a-zA-Z\d]{0,252}$/
 
-function readHttp(http: Section): HealthProbe {
-  const path = http.string('path') ?? '/'
-  if (!/^\/[!-~]*$/.test(path)) http.refuse('path', 'a path that starts with "/" and has no spaces', path)
-  const host = http.string('host') ?? null
-  if (host !== null && !HOST.test(host)) http.refuse('host', 'a name such as shop.example.com, without a port', host)
-  const type = http.oneOf('scheme', ['HTTP', 'HTTPS']) === 'HTTPS' ? 'https' : 'http'
-  return { type, path, host, port: http.port('port') ?? null }
+function readHttp(http: FieldReader): HealthProbeConfig {
+  const path = http.getString('path') ?? '/'
+  if (!/^\/[!-~]*$/.test(path)) http.reportInvalid('path', 'a path that starts with "/" and has no spaces', path)
+  const host = http.getString('host') ?? null
+  if (host !== null && !HOST_PATTERN.test(host))
+    http.reportInvalid('host', 'a name such as shop.example.com, without a port', host)
+  const type = http.getEnum('scheme', ['HTTP', 'HTTPS']) === 'HTTPS' ? 'https' : 'http'
+  return { type, path, host, port: http.getPort('port') ?? null }
 }
 
-type Durations = Readonly<{ least: string; most: string }>
+type DurationRange = Readonly<{ least: string; most: string }>
 
 /**
  * Returns a duration field in milliseconds, or undefined if it is unset or invalid. Reports an error for an invalid or
  * out-of-range value.
  */
-function readDuration(section: Section, key: string, { least, most }: Durations): number | undefined {
-  const text = section.string(key)
+function readDuration(section: FieldReader, key: string, { least, most }: DurationRange): number | undefined {
+  const text = section.getString(key)
   const ms = parseDuration(text ?? '') ?? NaN
   const isInRange = ms >= (parseDuration(least) ?? 0) && ms <= (parseDuration(most) ?? 0)
-  if (text !== undefined && !isInRange) section.refuse(key, `a duration from ${least} to ${most}`, text)
+  if (text !== undefined && !isInRange) section.reportInvalid(key, `a duration from ${least} to ${most}`, text)
   return isInRange ? ms : undefined
 }
 
 function readFailback(
-  spec: Section,
+  spec: FieldReader,
   policy: GlobalService['policy'],
-  flaws: ObjectProblems,
+  errors: FieldErrorCollector,
 ): GlobalService['failbackMs'] {
-  const text = spec.string('failback') ?? 'immediate'
+  const text = spec.getString('failback') ?? 'immediate'
   if (text === 'immediate') return 0
   const ms = text === 'manual' ? text : (parseDuration(text) ?? 0)
-  if (ms !== 'manual' && ms <= 0) spec.refuse('failback', 'immediate, manual, or a duration such as 5m', text)
-  const lacking = policy === 'failover' ? (spec.has('healthCheck') ? null : 'a healthCheck') : 'the policy failover'
-  if (lacking !== null) {
-    const message = `only immediate works without ${lacking}; add that, or remove failback`
-    flaws.error('invalidFailback', 'spec.failback', message)
+  if (ms !== 'manual' && ms <= 0) spec.reportInvalid('failback', 'immediate, manual, or a duration such as 5m', text)
+  const missing = policy === 'failover' ? (spec.has('healthCheck') ? null : 'a healthCheck') : 'the policy failover'
+  if (missing !== null) {
+    const message = `only immediate works without ${missing}; add that, or remove failback`
+    errors.error('invalidFailback', 'spec.failback', message)
   }
   return ms
 }

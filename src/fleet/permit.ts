@@ -11,24 +11,24 @@
  */
 import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
-import { SURE_MS } from './quorum.ts'
+import { RENEW_DEADLINE_MS } from './quorum.ts'
 
-export const PERMIT_PORT = 7948
-export const NONCE_BYTES = 16
-const QUESTION_BYTES = NONCE_BYTES + 128
-const SIGNATURE_AT = NONCE_BYTES + 4
-const ANSWER_BYTES = SIGNATURE_AT + 64
+export const ANNOUNCE_PERMIT_PORT = 7948
+export const PERMIT_NONCE_BYTES = 16
+const REQUEST_BYTES = PERMIT_NONCE_BYTES + 128
+const SIGNATURE_OFFSET = PERMIT_NONCE_BYTES + 4
+const RESPONSE_BYTES = SIGNATURE_OFFSET + 64
 
 /** Address and public key of the fleet controller replica that issues announce permits. */
-export type Issuer = Readonly<{ ip: Ip; key: KeyObject }>
+export type PermitIssuer = Readonly<{ ip: Ip; key: KeyObject }>
 
 /** Formats the address and public key of a permit issuer, such as `10.244.1.7 mL9…`. */
-export function issuerText({ ip, key }: Issuer): string {
+export function formatPermitIssuer({ ip, key }: PermitIssuer): string {
   return `${formatIp(ip)} ${key.export({ format: 'jwk' }).x}`
 }
 
 /** Parses the address and Ed25519 public key of a permit issuer. Returns null if the text is malformed. */
-export function parseIssuer(text: string): Issuer | null {
+export function parsePermitIssuer(text: string): PermitIssuer | null {
   const [, address = '', x] = /^(\S{2,45}) ([\w-]{43})$/.exec(text) ?? []
   const ip = parseIp(address)
   return ip && x ? { ip, key: createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } }) } : null
@@ -38,33 +38,33 @@ export function parseIssuer(text: string): Issuer | null {
  * Encodes a speaker's request for a permit to announce the Service `namespace/name`. `nonce` must be PERMIT_NONCE_BYTES
  * of cryptographically secure random data.
  */
-export function permitQuestion(service: string, nonce: Buffer): Buffer {
-  return Buffer.concat([nonce, Buffer.from(service)], QUESTION_BYTES)
+export function encodePermitRequest(service: string, nonce: Buffer): Buffer {
+  return Buffer.concat([nonce, Buffer.from(service)], REQUEST_BYTES)
 }
 
 /** Returns the `namespace/name` of the Service in a permit request, or null if the packet has the wrong length. */
-export function serviceAskedFor(question: Buffer): string | null {
-  return question.length === QUESTION_BYTES ? question.toString('latin1', NONCE_BYTES).replaceAll('\0', '') : null
+export function decodePermitRequest(request: Buffer): string | null {
+  return request.length === REQUEST_BYTES ? request.toString('latin1', PERMIT_NONCE_BYTES).replaceAll('\0', '') : null
 }
 
 /**
  * Encodes and signs the response to a permit request. `remainingMs` is how much longer the local cluster may serve; 0
  * or less denies the permit.
  */
-export function permitAnswer(question: Buffer, leftMs: number, privateKey: KeyObject): Buffer {
-  const left = Buffer.alloc(SIGNATURE_AT - NONCE_BYTES)
-  left.writeUInt32BE(Math.max(0, Math.floor(leftMs)))
-  const signature = sign(null, Buffer.concat([question, left]), privateKey)
-  return Buffer.concat([question.subarray(0, NONCE_BYTES), left, signature])
+export function encodePermitResponse(request: Buffer, remainingMs: number, privateKey: KeyObject): Buffer {
+  const remaining = Buffer.alloc(SIGNATURE_OFFSET - PERMIT_NONCE_BYTES)
+  remaining.writeUInt32BE(Math.max(0, Math.floor(remainingMs)))
+  const signature = sign(null, Buffer.concat([request, remaining]), privateKey)
+  return Buffer.concat([request.subarray(0, PERMIT_NONCE_BYTES), remaining, signature])
 }
 
 /**
  * Verifies the signature of a permit response. Returns for how many ms after sending the request the Service may be
  * announced, or null if the issuer did not sign this response to this request.
  */
-export function permittedMs(question: Buffer, answer: Buffer, publicKey: KeyObject): number | null {
-  if (answer.length !== ANSWER_BYTES) return null
-  const left = answer.subarray(NONCE_BYTES, SIGNATURE_AT)
-  const isSigned = verify(null, Buffer.concat([question, left]), publicKey, answer.subarray(SIGNATURE_AT))
-  return isSigned ? Math.min(left.readUInt32BE(), SURE_MS) : null
+export function verifyPermitResponse(request: Buffer, response: Buffer, publicKey: KeyObject): number | null {
+  if (response.length !== RESPONSE_BYTES) return null
+  const remaining = response.subarray(PERMIT_NONCE_BYTES, SIGNATURE_OFFSET)
+  const isSigned = verify(null, Buffer.concat([request, remaining]), publicKey, response.subarray(SIGNATURE_OFFSET))
+  return isSigned ? Math.min(remaining.readUInt32BE(), RENEW_DEADLINE_MS) : null
 }

@@ -3,11 +3,24 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
 import type { GlobalService } from './global-service.ts'
-import { type OtherMember, type OwnMember, otherProblem, ownProblem, sharedProblem, worstOf } from './problems.ts'
+import {
+  checkDuplicateMemberAddress,
+  checkLocalMember,
+  checkRemoteMember,
+  findWorstClusterProblem,
+  type LocalMember,
+  type RemoteMember,
+} from './problems.ts'
 
-const [ADDRESS, ELSEWHERE] = [parseIp('203.0.113.10'), parseIp('192.0.2.1')]
-assert.ok(ADDRESS && ELSEWHERE)
-const CHECK = { probe: { type: 'tcp', port: null }, intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 } as const
+const [ADDRESS, OTHER_ADDRESS] = [parseIp('203.0.113.10'), parseIp('192.0.2.1')]
+assert.ok(ADDRESS && OTHER_ADDRESS)
+const CHECK = {
+  probe: { type: 'tcp', port: null },
+  intervalMs: 5000,
+  timeoutMs: 1000,
+  successThreshold: 2,
+  failureThreshold: 3,
+} as const
 const AT_8080 = { ...CHECK, probe: { type: 'tcp', port: 8080 } } as const
 const SERVICE: GlobalService = {
   namespace: 'default',
@@ -23,14 +36,27 @@ const SERVICE: GlobalService = {
   failbackMs: 0,
   isStrict: false,
 }
-const FINE: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [], ports: [80] }
-const REFUSED = { code: 'addressInNoPool', message: 'no pool holds 203.0.113.10' }
+const HEALTHY: LocalMember = {
+  type: 'LoadBalancer',
+  ips: [ADDRESS],
+  allocationError: null,
+  notAnnouncedReason: null,
+  probeAt: [],
+  ports: [80],
+}
+const ALLOCATION_ERROR = { code: 'addressInNoPool', message: 'no pool holds 203.0.113.10' }
 
 /**
  * Each case has a name, GlobalService fields, Service fields (null if it is missing), and the expected code and
  * message.
  */
-const OWN: readonly (readonly [string, Partial<GlobalService>, Partial<OwnMember> | null, string, RegExp?])[] = [
+const LOCAL_CASES: readonly (readonly [
+  string,
+  Partial<GlobalService>,
+  Partial<LocalMember> | null,
+  string,
+  RegExp?,
+])[] = [
   ['the Service has the address', {}, {}, ''],
   ['the Service is missing', {}, null, 'memberMissing', /no Service default\/demo; create it/],
   [
@@ -43,19 +69,25 @@ const OWN: readonly (readonly [string, Partial<GlobalService>, Partial<OwnMember
   [
     'the Service has a different address',
     {},
-    { ips: [ELSEWHERE] },
+    { ips: [OTHER_ADDRESS] },
     'memberWithoutAddress',
     /does not have the address 203\.0\.113\.10 yet/,
   ],
-  ['no pool contains the address', {}, { ips: [], refusal: REFUSED }, 'addressInNoPool', /: no pool holds/],
+  [
+    'no pool contains the address',
+    {},
+    { ips: [], allocationError: ALLOCATION_ERROR },
+    'addressInNoPool',
+    /: no pool holds/,
+  ],
   [
     'allocation fails for another reason',
     {},
-    { ips: [], refusal: { ...REFUSED, code: 'addressInUse' } },
+    { ips: [], allocationError: { ...ALLOCATION_ERROR, code: 'addressInUse' } },
     'memberWithoutAddress',
     /: no pool/,
   ],
-  ['the Service has any address and spec.address is unset', { address: null }, { ips: [ELSEWHERE] }, ''],
+  ['the Service has any address and spec.address is unset', { address: null }, { ips: [OTHER_ADDRESS] }, ''],
   [
     'the Service has no address and spec.address is unset',
     { address: null },
@@ -85,33 +117,42 @@ const OWN: readonly (readonly [string, Partial<GlobalService>, Partial<OwnMember
     'noProbeTarget',
     /no node port/,
   ],
-  ['no node announces the Service', {}, { silence: 'no session is up' }, 'memberNotAnnounced', /: no session is up/],
+  [
+    'no node announces the Service',
+    {},
+    { notAnnouncedReason: 'no session is up' },
+    'memberNotAnnounced',
+    /: no session is up/,
+  ],
   ['there is a probe address', { healthCheck: CHECK }, { probeAt: ['10.0.0.1:30080'] }, ''],
 ]
-for (const [name, service, member, code, words = /^$/] of OWN) {
+for (const [name, service, member, code, pattern = /^$/] of LOCAL_CASES) {
   test(`checkLocalMember reports ${code || 'no problem'} when ${name}`, () => {
-    const problem = ownProblem({ ...SERVICE, ...service }, { member: member && { ...FINE, ...member }, endpoints: 1 })
+    const problem = checkLocalMember(
+      { ...SERVICE, ...service },
+      { member: member && { ...HEALTHY, ...member }, endpoints: 1 },
+    )
     assert.equal(problem?.code ?? '', code)
-    assert.match(problem?.message ?? '', words)
+    assert.match(problem?.message ?? '', pattern)
   })
 }
 
 test('checkLocalMember reports no announcement or probe problem for a Service without endpoints', () => {
-  const member = { ...FINE, silence: 'no endpoints' }
-  assert.equal(ownProblem({ ...SERVICE, healthCheck: CHECK }, { member, endpoints: 0 }), null)
+  const member = { ...HEALTHY, notAnnouncedReason: 'no endpoints' }
+  assert.equal(checkLocalMember({ ...SERVICE, healthCheck: CHECK }, { member, endpoints: 0 }), null)
 })
 
-const READABLE: OtherMember = { access: null, own: null, differences: [], clockMs: 0 }
+const READABLE: RemoteMember = { accessProblem: null, reportedProblem: null, differences: [], clockSkewMs: 0 }
 const ACCESS = { code: 'clusterUnreachable', message: 'cluster b cannot be reached: timeout' } as const
-const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?])[] = [
+const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, RegExp?])[] = [
   ['the specs are equal', {}, ''],
   [
     'the specs differ and the cluster reports slow withdrawal',
-    { own: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
+    { reportedProblem: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
     'specsDiffer',
     /spec\.clusters/,
   ],
-  ['the cluster is unreachable', { access: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
+  ['the cluster is unreachable', { accessProblem: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
   [
     'the cluster does not have the GlobalService',
     { differences: null },
@@ -126,31 +167,31 @@ const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?]
   ],
   [
     'the specs differ and the cluster reports a more severe problem',
-    { own: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
+    { reportedProblem: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
     'memberMissing',
     /none/,
   ],
   [
     'its message is quoted unchanged',
-    { own: { code: 'noQuorum', message: 'this cluster cannot serve, and this cluster has none' } },
+    { reportedProblem: { code: 'noQuorum', message: 'this cluster cannot serve, and this cluster has none' } },
     'noQuorum',
     /^cluster b reports: this cluster cannot serve, and this cluster has none$/,
   ],
   [
     'the remote message does not mention its cluster',
-    { own: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' } },
+    { reportedProblem: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' } },
     'memberWithoutAddress',
     /^cluster b reports: Service default/,
   ],
-  ['the remote clock is one hour ahead', { clockMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
-  ['the remote clock is one hour behind', { clockMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
-  ['the remote clock is one minute ahead', { clockMs: 60_000 }, ''],
+  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
+  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
+  ['the remote clock is one minute ahead', { clockSkewMs: 60_000 }, ''],
 ]
-for (const [name, other, code, words = /^$/] of OTHERS) {
+for (const [name, other, code, pattern = /^$/] of REMOTE_CASES) {
   test(`checkRemoteMember reports ${code || 'no problem'} when ${name}`, () => {
-    const problem = otherProblem('b', { ...READABLE, ...other })
+    const problem = checkRemoteMember('b', { ...READABLE, ...other })
     assert.equal(problem?.code ?? '', code)
-    assert.match(problem?.message ?? '', words)
+    assert.match(problem?.message ?? '', pattern)
   })
 }
 
@@ -158,14 +199,17 @@ test('findWorstClusterProblem returns the cluster with the most severe problem',
   const problems = (['clocksDiffer', 'clusterUnreachable', 'specsDiffer'] as const).map((code, index) => {
     return [`c${index}`, { code, message: '' }] as const
   })
-  assert.equal(worstOf(new Map(problems))?.[0], 'c1')
-  assert.equal(worstOf(new Map()), null)
+  assert.equal(findWorstClusterProblem(new Map(problems))?.[0], 'c1')
+  assert.equal(findWorstClusterProblem(new Map()), null)
 })
 
 test('checkDuplicateMemberAddress reports two clusters with the same address only if spec.address is unset', () => {
-  const addresses = (...ips: readonly (typeof ADDRESS)[]) => new Map(ips.map((ip, index) => [`${index}`, [ip]]))
-  const own = { address: null }
-  assert.equal(sharedProblem('0', own, addresses(ADDRESS, ELSEWHERE)), null)
-  assert.equal(sharedProblem('0', SERVICE, addresses(ADDRESS, ADDRESS)), null)
-  assert.match(sharedProblem('0', own, addresses(ADDRESS, ADDRESS))?.message ?? '', /^cluster 1 has the address 203/)
+  const buildAddresses = (...ips: readonly (typeof ADDRESS)[]) => new Map(ips.map((ip, index) => [`${index}`, [ip]]))
+  const separate = { address: null }
+  assert.equal(checkDuplicateMemberAddress('0', separate, buildAddresses(ADDRESS, OTHER_ADDRESS)), null)
+  assert.equal(checkDuplicateMemberAddress('0', SERVICE, buildAddresses(ADDRESS, ADDRESS)), null)
+  assert.match(
+    checkDuplicateMemberAddress('0', separate, buildAddresses(ADDRESS, ADDRESS))?.message ?? '',
+    /^cluster 1 has the address 203/,
+  )
 })

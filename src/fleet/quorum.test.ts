@@ -1,26 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { afterAnswer, LEASE_MS, leasesToWrite, SURE_MS, sureUntilMs, type Vote, type Wish } from './quorum.ts'
+import {
+  computeQuorumDeadlineMs,
+  LEASE_DURATION_MS,
+  type LeaseIntent,
+  type ObservedLease,
+  RENEW_DEADLINE_MS,
+  recordLeaseRead,
+  selectLeasesToWrite,
+} from './quorum.ts'
 
 const NOW_MS = 100_000
-const OURS = 'a,b,w'
+const LOCAL_SERVERS = 'a,b,w'
 
 /**
  * Parses Leases in shorthand: `b` is held by b, `b!` has expired, `b?` uses other API servers, `_` has no holder, and
  * `-` is missing.
  */
-function votesOf(text: string): Vote[] {
+function parseLeases(text: string): ObservedLease[] {
   return text.split(' ').map((word, index) => {
     const holder = word.replace(/[-_!?]/g, '')
-    const atMs = word.includes('!') ? NOW_MS - LEASE_MS : NOW_MS - LEASE_MS + 1
+    const atMs = word.includes('!') ? NOW_MS - LEASE_DURATION_MS : NOW_MS - LEASE_DURATION_MS + 1
     const id = word === '-' ? '' : String(index)
-    const apiServers = word.includes('?') ? 'a,b,x' : OURS
-    return { holder, uid: id, version: id, apiServers, notBeforeMs: atMs, notAfterMs: atMs, askedMs: NOW_MS }
+    const apiServers = word.includes('?') ? 'a,b,x' : LOCAL_SERVERS
+    return { holder, uid: id, version: id, apiServers, notBeforeMs: atMs, notAfterMs: atMs, requestedMs: NOW_MS }
   })
 }
 
-const WRITES: readonly [name: string, wish: Wish, found: string, written: readonly number[]][] = [
+const WRITES: readonly [name: string, wish: LeaseIntent, found: string, written: readonly number[]][] = [
   ['creates missing Leases', 'take', '- - -', [0, 1, 2]],
   ['does not acquire newly created Leases', 'take', '_ _ _', []],
   ['acquires Leases without a holder once they have expired', 'take', '_! _!', [0, 1]],
@@ -40,38 +48,44 @@ const WRITES: readonly [name: string, wish: Wish, found: string, written: readon
   ['does not acquire expired Leases whose holder uses other API servers', 'take', 'a!? a!?', []],
   ['lets the holder change its set of API servers', 'keep', 'b? b? _!', [0, 1, 2]],
 ]
-for (const [name, wish, found, written] of WRITES) {
+for (const [name, intent, found, written] of WRITES) {
   test(`selectLeasesToWrite ${name}`, () => {
-    const votes = votesOf(found)
-    const due = leasesToWrite({ members: ['a', 'b', 'c'], votes, nowMs: NOW_MS }, { self: 'b', wish, apiServers: OURS })
+    const leases = parseLeases(found)
+    const due = selectLeasesToWrite(
+      { members: ['a', 'b', 'c'], leases, nowMs: NOW_MS },
+      { self: 'b', intent, apiServers: LOCAL_SERVERS },
+    )
     assert.deepEqual(
-      due.map((vote) => votes.indexOf(vote)),
+      due.map((observed) => leases.indexOf(observed)),
       written,
     )
   })
 }
 
-const lease = (version: string, uid = 'one') => ({ holder: 'a', uid, version, apiServers: OURS })
-const renewed = (uid: string, atMs: number) => {
-  const read = afterAnswer(undefined, lease('1', uid), { sentMs: atMs, answeredMs: atMs + 100 })
-  return afterAnswer(read, lease('2', uid), { sentMs: atMs + 100, answeredMs: atMs + 900 })
+const buildLease = (version: string, uid = 'one') => ({ holder: 'a', uid, version, apiServers: LOCAL_SERVERS })
+const observeRenewal = (uid: string, atMs: number) => {
+  const read = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: atMs, receivedMs: atMs + 100 })
+  return recordLeaseRead(read, buildLease('2', uid), { sentMs: atMs + 100, receivedMs: atMs + 900 })
 }
 
 test('computeQuorumDeadlineMs starts at the read that preceded the second most recent renewal', () => {
-  const votes = [renewed('one', 5000), renewed('two', 1000), renewed('three', 3000)]
-  assert.equal(sureUntilMs('a', votes), 3000 + SURE_MS)
-  assert.equal(sureUntilMs('b', votes), Number.NEGATIVE_INFINITY)
+  const leases = [observeRenewal('one', 5000), observeRenewal('two', 1000), observeRenewal('three', 3000)]
+  assert.equal(computeQuorumDeadlineMs('a', leases), 3000 + RENEW_DEADLINE_MS)
+  assert.equal(computeQuorumDeadlineMs('b', leases), Number.NEGATIVE_INFINITY)
 })
 
 test('computeQuorumDeadlineMs counts an API server that is configured under two names once', () => {
-  assert.equal(sureUntilMs('a', [renewed('one', 0), renewed('one', 0)]), Number.NEGATIVE_INFINITY)
+  assert.equal(
+    computeQuorumDeadlineMs('a', [observeRenewal('one', 0), observeRenewal('one', 0)]),
+    Number.NEGATIVE_INFINITY,
+  )
 })
 
 test('computeQuorumDeadlineMs does not rely on Leases of unknown age found at startup, however often they are read', () => {
   const found = ['one', 'two'].map((uid) => {
-    const first = afterAnswer(undefined, lease('1', uid), { sentMs: 0, answeredMs: 10 })
-    return afterAnswer(first, lease('1', uid), { sentMs: 2000, answeredMs: 2010 })
+    const first = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: 0, receivedMs: 10 })
+    return recordLeaseRead(first, buildLease('1', uid), { sentMs: 2000, receivedMs: 2010 })
   })
-  assert.equal(sureUntilMs('a', found), Number.NEGATIVE_INFINITY)
+  assert.equal(computeQuorumDeadlineMs('a', found), Number.NEGATIVE_INFINITY)
   assert.equal(found[0]?.notAfterMs, 10)
 })

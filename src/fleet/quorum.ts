@@ -11,18 +11,18 @@
  * keeps running during suspend. The timestamps in a Lease are informational only.
  */
 
-export const API_SERVERS = 3
-export const MAJORITY = 2
+export const LEASE_SERVER_COUNT = 3
+export const LEASE_QUORUM_SIZE = 2
 /** Time after a renewal for which other clusters must wait before they acquire a Lease, in ms. */
-export const LEASE_MS = 15_000
+export const LEASE_DURATION_MS = 15_000
 /**
  * Time for which the holder relies on a renewal, in ms. The rest of LEASE_DURATION_MS is left for speakers and routers
  * to withdraw the routes.
  */
-export const SURE_MS = 10_000
+export const RENEW_DEADLINE_MS = 10_000
 
 /** A strict GlobalService's Lease as stored in one API server. All fields are '' if the Lease does not exist. */
-export type StrictLease = Readonly<{
+export type QuorumLease = Readonly<{
   /** Name of the cluster that holds the Lease. */
   holder: string
   uid: string
@@ -32,52 +32,66 @@ export type StrictLease = Readonly<{
 }>
 
 /** A Lease together with the bounds on the local time at which this version was written. */
-export type Vote = StrictLease &
+export type ObservedLease = QuorumLease &
   Readonly<{
     notBeforeMs: number
     notAfterMs: number
     /** Time at which the last request that returned this version was sent. */
-    askedMs: number
+    requestedMs: number
   }>
 
 /**
  * What the local cluster should do with the Leases: acquire them (`take`), renew them only if it already holds them
  * (`keep`), or let them expire for another cluster (`leave`).
  */
-export type Wish = 'take' | 'keep' | 'leave'
+export type LeaseIntent = 'take' | 'keep' | 'leave'
 
 /** Times at which a request was sent and its response was received, in ms. */
-export type RoundTrip = Readonly<{ sentMs: number; answeredMs: number }>
+export type RequestTiming = Readonly<{ sentMs: number; receivedMs: number }>
 
 /**
  * Returns the observed Lease after a read. A new version must have been written after the last request that returned
  * the old one. The first version observed may have any age.
  */
-export function afterAnswer(before: Vote | undefined, lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
-  if (before?.version === lease.version && before.uid === lease.uid) return { ...before, askedMs: sentMs }
-  return { ...lease, notBeforeMs: before?.askedMs ?? Number.NEGATIVE_INFINITY, notAfterMs: answeredMs, askedMs: sentMs }
+export function recordLeaseRead(
+  previous: ObservedLease | undefined,
+  lease: QuorumLease,
+  { sentMs, receivedMs }: RequestTiming,
+): ObservedLease {
+  if (previous?.version === lease.version && previous.uid === lease.uid) return { ...previous, requestedMs: sentMs }
+  return {
+    ...lease,
+    notBeforeMs: previous?.requestedMs ?? Number.NEGATIVE_INFINITY,
+    notAfterMs: receivedMs,
+    requestedMs: sentMs,
+  }
 }
 
 /** Returns the observed Lease after a successful local write. The new version is no older than the request. */
-export function recordWrite(lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
-  return { ...lease, notBeforeMs: sentMs, notAfterMs: answeredMs, askedMs: sentMs }
+export function recordLeaseWrite(lease: QuorumLease, { sentMs, receivedMs }: RequestTiming): ObservedLease {
+  return { ...lease, notBeforeMs: sentMs, notAfterMs: receivedMs, requestedMs: sentMs }
 }
 
 /**
  * Returns the time in ms until which a cluster is guaranteed to hold two Leases. A time in the past means that it has
  * no quorum.
  */
-export function sureUntilMs(cluster: string, votes: readonly Vote[]): number {
+export function computeQuorumDeadlineMs(cluster: string, leases: readonly ObservedLease[]): number {
   // Leases are deduplicated by UID, because two Secrets may point to the same API server.
-  const own = new Map(votes.filter(({ holder }) => holder === cluster).map((vote) => [vote.uid, vote.notBeforeMs]))
-  return ([...own.values()].toSorted((a, b) => b - a)[MAJORITY - 1] ?? Number.NEGATIVE_INFINITY) + SURE_MS
+  const held = new Map(
+    leases.filter(({ holder }) => holder === cluster).map((observed) => [observed.uid, observed.notBeforeMs]),
+  )
+  return (
+    ([...held.values()].toSorted((a, b) => b - a)[LEASE_QUORUM_SIZE - 1] ?? Number.NEGATIVE_INFINITY) +
+    RENEW_DEADLINE_MS
+  )
 }
 
-export type Poll = Readonly<{
+export type QuorumInput = Readonly<{
   /** Member clusters, in order of preference. */
   members: readonly string[]
   /** Leases from the API servers that responded in the latest round. */
-  votes: readonly Vote[]
+  leases: readonly ObservedLease[]
   nowMs: number
 }>
 
@@ -85,13 +99,16 @@ export type Poll = Readonly<{
  * Returns the cluster that holds the most unexpired Leases, with ties broken by order of preference. Returns null if
  * all Leases have expired.
  */
-export function frontRunner({ members, votes, nowMs }: Poll): string | null {
-  const running = votes.filter((vote) => vote.holder !== '' && !hasEnded(vote, nowMs))
-  const counts = [...Map.groupBy(running, ({ holder }) => holder)].map(([cluster, { length }]) => {
+export function findLeadingLeaseHolder({ members, leases, nowMs }: QuorumInput): string | null {
+  const unexpired = leases.filter((observed) => observed.holder !== '' && !isExpired(observed, nowMs))
+  const counts = [...Map.groupBy(unexpired, ({ holder }) => holder)].map(([cluster, { length }]) => {
     return { cluster, leases: length }
   })
-  const placeOf = (cluster: string) => (members.includes(cluster) ? members.indexOf(cluster) : members.length)
-  return counts.toSorted((a, b) => b.leases - a.leases || placeOf(a.cluster) - placeOf(b.cluster))[0]?.cluster ?? null
+  const getPosition = (cluster: string) => (members.includes(cluster) ? members.indexOf(cluster) : members.length)
+  return (
+    counts.toSorted((a, b) => b.leases - a.leases || getPosition(a.cluster) - getPosition(b.cluster))[0]?.cluster ??
+    null
+  )
 }
 
 /**
@@ -101,26 +118,26 @@ export function frontRunner({ members, votes, nowMs }: Poll): string | null {
  * not deadlock. A missing Lease is created without a holder and must expire like any other, because it may have been
  * deleted while a cluster still relies on it.
  */
-export function leasesToWrite(
-  poll: Poll,
-  { self, wish, apiServers }: Readonly<{ self: string; wish: Wish; apiServers: string }>,
-): readonly Vote[] {
-  const { votes, nowMs } = poll
-  const first = frontRunner(poll)
-  const isTurn = first === null ? wish === 'take' : first === self && wish !== 'leave'
-  if (!isTurn || votes.length < MAJORITY) return []
-  const isFree = (vote: Vote) => hasEnded(vote, nowMs) && !isOfOthers(vote, apiServers)
-  return votes.filter((vote) => vote.version === '' || vote.holder === self || isFree(vote))
+export function selectLeasesToWrite(
+  input: QuorumInput,
+  { self, intent, apiServers }: Readonly<{ self: string; intent: LeaseIntent; apiServers: string }>,
+): readonly ObservedLease[] {
+  const { leases, nowMs } = input
+  const leader = findLeadingLeaseHolder(input)
+  const mayWrite = leader === null ? intent === 'take' : leader === self && intent !== 'leave'
+  if (!mayWrite || leases.length < LEASE_QUORUM_SIZE) return []
+  const isFree = (observed: ObservedLease) => isExpired(observed, nowMs) && !usesOtherLeaseServers(observed, apiServers)
+  return leases.filter((observed) => observed.version === '' || observed.holder === self || isFree(observed))
 }
 
 /**
  * Returns whether the holder of a Lease uses a different set of API servers. It may then hold two Leases that the local
  * cluster cannot see.
  */
-export function isOfOthers({ holder, apiServers }: StrictLease, ours: string): boolean {
-  return holder !== '' && apiServers !== ours
+export function usesOtherLeaseServers({ holder, apiServers }: QuorumLease, localServers: string): boolean {
+  return holder !== '' && apiServers !== localServers
 }
 
-function hasEnded({ notAfterMs }: Vote, nowMs: number): boolean {
-  return nowMs - notAfterMs >= LEASE_MS
+function isExpired({ notAfterMs }: ObservedLease, nowMs: number): boolean {
+  return nowMs - notAfterMs >= LEASE_DURATION_MS
 }

@@ -5,17 +5,17 @@
  * ExternalDNS, health checks or local Services.
  */
 import type { KubeObject } from '../lib/object.ts'
-import { listAt } from '../lib/unchecked.ts'
-import { type Fingerprints, fingerprintOf } from './fingerprint.ts'
+import { getNestedList } from '../lib/unchecked.ts'
+import { computeFingerprint, type SpecFingerprints } from './fingerprint.ts'
 import type { GlobalService } from './global-service.ts'
 
 /** The copy of a GlobalService in one remote cluster. */
-export type RemoteCopy = Readonly<{
+export type RemoteGlobalServiceCopy = Readonly<{
   /** Whether the cluster is currently readable. If not, this is its last known copy. */
   isAlive: boolean
-  fingerprints: Fingerprints
+  fingerprints: SpecFingerprints
   /** The object with its spec, or null if it has no hostnames or exceeds the storage limits. */
-  named: KubeObject | null
+  storedObject: KubeObject | null
 }>
 
 /** The hostnames found in the remote copies of one GlobalService. */
@@ -33,7 +33,7 @@ export type RemoteHostnames = Readonly<{
 export const MAX_REMOTE_TTL_SECONDS = 10
 
 const HOSTNAMES_FIELD = 'spec.hostnames'
-const NO_HOSTNAMES = fingerprintOf([])
+const NO_HOSTNAMES = computeFingerprint([])
 /** Spec fields that determine to which cluster a hostname resolves. `spec.clusters` includes the weights. */
 const ROUTING_FIELDS = ['spec.clusters', 'spec.policy', 'spec.strict']
 
@@ -41,13 +41,16 @@ const ROUTING_FIELDS = ['spec.clusters', 'spec.policy', 'spec.strict']
  * Collects the hostnames of a GlobalService's remote copies. Skips copies whose hostnames equal those of the local
  * copy, whose fingerprints are `local`.
  */
-export function collectRemoteHostnames(copies: readonly RemoteCopy[], own: Fingerprints | null): RemoteHostnames {
+export function collectRemoteHostnames(
+  copies: readonly RemoteGlobalServiceCopy[],
+  local: SpecFingerprints | null,
+): RemoteHostnames {
   const differing = copies.filter((copy) => {
     const fingerprint = copy.fingerprints[HOSTNAMES_FIELD]
-    return !isValid(copy) || (fingerprint !== NO_HOSTNAMES && fingerprint !== own?.[HOSTNAMES_FIELD])
+    return !isValid(copy) || (fingerprint !== NO_HOSTNAMES && fingerprint !== local?.[HOSTNAMES_FIELD])
   })
   const usable = differing.filter(isUsable)
-  const hostnames = usable.flatMap(({ named }) => listAt(named?.spec, 'hostnames'))
+  const hostnames = usable.flatMap(({ storedObject }) => getNestedList(storedObject?.spec, 'hostnames'))
   return {
     hostnames: [...new Set(hostnames.map((hostname) => String(hostname).toLowerCase()))].toSorted(),
     isComplete: usable.length === differing.length,
@@ -59,15 +62,15 @@ export function collectRemoteHostnames(copies: readonly RemoteCopy[], own: Finge
  * clusters take precedence. Returns null if no copy is usable, or if the copies disagree on routing, because any of
  * them may be forged.
  */
-export function chooseRemoteCopy(copies: readonly RemoteCopy[]): KubeObject | null {
+export function chooseRemoteCopy(copies: readonly RemoteGlobalServiceCopy[]): KubeObject | null {
   const candidates = copies.filter((copy) => isValid(copy) && copy.fingerprints[HOSTNAMES_FIELD] !== NO_HOSTNAMES)
   const current = candidates.some(({ isAlive }) => isAlive) ? candidates.filter(({ isAlive }) => isAlive) : candidates
   const chosen = current.find(isUsable)
-  const agrees = ({ fingerprints }: RemoteCopy) =>
+  const agrees = ({ fingerprints }: RemoteGlobalServiceCopy) =>
     ROUTING_FIELDS.every((field) => fingerprints[field] === chosen?.fingerprints[field])
   // The status is dropped because it could report addresses for other clusters and so bypass the allowlist of its
   // cluster.
-  return chosen?.named && current.every(agrees) ? { ...chosen.named, status: null } : null
+  return chosen?.storedObject && current.every(agrees) ? { ...chosen.storedObject, status: null } : null
 }
 
 /**
@@ -101,10 +104,10 @@ export function restrictRemoteSpec(
 }
 
 /** Returns whether a remote copy has a valid spec. An invalid spec has no per-field fingerprints. */
-function isValid({ fingerprints }: RemoteCopy): boolean {
+function isValid({ fingerprints }: RemoteGlobalServiceCopy): boolean {
   return HOSTNAMES_FIELD in fingerprints
 }
 
-function isUsable(copy: RemoteCopy): boolean {
-  return isValid(copy) && copy.named !== null
+function isUsable(copy: RemoteGlobalServiceCopy): boolean {
+  return isValid(copy) && copy.storedObject !== null
 }

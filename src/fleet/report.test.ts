@@ -3,21 +3,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseIp } from '../lib/ip.ts'
-import { type FleetStatus, reportOf, statusOf } from './report.ts'
+import { type MemberClusterStatus, parseGlobalServiceStatus, serializeGlobalServiceStatus } from './report.ts'
 
 const SINCE_MS = Date.parse('2026-01-02T03:04:05Z')
 const IPS = ['192.0.2.1', '2001:db8::1'].flatMap((text) => parseIp(text) ?? [])
-const STATUS: FleetStatus = {
+const STATUS: MemberClusterStatus = {
   report: {
     cluster: 'a',
     endpoints: 3,
     isDrained: false,
     rank: 1,
     isConnected: true,
-    sightings: new Map([
-      ['a', { health: 'up', sinceMs: SINCE_MS, why: '' }],
-      ['b', { health: 'down', sinceMs: SINCE_MS, why: 'connection refused' }],
-      ['c', { health: 'unknown', sinceMs: SINCE_MS, why: '' }],
+    observedHealth: new Map([
+      ['a', { health: 'up', sinceMs: SINCE_MS, reason: '' }],
+      ['b', { health: 'down', sinceMs: SINCE_MS, reason: 'connection refused' }],
+      ['c', { health: 'unknown', sinceMs: SINCE_MS, reason: '' }],
     ]),
   },
   serving: ['a', 'c'],
@@ -32,16 +32,16 @@ const STATUS: FleetStatus = {
 }
 
 test('parseGlobalServiceStatus round-trips a serialized status', () => {
-  assert.deepEqual(reportOf(JSON.parse(JSON.stringify(statusOf(STATUS)))), STATUS)
+  assert.deepEqual(parseGlobalServiceStatus(JSON.parse(JSON.stringify(serializeGlobalServiceStatus(STATUS)))), STATUS)
 })
 
 test('serializeGlobalServiceStatus writes no rank for a cluster that has withdrawn its routes', () => {
-  const status = statusOf({ ...STATUS, report: { ...STATUS.report, rank: null } })
+  const status = serializeGlobalServiceStatus({ ...STATUS, report: { ...STATUS.report, rank: null } })
   assert.deepEqual([status['announces'], status['rank']], [false, null])
-  assert.equal(reportOf(status)?.report.rank, null)
+  assert.equal(parseGlobalServiceStatus(status)?.report.rank, null)
 })
 
-const NOTHING = { endpoints: 0, isDrained: false, rank: null, isConnected: false, sightings: new Map() }
+const EMPTY_REPORT = { endpoints: 0, isDrained: false, rank: null, isConnected: false, observedHealth: new Map() }
 
 /**
  * Each case has a name, the status fields in addition to `cluster: b`, and the report fields that differ from
@@ -59,24 +59,32 @@ const CASES: readonly (readonly [name: string, status: object, report: object])[
   [
     'malformed and unnamed members',
     { members: [{ cluster: 'a', health: 'Fine', since: 'then' }, { health: 'Up' }, null, 7] },
-    { sightings: new Map([['a', { health: 'unknown', sinceMs: 0, why: '' }]]) },
+    { observedHealth: new Map([['a', { health: 'unknown', sinceMs: 0, reason: '' }]]) },
   ],
 ]
 
 for (const [name, status, report] of CASES) {
   test(`parseGlobalServiceStatus falls back to defaults for ${name}`, () => {
-    assert.deepEqual(reportOf({ cluster: 'b', ...status })?.report, { cluster: 'b', ...NOTHING, ...report })
+    assert.deepEqual(parseGlobalServiceStatus({ cluster: 'b', ...status })?.report, {
+      cluster: 'b',
+      ...EMPTY_REPORT,
+      ...report,
+    })
   })
 }
 
 for (const status of [null, undefined, 'a', [], {}, { cluster: 7 }, { cluster: 'a b' }, { cluster: 'a'.repeat(64) }]) {
   test(`parseGlobalServiceStatus returns null for ${JSON.stringify(status)?.slice(0, 40)}`, () =>
-    assert.equal(reportOf(status), null))
+    assert.equal(parseGlobalServiceStatus(status), null))
 }
 
 test('parseGlobalServiceStatus drops malformed probe addresses and keeps at most three', () => {
   const probeAt = ['localhost:80', '10.0.0.1', '10.0.0.1:80/x', 7, ...[1, 2, 3, 4].map((last) => `10.0.0.${last}:80`)]
-  assert.deepEqual(reportOf({ cluster: 'b', probeAt })?.probeAt, ['10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80'])
+  assert.deepEqual(parseGlobalServiceStatus({ cluster: 'b', probeAt })?.probeAt, [
+    '10.0.0.1:80',
+    '10.0.0.2:80',
+    '10.0.0.3:80',
+  ])
 })
 
 test('parseGlobalServiceStatus truncates an oversized status and removes line breaks', () => {
@@ -85,7 +93,12 @@ test('parseGlobalServiceStatus truncates an oversized status and removes line br
     code: 'clocksDiffer',
     message: 'x\n'.repeat(100_000),
   }))
-  const status = reportOf({ cluster: 'b', members, message: 'y'.repeat(1e6), traffic: 'z,'.repeat(1e5) })
+  const status = parseGlobalServiceStatus({
+    cluster: 'b',
+    members,
+    message: 'y'.repeat(1e6),
+    traffic: 'z,'.repeat(1e5),
+  })
   assert.ok(status)
   assert.ok(JSON.stringify([...status.problems, status.message, status.serving]).length < 60_000)
   assert.doesNotMatch(status.problems.get('c1')?.message ?? '', /\n/)
@@ -113,8 +126,12 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
     ),
   })).any
   const property = fc.property(fc.dictionary(key, value), (status) => {
-    const read = reportOf({ cluster: 'b', ...status })
-    if (read) assert.deepEqual(reportOf(statusOf(read))?.report.cluster, read.report.cluster)
+    const parsed = parseGlobalServiceStatus({ cluster: 'b', ...status })
+    if (parsed)
+      assert.deepEqual(
+        parseGlobalServiceStatus(serializeGlobalServiceStatus(parsed))?.report.cluster,
+        parsed.report.cluster,
+      )
   })
   fc.assert(property, { numRuns: 1000 })
 })

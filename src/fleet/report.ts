@@ -4,9 +4,9 @@
  * the other clusters read it.
  */
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
-import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
-import { codeOf, type MemberProblem } from './problems.ts'
-import type { Sighting } from './sighting.ts'
+import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unchecked.ts'
+import { type MemberProblem, parseMemberProblemCode } from './problems.ts'
+import type { ProbeHistory } from './sighting.ts'
 
 export type ClusterReport = Readonly<{
   cluster: string
@@ -19,11 +19,11 @@ export type ClusterReport = Readonly<{
   /** Whether the cluster reaches another member, a remote API server or the witness. */
   isConnected: boolean
   /** Health of each member as this cluster observes it, keyed by cluster. */
-  sightings: ReadonlyMap<string, Pick<Sighting, 'health' | 'sinceMs' | 'why'>>
+  observedHealth: ReadonlyMap<string, Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'>>
 }>
 
 /** The status of a GlobalService in one cluster, without its conditions. */
-export type FleetStatus = Readonly<{
+export type MemberClusterStatus = Readonly<{
   report: ClusterReport
   /** Clusters that currently receive client traffic. */
   serving: readonly string[]
@@ -41,31 +41,38 @@ export type FleetStatus = Readonly<{
  * Maximum number of members read from a status. It exceeds any real fleet and keeps a hostile cluster from exhausting
  * memory.
  */
-const MOST_MEMBERS = 100
-export const MOST_PLACES = 3
+const MAX_MEMBERS = 100
+export const MAX_PROBE_ADDRESSES = 3
 /** Maximum number of addresses read per member: one for each IP family, with some headroom. */
-const MOST_ADDRESSES = 4
-const LONGEST_NAME = 63
-const LONGEST_TEXT = 400
-const MOST_ENDPOINTS = 2 ** 31 - 1
-const PLACE = /^(?:([\d.]{7,15})|\[([\da-f:.]{2,45})\]):\d{1,5}$/i
+const MAX_ADDRESSES = 4
+const MAX_NAME_LENGTH = 63
+const MAX_TEXT_LENGTH = 400
+const MAX_COUNT = 2 ** 31 - 1
+const PROBE_ADDRESS_PATTERN = /^(?:([\d.]{7,15})|\[([\da-f:.]{2,45})\]):\d{1,5}$/i
 
-const WORDS = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const
+const HEALTH_VALUES = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const
 
 /**
  * Returns the `status` fields of a GlobalService as they are written to the API server. A null value removes the field.
  */
-export function statusOf({ report, serving, message, probeAt, addresses, problems }: FleetStatus): Fields {
-  const members = [...report.sightings].map(([cluster, { health, sinceMs, why }]) => {
+export function serializeGlobalServiceStatus({
+  report,
+  serving,
+  message,
+  probeAt,
+  addresses,
+  problems,
+}: MemberClusterStatus): UnstructuredObject {
+  const members = [...report.observedHealth].map(([cluster, { health, sinceMs, reason }]) => {
     const problem = problems.get(cluster)
-    const said = problem?.message ?? (health === 'down' ? why : '')
+    const memberMessage = problem?.message ?? (health === 'down' ? reason : '')
     return {
       cluster,
-      health: WORDS[health],
+      health: HEALTH_VALUES[health],
       since: `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
       addresses: (addresses.get(cluster) ?? []).map(formatIp),
       ...(problem && { code: problem.code }),
-      ...(said !== '' && { message: said }),
+      ...(memberMessage !== '' && { message: memberMessage }),
     }
   })
   return {
@@ -87,34 +94,34 @@ export function statusOf({ report, serving, message, probeAt, addresses, problem
  * fields default to inactive and unknown, and strings and lists are truncated. Returns null if the status has no valid
  * cluster name, as before the first write.
  */
-export function reportOf(status: unknown): FleetStatus | null {
-  const cluster = textAt(status, 'cluster')
-  if (!isName(cluster)) return null
-  const members = listAt(status, 'members')
-    .slice(0, MOST_MEMBERS)
-    .filter((member) => isName(textAt(member, 'cluster')))
-  const rank = countAt(status, 'rank')
+export function parseGlobalServiceStatus(status: unknown): MemberClusterStatus | null {
+  const cluster = getNestedString(status, 'cluster')
+  if (!isValidClusterName(cluster)) return null
+  const members = getNestedList(status, 'members')
+    .slice(0, MAX_MEMBERS)
+    .filter((member) => isValidClusterName(getNestedString(member, 'cluster')))
+  const rank = readCount(status, 'rank')
   const report = {
     cluster,
-    endpoints: countAt(status, 'endpoints') ?? 0,
-    isDrained: fieldAt(status, 'drained') === true,
-    rank: fieldAt(status, 'announces') === true ? (rank ?? 0) : null,
-    isConnected: fieldAt(status, 'connected') === true,
-    sightings: new Map(members.map((member) => [textAt(member, 'cluster'), sightingIn(member)])),
+    endpoints: readCount(status, 'endpoints') ?? 0,
+    isDrained: getNestedField(status, 'drained') === true,
+    rank: getNestedField(status, 'announces') === true ? (rank ?? 0) : null,
+    isConnected: getNestedField(status, 'connected') === true,
+    observedHealth: new Map(members.map((member) => [getNestedString(member, 'cluster'), parseObservedHealth(member)])),
   }
   const problems = members.flatMap((member): [string, MemberProblem][] => {
-    const code = codeOf(textAt(member, 'code'))
-    return code ? [[textAt(member, 'cluster'), { code, message: shortTextAt(member, 'message') }]] : []
+    const code = parseMemberProblemCode(getNestedString(member, 'code'))
+    return code ? [[getNestedString(member, 'cluster'), { code, message: readSanitizedText(member, 'message') }]] : []
   })
-  const places = listAt(status, 'probeAt').filter(isPlace)
+  const probeAddresses = getNestedList(status, 'probeAt').filter(isProbeAddress)
   return {
     report,
-    serving: cut(textAt(status, 'traffic'), MOST_MEMBERS * LONGEST_NAME)
-      .split(',', MOST_MEMBERS)
-      .filter(isName),
-    message: shortTextAt(status, 'message'),
-    probeAt: places.slice(0, MOST_PLACES),
-    addresses: new Map(members.map((member) => [textAt(member, 'cluster'), addressesIn(member)])),
+    serving: truncate(getNestedString(status, 'traffic'), MAX_MEMBERS * MAX_NAME_LENGTH)
+      .split(',', MAX_MEMBERS)
+      .filter(isValidClusterName),
+    message: readSanitizedText(status, 'message'),
+    probeAt: probeAddresses.slice(0, MAX_PROBE_ADDRESSES),
+    addresses: new Map(members.map((member) => [getNestedString(member, 'cluster'), parseAddresses(member)])),
     problems: new Map(problems),
   }
 }
@@ -122,46 +129,45 @@ export function reportOf(status: unknown): FleetStatus | null {
 /**
  * Returns the IP of a probe address in the form `ip:port`, with IPv6 in brackets. Returns undefined if it is malformed.
  */
-export function ipOf(place: unknown): Ip | undefined {
-  const [, ipv4, ipv6 = ''] = (typeof place === 'string' && PLACE.exec(place)) || []
+export function parseProbeAddressIp(probeAddress: unknown): Ip | undefined {
+  const [, ipv4, ipv6 = ''] = (typeof probeAddress === 'string' && PROBE_ADDRESS_PATTERN.exec(probeAddress)) || []
   return parseIp(ipv4 ?? ipv6)
 }
 
-function isPlace(place: unknown): place is string {
-  return ipOf(place) !== undefined
+function isProbeAddress(probeAddress: unknown): probeAddress is string {
+  return parseProbeAddressIp(probeAddress) !== undefined
 }
 
-function addressesIn(member: unknown): readonly Ip[] {
-  const ips = listAt(member, 'addresses').flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
-  return ips.slice(0, MOST_ADDRESSES)
+function parseAddresses(member: unknown): readonly Ip[] {
+  const ips = getNestedList(member, 'addresses').flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
+  return ips.slice(0, MAX_ADDRESSES)
 }
 
-function sightingIn(member: unknown): Pick<Sighting, 'health' | 'sinceMs' | 'why'> {
-  const health = (['up', 'down'] as const).find((one) => WORDS[one] === textAt(member, 'health')) ?? 'unknown'
-  const sinceMs = Date.parse(textAt(member, 'since').slice(0, LONGEST_NAME)) || 0
-  return { health, sinceMs, why: textAt(member, 'code') === '' ? shortTextAt(member, 'message') : '' }
+function parseObservedHealth(member: unknown): Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'> {
+  const health =
+    (['up', 'down'] as const).find((one) => HEALTH_VALUES[one] === getNestedString(member, 'health')) ?? 'unknown'
+  const sinceMs = Date.parse(getNestedString(member, 'since').slice(0, MAX_NAME_LENGTH)) || 0
+  return { health, sinceMs, reason: getNestedString(member, 'code') === '' ? readSanitizedText(member, 'message') : '' }
 }
 
 /** Returns whether a string is a valid cluster name, which must also be a valid Kubernetes label value. */
-export function isName(text: string): boolean {
-  return text.length <= LONGEST_NAME && /^[A-Za-z\d](?:[\w.-]*[A-Za-z\d])?$/.test(text)
+export function isValidClusterName(text: string): boolean {
+  return text.length <= MAX_NAME_LENGTH && /^[A-Za-z\d](?:[\w.-]*[A-Za-z\d])?$/.test(text)
 }
 
-function countAt(value: unknown, key: string): number | undefined {
-  const count = fieldAt(value, key)
-  return typeof count === 'number' && Number.isInteger(count) && count >= 0 && count <= MOST_ENDPOINTS
-    ? count
-    : undefined
+function readCount(value: unknown, key: string): number | undefined {
+  const count = getNestedField(value, key)
+  return typeof count === 'number' && Number.isInteger(count) && count >= 0 && count <= MAX_COUNT ? count : undefined
 }
 
 /**
  * Returns a string field truncated and without control characters, because it is copied into the local log and status.
  */
-function shortTextAt(value: unknown, key: string): string {
-  return cut(textAt(value, key), LONGEST_TEXT).replace(/\p{Cc}+/gu, ' ')
+function readSanitizedText(value: unknown, key: string): string {
+  return truncate(getNestedString(value, key), MAX_TEXT_LENGTH).replace(/\p{Cc}+/gu, ' ')
 }
 
 /** Returns a truncated copy of a string. A plain slice would keep the whole string in memory. */
-function cut(text: string, length: number): string {
+function truncate(text: string, length: number): string {
   return Buffer.from(text.slice(0, length)).toString()
 }

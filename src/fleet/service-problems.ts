@@ -5,7 +5,7 @@ import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { GlobalService } from './global-service.ts'
 
 /** Problem codes of a GlobalService as a whole. docs/errors.md explains each code. */
-export const SERVICE_CODES = [
+export const GLOBAL_SERVICE_PROBLEM_CODES = [
   'noClusterServes',
   'hostnameTaken',
   'hostnameInNoZone',
@@ -19,16 +19,20 @@ export const SERVICE_CODES = [
   'hostnameIgnored',
   'failbackWithoutWitness',
 ] as const
-export type ServiceCode = (typeof SERVICE_CODES)[number]
-export type ServiceProblem = Diagnostic<ServiceCode>
+export type GlobalServiceProblemCode = (typeof GLOBAL_SERVICE_PROBLEM_CODES)[number]
+export type GlobalServiceProblem = Diagnostic<GlobalServiceProblemCode>
 
-type Setup = Readonly<{ service: GlobalService; members: readonly string[]; hasWitness: boolean }>
+type WarningInput = Readonly<{ service: GlobalService; members: readonly string[]; hasWitness: boolean }>
 
 /**
  * Returns warnings about a GlobalService that works now but is at risk: delayed or manual failback with two clusters
  * and no witness, where neither cluster can tell whether it is the isolated one.
  */
-export function warningsOf({ service, members, hasWitness }: Setup): readonly ServiceProblem[] {
+export function listGlobalServiceWarnings({
+  service,
+  members,
+  hasWitness,
+}: WarningInput): readonly GlobalServiceProblem[] {
   if (service.failbackMs === 0 || members.length !== 2 || hasWitness || service.isStrict) return []
   const message = `if the link between ${members.join(' and ')} is cut, each takes the other for lost, so hostnames and the balancer lead to both, and a restart of a fleet controller may then move the traffic before its failback is due; give both clusters a witness (fleet.witness in the chart)`
   return [{ code: 'failbackWithoutWitness', message }]

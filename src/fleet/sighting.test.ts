@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { afterProbe, seenNow, unseen } from './sighting.ts'
+import { createProbeHistory, observeMemberHealth, recordProbeResult } from './sighting.ts'
 
 const MINUTE_MS = 60_000
 
@@ -35,28 +35,34 @@ const CASES: readonly (readonly [string, string, string])[] = [
 for (const [name, probes, expected] of CASES) {
   test(name, () => {
     let nowMs = 0
-    let sighting = unseen(nowMs)
-    let seen = ''
+    let history = createProbeHistory(nowMs)
+    let observed = ''
     for (const probe of probes) {
       nowMs += probe === 'm' ? MINUTE_MS : 1000
       if (probe === 'm') continue
-      sighting = afterProbe(
-        sighting,
-        { why: probe === '+' ? '' : 'nobody listens there', isSilent: false },
-        { passes: 2, fails: 3, nowMs },
+      history = recordProbeResult(
+        history,
+        { reason: probe === '+' ? '' : 'nobody listens there', isUnresponsive: false },
+        { successThreshold: 2, failureThreshold: 3, nowMs },
       )
-      seen += { up: 'U', down: 'D', unknown: '?' }[sighting.health]
+      observed += { up: 'U', down: 'D', unknown: '?' }[history.health]
     }
-    assert.equal(seen, expected)
+    assert.equal(observed, expected)
   })
 }
 
 test('observeMemberHealth does not report a member as down on the first successful probe after a partition', () => {
-  let probed = unseen(0)
-  const seen = '++sss++'.split('').map((sign) => {
-    const outcome = { why: sign === 's' ? 'no answer' : '', isSilent: sign === 's' }
-    probed = afterProbe(probed, outcome, { passes: 2, fails: 3, nowMs: 0 })
-    return seenNow({ isOwn: false, probed, report: undefined, before: undefined, nowMs: 0 }).health
+  let history = createProbeHistory(0)
+  const observed = '++sss++'.split('').map((sign) => {
+    const result = { reason: sign === 's' ? 'no answer' : '', isUnresponsive: sign === 's' }
+    history = recordProbeResult(history, result, { successThreshold: 2, failureThreshold: 3, nowMs: 0 })
+    return observeMemberHealth({
+      isLocal: false,
+      probeHistory: history,
+      report: undefined,
+      previous: undefined,
+      nowMs: 0,
+    }).health
   })
-  assert.deepEqual(seen, ['unknown', 'up', 'unknown', 'unknown', 'unknown', 'unknown', 'up'])
+  assert.deepEqual(observed, ['unknown', 'up', 'unknown', 'unknown', 'unknown', 'unknown', 'up'])
 })

@@ -3,81 +3,86 @@
  * Derives the health of a member cluster from health check results, with success and failure thresholds and flap
  * damping.
  */
-import type { HealthCheck } from './global-service.ts'
+import type { HealthCheckConfig } from './global-service.ts'
 
 /** Health of a member cluster. It is `unknown` if there are too few probe results, or if they are inconclusive. */
 export type MemberHealth = 'up' | 'down' | 'unknown'
 
-export type Sighting = Readonly<{
+export type ProbeHistory = Readonly<{
   health: MemberHealth
   /** Time at which `health` last changed, on the wall clock of the observing cluster. */
   sinceMs: number
   /** Why the last probe failed, or '' if it succeeded. */
-  why: string
+  reason: string
   /**
    * Whether the last probe, or the last failed probe while the member is down, got no response at all. The network may
    * then be partitioned while the member is healthy.
    */
-  isSilent: boolean
+  isUnresponsive: boolean
   /** Number of consecutive probes with the latest result: positive for successes, negative for failures. */
-  inRow: number
+  streak: number
   /** Times at which the member went down within the last FLAP_WINDOW_MS. */
-  fallsMs: readonly number[]
+  downTimesMs: readonly number[]
 }>
 
 /**
  * Flap damping window. Each additional transition to down within it doubles the number of successful probes needed to
  * be up again.
  */
-const FLAPPING_MS = 10 * 60_000
+const FLAP_WINDOW_MS = 10 * 60_000
 /**
  * Maximum number of doublings of the success threshold (a factor of 32), so that a recovered member is not excluded for
  * longer than it was unstable.
  */
-const MOST_DOUBLINGS = 5
+const MAX_DOUBLINGS = 5
 
 /** Returns the probe history of a member that has not been probed yet. */
-export function unseen(nowMs: number): Sighting {
-  return { health: 'unknown', sinceMs: nowMs, why: '', isSilent: false, inRow: 0, fallsMs: [] }
+export function createProbeHistory(nowMs: number): ProbeHistory {
+  return { health: 'unknown', sinceMs: nowMs, reason: '', isUnresponsive: false, streak: 0, downTimesMs: [] }
 }
 
 /** Result of one health probe. `reason` is '' if the probe succeeded. */
-export type ProbeOutcome = Pick<Sighting, 'why' | 'isSilent'>
+export type HealthProbeResult = Pick<ProbeHistory, 'reason' | 'isUnresponsive'>
 
 /**
  * Returns a member's probe history after one more probe, applying the success and failure thresholds and flap damping.
  */
-export function afterProbe(
-  before: Sighting,
-  { why, isSilent }: ProbeOutcome,
-  { passes, fails, nowMs }: Pick<HealthCheck, 'passes' | 'fails'> & Readonly<{ nowMs: number }>,
-): Sighting {
-  const { health } = before
-  const fallsMs = before.fallsMs.filter((fallMs) => nowMs - fallMs < FLAPPING_MS)
-  const inRow = why === '' ? Math.max(before.inRow, 0) + 1 : Math.min(before.inRow, 0) - 1
-  const needed = passes * 2 ** Math.min(Math.max(fallsMs.length - 1, 0), MOST_DOUBLINGS)
-  if (health !== 'up' && inRow >= needed) return { health: 'up', sinceMs: nowMs, why, isSilent, inRow, fallsMs }
-  if (health !== 'down' && inRow <= -fails) {
-    const falls = health === 'up' ? [...fallsMs, nowMs] : fallsMs
-    return { health: 'down', sinceMs: nowMs, why, isSilent, inRow, fallsMs: falls }
+export function recordProbeResult(
+  previous: ProbeHistory,
+  { reason, isUnresponsive }: HealthProbeResult,
+  {
+    successThreshold,
+    failureThreshold,
+    nowMs,
+  }: Pick<HealthCheckConfig, 'successThreshold' | 'failureThreshold'> & Readonly<{ nowMs: number }>,
+): ProbeHistory {
+  const { health } = previous
+  const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
+  const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
+  const requiredSuccesses = successThreshold * 2 ** Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
+  if (health !== 'up' && streak >= requiredSuccesses)
+    return { health: 'up', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs }
+  if (health !== 'down' && streak <= -failureThreshold) {
+    const updatedDownTimesMs = health === 'up' ? [...downTimesMs, nowMs] : downTimesMs
+    return { health: 'down', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs: updatedDownTimesMs }
   }
   // A member that responds again after being unresponsive has not necessarily failed. Its health is unknown until it
   // reaches the success threshold.
-  const isReturning = health === 'down' && before.isSilent && why === ''
-  return { ...before, why, isSilent: isSilent || isReturning, inRow, fallsMs }
+  const isReturning = health === 'down' && previous.isUnresponsive && reason === ''
+  return { ...previous, reason, isUnresponsive: isUnresponsive || isReturning, streak, downTimesMs }
 }
 
-export type Seen = Pick<Sighting, 'health' | 'sinceMs' | 'why'>
+export type ObservedHealth = Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'>
 
-export type Sight = Readonly<{
+export type HealthObservationInput = Readonly<{
   /** Whether the member is the local cluster. */
-  isOwn: boolean
+  isLocal: boolean
   /** The member's probe history, or undefined if it is not probed. */
-  probed: Sighting | undefined
+  probeHistory: ProbeHistory | undefined
   /** The member cluster's report, or undefined if it cannot be read. */
   report: Readonly<{ endpoints: number }> | undefined
   /** The previously observed health. */
-  before: Seen | undefined
+  previous: ObservedHealth | undefined
   /** Current time on the wall clock. */
   nowMs: number
 }>
@@ -89,17 +94,23 @@ export type Sight = Readonly<{
  * the local member fails a probe. If probes of a remote cluster get no response, its health is unknown: immediately if
  * the cluster is also unreadable, and otherwise once the failure threshold is reached.
  */
-export function seenNow({ isOwn, probed, report, before, nowMs }: Sight): Seen {
-  const isRefuted = isOwn && before?.health === 'up' && probed?.why !== ''
-  if (probed?.health === 'unknown' && before && !isRefuted) return before
-  const { health: found, why } = probed ?? fromReport(report)
-  const isConfirmed = found === 'up' && report !== undefined
-  const health = probed?.isSilent && !isOwn && !isConfirmed ? 'unknown' : found
-  const sinceMs = before?.health === health ? before.sinceMs : nowMs
-  return { health, sinceMs, why }
+export function observeMemberHealth({
+  isLocal,
+  probeHistory,
+  report,
+  previous,
+  nowMs,
+}: HealthObservationInput): ObservedHealth {
+  const isRefuted = isLocal && previous?.health === 'up' && probeHistory?.reason !== ''
+  if (probeHistory?.health === 'unknown' && previous && !isRefuted) return previous
+  const { health: rawHealth, reason } = probeHistory ?? deriveHealthFromReport(report)
+  const isConfirmed = rawHealth === 'up' && report !== undefined
+  const health = probeHistory?.isUnresponsive && !isLocal && !isConfirmed ? 'unknown' : rawHealth
+  const sinceMs = previous?.health === health ? previous.sinceMs : nowMs
+  return { health, sinceMs, reason }
 }
 
-function fromReport(report: Sight['report']): Pick<Seen, 'health' | 'why'> {
-  if (!report) return { health: 'unknown', why: '' }
-  return report.endpoints > 0 ? { health: 'up', why: '' } : { health: 'down', why: 'it has no endpoints' }
+function deriveHealthFromReport(report: HealthObservationInput['report']): Pick<ObservedHealth, 'health' | 'reason'> {
+  if (!report) return { health: 'unknown', reason: '' }
+  return report.endpoints > 0 ? { health: 'up', reason: '' } : { health: 'down', reason: 'it has no endpoints' }
 }

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
-import type { MemberFlaw } from './flaws.ts'
-import { type TargetScene, targetsOf } from './targets.ts'
+import type { MemberImpairment } from './flaws.ts'
+import { selectTrafficTargets, type TrafficTargetInput } from './targets.ts'
 
 const IPS = [parseIp('192.0.2.1')].flatMap((ip) => ip ?? [])
 const MEMBERS = ['a', 'b', 'c']
-const SCENE: TargetScene = {
+const INPUT: TrafficTargetInput = {
   service: { policy: 'failover', weights: new Map() },
-  choices: MEMBERS.map((name, rank) => ({ name, flaw: null, rank })),
+  candidates: MEMBERS.map((name, rank) => ({ name, impairment: null, rank })),
   addresses: new Map(MEMBERS.map((name) => [name, IPS])),
 }
 const WEIGHTS = new Map([
@@ -20,10 +20,15 @@ const WEIGHTS = new Map([
 const WEIGHTED = { service: { policy: 'weighted', weights: WEIGHTS } } as const
 const ALL = { service: { policy: 'all', weights: new Map() } } as const
 
-function flaws(flaw: MemberFlaw, ...members: readonly string[]): Pick<TargetScene, 'choices'> {
+function withImpairment(
+  impairment: MemberImpairment,
+  ...members: readonly string[]
+): Pick<TrafficTargetInput, 'candidates'> {
   return {
-    choices: SCENE.choices.map((choice) =>
-      members.includes(choice.name) ? { ...choice, flaw, rank: flaw === 'unknown' ? null : choice.rank } : choice,
+    candidates: INPUT.candidates.map((candidate) =>
+      members.includes(candidate.name)
+        ? { ...candidate, impairment, rank: impairment === 'unknown' ? null : candidate.rank }
+        : candidate,
     ),
   }
 }
@@ -32,28 +37,30 @@ function flaws(flaw: MemberFlaw, ...members: readonly string[]): Pick<TargetScen
  * Each case has a name, input overrides, and the expected targets: serving clusters with their weights, then the
  * backups.
  */
-const CASES: readonly (readonly [string, Partial<TargetScene>, string])[] = [
+const CASES: readonly (readonly [string, Partial<TrafficTargetInput>, string])[] = [
   ['failover selects the first cluster', {}, 'a1 | b c'],
-  ['failover selects the second cluster if the first fails', flaws('failing', 'a'), 'b1 | c a'],
-  ['failover keeps the first cluster if the others fail', flaws('failing', 'b', 'c'), 'a1 | b c'],
+  ['failover selects the second cluster if the first fails', withImpairment('failing', 'a'), 'b1 | c a'],
+  ['failover keeps the first cluster if the others fail', withImpairment('failing', 'b', 'c'), 'a1 | b c'],
   [
     'failover keeps a less preferred cluster that is still active',
-    { choices: SCENE.choices.map((choice) => (choice.name === 'b' ? choice : { ...choice, rank: 5 })) },
+    {
+      candidates: INPUT.candidates.map((candidate) => (candidate.name === 'b' ? candidate : { ...candidate, rank: 5 })),
+    },
     'b1 | a c',
   ],
-  ['failover selects the first cluster if all fail', flaws('failing', ...MEMBERS), 'a1 | b c'],
-  ['failover selects all clusters if none is known to serve', flaws('unknown', ...MEMBERS), 'a1 b1 c1 |'],
+  ['failover selects the first cluster if all fail', withImpairment('failing', ...MEMBERS), 'a1 | b c'],
+  ['failover selects all clusters if none is known to serve', withImpairment('unknown', ...MEMBERS), 'a1 b1 c1 |'],
   ['all', ALL, 'a1 b1 c1 |'],
-  ['policy all makes a drained cluster a backup', { ...ALL, ...flaws('drained', 'b') }, 'a1 c1 | b'],
+  ['policy all makes a drained cluster a backup', { ...ALL, ...withImpairment('drained', 'b') }, 'a1 c1 | b'],
   [
     'policy all selects all clusters if none has endpoints',
-    { ...ALL, ...flaws('withoutEndpoints', ...MEMBERS) },
+    { ...ALL, ...withImpairment('withoutEndpoints', ...MEMBERS) },
     'a1 b1 c1 |',
   ],
   ['policy weighted makes a cluster with weight 0 a backup', WEIGHTED, 'a70 b20 | c'],
   [
     'policy weighted selects a cluster with weight 0 if the others fail',
-    { ...WEIGHTED, ...flaws('failing', 'a', 'b') },
+    { ...WEIGHTED, ...withImpairment('failing', 'a', 'b') },
     'c1 | a b',
   ],
   [
@@ -70,7 +77,7 @@ const CASES: readonly (readonly [string, Partial<TargetScene>, string])[] = [
 ]
 for (const [name, fields, expected] of CASES) {
   test(`selectTrafficTargets: ${name} (${expected})`, () => {
-    const targets = targetsOf({ ...SCENE, ...fields })
+    const targets = selectTrafficTargets({ ...INPUT, ...fields })
     const serving = targets.flatMap(({ cluster, weight, isServing }) => (isServing ? `${cluster}${weight}` : []))
     const backups = targets.flatMap(({ cluster, isServing }) => (isServing ? [] : cluster))
     assert.equal(`${serving.join(' ')} | ${backups.join(' ')}`.trimEnd(), expected.trimEnd())

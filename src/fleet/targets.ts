@@ -4,11 +4,11 @@
  * separate addresses.
  */
 import type { Ip } from '../lib/ip.ts'
-import type { Choice } from './decide.ts'
-import { FLAWS } from './flaws.ts'
+import type { MemberCandidate } from './decide.ts'
+import { MEMBER_IMPAIRMENTS } from './flaws.ts'
 import type { GlobalService } from './global-service.ts'
 
-export type Target = Readonly<{
+export type TrafficTarget = Readonly<{
   cluster: string
   ips: readonly Ip[]
   /** Relative share of the traffic. It is at least 1, even for a cluster with weight 0. */
@@ -23,34 +23,36 @@ export type Target = Readonly<{
   untilSeconds?: number
 }>
 
-export type TargetScene = Readonly<{
+export type TrafficTargetInput = Readonly<{
   service: Pick<GlobalService, 'policy' | 'weights'>
   /** All member clusters, in order of preference. */
-  choices: readonly Choice[]
+  candidates: readonly MemberCandidate[]
   /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
-const UNKNOWN = FLAWS.indexOf('unknown')
+const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
 
 /**
  * Returns the member clusters with a known address as DNS and balancer targets, best first. If all are impaired, the
  * least impaired serve, so that a faulty health check cannot leave a hostname without records. If no cluster is known
  * to serve, all clusters of unknown health do.
  */
-export function targetsOf({ service, choices, addresses }: TargetScene): readonly Target[] {
-  const weightOf = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)
-  const known = choices.flatMap(({ name: cluster, flaw, rank }) => {
+export function selectTrafficTargets({ service, candidates, addresses }: TrafficTargetInput): readonly TrafficTarget[] {
+  const getWeight = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)
+  const known = candidates.flatMap(({ name: cluster, impairment, rank }) => {
     const ips = addresses.get(cluster) ?? []
-    const weight = weightOf(cluster)
-    const place = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : Number(weight === 0)
-    return ips.length === 0 ? [] : { cluster, ips, badness: FLAWS.indexOf(flaw), place, weight }
+    const weight = getWeight(cluster)
+    const priority = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : Number(weight === 0)
+    return ips.length === 0 ? [] : { cluster, ips, penalty: MEMBER_IMPAIRMENTS.indexOf(impairment), priority, weight }
   })
-  const sorted = known.toSorted((a, b) => a.badness - b.badness || (a.place < b.place ? -1 : Number(a.place > b.place)))
+  const sorted = known.toSorted(
+    (a, b) => a.penalty - b.penalty || (a.priority < b.priority ? -1 : Number(a.priority > b.priority)),
+  )
   const [best] = sorted
-  return sorted.map(({ cluster, ips, badness, place, weight }, index) => {
-    const isAsGood = badness === best?.badness && place === best.place
-    const isServing = service.policy === 'failover' && best?.badness !== UNKNOWN ? index === 0 : isAsGood
+  return sorted.map(({ cluster, ips, penalty, priority, weight }, index) => {
+    const isTiedWithBest = penalty === best?.penalty && priority === best.priority
+    const isServing = service.policy === 'failover' && best?.penalty !== UNKNOWN_PENALTY ? index === 0 : isTiedWithBest
     return { cluster, ips, weight: Math.max(weight, 1), isServing }
   })
 }

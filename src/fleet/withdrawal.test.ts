@@ -2,7 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { checkSession, findWithdrawalProblem, findWorstSessions, parseAdvertisementScope } from './withdrawal.ts'
+import {
+  checkSessionWithdrawalTime,
+  findWithdrawalProblem,
+  findWorstSessions,
+  parseAdvertisementScope,
+} from './withdrawal.ts'
 
 const UP = { node: 'n1', bgpPeer: 'tor', bgpStatus: 'Established', bfdStatus: 'N/A', holdTime: '90s' }
 const BFD = { bfdStatus: 'up', bfdDetectionTime: '900ms' }
@@ -33,7 +38,7 @@ const SESSIONS: readonly (readonly [name: string, status: object, expected: RegE
 ]
 for (const [name, status, expected] of SESSIONS) {
   test(`checkSessionWithdrawalTime ${name}`, () => {
-    const { problem } = checkSession({ ...UP, ...status })
+    const { problem } = checkSessionWithdrawalTime({ ...UP, ...status })
     assert.match(problem ? `${problem.code}: ${problem.message}` : 'none', expected ?? /^none$/)
   })
 }
@@ -48,7 +53,7 @@ function findCode(statuses: readonly object[], specs: readonly object[]): string
       parseAdvertisementScope({ apiVersion: '', kind: '', metadata: buildMetadata('ad'), spec }),
     ),
     pools: new Map([['lan', { metadata: buildMetadata('lan', { zone: 'a' }) }]]),
-    sessions: findWorstSessions(statuses.map((status) => checkSession({ ...UP, ...status }))),
+    sessions: findWorstSessions(statuses.map((status) => checkSessionWithdrawalTime({ ...UP, ...status }))),
   })?.code
 }
 
@@ -82,7 +87,7 @@ test('findWithdrawalProblem returns null only if a session is established and al
   const property = fc.property(fc.array(session, { maxLength: 5 }), (sessions) => {
     const has = (wanted: string) => sessions.some(({ kind }) => kind === wanted)
     const unlessSlow = has('unknown') || !has('fast') ? 'withdrawalUnknown' : undefined
-    const statuses = sessions.map(({ kind, ...place }) => ({ ...kinds[kind], ...place }))
+    const statuses = sessions.map(({ kind, ...location }) => ({ ...kinds[kind], ...location }))
     assert.equal(findCode(statuses, [{}]), has('slow') ? 'slowWithdrawal' : unlessSlow)
   })
   fc.assert(property)

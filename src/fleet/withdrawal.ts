@@ -5,16 +5,16 @@
  * its routes.
  */
 import type { KubeObject } from '../lib/object.ts'
-import { textAt } from '../lib/unchecked.ts'
-import { PREFIX, WRITTEN } from '../model/annotations.ts'
+import { getNestedString } from '../lib/unchecked.ts'
+import { ALLOCATED_FROM_POOL_NAME, ANNOTATION_PREFIX } from '../model/annotations.ts'
 import { parseDuration } from '../model/duration.ts'
-import { parseSelectors } from '../model/parse-selector.ts'
-import { Report } from '../model/report.ts'
+import { parseLabelSelectors } from '../model/parse-selector.ts'
+import { ProblemCollector } from '../model/report.ts'
 import type { BGPAdvertisementSpec } from '../model/resources.generated.ts'
-import { type Labels, matchesAny, type Selector } from '../model/selector.ts'
-import { shorten } from '../model/wording.ts'
+import { type Labels, matchesAnySelector, type Selector } from '../model/selector.ts'
+import { truncateName } from '../model/wording.ts'
 import type { MemberProblem } from './problems.ts'
-import { LEASE_MS, SURE_MS } from './quorum.ts'
+import { LEASE_DURATION_MS, RENEW_DEADLINE_MS } from './quorum.ts'
 
 /**
  * Interval at which a speaker checks its permits. It may freeze this long after a permit has expired, with its routes
@@ -22,11 +22,11 @@ import { LEASE_MS, SURE_MS } from './quorum.ts'
  */
 const PERMIT_CHECK_MS = 1000
 /** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
-export const MAX_ROUTE_RETENTION_MS = LEASE_MS - SURE_MS - PERMIT_CHECK_MS
-const LIMIT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
+export const MAX_ROUTE_RETENTION_MS = LEASE_DURATION_MS - RENEW_DEADLINE_MS - PERMIT_CHECK_MS
+const LIMIT_TEXT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
 
 /** The result of checking one BGP session. A session that is down carries no routes, and has no problem. */
-export type SessionCheck = Readonly<{
+export type SessionWithdrawalCheck = Readonly<{
   node: string
   bgpPeer: string
   isEstablished: boolean
@@ -37,22 +37,22 @@ export type SessionCheck = Readonly<{
  * Checks whether the router of a BGP session drops a frozen speaker's routes in time, using the negotiated timers in
  * the `status` of a BGPSessionState.
  */
-export function checkSession(status: unknown): SessionCheck {
-  const [node, bgpPeer] = [textAt(status, 'node'), textAt(status, 'bgpPeer')]
-  const isEstablished = textAt(status, 'bgpStatus') === 'Established'
-  const session = `BGPPeer ${shorten(bgpPeer)} of node ${shorten(node)}`
+export function checkSessionWithdrawalTime(status: unknown): SessionWithdrawalCheck {
+  const [node, bgpPeer] = [getNestedString(status, 'node'), getNestedString(status, 'bgpPeer')]
+  const isEstablished = getNestedString(status, 'bgpStatus') === 'Established'
+  const session = `BGPPeer ${truncateName(bgpPeer)} of node ${truncateName(node)}`
   return { node, bgpPeer, isEstablished, problem: isEstablished ? checkTimers(status, session) : null }
 }
 
 function checkTimers(status: unknown, session: string): MemberProblem | null {
-  const readMs = (field: string) => parseDuration(textAt(status, field))
+  const readMs = (field: string) => parseDuration(getNestedString(status, field))
   const negotiatedHoldMs = readMs('holdTime')
   if (negotiatedHoldMs === undefined) {
     return describeUnknown(`the BGPSessionState for ${session} has no holdTime; upgrade the speakers and the CRDs`)
   }
   // RFC 4271 §4.2: with a hold time of zero, the session never expires.
   const holdMs = negotiatedHoldMs || Number.POSITIVE_INFINITY
-  const bfdStatus = textAt(status, 'bfdStatus')
+  const bfdStatus = getNestedString(status, 'bfdStatus')
   const bfdMs = (bfdStatus === 'up' && readMs('bfdDetectionTime')) || Number.POSITIVE_INFINITY
   // RFC 4724 §4.2: the restart time begins when the router detects that the session has ended.
   const restartMs = readMs('gracefulRestartTime') ?? 0
@@ -63,7 +63,7 @@ function checkTimers(status: unknown, session: string): MemberProblem | null {
     ...(restartMs > 0 ? ['graceful restart is on; turn it off in the BGPPeer'] : []),
   ]
   const time = Number.isFinite(retentionMs) ? `for ${retentionMs / 1000} s` : 'without a time limit'
-  const message = `two clusters may serve at once if a speaker of this cluster hangs: ${session} keeps its routes ${time}, and strict allows ${LIMIT}: ${causes.join('; ')}`
+  const message = `two clusters may serve at once if a speaker of this cluster hangs: ${session} keeps its routes ${time}, and strict allows ${LIMIT_TEXT}: ${causes.join('; ')}`
   return { code: 'slowWithdrawal', message }
 }
 
@@ -71,13 +71,13 @@ function describeSlowDetection(bfdStatus: string): string {
   if (bfdStatus === 'up')
     return 'BFD is too slow; lower transmitInterval, detectMultiplier or the receive interval of the router'
   if (bfdStatus === 'down') return 'BFD is configured but not up; enable it on the router'
-  return `it has no BFD; set its bfdProfile, or a holdTime of at most ${LIMIT}`
+  return `it has no BFD; set its bfdProfile, or a holdTime of at most ${LIMIT_TEXT}`
 }
 
-function describeUnknown(why: string): MemberProblem {
+function describeUnknown(reason: string): MemberProblem {
   return {
     code: 'withdrawalUnknown',
-    message: `it is not known whether routers drop the routes of this cluster within ${LIMIT}, as strict needs: ${why}`,
+    message: `it is not known whether routers drop the routes of this cluster within ${LIMIT_TEXT}, as strict needs: ${reason}`,
   }
 }
 
@@ -93,13 +93,13 @@ export type AdvertisementScope = Readonly<{
  * Parses the pools, selectors and peers of a BGPAdvertisement. An invalid selector requirement matches everything here;
  * the controller reports the error.
  */
-export function parseAdvertisementScope({ spec: given, metadata }: KubeObject): AdvertisementScope {
-  const spec = (given ?? {}) as BGPAdvertisementSpec
-  const reporter = new Report(metadata.namespace).about('BGPAdvertisement', metadata.name)
+export function parseAdvertisementScope({ spec: rawSpec, metadata }: KubeObject): AdvertisementScope {
+  const spec = (rawSpec ?? {}) as BGPAdvertisementSpec
+  const reporter = new ProblemCollector(metadata.namespace).forName('BGPAdvertisement', metadata.name)
   return {
     pools: spec.ipAddressPools ?? [],
-    poolSelectors: parseSelectors(spec.ipAddressPoolSelectors, 'spec.ipAddressPoolSelectors', reporter),
-    serviceSelectors: parseSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
+    poolSelectors: parseLabelSelectors(spec.ipAddressPoolSelectors, 'spec.ipAddressPoolSelectors', reporter),
+    serviceSelectors: parseLabelSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
     peers: spec.peers ?? [],
   }
 }
@@ -108,13 +108,15 @@ export function parseAdvertisementScope({ spec: given, metadata }: KubeObject): 
  * Returns the worst session of each BGPPeer. A slow session is worse than one with unknown timers, and any established
  * session takes precedence over one that is down.
  */
-export function findWorstSessions(sessions: Iterable<SessionCheck>): ReadonlyMap<string, SessionCheck> {
+export function findWorstSessions(
+  sessions: Iterable<SessionWithdrawalCheck>,
+): ReadonlyMap<string, SessionWithdrawalCheck> {
   // Sorting by node keeps the message independent of the order of watch events.
   const sorted = [...sessions].toSorted((a, b) => rateSession(a) - rateSession(b) || (a.node < b.node ? 1 : -1))
   return new Map(sorted.map((session) => [session.bgpPeer, session]))
 }
 
-function rateSession({ isEstablished, problem }: SessionCheck): number {
+function rateSession({ isEstablished, problem }: SessionWithdrawalCheck): number {
   return Number(isEstablished) + Number(problem !== null) + Number(problem?.code === 'slowWithdrawal')
 }
 
@@ -123,7 +125,7 @@ export type WithdrawalInputs = Readonly<{
   /** IPAddressPools, keyed by name. */
   pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
   /** The worst session of each BGPPeer, from `findWorstSessions`. */
-  sessions: ReadonlyMap<string, SessionCheck>
+  sessions: ReadonlyMap<string, SessionWithdrawalCheck>
 }>
 
 /**
@@ -147,15 +149,17 @@ function selectPeers(
   { labels, annotations }: KubeObject['metadata'],
   { advertisements, pools, sessions }: WithdrawalInputs,
 ): ReadonlySet<string> | null {
-  const pool = pools.get(annotations[PREFIX + WRITTEN] ?? '')?.metadata
+  const pool = pools.get(annotations[ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_NAME] ?? '')?.metadata
   const applying = advertisements.filter(
-    (scope) => matchesAny(scope.serviceSelectors, labels) && (!pool || selectsPool(scope, pool.name, pool.labels)),
+    (scope) =>
+      matchesAnySelector(scope.serviceSelectors, labels) && (!pool || selectsPool(scope, pool.name, pool.labels)),
   )
-  const isOpen = ({ peers }: AdvertisementScope) => peers.length === 0 || peers.some((name) => !sessions.has(name))
-  return applying.length === 0 || applying.some(isOpen) ? null : new Set(applying.flatMap(({ peers }) => peers))
+  const isUnrestricted = ({ peers }: AdvertisementScope) =>
+    peers.length === 0 || peers.some((name) => !sessions.has(name))
+  return applying.length === 0 || applying.some(isUnrestricted) ? null : new Set(applying.flatMap(({ peers }) => peers))
 }
 
 function selectsPool({ pools, poolSelectors }: AdvertisementScope, name: string, labels: Labels): boolean {
   if (poolSelectors.length === 0) return pools.length === 0 || pools.includes(name)
-  return pools.includes(name) || matchesAny(poolSelectors, labels)
+  return pools.includes(name) || matchesAnySelector(poolSelectors, labels)
 }

@@ -4,11 +4,16 @@
  * against a server's state.
  */
 import { formatIp, type Ip } from '../lib/ip.ts'
-import { type DnsSetup, hostOf, NAME_SERVER_TTL_SECONDS, RECORD_TYPES } from './name-servers.ts'
-import type { Target } from './targets.ts'
+import {
+  ADDRESS_RECORD_TYPES,
+  type FleetDnsConfig,
+  formatNameServerHostname,
+  NAME_SERVER_TTL_SECONDS,
+} from './name-servers.ts'
+import type { TrafficTarget } from './targets.ts'
 
 /** All DNS records of one name and type (an RRset), as the PowerDNS API represents them. */
-export type RecordSet = Readonly<{
+export type DnsRecordSet = Readonly<{
   /** Fully qualified owner name, with a trailing dot. */
   name: string
   /** Record type. A `LUA` record is a script that PowerDNS runs to produce the answer, such as A or AAAA records. */
@@ -19,27 +24,27 @@ export type RecordSet = Readonly<{
 }>
 
 /** The TTL and traffic targets for the hostnames of one GlobalService. */
-export type NamedTargets = Readonly<{ ttlSeconds: number; targets: readonly Target[] }>
+export type HostnameTargets = Readonly<{ ttlSeconds: number; targets: readonly TrafficTarget[] }>
 
-export type ZoneContent = Readonly<{
-  sets: readonly RecordSet[]
+export type DnsZoneContent = Readonly<{
+  sets: readonly DnsRecordSet[]
   /** Fully qualified names whose targets are unknown. The server's existing records for them are preserved. */
-  kept: ReadonlySet<string>
+  preservedNames: ReadonlySet<string>
   /** SERVFAIL records for preserved names. Each is written only if the server has no records for its name. */
-  placeholders?: readonly RecordSet[]
+  placeholders?: readonly DnsRecordSet[]
 }>
 
 /** TTL for negative caching in seconds, which bounds how long a new hostname takes to become resolvable. */
-const ABSENT_TTL_SECONDS = 10
+const NEGATIVE_TTL_SECONDS = 10
 
 /** Maximum length of a DNS name without the trailing dot (RFC 1035 §2.3.4). */
 const MAX_NAME_LENGTH = 253
 
 type ZoneInput = Readonly<{
   /** Records of the zone, keyed by hostname without a trailing dot. An empty list means that no address is known. */
-  names: ReadonlyMap<string, readonly RecordSet[]>
+  names: ReadonlyMap<string, readonly DnsRecordSet[]>
   /** The hostnames in `names` that get SERVFAIL, so that resolvers try another server. */
-  failing?: ReadonlySet<string>
+  servfailNames?: ReadonlySet<string>
   /** Whether `names` includes all hostnames that any cluster may have. If not, unknown names get SERVFAIL. */
   isComplete: boolean
 }>
@@ -48,37 +53,43 @@ type ZoneInput = Readonly<{
  * Returns the desired content of a DNS zone: name server records, hostname records with expanded wildcards, and
  * SERVFAIL records.
  */
-export function contentOf(zone: string, setup: DnsSetup, input: ZoneInput): ZoneContent {
-  const [names, failing] = [new Map(input.names), new Set(input.failing)]
+export function buildZoneContent(zone: string, config: FleetDnsConfig, input: ZoneInput): DnsZoneContent {
+  const [names, servfailNames] = [new Map(input.names), new Set(input.servfailNames)]
   if (!input.isComplete && !names.has(`*.${zone}`)) {
     names.set(`*.${zone}`, [])
-    failing.add(`*.${zone}`)
+    servfailNames.add(`*.${zone}`)
   }
-  const sets = [...nameServerSets(zone, setup)]
+  const sets = [...buildNameServerRecords(zone, config)]
   const origins = expandWildcards(zone, names)
-  for (const server of setup.nameServers) origins.delete(hostOf(server, zone))
+  for (const server of config.nameServers) origins.delete(formatNameServerHostname(server, zone))
   // A resolver with QNAME minimisation (RFC 9156) queries the ancestors of a name first, and may give up on SERVFAIL.
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
-    parents ??= new Set([...names.keys()].flatMap((one) => (failing.has(one) ? [] : listAncestors(one, zone))))
+    parents ??= new Set(
+      [...names.keys()].flatMap((one) => (servfailNames.has(one) ? [] : listAncestorDomains(one, zone))),
+    )
     return parents.has(name)
   }
-  const [kept, placeholders] = [new Set<string>(), new Array<RecordSet>()]
+  const [preservedNames, placeholders] = [new Set<string>(), new Array<DnsRecordSet>()]
   for (const [name, origin] of origins) {
     const records = names.get(origin) ?? []
-    if (failing.has(origin) && !isParentOfAnswer(name)) sets.push(buildServfailSet(name))
+    if (servfailNames.has(origin) && !isParentOfAnswer(name)) sets.push(buildServfailSet(name))
     else if (records.length > 0) sets.push(...(name === origin ? records : renameSets(records, name)))
-    else if (!failing.has(origin)) {
-      kept.add(`${name}.`)
+    else if (!servfailNames.has(origin)) {
+      preservedNames.add(`${name}.`)
       if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
     }
   }
   // A GlobalService may use the zone apex, so its LUA records must be merged with the LUA record for the name servers.
-  return { sets: [...Map.groupBy(sets, keyOf).values()].flatMap(united), kept, placeholders }
+  return {
+    sets: [...Map.groupBy(sets, formatRecordSetKey).values()].flatMap(mergeRecordSets),
+    preservedNames,
+    placeholders,
+  }
 }
 
 /** Returns the ancestor domains of a DNS name up to and including its zone, closest first. */
-export function listAncestors(name: string, zone: string): readonly string[] {
+export function listAncestorDomains(name: string, zone: string): readonly string[] {
   const ancestors: string[] = []
   for (let at = name; at.length > zone.length; ancestors.push(at)) at = at.slice(at.indexOf('.') + 1)
   return ancestors
@@ -95,7 +106,7 @@ function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map
   if (!names.keys().some((name) => name.startsWith('*.'))) return origins
   for (const hostname of names.keys()) {
     let wildcard: string | undefined
-    for (const name of [hostname, ...listAncestors(hostname, zone)].toReversed()) {
+    for (const name of [hostname, ...listAncestorDomains(hostname, zone)].toReversed()) {
       if (name.startsWith('*.')) break
       if (wildcard && !names.has(name)) origins.set(name, wildcard)
       const below = `*.${name}`
@@ -106,7 +117,7 @@ function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map
   return origins
 }
 
-function renameSets(sets: readonly RecordSet[], name: string): readonly RecordSet[] {
+function renameSets(sets: readonly DnsRecordSet[], name: string): readonly DnsRecordSet[] {
   return sets.map((set) => ({ ...set, name: `${name}.` }))
 }
 
@@ -114,23 +125,23 @@ function renameSets(sets: readonly RecordSet[], name: string): readonly RecordSe
  * Lua script that makes PowerDNS respond with SERVFAIL, so that resolvers try another name server. PowerDNS logs the
  * error text.
  */
-const DOUBT = `"error('not known here, or a cluster cannot be read that may serve this name')"`
+const SERVFAIL_SCRIPT = `"error('not known here, or a cluster cannot be read that may serve this name')"`
 
-function buildServfailSet(name: string): RecordSet {
-  const contents = RECORD_TYPES.map(([, type]) => `${type} ${DOUBT}`)
-  return { name: `${name}.`, type: 'LUA', ttlSeconds: ABSENT_TTL_SECONDS, contents }
+function buildServfailSet(name: string): DnsRecordSet {
+  const contents = ADDRESS_RECORD_TYPES.map(([, type]) => `${type} ${SERVFAIL_SCRIPT}`)
+  return { name: `${name}.`, type: 'LUA', ttlSeconds: NEGATIVE_TTL_SECONDS, contents }
 }
 
-function united([first, ...others]: readonly RecordSet[]): readonly RecordSet[] {
+function mergeRecordSets([first, ...others]: readonly DnsRecordSet[]): readonly DnsRecordSet[] {
   if (!first) return []
   const ttlSeconds = Math.min(first.ttlSeconds, ...others.map((set) => set.ttlSeconds))
   return [{ ...first, ttlSeconds, contents: [first, ...others].flatMap(({ contents }) => contents) }]
 }
 
 /** Returns the SOA record of a new zone. The server increments its serial number. */
-export function startOf(zone: string, { nameServers: [first] }: DnsSetup): RecordSet {
-  const host = first ? hostOf(first, zone) : zone
-  const times = ['3600', '600', '604800', String(ABSENT_TTL_SECONDS)]
+export function buildSoaRecord(zone: string, { nameServers: [first] }: FleetDnsConfig): DnsRecordSet {
+  const host = first ? formatNameServerHostname(first, zone) : zone
+  const times = ['3600', '600', '604800', String(NEGATIVE_TTL_SECONDS)]
   const content = [`${host}.`, `hostmaster.${zone}.`, '0', ...times].join(' ')
   return { name: `${zone}.`, type: 'SOA', ttlSeconds: NAME_SERVER_TTL_SECONDS, contents: [content] }
 }
@@ -140,20 +151,20 @@ export function startOf(zone: string, { nameServers: [first] }: DnsSetup): Recor
  * spoofed UDP source. PowerDNS has no setting for this, but it truncates responses over 512 bytes, which these dummy
  * names exceed.
  */
-const ONLY_BY_TCP = `;local x=(('x'):rep(60)..'.'):rep(4) if not tcp then return {x..'1.',x..'2.',x..'3.'} end return `
+const FORCE_TCP_SCRIPT = `;local x=(('x'):rep(60)..'.'):rep(4) if not tcp then return {x..'1.',x..'2.',x..'3.'} end return `
 
-function nameServerSets(zone: string, { nameServers }: DnsSetup): readonly RecordSet[] {
+function buildNameServerRecords(zone: string, { nameServers }: FleetDnsConfig): readonly DnsRecordSet[] {
   const ttlSeconds = NAME_SERVER_TTL_SECONDS
-  const hosts = Map.groupBy(nameServers, (server) => `${hostOf(server, zone)}.`)
+  const hosts = Map.groupBy(nameServers, (server) => `${formatNameServerHostname(server, zone)}.`)
   const glue = [...hosts].flatMap(([name, servers]) =>
-    RECORD_TYPES.map(([family, type]) => {
+    ADDRESS_RECORD_TYPES.map(([family, type]) => {
       const ips = servers.flatMap((server) => server.ips.filter((ip) => ip.family === family))
       return { name, type, ttlSeconds, contents: ips.map(formatIp) }
     }),
   )
   // A character string in a record is limited to 255 characters, so the script is split into parts.
-  const program = [`${ONLY_BY_TCP}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
-  const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${program.join('" "')}"`] }
+  const script = [`${FORCE_TCP_SCRIPT}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
+  const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${script.join('" "')}"`] }
   return [servers, ...glue.filter(({ contents }) => contents.length > 0)]
 }
 
@@ -161,36 +172,45 @@ function nameServerSets(zone: string, { nameServers }: DnsSetup): readonly Recor
  * Returns the DNS records of one hostname, or none if no address is known. Each response contains a single address,
  * picked by weight, because resolvers shuffle multiple addresses and would give every cluster the same share.
  */
-export function recordsOf(hostname: string, { ttlSeconds, targets }: NamedTargets): readonly RecordSet[] {
+export function buildHostnameRecords(
+  hostname: string,
+  { ttlSeconds, targets }: HostnameTargets,
+): readonly DnsRecordSet[] {
   const name = `${hostname}.`
-  const limited = strictPrograms(targets)
-  if (limited) return [{ name, type: 'LUA', ttlSeconds, contents: limited }]
-  const choices = RECORD_TYPES.map(([family, type]) => ({ type, weighted: [...weightsOf(family, targets)] }))
+  const strictScripts = buildStrictScripts(targets)
+  if (strictScripts) return [{ name, type: 'LUA', ttlSeconds, contents: strictScripts }]
+  const choices = ADDRESS_RECORD_TYPES.map(([family, type]) => ({
+    type,
+    weighted: [...sumWeightsByAddress(family, targets)],
+  }))
   const plain = choices.flatMap(({ type, weighted: [first, ...others] }) =>
     first && others.length === 0 ? { name, type, ttlSeconds, contents: [first[0]] } : [],
   )
-  const programs = choices.flatMap(({ type, weighted }) => {
+  const scripts = choices.flatMap(({ type, weighted }) => {
     const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
     // The script is split explicitly, because PowerDNS would split a long string anywhere and insert a space.
     return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
   })
-  return programs.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: programs }]
+  return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
 }
 
 /** Lua statement that causes SERVFAIL for a strict GlobalService without a known Lease holder. */
-const NOBODY = `error('no cluster is known to hold the Leases of this name')`
+const NO_HOLDER_SCRIPT = `error('no cluster is known to hold the Leases of this name')`
 
 /**
  * Returns the Lua records of a strict GlobalService, which cause SERVFAIL after the local deadline or without a Lease
  * holder. Returns null if no deadline is needed, because another cluster serves or the GlobalService is not strict.
  */
-function strictPrograms(targets: readonly Target[]): readonly string[] | null {
+function buildStrictScripts(targets: readonly TrafficTarget[]): readonly string[] | null {
   const serving = targets.find(({ isServing }) => isServing)
-  if (!serving) return targets.length === 0 ? null : RECORD_TYPES.map(([, type]) => `${type} "${NOBODY}"`)
+  if (!serving)
+    return targets.length === 0 ? null : ADDRESS_RECORD_TYPES.map(([, type]) => `${type} "${NO_HOLDER_SCRIPT}"`)
   if (serving.untilSeconds === undefined) return null
-  return RECORD_TYPES.flatMap(([family, type]) => {
+  return ADDRESS_RECORD_TYPES.flatMap(([family, type]) => {
     const ip = serving.ips.find((one) => one.family === family)
-    return ip ? `${type} ";if os.time()<${serving.untilSeconds} then return '${formatIp(ip)}' end ${NOBODY}"` : []
+    return ip
+      ? `${type} ";if os.time()<${serving.untilSeconds} then return '${formatIp(ip)}' end ${NO_HOLDER_SCRIPT}"`
+      : []
   })
 }
 
@@ -198,7 +218,7 @@ function strictPrograms(targets: readonly Target[]): readonly string[] | null {
  * Returns the total weight of the serving targets for each address of one IP family. Clusters that share an address
  * form one entry.
  */
-function weightsOf(family: Ip['family'], targets: readonly Target[]): ReadonlyMap<string, number> {
+function sumWeightsByAddress(family: Ip['family'], targets: readonly TrafficTarget[]): ReadonlyMap<string, number> {
   const weights = new Map<string, number>()
   for (const { ips, weight, isServing } of targets) {
     const ip = isServing ? ips.find((one) => one.family === family) : undefined
@@ -211,52 +231,55 @@ function weightsOf(family: Ip['family'], targets: readonly Target[]): ReadonlyMa
  * Returns the record sets to write to bring a DNS zone from `current` to `desired`. A set without contents is a
  * deletion.
  */
-export function changesOf(found: readonly RecordSet[], wanted: ZoneContent): readonly RecordSet[] {
-  const before = new Map(found.map((set) => [keyOf(set), set]))
-  const gone = othersIn(found, wanted).filter((set) => !isKept(set, wanted))
+export function diffZoneRecords(current: readonly DnsRecordSet[], desired: DnsZoneContent): readonly DnsRecordSet[] {
+  const before = new Map(current.map((set) => [formatRecordSetKey(set), set]))
+  const obsolete = listUndesiredSets(current, desired).filter((set) => !isPreserved(set, desired))
   return [
-    ...gone.map((set) => ({ ...set, contents: [] })),
-    ...wanted.sets.filter((set) => !isAlike(before.get(keyOf(set)), set)),
-    ...findMissingPlaceholders(found, wanted),
+    ...obsolete.map((set) => ({ ...set, contents: [] })),
+    ...desired.sets.filter((set) => !isSameRecordSet(before.get(formatRecordSetKey(set)), set)),
+    ...findMissingPlaceholders(current, desired),
   ]
 }
 
 /** Returns the record sets that a DNS zone has after it is updated from `current` to `desired`. */
-export function changed(found: readonly RecordSet[], wanted: ZoneContent): readonly RecordSet[] {
-  const staying = othersIn(found, wanted).filter((set) => isKept(set, wanted))
-  return [...wanted.sets, ...staying, ...findMissingPlaceholders(found, wanted)]
+export function applyZoneContent(current: readonly DnsRecordSet[], desired: DnsZoneContent): readonly DnsRecordSet[] {
+  const preserved = listUndesiredSets(current, desired).filter((set) => isPreserved(set, desired))
+  return [...desired.sets, ...preserved, ...findMissingPlaceholders(current, desired)]
 }
 
 function findMissingPlaceholders(
-  found: readonly RecordSet[],
-  { placeholders = [] }: ZoneContent,
-): readonly RecordSet[] {
+  current: readonly DnsRecordSet[],
+  { placeholders = [] }: DnsZoneContent,
+): readonly DnsRecordSet[] {
   if (placeholders.length === 0) return []
-  const present = new Set(found.map(({ name }) => name))
+  const present = new Set(current.map(({ name }) => name))
   return placeholders.filter(({ name }) => !present.has(name))
 }
 
-function othersIn(found: readonly RecordSet[], { sets }: ZoneContent): readonly RecordSet[] {
-  const wanted = new Set(sets.map(keyOf))
-  return found.filter((set) => !wanted.has(keyOf(set)))
+function listUndesiredSets(current: readonly DnsRecordSet[], { sets }: DnsZoneContent): readonly DnsRecordSet[] {
+  const desired = new Set(sets.map(formatRecordSetKey))
+  return current.filter((set) => !desired.has(formatRecordSetKey(set)))
 }
 
-function isKept({ name, type, contents }: RecordSet, { kept, placeholders }: ZoneContent): boolean {
-  if (!kept.has(name)) return type === 'SOA'
+function isPreserved(
+  { name, type, contents }: DnsRecordSet,
+  { preservedNames, placeholders }: DnsZoneContent,
+): boolean {
+  if (!preservedNames.has(name)) return type === 'SOA'
   // An earlier SERVFAIL record must be removed when its name becomes the parent of another name.
-  const isServfail = contents.every((content) => content.endsWith(DOUBT))
+  const isServfail = contents.every((content) => content.endsWith(SERVFAIL_SCRIPT))
   return !isServfail || (placeholders ?? []).some((one) => one.name === name)
 }
 
-function isAlike(old: RecordSet | undefined, set: RecordSet): boolean {
+function isSameRecordSet(old: DnsRecordSet | undefined, set: DnsRecordSet): boolean {
   if (old === set) return true
-  return old?.ttlSeconds === set.ttlSeconds && sorted(old.contents) === sorted(set.contents)
+  return old?.ttlSeconds === set.ttlSeconds && joinSorted(old.contents) === joinSorted(set.contents)
 }
 
-function keyOf({ name, type }: RecordSet): string {
+function formatRecordSetKey({ name, type }: DnsRecordSet): string {
   return `${name} ${type}`
 }
 
-function sorted(contents: readonly string[]): string {
+function joinSorted(contents: readonly string[]): string {
   return contents.toSorted().join('\n')
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Awareness } from './awareness.ts'
+import { LocalHealthAwareness } from './awareness.ts'
 
 test('LocalHealthAwareness clamps the health score between 0 and its maximum, and scales timeouts by it', () => {
-  const awareness = new Awareness(8)
+  const awareness = new LocalHealthAwareness(8)
   const rows: readonly (readonly [number, number, number])[] = [
     [0, 0, 1_000],
     [-1, 0, 1_000],
@@ -16,7 +16,7 @@ test('LocalHealthAwareness clamps the health score between 0 and its maximum, an
     [-10, 0, 1_000],
   ]
   for (const [delta, score, scaledMs] of rows) {
-    awareness.apply(delta)
-    assert.deepEqual([awareness.score, awareness.scale(1_000)], [score, scaledMs])
+    awareness.applyDelta(delta)
+    assert.deepEqual([awareness.score, awareness.scaleTimeout(1_000)], [score, scaledMs])
   }
 })

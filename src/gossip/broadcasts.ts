@@ -5,81 +5,84 @@
  * every member receives it. A new update about a member replaces the queued one. Messages with the fewest transmissions
  * are sent first, and among those the newest.
  */
-type Entry = { readonly about: string; readonly bytes: Uint8Array; transmits: number; stale: boolean }
+type QueuedBroadcast = { readonly memberName: string; readonly bytes: Uint8Array; transmits: number; stale: boolean }
 
 /**
  * Maximum number of messages skipped because they do not fit in the packet, before messages with more transmissions are
  * tried.
  */
-const MOST_MISSES = 32
+const MAX_SKIPPED_MESSAGES = 32
 
 /** Returns how many times a broadcast is transmitted: `retransmitMult × ⌈log10(members + 1)⌉`. */
-export function retransmitLimit(retransmitMult: number, members: number): number {
+export function computeRetransmitLimit(retransmitMult: number, members: number): number {
   return retransmitMult * Math.ceil(Math.log10(members + 1))
 }
 
 /** Queues membership updates until each has been gossiped the required number of times. */
-export class Broadcasts {
-  readonly #byName = new Map<string, Entry>()
+export class BroadcastQueue {
+  readonly #byName = new Map<string, QueuedBroadcast>()
   /** Queued messages, indexed by their number of transmissions. The newest is last in each tier. */
-  readonly #tiers: Entry[][] = []
+  readonly #tiers: QueuedBroadcast[][] = []
 
   get size(): number {
     return this.#byName.size
   }
 
-  has(about: string): boolean {
-    return this.#byName.has(about)
+  has(memberName: string): boolean {
+    return this.#byName.has(memberName)
   }
 
-  queue(about: string, bytes: Uint8Array): void {
-    this.drop(about)
-    const entry = { about, bytes, transmits: 0, stale: false }
-    this.#byName.set(about, entry)
-    this.#put(entry)
+  enqueue(memberName: string, bytes: Uint8Array): void {
+    this.drop(memberName)
+    const entry = { memberName, bytes, transmits: 0, stale: false }
+    this.#byName.set(memberName, entry)
+    this.#insert(entry)
   }
 
-  drop(about: string): void {
-    const entry = this.#byName.get(about)
+  drop(memberName: string): void {
+    const entry = this.#byName.get(memberName)
     if (!entry) return
     entry.stale = true
-    this.#byName.delete(about)
+    this.#byName.delete(memberName)
   }
 
   /**
    * Returns the messages for the next packet, within the budget's limits on count and total bytes, where each message
    * costs an extra `overheadBytes`. A message is dropped from the queue after `limit` transmissions.
    */
-  take(room: Readonly<{ roomBytes: number; overheadBytes: number; most: number }>, limit: number): Uint8Array[] {
-    const taken: Entry[] = []
-    let free = room.roomBytes - room.overheadBytes
+  takeBatch(
+    budget: Readonly<{ budgetBytes: number; overheadBytes: number; maxMessages: number }>,
+    limit: number,
+  ): Uint8Array[] {
+    const batch: QueuedBroadcast[] = []
+    let free = budget.budgetBytes - budget.overheadBytes
     for (let tier = 0; tier < this.#tiers.length && free > 0; tier++) {
       const entries = this.#tiers[tier] ?? []
       let misses = 0
-      for (let at = entries.length - 1; at >= 0 && free > 0 && misses < MOST_MISSES; at--) {
+      for (let at = entries.length - 1; at >= 0 && free > 0 && misses < MAX_SKIPPED_MESSAGES; at--) {
         const entry = entries[at]
         if (!entry) continue
-        if (!entry.stale && (entry.bytes.length > free || taken.length >= room.most)) {
+        if (!entry.stale && (entry.bytes.length > free || batch.length >= budget.maxMessages)) {
           misses++
           continue
         }
         entries.splice(at, 1)
         if (entry.stale) continue
-        taken.push(entry)
-        free -= entry.bytes.length + room.overheadBytes
+        batch.push(entry)
+        free -= entry.bytes.length + budget.overheadBytes
       }
     }
-    for (const entry of taken.toReversed()) this.#told(entry, limit)
-    return taken.map(({ bytes }) => bytes)
+    for (const entry of batch.toReversed()) this.#recordTransmit(entry, limit)
+    return batch.map(({ bytes }) => bytes)
   }
 
-  #told(entry: Entry, limit: number): void {
+  #recordTransmit(entry: QueuedBroadcast, limit: number): void {
     entry.transmits++
-    if (entry.transmits >= limit) this.#byName.delete(entry.about)
-    else this.#put(entry)
+    if (entry.transmits >= limit) this.#byName.delete(entry.memberName)
+    else this.#insert(entry)
   }
 
-  #put(entry: Entry): void {
+  #insert(entry: QueuedBroadcast): void {
     const entries = (this.#tiers[entry.transmits] ??= [])
     entries.push(entry)
     // Compact the tier, because superseded updates would accumulate while nothing is sent.

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGES } from '../../test/fuzz/gossip-vectors.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { decodeMessage, encodeMessage, MAX_REMOTE_STATES } from './codec.ts'
-import type { Alive, GossipMessage, RemoteState } from './messages.ts'
+import { decodeGossipMessage, encodeGossipMessage, MAX_REMOTE_STATES } from './codec.ts'
+import type { AliveMessage, GossipMessage, RemoteState } from './messages.ts'
 
 const NONE = new Uint8Array(0)
 const IP4 = fromHex('c0000201')
@@ -12,7 +12,7 @@ const IP6 = fromHex('20010db8000000000000000000000001')
 const VERSIONS = fromHex('010502000000')
 const NO_SOURCE = { sourceAddress: NONE, sourcePort: 0, sourceNode: '' }
 const LONG_NAME = 'node-with-a-name-of-more-than-31-bytes.example'
-const ALIVE: Alive = {
+const ALIVE: AliveMessage = {
   type: 'alive',
   incarnation: 3,
   node: LONG_NAME,
@@ -22,7 +22,7 @@ const ALIVE: Alive = {
   versions: VERSIONS,
 }
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const
-const remote = (count: number): RemoteState[] =>
+const buildRemoteStates = (count: number): RemoteState[] =>
   STATES.slice(0, count).map((state, index) => {
     const incarnation = index * 100
     return { name: `n${index}`, address: IP4, port: 7946, meta: NONE, incarnation, state, versions: VERSIONS }
@@ -69,10 +69,10 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
   dead: { type: 'dead', incarnation: 65_535, node: 'n2', from: 'n1' },
   error: { type: 'error', message: ERROR },
   'push/pull of nobody': { type: 'pushPull', nodes: [], userState: NONE, join: true },
-  'push/pull of three': { type: 'pushPull', nodes: remote(3), userState: NONE, join: true },
+  'push/pull of three': { type: 'pushPull', nodes: buildRemoteStates(3), userState: NONE, join: true },
   'push/pull of four in all states, with user state': {
     type: 'pushPull',
-    nodes: remote(4),
+    nodes: buildRemoteStates(4),
     userState: Uint8Array.from(Buffer.from('user')),
     join: false,
   },
@@ -81,29 +81,29 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
 for (const [name, hex] of MESSAGES) {
   test(`gossip codec matches memberlist byte for byte and detects every truncation of the message "${name}"`, () => {
     const bytes = fromHex(hex)
-    const message = decodeMessage(bytes)
+    const message = decodeGossipMessage(bytes)
     assert.deepEqual(message, EXPECTED[name])
     assert(!('malformed' in message))
-    assert.equal(toHex(encodeMessage(message)), hex)
+    assert.equal(toHex(encodeGossipMessage(message)), hex)
     for (let length = 0; length < bytes.length; length++) {
-      assert.deepEqual(decodeMessage(bytes.subarray(0, length)), { malformed: 'truncated' })
+      assert.deepEqual(decodeGossipMessage(bytes.subarray(0, length)), { malformed: 'truncated' })
     }
   })
 }
 
 test('gossip codec encodes a user message as the type byte followed by the raw payload', () => {
   const message = { type: 'user', bytes: fromHex('0102') } as const
-  assert.equal(toHex(encodeMessage(message)), '080102')
-  assert.deepEqual(decodeMessage(fromHex('080102')), message)
-  assert.deepEqual(decodeMessage(fromHex('08')), { type: 'user', bytes: NONE })
+  assert.equal(toHex(encodeGossipMessage(message)), '080102')
+  assert.deepEqual(decodeGossipMessage(fromHex('080102')), message)
+  assert.deepEqual(decodeGossipMessage(fromHex('08')), { type: 'user', bytes: NONE })
 })
 
 test('decodeGossipMessage returns messages that do not share memory with the input buffer', () => {
   for (const hex of [...MESSAGES.map(([, bytes]) => bytes), '080102']) {
     const arrived = Buffer.from(hex, 'hex')
-    const message = decodeMessage(arrived)
+    const message = decodeGossipMessage(arrived)
     arrived.fill(0xee)
-    assert.deepEqual(message, decodeMessage(fromHex(hex)))
+    assert.deepEqual(message, decodeGossipMessage(fromHex(hex)))
   }
 })
 
@@ -187,16 +187,16 @@ const CASES: readonly (readonly [string, string, object])[] = [
   ['decodeGossipMessage rejects a push/pull with a user state length of −1', '0681ac5573657253746174654c656eff', WRONG],
 ]
 for (const [name, hex, expected] of CASES) {
-  test(name, () => assert.deepEqual(decodeMessage(fromHex(hex)), expected))
+  test(name, () => assert.deepEqual(decodeGossipMessage(fromHex(hex)), expected))
 }
 
 test('decodeGossipMessage accepts the maximum 32-bit incarnation number', () => {
-  const message = decodeMessage(fromHex('0481ab496e6361726e6174696f6eceffffffff'))
+  const message = decodeGossipMessage(fromHex('0481ab496e6361726e6174696f6eceffffffff'))
   assert.equal('incarnation' in message && message.incarnation, 4_294_967_295)
 })
 
 test('decodeGossipMessage truncates the version list to six numbers', () => {
-  const message = decodeMessage(fromHex('0481a356736ea801020304050607 08'))
+  const message = decodeGossipMessage(fromHex('0481a356736ea801020304050607 08'))
   assert.deepEqual('versions' in message && message.versions, fromHex('010203040506'))
 })
 
@@ -210,19 +210,19 @@ const NODES: readonly (readonly [string, string])[] = [
 ]
 for (const [name, hex] of NODES) {
   test(`decodeGossipMessage skips a push/pull node ${name} and keeps the other nodes`, () => {
-    const message = decodeMessage(fromHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
+    const message = decodeGossipMessage(fromHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
     assert.deepEqual('nodes' in message && message.nodes.map((node) => node.name), ['y'])
   })
 }
 
-function read(nodes: readonly RemoteState[]): ReturnType<typeof decodeMessage> {
-  return decodeMessage(encodeMessage({ type: 'pushPull', nodes, userState: NONE, join: false }))
+function roundTrip(nodes: readonly RemoteState[]): ReturnType<typeof decodeGossipMessage> {
+  return decodeGossipMessage(encodeGossipMessage({ type: 'pushPull', nodes, userState: NONE, join: false }))
 }
 
 test('decodeGossipMessage accepts a push/pull with MAX_REMOTE_STATES nodes and rejects one more', () => {
   const node: RemoteState = { ...ALIVE, name: 'x', state: 'alive' }
   const nodes = Array.from({ length: MAX_REMOTE_STATES }, () => node)
-  const most = read(nodes)
-  assert.equal('nodes' in most && most.nodes.length, MAX_REMOTE_STATES)
-  assert.deepEqual(read([...nodes, node]), { malformed: 'tooLarge' })
+  const atLimit = roundTrip(nodes)
+  assert.equal('nodes' in atLimit && atLimit.nodes.length, MAX_REMOTE_STATES)
+  assert.deepEqual(roundTrip([...nodes, node]), { malformed: 'tooLarge' })
 })

@@ -13,19 +13,19 @@
  * none (fewer crash memberlist 0.5). Decoded messages do not share memory with the input.
  */
 import {
-  type Alive,
-  type Dead,
-  type ErrorAnswer,
+  type AliveMessage,
+  type DeadMessage,
+  type ErrorResponse,
   type GossipMessage,
-  type IndirectPing,
+  type IndirectPingMessage,
   type MalformedGossip,
   MESSAGE_CODES,
-  type Ping,
-  type PushPull,
+  type PingMessage,
+  type PushPullMessage,
   type RemoteState,
-  type Suspect,
+  type SuspectMessage,
 } from './messages.ts'
-import { Packer, type Scalar, unpackMap } from './msgpack.ts'
+import { type MsgpackScalar, MsgpackWriter, unpackMap } from './msgpack.ts'
 
 /**
  * Maximum number of member states in one push/pull message. It exceeds any real cluster size and still fits in memory.
@@ -38,7 +38,7 @@ const STATES = ['alive', 'suspect', 'dead', 'left'] as const
  * Decodes one memberlist message, starting at its type byte. Accepts the packet form of a message or the stream form of
  * a push/pull.
  */
-export function decodeMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
+export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
   const code = bytes[0]
   if (code === undefined) return { malformed: 'truncated' }
   if (code === MESSAGE_CODES.user) return { type: 'user', bytes: new Uint8Array(bytes.subarray(1)) }
@@ -47,23 +47,23 @@ export function decodeMessage(bytes: Uint8Array): GossipMessage | MalformedGossi
   if (read === undefined) return { malformed: 'unknownType' }
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
-  const fields = new MessageFields(unpacked.fields)
+  const fields = new MessageFieldReader(unpacked.fields)
   const message = read(fields)
   return fields.failed ? { malformed: 'wrongField' } : message
 }
 
-const READERS = new Map<number, (fields: MessageFields) => GossipMessage>([
+const READERS = new Map<number, (fields: MessageFieldReader) => GossipMessage>([
   [MESSAGE_CODES.ping, readPing],
   [MESSAGE_CODES.indirectPing, readIndirectPing],
   [MESSAGE_CODES.ack, (f) => ({ type: 'ack', sequence: f.unsigned('SeqNo'), payload: f.raw('Payload') })],
   [MESSAGE_CODES.nack, (f) => ({ type: 'nack', sequence: f.unsigned('SeqNo') })],
-  [MESSAGE_CODES.suspect, (f) => ({ type: 'suspect', ...readDoubt(f) })],
+  [MESSAGE_CODES.suspect, (f) => ({ type: 'suspect', ...readSuspectOrDead(f) })],
   [MESSAGE_CODES.alive, (f) => ({ type: 'alive', node: f.text('Node'), ...readMember(f) })],
-  [MESSAGE_CODES.dead, (f) => ({ type: 'dead', ...readDoubt(f) })],
+  [MESSAGE_CODES.dead, (f) => ({ type: 'dead', ...readSuspectOrDead(f) })],
   [MESSAGE_CODES.error, (f) => ({ type: 'error', message: f.text('Error') })],
 ])
 
-function readSource(fields: MessageFields): Pick<Ping, 'sourceAddress' | 'sourcePort' | 'sourceNode'> {
+function readSource(fields: MessageFieldReader): Pick<PingMessage, 'sourceAddress' | 'sourcePort' | 'sourceNode'> {
   return {
     sourceAddress: fields.address('SourceAddr'),
     sourcePort: fields.port('SourcePort'),
@@ -71,11 +71,11 @@ function readSource(fields: MessageFields): Pick<Ping, 'sourceAddress' | 'source
   }
 }
 
-function readPing(fields: MessageFields): Ping {
+function readPing(fields: MessageFieldReader): PingMessage {
   return { type: 'ping', sequence: fields.unsigned('SeqNo'), node: fields.text('Node'), ...readSource(fields) }
 }
 
-function readIndirectPing(fields: MessageFields): IndirectPing {
+function readIndirectPing(fields: MessageFieldReader): IndirectPingMessage {
   return {
     type: 'indirectPing',
     sequence: fields.unsigned('SeqNo'),
@@ -87,11 +87,11 @@ function readIndirectPing(fields: MessageFields): IndirectPing {
   }
 }
 
-function readDoubt(fields: MessageFields): Omit<Suspect, 'type'> {
+function readSuspectOrDead(fields: MessageFieldReader): Omit<SuspectMessage, 'type'> {
   return { incarnation: fields.unsigned('Incarnation'), node: fields.text('Node'), from: fields.text('From') }
 }
 
-function readMember(fields: MessageFields): Omit<Alive, 'type' | 'node'> {
+function readMember(fields: MessageFieldReader): Omit<AliveMessage, 'type' | 'node'> {
   return {
     incarnation: fields.unsigned('Incarnation'),
     address: fields.address('Addr'),
@@ -108,7 +108,7 @@ type PushPullHeader = Readonly<{ nodeCount: number; userStateBytes: number; join
 export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | MalformedGossip {
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
-  const fields = new MessageFields(unpacked.fields)
+  const fields = new MessageFieldReader(unpacked.fields)
   const nodeCount = fields.unsigned('Nodes')
   const userStateBytes = fields.unsigned('UserStateLen')
   const join = fields.boolean('Join')
@@ -124,7 +124,7 @@ export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | Malfor
 export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
-  const fields = new MessageFields(unpacked.fields)
+  const fields = new MessageFieldReader(unpacked.fields)
   const userBytes = fields.unsigned('UserMsgLen')
   return fields.failed ? { malformed: 'wrongField' } : { userBytes, end: unpacked.end }
 }
@@ -133,7 +133,7 @@ export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: n
  * Decodes a push/pull message, skipping nodes that have no name or an invalid field. Members relay the states that they
  * received, so one invalid node must not prevent this member from learning about the others.
  */
-function decodePushPull(bytes: Uint8Array): PushPull | MalformedGossip {
+function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   const header = decodePushPullHeader(bytes)
   if ('malformed' in header) return header
   const nodes: RemoteState[] = []
@@ -141,7 +141,7 @@ function decodePushPull(bytes: Uint8Array): PushPull | MalformedGossip {
   for (let left = header.nodeCount; left > 0; left--) {
     const unpacked = unpackMap(bytes, at)
     if (typeof unpacked === 'string') return { malformed: unpacked }
-    const node = readRemoteState(new MessageFields(unpacked.fields))
+    const node = readRemoteState(new MessageFieldReader(unpacked.fields))
     if (node !== null) nodes.push(node)
     at = unpacked.end
   }
@@ -150,28 +150,28 @@ function decodePushPull(bytes: Uint8Array): PushPull | MalformedGossip {
   return { type: 'pushPull', nodes, userState, join: header.join }
 }
 
-function readRemoteState(fields: MessageFields): RemoteState | null {
+function readRemoteState(fields: MessageFieldReader): RemoteState | null {
   const state = STATES[fields.unsigned('State', STATES.length - 1)] ?? 'alive'
   const node = { name: fields.text('Name'), ...readMember(fields), state }
   return fields.failed || node.name === '' ? null : node
 }
 
 /** Encodes one memberlist message with its type byte. Numbers and addresses must fit their fields. */
-export function encodeMessage(message: GossipMessage): Uint8Array {
-  const packer = new Packer().byte(MESSAGE_CODES[message.type])
+export function encodeGossipMessage(message: GossipMessage): Uint8Array {
+  const packer = new MsgpackWriter().byte(MESSAGE_CODES[message.type])
   switch (message.type) {
     case 'ping':
       return writePing(packer, message).finish()
     case 'indirectPing':
       return writeIndirectPing(packer, message).finish()
     case 'ack':
-      packer.map(2).text('Payload').rawOrNothing(message.payload)
+      packer.map(2).text('Payload').rawOrNil(message.payload)
       return packer.text('SeqNo').unsigned(message.sequence).finish()
     case 'nack':
       return packer.map(1).text('SeqNo').unsigned(message.sequence).finish()
     case 'suspect':
     case 'dead':
-      return writeDoubt(packer, message).finish()
+      return writeSuspectOrDead(packer, message).finish()
     case 'alive':
       return writeAlive(packer, message).finish()
     case 'user':
@@ -184,59 +184,59 @@ export function encodeMessage(message: GossipMessage): Uint8Array {
 }
 
 /** Returns the number of non-empty source fields. Empty fields are omitted, as with Go's `omitempty`. */
-function sourceFields(message: Ping | IndirectPing): number {
+function countSourceFields(message: PingMessage | IndirectPingMessage): number {
   return Number(message.sourceAddress.length > 0) + Number(message.sourceNode !== '') + Number(message.sourcePort > 0)
 }
 
-function writeSource(packer: Packer, message: Ping | IndirectPing): Packer {
+function writeSource(packer: MsgpackWriter, message: PingMessage | IndirectPingMessage): MsgpackWriter {
   if (message.sourceAddress.length > 0) packer.text('SourceAddr').raw(message.sourceAddress)
   if (message.sourceNode !== '') packer.text('SourceNode').text(message.sourceNode)
   if (message.sourcePort > 0) packer.text('SourcePort').unsigned(message.sourcePort)
   return packer
 }
 
-function writePing(packer: Packer, message: Ping): Packer {
+function writePing(packer: MsgpackWriter, message: PingMessage): MsgpackWriter {
   packer
-    .map(2 + sourceFields(message))
+    .map(2 + countSourceFields(message))
     .text('Node')
     .text(message.node)
   return writeSource(packer.text('SeqNo').unsigned(message.sequence), message)
 }
 
-function writeIndirectPing(packer: Packer, message: IndirectPing): Packer {
+function writeIndirectPing(packer: MsgpackWriter, message: IndirectPingMessage): MsgpackWriter {
   packer
-    .map(5 + sourceFields(message))
+    .map(5 + countSourceFields(message))
     .text('Nack')
     .boolean(message.nack)
     .text('Node')
     .text(message.node)
   packer.text('Port').unsigned(message.port).text('SeqNo').unsigned(message.sequence)
-  return writeSource(packer, message).text('Target').rawOrNothing(message.target)
+  return writeSource(packer, message).text('Target').rawOrNil(message.target)
 }
 
-function writeDoubt(packer: Packer, message: Suspect | Dead): Packer {
+function writeSuspectOrDead(packer: MsgpackWriter, message: SuspectMessage | DeadMessage): MsgpackWriter {
   packer.map(3).text('From').text(message.from).text('Incarnation').unsigned(message.incarnation)
   return packer.text('Node').text(message.node)
 }
 
-function writeAlive(packer: Packer, message: Alive): Packer {
-  packer.map(6).text('Addr').rawOrNothing(message.address).text('Incarnation').unsigned(message.incarnation)
-  packer.text('Meta').rawOrNothing(message.meta).text('Node').text(message.node)
-  return packer.text('Port').unsigned(message.port).text('Vsn').rawOrNothing(message.versions)
+function writeAlive(packer: MsgpackWriter, message: AliveMessage): MsgpackWriter {
+  packer.map(6).text('Addr').rawOrNil(message.address).text('Incarnation').unsigned(message.incarnation)
+  packer.text('Meta').rawOrNil(message.meta).text('Node').text(message.node)
+  return packer.text('Port').unsigned(message.port).text('Vsn').rawOrNil(message.versions)
 }
 
-function writePushPull(packer: Packer, message: PushPull): Packer {
+function writePushPull(packer: MsgpackWriter, message: PushPullMessage): MsgpackWriter {
   packer.map(3).text('Join').boolean(message.join).text('Nodes').signed(message.nodes.length)
   packer.text('UserStateLen').signed(message.userState.length)
   for (const node of message.nodes) {
-    packer.map(7).text('Addr').rawOrNothing(node.address).text('Incarnation').unsigned(node.incarnation)
-    packer.text('Meta').rawOrNothing(node.meta).text('Name').text(node.name).text('Port').unsigned(node.port)
-    packer.text('State').signed(STATES.indexOf(node.state)).text('Vsn').rawOrNothing(node.versions)
+    packer.map(7).text('Addr').rawOrNil(node.address).text('Incarnation').unsigned(node.incarnation)
+    packer.text('Meta').rawOrNil(node.meta).text('Name').text(node.name).text('Port').unsigned(node.port)
+    packer.text('State').signed(STATES.indexOf(node.state)).text('Vsn').rawOrNil(node.versions)
   }
   return packer.bytes(message.userState)
 }
 
-function writeError(packer: Packer, message: ErrorAnswer): Packer {
+function writeError(packer: MsgpackWriter, message: ErrorResponse): MsgpackWriter {
   return packer.map(1).text('Error').text(message.message)
 }
 
@@ -244,22 +244,22 @@ function writeError(packer: Packer, message: ErrorAnswer): Packer {
 const EMPTY = new Uint8Array(0)
 /** Number of version bytes: minimum, maximum and current version, for both the protocol and the delegate. */
 const VERSION_COUNT = 6
-const TEXT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const UTF8_DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /**
  * Provides typed access to the fields of a decoded msgpack map. A missing or nil field reads as empty or 0. A field
  * with an invalid value reads as empty and sets `failed`.
  */
-class MessageFields {
-  readonly #fields: ReadonlyMap<string, Scalar>
+class MessageFieldReader {
+  readonly #fields: ReadonlyMap<string, MsgpackScalar>
   failed = false
 
-  constructor(fields: ReadonlyMap<string, Scalar>) {
+  constructor(fields: ReadonlyMap<string, MsgpackScalar>) {
     this.#fields = fields
   }
 
   unsigned(name: string, max = 0xffff_ffff): number {
-    const value = this.#fields.get(name) ?? this.#absent(name, 0)
+    const value = this.#fields.get(name) ?? this.#getDefault(name, 0)
     if (typeof value === 'number' && value >= 0 && value <= max) return value
     this.failed = true
     return 0
@@ -270,22 +270,22 @@ class MessageFields {
   }
 
   boolean(name: string): boolean {
-    const value = this.#fields.get(name) ?? this.#absent(name, false)
+    const value = this.#fields.get(name) ?? this.#getDefault(name, false)
     if (typeof value !== 'boolean') this.failed = true
     return value === true
   }
 
   raw(name: string): Uint8Array {
-    const value = this.#fields.get(name) ?? this.#absent(name, EMPTY)
+    const value = this.#fields.get(name) ?? this.#getDefault(name, EMPTY)
     if (!(value instanceof Uint8Array)) this.failed = true
     else if (value.length > 0) return new Uint8Array(value)
     return EMPTY
   }
 
   text(name: string): string {
-    const value = this.#fields.get(name) ?? this.#absent(name, EMPTY)
+    const value = this.#fields.get(name) ?? this.#getDefault(name, EMPTY)
     try {
-      if (value instanceof Uint8Array) return value.length === 0 ? '' : TEXT.decode(value)
+      if (value instanceof Uint8Array) return value.length === 0 ? '' : UTF8_DECODER.decode(value)
     } catch {
       // The bytes are not valid UTF-8.
     }
@@ -306,7 +306,7 @@ class MessageFields {
   }
 
   /** Returns `empty` for a missing or nil field, and undefined for a value of a msgpack type that no message uses. */
-  #absent<T>(name: string, empty: T): T | undefined {
+  #getDefault<T>(name: string, empty: T): T | undefined {
     return this.#fields.get(name) === undefined && this.#fields.has(name) ? undefined : empty
   }
 }

@@ -46,7 +46,7 @@ export type GossipConfig = Readonly<{
 }>
 
 /** Gossip settings for members on a local network (memberlist's `DefaultLANConfig`). */
-export const LAN: GossipConfig = {
+export const LAN_GOSSIP_CONFIG: GossipConfig = {
   tcpTimeoutMs: 10_000,
   indirectChecks: 3,
   retransmitMult: 4,
@@ -69,8 +69,8 @@ export const LAN: GossipConfig = {
 }
 
 /** Gossip settings for members connected by a high-latency network (memberlist's `DefaultWANConfig`). */
-export const WAN: GossipConfig = {
-  ...LAN,
+export const WAN_GOSSIP_CONFIG: GossipConfig = {
+  ...LAN_GOSSIP_CONFIG,
   tcpTimeoutMs: 30_000,
   suspicionMult: 6,
   pushPullIntervalMs: 60_000,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LABELLED_PACKETS, MESSAGES, PACKET_KEY_BYTE } from '../../test/fuzz/gossip-vectors.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { decrypt, ENCRYPTION_BYTES, encrypt, ringKey } from './crypto.ts'
+import { decrypt, deriveMemberlistKey, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 
 const LABEL = Buffer.from('blue')
 const HEADER_BYTES = 2 + LABEL.length
@@ -12,46 +12,46 @@ const plainHex = MESSAGES[0]?.[1] ?? ''
 for (const [name, hex] of LABELLED_PACKETS.filter(([vector]) => vector.startsWith('version'))) {
   const encrypted = fromHex(hex).subarray(HEADER_BYTES)
   const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1])
-  const sealing = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }
+  const params = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }
 
   test(`gossip encryption decrypts and reproduces memberlist's ciphertext for "${name}"`, () => {
-    const plain = decrypt(encrypted, sealing)
+    const plain = decrypt(encrypted, params)
     assert(plain)
     assert.equal(toHex(plain), plainHex)
     const version = encrypted[0] === 0 ? 0 : 1
-    assert.deepEqual(encrypt(plain, sealing, { version, nonce: encrypted.slice(1, 13) }), Buffer.from(encrypted))
+    assert.deepEqual(encrypt(plain, params, { version, nonce: encrypted.slice(1, 13) }), Buffer.from(encrypted))
   })
 
   test(`decrypt rejects truncated or modified input and a wrong key or label for "${name}"`, () => {
     for (let at = 0; at < encrypted.length; at++) {
-      assert.equal(decrypt(encrypted.subarray(0, at), sealing), null)
+      assert.equal(decrypt(encrypted.subarray(0, at), params), null)
       const changed = Uint8Array.from(encrypted)
       // Do not flip the lowest bit: the version byte is not authenticated, so a version 0 message would decrypt as
       // version 1, padding included.
       changed[at] = (changed[at] ?? 0) ^ 0x02
-      assert.equal(decrypt(changed, sealing), null)
+      assert.equal(decrypt(changed, params), null)
     }
-    assert.equal(decrypt(encrypted, { ...sealing, additional: Buffer.from('red') }), null)
-    assert.equal(decrypt(encrypted, { ...sealing, key: Buffer.alloc(keyBytes, 1) }), null)
+    assert.equal(decrypt(encrypted, { ...params, additional: Buffer.from('red') }), null)
+    assert.equal(decrypt(encrypted, { ...params, key: Buffer.alloc(keyBytes, 1) }), null)
   })
 }
 
 const key = Buffer.alloc(32, 7)
-const sealing = { key, additional: LABEL }
+const params = { key, additional: LABEL }
 
 test('encrypt and decrypt round-trip an empty plaintext', () => {
-  const encrypted = encrypt(new Uint8Array(0), sealing)
-  assert.equal(encrypted.length, ENCRYPTION_BYTES)
-  assert.deepEqual(decrypt(encrypted, sealing), Buffer.alloc(0))
+  const encrypted = encrypt(new Uint8Array(0), params)
+  assert.equal(encrypted.length, ENCRYPTION_OVERHEAD_BYTES)
+  assert.deepEqual(decrypt(encrypted, params), Buffer.alloc(0))
 })
 
 test('encrypt uses a different nonce for each message', () => {
-  const nonces = Array.from({ length: 100 }, () => toHex(encrypt(LABEL, sealing).subarray(1, 13)))
+  const nonces = Array.from({ length: 100 }, () => toHex(encrypt(LABEL, params).subarray(1, 13)))
   assert.equal(new Set(nonces).size, 100)
 })
 
 /** Returns a version 0 message for a plaintext that already includes its padding. */
-function padded(hex: string): Uint8Array {
+function encryptPrepadded(hex: string): Uint8Array {
   const encrypted = encrypt(fromHex(hex), { key, additional: Uint8Array.of() }, { version: 1 })
   encrypted[0] = 0
   return encrypted
@@ -66,7 +66,7 @@ const PADDINGS: readonly (readonly [string, string, string | null])[] = [
 ]
 for (const [name, hex, expected] of PADDINGS) {
   test(`decrypt of encryption version 0 ${name}`, () => {
-    const plain = decrypt(padded(hex), { key, additional: Uint8Array.of() })
+    const plain = decrypt(encryptPrepadded(hex), { key, additional: Uint8Array.of() })
     assert.equal(plain && toHex(plain), expected)
   })
 }
@@ -83,6 +83,6 @@ const SECRETS: readonly (readonly [string, string, string])[] = [
 ]
 for (const [name, secret, expected] of SECRETS) {
   test(`deriveMemberlistKey derives the same key as MetalLB (secret ${name})`, () => {
-    assert.equal(toHex(ringKey(fromHex(secret))), expected)
+    assert.equal(toHex(deriveMemberlistKey(fromHex(secret))), expected)
   })
 }

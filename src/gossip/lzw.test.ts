@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { LZW, LZW_DIGESTS, lcgBytes } from '../../test/fuzz/gossip-vectors.ts'
+import { generateLcgBytes, LZW, LZW_DIGESTS } from '../../test/fuzz/gossip-vectors.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { compress, decompress } from './lzw.ts'
+import { compressLzw, decompressLzw } from './lzw.ts'
 
 const INPUTS: Readonly<Record<string, Uint8Array>> = {
   nothing: new Uint8Array(0),
@@ -18,32 +18,32 @@ for (const [name, hex] of LZW) {
     const input = INPUTS[name]
     assert(input)
     const compressed = fromHex(hex)
-    assert.equal(toHex(compress(input)), hex)
-    assert.deepEqual(plain(compressed), Uint8Array.from(input))
+    assert.equal(toHex(compressLzw(input)), hex)
+    assert.deepEqual(decompressOrFail(compressed), Uint8Array.from(input))
     for (let length = 0; length < compressed.length - 1; length++) {
-      assert.deepEqual(decompress(compressed.subarray(0, length), 1e6), { malformed: 'badCompression' })
+      assert.deepEqual(decompressLzw(compressed.subarray(0, length), 1e6), { malformed: 'badCompression' })
     }
   })
 }
 
-function plain(compressed: Uint8Array): Uint8Array {
-  const bytes = decompress(compressed, 2 ** 24)
+function decompressOrFail(compressed: Uint8Array): Uint8Array {
+  const bytes = decompressLzw(compressed, 2 ** 24)
   if (!(bytes instanceof Uint8Array)) assert.fail(JSON.stringify(bytes))
   return Uint8Array.from(bytes)
 }
 
 for (const [count, modulus, bytes, digest] of LZW_DIGESTS) {
   test(`LZW codec matches Go's output and round-trips ${count} random bytes with ${modulus} distinct values`, () => {
-    const input = lcgBytes(count, modulus)
-    const compressed = compress(input)
+    const input = generateLcgBytes(count, modulus)
+    const compressed = compressLzw(input)
     assert.equal(compressed.length, bytes)
     assert.equal(createHash('sha256').update(compressed).digest('hex').slice(0, 16), digest)
-    assert.deepEqual(plain(compressed), input)
+    assert.deepEqual(decompressOrFail(compressed), input)
   })
 }
 
 /** Packs 9-bit codes, least significant bit first. */
-function codes(...list: readonly number[]): Uint8Array {
+function packCodes(...list: readonly number[]): Uint8Array {
   const bits = list.flatMap((code) => Array.from({ length: 9 }, (_, bit) => (code >> bit) & 1))
   const bytes = new Uint8Array(Math.ceil(bits.length / 8))
   for (const [at, bit] of bits.entries()) bytes[at >> 3] = (bytes[at >> 3] ?? 0) | (bit << (at & 7))
@@ -52,22 +52,22 @@ function codes(...list: readonly number[]): Uint8Array {
 
 const BAD = { malformed: 'badCompression' }
 const CASES: readonly (readonly [string, Uint8Array, string | object])[] = [
-  ['decompressLzw accepts input without a leading clear code', codes(97, 98, 257), 'ab'],
-  ['decompressLzw ignores bytes after the end code', Buffer.concat([codes(97, 257), Buffer.from('more')]), 'a'],
-  ['decompressLzw accepts a code that refers to the entry being added', codes(256, 97, 258, 257), 'aaa'],
-  ['decompressLzw resets the table at a clear code', codes(256, 97, 98, 256, 99, 257), 'abc'],
-  ['decompressLzw rejects a table code while the table is empty', codes(256, 258, 257), BAD],
+  ['decompressLzw accepts input without a leading clear code', packCodes(97, 98, 257), 'ab'],
+  ['decompressLzw ignores bytes after the end code', Buffer.concat([packCodes(97, 257), Buffer.from('more')]), 'a'],
+  ['decompressLzw accepts a code that refers to the entry being added', packCodes(256, 97, 258, 257), 'aaa'],
+  ['decompressLzw resets the table at a clear code', packCodes(256, 97, 98, 256, 99, 257), 'abc'],
+  ['decompressLzw rejects a table code while the table is empty', packCodes(256, 258, 257), BAD],
   [
     'decompressLzw rejects a code that was defined before the table was cleared',
-    codes(256, 97, 98, 99, 256, 97, 259, 257),
+    packCodes(256, 97, 98, 99, 256, 97, 259, 257),
     BAD,
   ],
-  ['decompressLzw rejects a code that is not defined yet', codes(256, 97, 259, 257), BAD],
-  ['decompressLzw rejects input without an end code', codes(256, 97), BAD],
+  ['decompressLzw rejects a code that is not defined yet', packCodes(256, 97, 259, 257), BAD],
+  ['decompressLzw rejects input without an end code', packCodes(256, 97), BAD],
 ]
 for (const [name, bytes, expected] of CASES) {
   test(name, () => {
-    const got = decompress(bytes, 100)
+    const got = decompressLzw(bytes, 100)
     assert.deepEqual(got instanceof Uint8Array ? Buffer.from(got).toString() : got, expected)
   })
 }
@@ -87,15 +87,15 @@ test('decompressLzw keeps a full table until it receives a clear code', () => {
   const bytes = new Uint8Array(Math.ceil(bits.length / 8))
   for (const [at, bit] of bits.entries()) bytes[at >> 3] = (bytes[at >> 3] ?? 0) | (bit << (at & 7))
   assert.deepEqual(
-    plain(bytes),
+    decompressOrFail(bytes),
     Uint8Array.from({ length: 5000 }, (_, index) => 97 + (index % 20)),
   )
 })
 
 test('decompressLzw stops a decompression bomb at the size limit', () => {
-  const bomb = compress(new Uint8Array(2 ** 23))
+  const bomb = compressLzw(new Uint8Array(2 ** 23))
   assert(bomb.length < 10_000)
-  assert.deepEqual(decompress(bomb, 65_536), { malformed: 'tooLarge' })
-  assert.deepEqual(decompress(bomb, 2 ** 23 - 1), { malformed: 'tooLarge' })
-  assert.equal(plain(bomb).length, 2 ** 23)
+  assert.deepEqual(decompressLzw(bomb, 65_536), { malformed: 'tooLarge' })
+  assert.deepEqual(decompressLzw(bomb, 2 ** 23 - 1), { malformed: 'tooLarge' })
+  assert.equal(decompressOrFail(bomb).length, 2 ** 23)
 })

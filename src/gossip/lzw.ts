@@ -13,15 +13,15 @@ const END = 257
 const MIN_WIDTH = 9
 const MAX_WIDTH = 12
 const TABLE_SIZE = 1 << MAX_WIDTH
-const FIRST_BYTES = 1024
+const INITIAL_BUFFER_BYTES = 1024
 
 /** The encoder's table as a trie: each entry's first child, next sibling, and last byte. */
-const firstLonger = new Uint16Array(TABLE_SIZE)
+const firstChild = new Uint16Array(TABLE_SIZE)
 const nextSibling = new Uint16Array(TABLE_SIZE)
 const lastByte = new Uint8Array(TABLE_SIZE)
 /** The decoder's table: each entry's offset in the output, and its length. */
-const startOf = new Uint32Array(TABLE_SIZE)
-const lengthOf = new Uint32Array(TABLE_SIZE)
+const entryStart = new Uint32Array(TABLE_SIZE)
+const entryLength = new Uint32Array(TABLE_SIZE)
 
 /** Packs LZW codes into bytes. A code needs at most two bytes. */
 class CodeWriter {
@@ -51,44 +51,44 @@ class CodeWriter {
 }
 
 /** Returns the table entry for the string `code` followed by `byte`, or 0 if there is none. */
-function longer(code: number, byte: number): number {
-  let entry = firstLonger[code] ?? 0
+function findExtension(code: number, byte: number): number {
+  let entry = firstChild[code] ?? 0
   while (entry !== 0 && lastByte[entry] !== byte) entry = nextSibling[entry] ?? 0
   return entry
 }
 
 /** Compresses `bytes` with LZW. The result may be longer than the input. */
-export function compress(bytes: Uint8Array): Uint8Array {
+export function compressLzw(bytes: Uint8Array): Uint8Array {
   const codes = new CodeWriter(bytes.length + Math.ceil(bytes.length / 1024) + 4)
   let newest = END
-  const forget = (): void => {
+  const resetTable = (): void => {
     codes.width = MIN_WIDTH
     newest = END
-    firstLonger.fill(0)
+    firstChild.fill(0)
   }
   /**
    * Adds a table entry and stores its code in `newest`. Returns false if the table was full and has been cleared
    * instead.
    */
-  const makeEntry = (): boolean => {
+  const addEntry = (): boolean => {
     newest++
     if (newest === 1 << codes.width) codes.width++
     if (newest < TABLE_SIZE - 1) return true
     codes.put(CLEAR)
-    forget()
+    resetTable()
     return false
   }
-  forget()
+  resetTable()
   codes.put(CLEAR)
   let code = bytes[0]
   for (let at = 1; at < bytes.length; at++) {
     const byte = bytes[at] ?? 0
-    const entry = longer(code ?? 0, byte)
+    const entry = findExtension(code ?? 0, byte)
     if (entry === 0) {
       codes.put(code ?? 0)
-      if (makeEntry()) {
-        nextSibling[newest] = firstLonger[code ?? 0] ?? 0
-        firstLonger[code ?? 0] = newest
+      if (addEntry()) {
+        nextSibling[newest] = firstChild[code ?? 0] ?? 0
+        firstChild[code ?? 0] = newest
         lastByte[newest] = byte
       }
     }
@@ -96,25 +96,25 @@ export function compress(bytes: Uint8Array): Uint8Array {
   }
   if (code !== undefined) {
     codes.put(code)
-    makeEntry()
+    addEntry()
   }
   codes.put(END)
   return codes.finish()
 }
 
 /** An output buffer that grows on demand up to a size limit. */
-class Output {
+class BoundedBuffer {
   readonly #maxBytes: number
   bytes: Uint8Array
   length = 0
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
-    this.bytes = new Uint8Array(Math.min(FIRST_BYTES, maxBytes))
+    this.bytes = new Uint8Array(Math.min(INITIAL_BUFFER_BYTES, maxBytes))
   }
 
   /** Ensures capacity for `count` more bytes. Returns false if that would exceed the limit. */
-  ensure(count: number): boolean {
+  ensureCapacity(count: number): boolean {
     const needed = this.length + count
     if (needed > this.#maxBytes) return false
     if (needed > this.bytes.length) {
@@ -130,8 +130,8 @@ class Output {
  * Decompresses LZW data. Returns a malformed result if a code is invalid, the end code is missing, or the output
  * exceeds `maxBytes`.
  */
-export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
-  const out = new Output(maxBytes)
+export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
+  const out = new BoundedBuffer(maxBytes)
   let at = 0
   let bits = 0
   let bitCount = 0
@@ -157,13 +157,13 @@ export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | Ma
     }
     // An entry is the previous code's string plus the first byte of this one. They are adjacent in the output.
     if (lastStart >= 0) {
-      startOf[next] = lastStart
-      lengthOf[next] = out.length - lastStart + 1
+      entryStart[next] = lastStart
+      entryLength[next] = out.length - lastStart + 1
     }
     if (code > next) return { malformed: 'badCompression' }
     const start = out.length
-    const drop = expand(code, out)
-    if (drop !== null) return drop
+    const malformed = expand(code, out)
+    if (malformed !== null) return malformed
     lastStart = start
     next++
     if (next === 1 << width) {
@@ -177,14 +177,14 @@ export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | Ma
 }
 
 /** Appends the string of a code to the output. The string's last byte may be the first byte appended by this call. */
-function expand(code: number, out: Output): MalformedGossip | null {
-  const length = code < CLEAR ? 1 : (lengthOf[code] ?? 0)
-  if (!out.ensure(length)) return { malformed: 'tooLarge' }
+function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
+  const length = code < CLEAR ? 1 : (entryLength[code] ?? 0)
+  if (!out.ensureCapacity(length)) return { malformed: 'tooLarge' }
   if (code < CLEAR) {
     out.bytes[out.length++] = code
     return null
   }
-  const from = startOf[code] ?? 0
+  const from = entryStart[code] ?? 0
   const last = from + length - 1
   if (last < out.length) out.bytes.copyWithin(out.length, from, last + 1)
   else {

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  addressBytes,
-  addressText,
-  canSpeak,
-  isUsableAddress,
-  isUsableName,
+  areVersionsCompatible,
+  formatMemberAddress,
+  getMaxProtocolVersion,
+  isUnicastAddress,
+  isValidMemberName,
   MEMBERLIST_VERSIONS,
-  protocolMax,
+  parseMemberAddress,
 } from './member.ts'
 
 const ADDRESSES: readonly (readonly [string, readonly number[], string, boolean])[] = [
@@ -35,16 +35,17 @@ function zeros(count: number): number[] {
 for (const [name, bytes, text, usable] of ADDRESSES) {
   test(`formatMemberAddress and isUnicastAddress format and classify an address: ${name}`, () => {
     const address = Uint8Array.from(bytes)
-    assert.deepEqual([addressText(address), isUsableAddress(address)], [text, usable])
-    if (usable) assert.equal(addressText(addressBytes(text) ?? new Uint8Array(0)), text)
+    assert.deepEqual([formatMemberAddress(address), isUnicastAddress(address)], [text, usable])
+    if (usable) assert.equal(formatMemberAddress(parseMemberAddress(text) ?? new Uint8Array(0)), text)
   })
 }
 
 test('parseMemberAddress rejects unspecified and invalid addresses', () => {
-  for (const text of ['0.0.0.0', '::', 'node1', '', '10.0.0.256']) assert.equal(addressBytes(text), undefined, text)
+  for (const text of ['0.0.0.0', '::', 'node1', '', '10.0.0.256'])
+    assert.equal(parseMemberAddress(text), undefined, text)
 })
 
-const OURS = MEMBERLIST_VERSIONS
+const LOCAL_VERSIONS = MEMBERLIST_VERSIONS
 const VERSIONS: readonly (readonly [string, readonly number[], boolean])[] = [
   ["accepts MetalLB's memberlist versions", [1, 5, 2, 0, 0, 0], true],
   ['accepts an old member that sends no versions', [], true],
@@ -59,14 +60,14 @@ const VERSIONS: readonly (readonly [string, readonly number[], boolean])[] = [
   ['rejects a list of five version numbers', [1, 5, 2, 0, 0], false],
 ]
 
-for (const [name, theirs, speaks] of VERSIONS) {
+for (const [name, remoteVersions, isCompatible] of VERSIONS) {
   test(`areVersionsCompatible ${name}`, () => {
-    assert.equal(canSpeak(Uint8Array.from(theirs), OURS), speaks)
-    assert.equal(protocolMax({ versions: Uint8Array.from(theirs) }), theirs[1] ?? 0)
+    assert.equal(areVersionsCompatible(Uint8Array.from(remoteVersions), LOCAL_VERSIONS), isCompatible)
+    assert.equal(getMaxProtocolVersion({ versions: Uint8Array.from(remoteVersions) }), remoteVersions[1] ?? 0)
   })
 }
 
 test('isValidMemberName accepts names of 1 to 253 bytes in UTF-8', () => {
   const names = ['', 'a', 'a'.repeat(253), 'a'.repeat(254), 'é'.repeat(126), 'é'.repeat(127)]
-  assert.deepEqual(names.map(isUsableName), [false, true, true, false, true, false])
+  assert.deepEqual(names.map(isValidMemberName), [false, true, true, false, true, false])
 })

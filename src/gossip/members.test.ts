@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LAST_INCARNATION, MEMBERLIST_VERSIONS, type Member } from './member.ts'
-import { Members, MOST_MEMBERS, pushPullEveryMs } from './members.ts'
+import { MAX_INCARNATION, MEMBERLIST_VERSIONS, type Member } from './member.ts'
+import { MAX_MEMBERS, MemberTable, scalePushPullIntervalMs } from './members.ts'
 
-function member(name: string, state: Member['state'] = 'alive', sinceMs = 0): Member {
+function buildMember(name: string, state: Member['state'] = 'alive', sinceMs = 0): Member {
   const address = Uint8Array.of(10, 0, 0, 1)
   const bytes = { address, meta: new Uint8Array(0), versions: MEMBERLIST_VERSIONS }
   return { name, port: 7946, state, incarnation: 1, sinceMs, ...bytes }
 }
 
-function tableOf(...members: readonly Member[]): Members {
-  const table = new Members(member('self'))
-  for (const one of members) assert.ok(table.add(one, chances()))
+function buildTable(...members: readonly Member[]): MemberTable {
+  const table = new MemberTable(buildMember('self'))
+  for (const one of members) assert.ok(table.add(one, createSeededRandom()))
   return table
 }
 
 /** Returns a deterministic pseudo-random number generator. */
-function chances(seed = 7): () => number {
+function createSeededRandom(seed = 7): () => number {
   let state = seed
   return () => {
     state = (state * 16_807) % 2_147_483_647
@@ -27,8 +27,12 @@ function chances(seed = 7): () => number {
 
 test('MemberTable probes each live remote member once per round and shuffles the order between rounds', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
-  const table = tableOf(...names.map((name) => member(name)), member('dead', 'dead'), member('left', 'left'))
-  const random = chances()
+  const table = buildTable(
+    ...names.map((name) => buildMember(name)),
+    buildMember('dead', 'dead'),
+    buildMember('left', 'left'),
+  )
+  const random = createSeededRandom()
   const round = (): string[] => names.map(() => table.nextToProbe(-1, random)?.name ?? '')
   const [first, second] = [round(), round()]
   assert.deepEqual(first.toSorted(), names.toSorted())
@@ -37,18 +41,18 @@ test('MemberTable probes each live remote member once per round and shuffles the
 })
 
 test('MemberTable.nextToProbe returns null if there is no other live member', () => {
-  assert.equal(tableOf().nextToProbe(0, chances()), null)
-  assert.equal(tableOf(member('dead', 'dead')).nextToProbe(-1, chances()), null)
+  assert.equal(buildTable().nextToProbe(0, createSeededRandom()), null)
+  assert.equal(buildTable(buildMember('dead', 'dead')).nextToProbe(-1, createSeededRandom()), null)
 })
 
 test('MemberTable reaps long-dead members at the end of a probe round and frees their names', () => {
-  const table = tableOf(
-    member('a'),
-    member('dead', 'dead', 100),
-    member('left', 'left', 300),
-    member('suspect', 'suspect', 0),
+  const table = buildTable(
+    buildMember('a'),
+    buildMember('dead', 'dead', 100),
+    buildMember('left', 'left', 300),
+    buildMember('suspect', 'suspect', 0),
   )
-  const random = chances()
+  const random = createSeededRandom()
   for (let i = 0; i < 6; i++) table.nextToProbe(200, random)
   assert.deepEqual(
     table
@@ -59,38 +63,38 @@ test('MemberTable reaps long-dead members at the end of a probe round and frees 
   )
   assert.equal(table.get('dead'), undefined)
   assert.equal(table.get('a')?.name, 'a')
-  assert.ok(table.add(member('dead'), random))
+  assert.ok(table.add(buildMember('dead'), random))
 })
 
 test('MemberTable records the last incarnation of a reaped member, capped below the maximum so that it can rejoin', () => {
-  const gone = { ...member('gone', 'dead'), incarnation: 7 }
-  const table = tableOf(gone, { ...member('poisoned', 'left'), incarnation: LAST_INCARNATION }, member('a'))
-  assert.equal(table.endOf('gone'), 0)
-  for (let i = 0; i < 4; i++) table.nextToProbe(200, chances())
+  const gone = { ...buildMember('gone', 'dead'), incarnation: 7 }
+  const table = buildTable(gone, { ...buildMember('poisoned', 'left'), incarnation: MAX_INCARNATION }, buildMember('a'))
+  assert.equal(table.getReapedIncarnation('gone'), 0)
+  for (let i = 0; i < 4; i++) table.nextToProbe(200, createSeededRandom())
   assert.equal(table.size, 2)
   assert.deepEqual(
-    ['gone', 'poisoned', 'a'].map((name) => table.endOf(name)),
-    [7, LAST_INCARNATION - 1, 0],
+    ['gone', 'poisoned', 'a'].map((name) => table.getReapedIncarnation(name)),
+    [7, MAX_INCARNATION - 1, 0],
   )
 })
 
 test('MemberTable inserts a new member at a random position in the probe order', () => {
-  const places = new Set<number>()
-  const random = chances()
+  const positions = new Set<number>()
+  const random = createSeededRandom()
   for (let run = 0; run < 50; run++) {
-    const table = tableOf(...['a', 'b', 'c', 'd'].map((name) => member(name)))
-    table.add(member('new'), random)
-    places.add(table.all().findIndex(({ name }) => name === 'new'))
+    const table = buildTable(...['a', 'b', 'c', 'd'].map((name) => buildMember(name)))
+    table.add(buildMember('new'), random)
+    positions.add(table.all().findIndex(({ name }) => name === 'new'))
   }
-  assert.ok(places.size >= 4)
+  assert.ok(positions.size >= 4)
 })
 
 test('MemberTable rejects duplicate names and members beyond MAX_MEMBERS', () => {
-  const table = tableOf(member('a'))
-  assert.equal(table.add(member('a'), chances()), false)
-  for (let i = table.size; i < MOST_MEMBERS; i++) table.add(member(`n${i}`), chances())
-  assert.equal(table.add(member('one too many'), chances()), false)
-  assert.equal(table.size, MOST_MEMBERS)
+  const table = buildTable(buildMember('a'))
+  assert.equal(table.add(buildMember('a'), createSeededRandom()), false)
+  for (let i = table.size; i < MAX_MEMBERS; i++) table.add(buildMember(`n${i}`), createSeededRandom())
+  assert.equal(table.add(buildMember('one too many'), createSeededRandom()), false)
+  assert.equal(table.size, MAX_MEMBERS)
 })
 
 for (const [size, count] of [
@@ -100,11 +104,14 @@ for (const [size, count] of [
   [40, 64],
 ] as const) {
   test(`MemberTable.pickRandom returns up to ${count} distinct members out of ${size} and eventually selects each one`, () => {
-    const table = tableOf(...Array.from({ length: size }, (_, index) => member(`m${index}`)), member('dead', 'dead'))
-    const random = chances()
+    const table = buildTable(
+      ...Array.from({ length: size }, (_, index) => buildMember(`m${index}`)),
+      buildMember('dead', 'dead'),
+    )
+    const random = createSeededRandom()
     const seen = new Set<string>()
     for (let run = 0; run < 200; run++) {
-      const picked = table.pick(count, random, ({ state }) => state === 'alive').map(({ name }) => name)
+      const picked = table.pickRandom(count, random, ({ state }) => state === 'alive').map(({ name }) => name)
       assert.equal(new Set(picked).size, Math.min(size, count))
       for (const name of picked) seen.add(name)
     }
@@ -114,6 +121,6 @@ for (const [size, count] of [
 }
 
 test('scalePushPullIntervalMs lengthens the push/pull interval in clusters of more than 32 members', () => {
-  const every = [2, 32, 33, 64, 65, 128, 1_000].map((size) => pushPullEveryMs(30_000, size) / 30_000)
+  const every = [2, 32, 33, 64, 65, 128, 1_000].map((size) => scalePushPullIntervalMs(30_000, size) / 30_000)
   assert.deepEqual(every, [1, 1, 2, 2, 3, 3, 6])
 })

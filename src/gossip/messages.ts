@@ -24,15 +24,15 @@ export const MESSAGE_CODES = {
  * Sender of a ping. The IP address has 4 or 16 bytes, as on the wire. Older members send no source, in which case the
  * fields are empty, 0 and ''.
  */
-type Source = Readonly<{ sourceAddress: Uint8Array; sourcePort: number; sourceNode: string }>
+type PingSource = Readonly<{ sourceAddress: Uint8Array; sourcePort: number; sourceNode: string }>
 
-export type Ping = Source & Readonly<{ type: 'ping'; sequence: number; node: string }>
-export type IndirectPing = Source &
+export type PingMessage = PingSource & Readonly<{ type: 'ping'; sequence: number; node: string }>
+export type IndirectPingMessage = PingSource &
   Readonly<{ type: 'indirectPing'; sequence: number; target: Uint8Array; port: number; node: string; nack: boolean }>
-export type Ack = Readonly<{ type: 'ack'; sequence: number; payload: Uint8Array }>
-export type Nack = Readonly<{ type: 'nack'; sequence: number }>
-export type Suspect = Readonly<{ type: 'suspect'; incarnation: number; node: string; from: string }>
-export type Alive = Readonly<{
+export type AckMessage = Readonly<{ type: 'ack'; sequence: number; payload: Uint8Array }>
+export type NackMessage = Readonly<{ type: 'nack'; sequence: number }>
+export type SuspectMessage = Readonly<{ type: 'suspect'; incarnation: number; node: string; from: string }>
+export type AliveMessage = Readonly<{
   type: 'alive'
   incarnation: number
   node: string
@@ -45,9 +45,9 @@ export type Alive = Readonly<{
   versions: Uint8Array
 }>
 /** Declares a member dead. `from` equals `node` if the member leaves gracefully. */
-export type Dead = Readonly<{ type: 'dead'; incarnation: number; node: string; from: string }>
+export type DeadMessage = Readonly<{ type: 'dead'; incarnation: number; node: string; from: string }>
 /** An application-defined memberlist message. Neither MetalLB nor this project sends any. */
-type User = Readonly<{ type: 'user'; bytes: Uint8Array }>
+type UserMessage = Readonly<{ type: 'user'; bytes: Uint8Array }>
 /** The state of one member in a push/pull message. */
 export type RemoteState = Readonly<{
   name: string
@@ -59,19 +59,29 @@ export type RemoteState = Readonly<{
   versions: Uint8Array
 }>
 /** Full membership state, sent over TCP in both directions. */
-export type PushPull = Readonly<{
+export type PushPullMessage = Readonly<{
   type: 'pushPull'
   nodes: readonly RemoteState[]
   userState: Uint8Array
   join: boolean
 }>
 /** An error sent over TCP in place of a response. */
-export type ErrorAnswer = Readonly<{ type: 'error'; message: string }>
+export type ErrorResponse = Readonly<{ type: 'error'; message: string }>
 
-export type GossipMessage = Ping | IndirectPing | Ack | Nack | Suspect | Alive | Dead | User | PushPull | ErrorAnswer
+export type GossipMessage =
+  | PingMessage
+  | IndirectPingMessage
+  | AckMessage
+  | NackMessage
+  | SuspectMessage
+  | AliveMessage
+  | DeadMessage
+  | UserMessage
+  | PushPullMessage
+  | ErrorResponse
 
 /** Reasons for dropping a malformed gossip packet or stream. The drop counters use these names. */
-export const GOSSIP_DROPS = [
+export const GOSSIP_DROP_REASONS = [
   'truncated',
   'unknownType',
   'notMsgpack',
@@ -83,5 +93,5 @@ export const GOSSIP_DROPS = [
   'notEncrypted',
   'wrongLabel',
 ] as const
-export type GossipDrop = (typeof GOSSIP_DROPS)[number]
-export type MalformedGossip = Readonly<{ malformed: GossipDrop }>
+export type GossipDropReason = (typeof GOSSIP_DROP_REASONS)[number]
+export type MalformedGossip = Readonly<{ malformed: GossipDropReason }>

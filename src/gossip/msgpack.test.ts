@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { Packer, type Scalar, unpackMap, Walk } from './msgpack.ts'
+import { type MsgpackScalar, MsgpackScanner, MsgpackWriter, unpackMap } from './msgpack.ts'
 
 /** Each case gives the encoding and the decoded value of the map field `a`. */
-const VALUES: readonly (readonly [string, string, Scalar])[] = [
+const VALUES: readonly (readonly [string, string, MsgpackScalar])[] = [
   ['0', '00', 0],
   ['127', '7f', 127],
   ['128 as uint 8', 'cc80', 128],
@@ -65,7 +65,7 @@ for (const [name, hex, value] of VALUES) {
 }
 
 const FIELDS_65 = `de0041${Array.from({ length: 65 }, (_, i) => `a2${(0x4040 + i).toString(16)}00`).join('')}`
-const MAPS: readonly (readonly [string, string, [string, Scalar][] | string])[] = [
+const MAPS: readonly (readonly [string, string, [string, MsgpackScalar][] | string])[] = [
   ['accepts an empty map', '80', []],
   ['accepts map 16', 'de0001a16101', [['a', 1]]],
   ['accepts map 32', 'df00000001a16101', [['a', 1]]],
@@ -99,21 +99,21 @@ test('unpackMap skips 100,000 nested arrays without overflowing the stack', () =
 
 test('MsgpackScanner finds the end of values that arrive incrementally and enforces its size limit', () => {
   const bytes = fromHex('82a161cd1234a1629301a2626203 07')
-  const walk = new Walk(0, 2, 100)
+  const scanner = new MsgpackScanner(0, 2, 100)
   for (let length = 0; length < bytes.length; length++) {
-    assert.equal(walk.advance(bytes.subarray(0, length)), 'more')
+    assert.equal(scanner.advance(bytes.subarray(0, length)), 'more')
   }
-  assert.equal(walk.advance(bytes), 'done')
-  assert.equal(walk.at, bytes.length)
-  assert.equal(new Walk(0, 2, bytes.length - 1).advance(bytes), 'tooLarge')
+  assert.equal(scanner.advance(bytes), 'done')
+  assert.equal(scanner.at, bytes.length)
+  assert.equal(new MsgpackScanner(0, 2, bytes.length - 1).advance(bytes), 'tooLarge')
   assert.equal(
-    new Walk(0, 1, 100).advance(fromHex('dd00000064')),
+    new MsgpackScanner(0, 1, 100).advance(fromHex('dd00000064')),
     'tooLarge',
     'the declared count alone exceeds the limit',
   )
 })
 
-const WRITTEN: readonly (readonly [string, (packer: Packer) => Packer, string])[] = [
+const WRITTEN: readonly (readonly [string, (packer: MsgpackWriter) => MsgpackWriter, string])[] = [
   ['unsigned', (p) => p.unsigned(0).unsigned(127).unsigned(128).unsigned(255), '007fcc80ccff'],
   [
     '16-bit and 32-bit unsigned integers',
@@ -126,7 +126,7 @@ const WRITTEN: readonly (readonly [string, (packer: Packer) => Packer, string])[
     (p) => p.signed(32_767).signed(32_768).signed(70_000),
     'd17fffd200008000d200011170',
   ],
-  ['raw', (p) => p.text('').text('ab').rawOrNothing(fromHex('')).rawOrNothing(fromHex('01')), 'a0a26162c0a101'],
+  ['raw', (p) => p.text('').text('ab').rawOrNil(fromHex('')).rawOrNil(fromHex('01')), 'a0a26162c0a101'],
   ['a raw value of 31 bytes', (p) => p.raw(new Uint8Array(31)), `bf${'00'.repeat(31)}`],
   ['a raw value of 32 bytes', (p) => p.raw(new Uint8Array(32)), `da0020${'00'.repeat(32)}`],
   ['a raw value of 65,536 bytes', (p) => p.raw(new Uint8Array(65_536)), `db00010000${'00'.repeat(65_536)}`],
@@ -135,6 +135,6 @@ const WRITTEN: readonly (readonly [string, (packer: Packer) => Packer, string])[
 ]
 for (const [name, write, hex] of WRITTEN) {
   test(`MsgpackWriter encodes ${name}`, () => {
-    assert.equal(toHex(write(new Packer()).finish()), hex)
+    assert.equal(toHex(write(new MsgpackWriter()).finish()), hex)
   })
 }

@@ -16,7 +16,7 @@
  * A decoded msgpack field value. Undefined stands for an array, map, float or extension, which no memberlist message
  * uses.
  */
-export type Scalar = number | boolean | null | Uint8Array | undefined
+export type MsgpackScalar = number | boolean | null | Uint8Array | undefined
 
 /** Maximum number of fields in a map, to prevent memory exhaustion. The largest real message has eight. */
 const MAX_FIELDS = 64
@@ -26,7 +26,7 @@ const LENGTH_BYTES = [0, 0, 0, 0, 1, 2, 4, 1, 2, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
 const FIXED_BYTES = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17, 0, 0, 0, 0, 0, 0, 0]
 
 /** Reads a big-endian integer. The result is exact up to 2⁵³ and rounded above that. */
-function integerAt(bytes: Uint8Array, at: number, form: { byteCount: number; signed: boolean }): number {
+function readInteger(bytes: Uint8Array, at: number, form: { byteCount: number; signed: boolean }): number {
   const first = bytes[at] ?? 0
   let value = form.signed && first >= 0x80 ? -1 : 0
   for (let index = 0; index < form.byteCount; index++) value = value * 256 + (bytes[at + index] ?? 0)
@@ -34,7 +34,7 @@ function integerAt(bytes: Uint8Array, at: number, form: { byteCount: number; sig
 }
 
 /** The parsed header of a msgpack value: the position of its body and the number of nested values. */
-class Head {
+class ValueHeader {
   tag = 0
   bodyAt = 0
   bodyBytes = 0
@@ -63,7 +63,7 @@ class Head {
   #readLong(bytes: Uint8Array, at: number): 'read' | 'more' {
     const lengthBytes = LENGTH_BYTES[this.tag - 0xc0] ?? 0
     if (at + 1 + lengthBytes > bytes.length) return 'more'
-    const length = integerAt(bytes, at + 1, { byteCount: lengthBytes, signed: false })
+    const length = readInteger(bytes, at + 1, { byteCount: lengthBytes, signed: false })
     this.bodyAt += lengthBytes
     if (this.tag >= 0xde) this.children = 2 * length
     else if (this.tag >= 0xdc) this.children = length
@@ -72,7 +72,7 @@ class Head {
   }
 
   /** Decodes the value as a scalar. A raw value shares memory with `bytes`. */
-  scalar(bytes: Uint8Array): Scalar {
+  decodeScalar(bytes: Uint8Array): MsgpackScalar {
     const { tag, bodyAt, bodyBytes } = this
     if (tag < 0x80) return tag
     if (tag >= 0xe0) return tag - 256
@@ -81,22 +81,22 @@ class Head {
     const raw = (tag >= 0xa0 && tag < 0xc0) || (tag >= 0xc4 && tag <= 0xc6) || (tag >= 0xd9 && tag <= 0xdb)
     if (raw) return bytes.subarray(bodyAt, bodyAt + bodyBytes)
     if (tag < 0xcc || tag > 0xd3) return undefined
-    return integerAt(bytes, bodyAt, { byteCount: bodyBytes, signed: tag >= 0xd0 })
+    return readInteger(bytes, bodyAt, { byteCount: bodyBytes, signed: tag >= 0xd0 })
   }
 }
 
 /** Incrementally finds the end of a sequence of msgpack values while their bytes are still arriving. */
-export class Walk {
-  readonly #head = new Head()
+export class MsgpackScanner {
+  readonly #header = new ValueHeader()
   readonly #limit: number
-  #left: number
+  #remaining: number
   /** Offset of the next value, which may lie beyond the bytes received so far. */
   at: number
 
   /** Creates a scanner for `values` values that start at offset `at` and must end within `limit` bytes. */
   constructor(at: number, values: number, limit: number) {
     this.at = at
-    this.#left = values
+    this.#remaining = values
     this.#limit = limit
   }
 
@@ -105,37 +105,37 @@ export class Walk {
    * complete; `at` is then their end offset.
    */
   advance(bytes: Uint8Array): 'done' | 'more' | 'bad' | 'tooLarge' {
-    while (this.#left > 0) {
-      const found = this.#head.read(bytes, this.at)
+    while (this.#remaining > 0) {
+      const found = this.#header.read(bytes, this.at)
       if (found !== 'read') return found
-      this.at = this.#head.bodyAt + this.#head.bodyBytes
-      this.#left += this.#head.children - 1
+      this.at = this.#header.bodyAt + this.#header.bodyBytes
+      this.#remaining += this.#header.children - 1
       // Each value has at least one byte.
-      if (this.at + this.#left > this.#limit) return 'tooLarge'
+      if (this.at + this.#remaining > this.#limit) return 'tooLarge'
     }
     return this.at > bytes.length ? 'more' : 'done'
   }
 }
 
-export type Unpacked = Readonly<{ fields: ReadonlyMap<string, Scalar>; end: number }>
+export type UnpackedMap = Readonly<{ fields: ReadonlyMap<string, MsgpackScalar>; end: number }>
 
 /**
  * Decodes the msgpack map of scalars at offset `at`. For duplicate field names the last value wins. Raw values share
  * memory with `bytes`, names are compared byte by byte, and trailing bytes are ignored.
  */
-export function unpackMap(bytes: Uint8Array, at: number): Unpacked | 'truncated' | 'notMsgpack' {
-  const head = new Head()
-  const opening = head.read(bytes, at)
-  if (opening === 'more') return 'truncated'
-  const isMap = (head.tag >= 0x80 && head.tag < 0x90) || (head.tag >= 0xde && head.tag <= 0xdf)
-  if (opening === 'bad' || !isMap || head.children > 2 * MAX_FIELDS) return 'notMsgpack'
-  const fields = new Map<string, Scalar>()
-  let end = head.bodyAt
-  for (let left = head.children / 2; left > 0; left--) {
-    const name = nextScalar(bytes, end, head)
+export function unpackMap(bytes: Uint8Array, at: number): UnpackedMap | 'truncated' | 'notMsgpack' {
+  const header = new ValueHeader()
+  const status = header.read(bytes, at)
+  if (status === 'more') return 'truncated'
+  const isMap = (header.tag >= 0x80 && header.tag < 0x90) || (header.tag >= 0xde && header.tag <= 0xdf)
+  if (status === 'bad' || !isMap || header.children > 2 * MAX_FIELDS) return 'notMsgpack'
+  const fields = new Map<string, MsgpackScalar>()
+  let end = header.bodyAt
+  for (let left = header.children / 2; left > 0; left--) {
+    const name = readScalar(bytes, end, header)
     if (typeof name === 'string') return name
     if (!(name.value instanceof Uint8Array)) return 'notMsgpack'
-    const field = nextScalar(bytes, name.end, head)
+    const field = readScalar(bytes, name.end, header)
     if (typeof field === 'string') return field
     fields.set(Buffer.from(name.value.buffer, name.value.byteOffset, name.value.length).toString('latin1'), field.value)
     end = field.end
@@ -143,25 +143,25 @@ export function unpackMap(bytes: Uint8Array, at: number): Unpacked | 'truncated'
   return { fields, end }
 }
 
-function nextScalar(
+function readScalar(
   bytes: Uint8Array,
   at: number,
-  head: Head,
-): { value: Scalar; end: number } | 'truncated' | 'notMsgpack' {
-  const walk = new Walk(at, 1, bytes.length)
-  const walked = walk.advance(bytes)
-  if (walked === 'bad') return 'notMsgpack'
-  if (walked !== 'done') return 'truncated'
-  head.read(bytes, at)
-  return { value: head.children > 0 ? undefined : head.scalar(bytes), end: walk.at }
+  header: ValueHeader,
+): { value: MsgpackScalar; end: number } | 'truncated' | 'notMsgpack' {
+  const scanner = new MsgpackScanner(at, 1, bytes.length)
+  const status = scanner.advance(bytes)
+  if (status === 'bad') return 'notMsgpack'
+  if (status !== 'done') return 'truncated'
+  header.read(bytes, at)
+  return { value: header.children > 0 ? undefined : header.decodeScalar(bytes), end: scanner.at }
 }
 
 /** Appends msgpack values to a growing buffer. */
-export class Packer {
+export class MsgpackWriter {
   #bytes = Buffer.allocUnsafeSlow(128)
   #length = 0
 
-  #ensure(count: number): void {
+  #ensureCapacity(count: number): void {
     if (this.#length + count <= this.#bytes.length) return
     const grown = Buffer.allocUnsafeSlow(Math.max(this.#length + count, this.#bytes.length * 2))
     this.#bytes.copy(grown, 0, 0, this.#length)
@@ -169,7 +169,7 @@ export class Packer {
   }
 
   #put(tag: number, value: number, byteCount: number): this {
-    this.#ensure(1 + byteCount)
+    this.#ensureCapacity(1 + byteCount)
     this.#bytes[this.#length] = tag
     if (byteCount > 0) this.#bytes.writeUIntBE(value, this.#length + 1, byteCount)
     this.#length += 1 + byteCount
@@ -183,7 +183,7 @@ export class Packer {
 
   /** Writes untagged bytes. */
   bytes(bytes: Uint8Array): this {
-    this.#ensure(bytes.length)
+    this.#ensureCapacity(bytes.length)
     this.#bytes.set(bytes, this.#length)
     this.#length += bytes.length
     return this
@@ -222,7 +222,7 @@ export class Packer {
   }
 
   /** Writes a raw value, or nil if it is empty, as Go encodes a nil slice. */
-  rawOrNothing(value: Uint8Array): this {
+  rawOrNil(value: Uint8Array): this {
     return value.length === 0 ? this.byte(0xc0) : this.raw(value)
   }
 

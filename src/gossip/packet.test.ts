@@ -10,28 +10,34 @@ import {
   SERF_KEY,
 } from '../../test/fuzz/gossip-vectors.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { decodeMessage, encodeMessage } from './codec.ts'
+import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { decrypt } from './crypto.ts'
-import { compress } from './lzw.ts'
-import type { GossipDrop, GossipMessage } from './messages.ts'
-import { Packer } from './msgpack.ts'
-import { COMPOUND_BYTES_PER_MESSAGE, type Envelope, openPacket, packetRoom, sealPacket } from './packet.ts'
+import { compressLzw } from './lzw.ts'
+import type { GossipDropReason, GossipMessage } from './messages.ts'
+import { MsgpackWriter } from './msgpack.ts'
+import {
+  COMPOUND_BYTES_PER_MESSAGE,
+  computePayloadBudget,
+  decodeGossipPacket,
+  encodeGossipPacket,
+  type GossipWireConfig,
+} from './packet.ts'
 
-const BARE: Envelope = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
-const KEYED: Envelope = { ...BARE, key: fromHex(SERF_KEY) }
-const BLUE: Envelope = { ...BARE, label: 'blue' }
-const hexOf = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
-const PING = fromHex(hexOf('ping'))
-const SUSPECT = fromHex(hexOf('suspect'))
-const DEAD = fromHex(hexOf('dead'))
+const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
+const KEYED: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
+const BLUE: GossipWireConfig = { ...BARE, label: 'blue' }
+const getVectorHex = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
+const PING = fromHex(getVectorHex('ping'))
+const SUSPECT = fromHex(getVectorHex('suspect'))
+const DEAD = fromHex(getVectorHex('dead'))
 
-function opened(bytes: Uint8Array, envelope: Envelope): readonly GossipMessage[] {
-  const messages = openPacket(bytes, envelope, (why) => assert.fail(why))
+function decodeOrFail(bytes: Uint8Array, envelope: GossipWireConfig): readonly GossipMessage[] {
+  const messages = decodeGossipPacket(bytes, envelope, (reason) => assert.fail(reason))
   assert(!('malformed' in messages), JSON.stringify(messages))
   return messages
 }
 
-function kinds(messages: readonly GossipMessage[]): string {
+function formatTypes(messages: readonly GossipMessage[]): string {
   return messages.map(({ type }) => type).join(' ')
 }
 
@@ -64,18 +70,18 @@ for (const [rows, envelope] of [
   for (const [name, hex] of rows) {
     test(`gossip packet codec decodes and reproduces Serf's ${envelope.key ? 'encrypted' : 'clear'} packet "${name}" byte for byte`, () => {
       const bytes = fromHex(hex)
-      const messages = opened(bytes, envelope)
-      assert.equal(kinds(messages), KINDS[name])
+      const messages = decodeOrFail(bytes, envelope)
+      assert.equal(formatTypes(messages), KINDS[name])
       const plain = envelope.key ? decrypt(bytes, { key: envelope.key, additional: new Uint8Array(0) }) : bytes
       const options = { crc: plain?.[0] === 12, nonce: bytes.slice(1, 13) }
-      assert.equal(toHex(sealPacket(messages.map(encodeMessage), envelope, options)), hex)
+      assert.equal(toHex(encodeGossipPacket(messages.map(encodeGossipMessage), envelope, options)), hex)
     })
 
     test(`decodeGossipPacket detects every truncation of the ${envelope.key ? 'encrypted' : 'clear'} packet "${name}"`, () => {
       for (let length = 0; length < hex.length / 2; length++) {
-        const drops: GossipDrop[] = []
-        const messages = openPacket(fromHex(hex).subarray(0, length), envelope, (why) => drops.push(why))
-        assert('malformed' in messages || drops.length > 0 || kinds(messages) !== KINDS[name], `${length} bytes`)
+        const drops: GossipDropReason[] = []
+        const messages = decodeGossipPacket(fromHex(hex).subarray(0, length), envelope, (reason) => drops.push(reason))
+        assert('malformed' in messages || drops.length > 0 || formatTypes(messages) !== KINDS[name], `${length} bytes`)
       }
     })
   }
@@ -86,13 +92,13 @@ for (const [name, hex] of LABELLED_PACKETS) {
     const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1] ?? 0)
     const key = keyBytes === 0 ? null : Buffer.alloc(keyBytes, PACKET_KEY_BYTE)
     const envelope = { ...BLUE, key }
-    assert.deepEqual(opened(fromHex(hex), envelope), [decodeMessage(PING)])
+    assert.deepEqual(decodeOrFail(fromHex(hex), envelope), [decodeGossipMessage(PING)])
     for (const label of ['', 'blu', 'blues', 'grey']) {
-      assert.deepEqual(openPacket(fromHex(hex), { ...envelope, label }), { malformed: 'wrongLabel' })
+      assert.deepEqual(decodeGossipPacket(fromHex(hex), { ...envelope, label }), { malformed: 'wrongLabel' })
     }
     if (!name.startsWith('version 0')) {
       const options = { crc: false, nonce: fromHex(hex).slice(7, 19) }
-      assert.equal(toHex(sealPacket([PING], { ...envelope, compress: false }, options)), hex)
+      assert.equal(toHex(encodeGossipPacket([PING], { ...envelope, compress: false }, options)), hex)
     }
   })
 }
@@ -100,29 +106,29 @@ for (const [name, hex] of LABELLED_PACKETS) {
 test('gossip packet codec round-trips combinations of label, encryption, checksum and compression', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'x'.repeat(255), compress: false }]) {
     for (const crc of [false, true]) {
-      const bytes = sealPacket([PING, SUSPECT, DEAD, DEAD, DEAD, DEAD], envelope, { crc })
-      assert.equal(kinds(opened(bytes, envelope)), 'ping suspect dead dead dead dead')
+      const bytes = encodeGossipPacket([PING, SUSPECT, DEAD, DEAD, DEAD, DEAD], envelope, { crc })
+      assert.equal(formatTypes(decodeOrFail(bytes, envelope)), 'ping suspect dead dead dead dead')
     }
   }
 })
 
 /** Returns a compressed message in hex. */
-const lzw = (bytes: Uint8Array): string =>
-  toHex(new Packer().byte(9).map(2).text('Algo').unsigned(0).text('Buf').raw(compress(bytes)).finish())
+const compressToHex = (bytes: Uint8Array): string =>
+  toHex(new MsgpackWriter().byte(9).map(2).text('Algo').unsigned(0).text('Buf').raw(compressLzw(bytes)).finish())
 const ping = toHex(PING)
 /**
  * Each case gives an unencrypted packet and its drop reasons. A single reason means that the whole packet is dropped;
  * an array lists the dropped parts.
  */
-const CASES: readonly (readonly [string, string, GossipDrop | readonly GossipDrop[], string?])[] = [
+const CASES: readonly (readonly [string, string, GossipDropReason | readonly GossipDropReason[], string?])[] = [
   ['nothing', '', 'truncated'],
   ['decodeGossipPacket drops a packet with only a type byte', '00', 'truncated'],
   [
     'decodeGossipPacket drops a push/pull message, which is valid only over TCP',
-    hexOf('push/pull of three'),
+    getVectorHex('push/pull of three'),
     'unknownType',
   ],
-  ['decodeGossipPacket drops an error message, which is valid only over TCP', hexOf('error'), 'unknownType'],
+  ['decodeGossipPacket drops an error message, which is valid only over TCP', getVectorHex('error'), 'unknownType'],
   ['decodeGossipPacket drops an encrypted stream frame', '0a00000001', 'unknownType'],
   ['decodeGossipPacket drops a label header without a length byte', 'f4', 'truncated'],
   ['decodeGossipPacket drops a label that is shorter than its declared length', 'f404626c', 'truncated'],
@@ -164,40 +170,47 @@ const CASES: readonly (readonly [string, string, GossipDrop | readonly GossipDro
   ],
   ['decodeGossipPacket drops a compressed message without a Buf field', '0981a4416c676f00', 'wrongField'],
   ['decodeGossipPacket drops a compressed message that is not a msgpack map', '0990', 'notMsgpack'],
-  ['decodeGossipPacket drops a compressed message with empty content', lzw(new Uint8Array(0)), 'truncated'],
-  ['decodeGossipPacket accepts a message that was compressed twice', lzw(fromHex(lzw(PING))), [], 'ping'],
+  ['decodeGossipPacket drops a compressed message with empty content', compressToHex(new Uint8Array(0)), 'truncated'],
+  [
+    'decodeGossipPacket accepts a message that was compressed twice',
+    compressToHex(fromHex(compressToHex(PING))),
+    [],
+    'ping',
+  ],
   [
     'decodeGossipPacket drops a message that was compressed five times',
-    lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(PING))))))))),
+    compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(PING))))))))),
     'tooLarge',
   ],
-  ['decodeGossipPacket drops an LZW decompression bomb', lzw(new Uint8Array(2 ** 22)), 'tooLarge'],
+  ['decodeGossipPacket drops an LZW decompression bomb', compressToHex(new Uint8Array(2 ** 22)), 'tooLarge'],
 ]
 for (const [name, hex, expected, left = ''] of CASES) {
   test(name, () => {
-    const drops: GossipDrop[] = []
-    const messages = openPacket(fromHex(hex), BARE, (why) => drops.push(why))
+    const drops: GossipDropReason[] = []
+    const messages = decodeGossipPacket(fromHex(hex), BARE, (reason) => drops.push(reason))
     if (typeof expected === 'string') assert.deepEqual(messages, { malformed: expected })
-    else assert.equal('malformed' in messages ? messages.malformed : kinds(messages), left)
+    else assert.equal('malformed' in messages ? messages.malformed : formatTypes(messages), left)
     assert.deepEqual(drops, typeof expected === 'string' ? [] : expected)
   })
 }
 
 test('decodeGossipPacket applies one decompression limit to all parts of a packet', () => {
-  const bomb = fromHex(lzw(Buffer.concat([fromHex('08'), new Uint8Array(40_000)])))
-  const drops: GossipDrop[] = []
-  const messages = openPacket(sealPacket([bomb, bomb, bomb, PING], { ...BARE, compress: false }), BARE, (why) =>
-    drops.push(why),
+  const bomb = fromHex(compressToHex(Buffer.concat([fromHex('08'), new Uint8Array(40_000)])))
+  const drops: GossipDropReason[] = []
+  const messages = decodeGossipPacket(
+    encodeGossipPacket([bomb, bomb, bomb, PING], { ...BARE, compress: false }),
+    BARE,
+    (reason) => drops.push(reason),
   )
   assert(!('malformed' in messages))
-  assert.deepEqual([kinds(messages), drops], ['user ping', ['tooLarge', 'tooLarge']])
+  assert.deepEqual([formatTypes(messages), drops], ['user ping', ['tooLarge', 'tooLarge']])
 })
 
-const OTHER_KEY: Envelope = { ...KEYED, key: Buffer.alloc(16, 9) }
+const OTHER_KEY: GossipWireConfig = { ...KEYED, key: Buffer.alloc(16, 9) }
 /** The nonce is fixed, because one random nonce in 256 parses as an empty message. */
 const NONCE = { crc: false, nonce: new Uint8Array(12).fill(7) }
-const NOT_VERIFYING: Envelope = { ...KEYED, verifyIncoming: false }
-const KEYS: readonly (readonly [string, Uint8Array, Envelope, string])[] = [
+const NOT_VERIFYING: GossipWireConfig = { ...KEYED, verifyIncoming: false }
+const KEYS: readonly (readonly [string, Uint8Array, GossipWireConfig, string])[] = [
   ['decodeGossipPacket drops a plaintext packet if encryption is required', SUSPECT, KEYED, 'notEncrypted'],
   [
     'decodeGossipPacket reports a plaintext ping as undecryptable, because its type byte equals encryption version 0',
@@ -209,68 +222,68 @@ const KEYS: readonly (readonly [string, Uint8Array, Envelope, string])[] = [
   ['decodeGossipPacket accepts a plaintext ping if verifyIncoming is off', PING, NOT_VERIFYING, 'ping'],
   [
     'decodeGossipPacket accepts an encrypted packet if verifyIncoming is off',
-    sealPacket([PING], KEYED),
+    encodeGossipPacket([PING], KEYED),
     NOT_VERIFYING,
     'ping',
   ],
   [
     'decodeGossipPacket drops a packet encrypted with another key',
-    sealPacket([PING], OTHER_KEY),
+    encodeGossipPacket([PING], OTHER_KEY),
     KEYED,
     'notDecrypted',
   ],
   [
     'encodeGossipPacket sends plaintext if verifyOutgoing is off',
-    sealPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }),
+    encodeGossipPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }),
     BARE,
     'suspect',
   ],
   [
     'decodeGossipPacket drops an encrypted packet if no key is configured',
-    sealPacket([PING], OTHER_KEY, NONCE),
+    encodeGossipPacket([PING], OTHER_KEY, NONCE),
     BARE,
     'malformed',
   ],
 ]
 for (const [name, bytes, envelope, expected] of KEYS) {
   test(name, () => {
-    const messages = openPacket(bytes, envelope)
+    const messages = decodeGossipPacket(bytes, envelope)
     if (expected === 'malformed') assert('malformed' in messages)
-    else assert.equal('malformed' in messages ? messages.malformed : kinds(messages), expected)
+    else assert.equal('malformed' in messages ? messages.malformed : formatTypes(messages), expected)
   })
 }
 
 test('decodeGossipPacket accepts a packet larger than 1,400 bytes', () => {
-  const many = Array.from({ length: 255 }, () => encodeMessage({ type: 'user', bytes: new Uint8Array(200) }))
-  const bytes = sealPacket(many, { ...BARE, compress: false })
+  const many = Array.from({ length: 255 }, () => encodeGossipMessage({ type: 'user', bytes: new Uint8Array(200) }))
+  const bytes = encodeGossipPacket(many, { ...BARE, compress: false })
   assert(bytes.length > 50_000)
-  assert.equal(opened(bytes, BARE).length, 255)
+  assert.equal(decodeOrFail(bytes, BARE).length, 255)
 })
 
 test('encodeGossipPacket skips compression if it does not shrink the packet', () => {
-  assert.deepEqual(sealPacket([SUSPECT], BARE), SUSPECT)
+  assert.deepEqual(encodeGossipPacket([SUSPECT], BARE), SUSPECT)
 })
 
 test('computePayloadBudget returns the payload size that exactly fills a packet with all headers', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'é' }, { ...KEYED, verifyOutgoing: false }]) {
-    const room = packetRoom(envelope, 1400)
-    const half = new Uint8Array(room / 2 - COMPOUND_BYTES_PER_MESSAGE).fill(8)
-    const rest = new Uint8Array(room - half.length - 2 * COMPOUND_BYTES_PER_MESSAGE).fill(8)
-    const bytes = sealPacket([half, rest], { ...envelope, compress: false }, { crc: true })
+    const budget = computePayloadBudget(envelope, 1400)
+    const half = new Uint8Array(budget / 2 - COMPOUND_BYTES_PER_MESSAGE).fill(8)
+    const rest = new Uint8Array(budget - half.length - 2 * COMPOUND_BYTES_PER_MESSAGE).fill(8)
+    const bytes = encodeGossipPacket([half, rest], { ...envelope, compress: false }, { crc: true })
     assert.equal(bytes.length, 1400)
   }
 })
 
 test('encodeGossipPacket throws for an invalid message count, an overlong label or an oversized message', () => {
-  assert.throws(() => sealPacket([], BARE), assert.AssertionError)
+  assert.throws(() => encodeGossipPacket([], BARE), assert.AssertionError)
   assert.throws(
     () =>
-      sealPacket(
+      encodeGossipPacket(
         Array.from({ length: 256 }, () => PING),
         BARE,
       ),
     assert.AssertionError,
   )
-  assert.throws(() => sealPacket([PING], { ...BARE, label: 'é'.repeat(128) }), assert.AssertionError)
-  assert.throws(() => sealPacket([new Uint8Array(65_536), PING], BARE), RangeError)
+  assert.throws(() => encodeGossipPacket([PING], { ...BARE, label: 'é'.repeat(128) }), assert.AssertionError)
+  assert.throws(() => encodeGossipPacket([new Uint8Array(65_536), PING], BARE), RangeError)
 })

@@ -11,17 +11,17 @@
  */
 import assert from 'node:assert/strict'
 import { crc32 } from 'node:zlib'
-import { decodeMessage } from './codec.ts'
-import { decrypt, ENCRYPTION_BYTES, encrypt } from './crypto.ts'
-import { compress, decompress } from './lzw.ts'
-import { type GossipDrop, type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
-import { Packer, unpackMap } from './msgpack.ts'
+import { decodeGossipMessage } from './codec.ts'
+import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { compressLzw, decompressLzw } from './lzw.ts'
+import { type GossipDropReason, type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
+import { MsgpackWriter, unpackMap } from './msgpack.ts'
 
 /**
  * Encryption, label and compression settings that all members of a cluster share. `key` has 16, 24 or 32 bytes, or is
  * null to disable encryption. An empty `label` means no label.
  */
-export type Envelope = Readonly<{
+export type GossipWireConfig = Readonly<{
   key: Uint8Array | null
   label: string
   compress: boolean
@@ -33,17 +33,17 @@ export type Envelope = Readonly<{
  * Options for encoding one gossip packet. Set `crc` if the receiver supports protocol version 5. `nonce` must be 12
  * bytes that were never used before, and is random by default.
  */
-export type SealOptions = Readonly<{ crc: boolean; nonce?: Uint8Array }>
+export type EncodePacketOptions = Readonly<{ crc: boolean; nonce?: Uint8Array }>
 
 /** Overhead in bytes of each message within a compound message. */
 export const COMPOUND_BYTES_PER_MESSAGE = 2
 /** Maximum number of messages in a compound message, whose count field is one byte. */
-export const COMPOUND_MAX_MESSAGES = 255
+export const MAX_COMPOUND_MESSAGES = 255
 
 const COMPOUND_HEADER_BYTES = 2
 const CRC_HEADER_BYTES = 5
 const LABEL_HEADER_BYTES = 2
-const LABEL_MAX_BYTES = 255
+const MAX_LABEL_BYTES = 255
 const LZW_ALGORITHM = 0
 /** Maximum total decompressed size of one packet in bytes. It equals what a sender could send uncompressed. */
 const MAX_DECOMPRESSED_BYTES = 65_536
@@ -51,41 +51,41 @@ const MAX_DECOMPRESSED_BYTES = 65_536
  * Maximum nesting of compound and compressed messages. Real members use two levels, a compressed compound message; the
  * rest is margin.
  */
-const MAX_WRAPPINGS = 4
+const MAX_NESTING_DEPTH = 4
 /** Message types that are valid only in TCP streams. */
 const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.pushPull, MESSAGE_CODES.error])
 
 /** Encodes the header that carries the cluster's memberlist label. Returns no bytes for an empty label. */
-export function labelHeader(label: string): Uint8Array {
+export function encodeLabelHeader(label: string): Uint8Array {
   if (label === '') return new Uint8Array(0)
   const bytes = Buffer.from(label)
-  assert(bytes.length <= LABEL_MAX_BYTES, `a label has at most ${LABEL_MAX_BYTES} bytes`)
+  assert(bytes.length <= MAX_LABEL_BYTES, `a label has at most ${MAX_LABEL_BYTES} bytes`)
   return Buffer.concat([Uint8Array.of(MESSAGE_CODES.label, bytes.length), bytes])
 }
 
 /**
  * Encodes messages as one UDP packet, using a compound message if there are several. The caller must pass 1 to 255
- * messages of at most 65,535 bytes each and stay within the payload budget (see `packetRoom`).
+ * messages of at most 65,535 bytes each and stay within the payload budget (see `computePayloadBudget`).
  */
-export function sealPacket(
+export function encodeGossipPacket(
   messages: readonly Uint8Array[],
-  envelope: Envelope,
-  options: SealOptions = { crc: false },
+  envelope: GossipWireConfig,
+  options: EncodePacketOptions = { crc: false },
 ): Uint8Array {
-  let bytes = messages.length === 1 && messages[0] ? messages[0] : compound(messages)
+  let bytes = messages.length === 1 && messages[0] ? messages[0] : encodeCompound(messages)
   if (envelope.compress) {
     const compressed = wrapCompressed(bytes)
     if (compressed.length < bytes.length) bytes = compressed
   }
-  if (options.crc) bytes = withChecksum(bytes)
+  if (options.crc) bytes = addChecksum(bytes)
   if (envelope.key && envelope.verifyOutgoing) {
     bytes = encrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) }, options)
   }
-  return envelope.label === '' ? bytes : Buffer.concat([labelHeader(envelope.label), bytes])
+  return envelope.label === '' ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
 }
 
-function compound(messages: readonly Uint8Array[]): Uint8Array {
-  assert(messages.length > 0 && messages.length <= COMPOUND_MAX_MESSAGES, `${messages.length} messages in one datagram`)
+function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {
+  assert(messages.length > 0 && messages.length <= MAX_COMPOUND_MESSAGES, `${messages.length} messages in one datagram`)
   const header = Buffer.alloc(COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * messages.length)
   header[0] = MESSAGE_CODES.compound
   header[1] = messages.length
@@ -97,8 +97,8 @@ function compound(messages: readonly Uint8Array[]): Uint8Array {
 
 /** Wraps encoded bytes in an LZW-compressed memberlist message, for use in packets and streams. */
 export function wrapCompressed(bytes: Uint8Array): Uint8Array {
-  const packer = new Packer().byte(MESSAGE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
-  return packer.text('Buf').raw(compress(bytes)).finish()
+  const packer = new MsgpackWriter().byte(MESSAGE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
+  return packer.text('Buf').raw(compressLzw(bytes)).finish()
 }
 
 /** Decompresses a compressed memberlist message, which starts at its type byte, to at most `maxBytes`. */
@@ -107,10 +107,10 @@ export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Arra
   if (typeof unpacked === 'string') return { malformed: unpacked }
   const body = unpacked.fields.get('Buf')
   if ((unpacked.fields.get('Algo') ?? LZW_ALGORITHM) !== LZW_ALGORITHM) return { malformed: 'badCompression' }
-  return body instanceof Uint8Array ? decompress(body, maxBytes) : { malformed: 'wrongField' }
+  return body instanceof Uint8Array ? decompressLzw(body, maxBytes) : { malformed: 'wrongField' }
 }
 
-function withChecksum(bytes: Uint8Array): Uint8Array {
+function addChecksum(bytes: Uint8Array): Uint8Array {
   const out = Buffer.alloc(CRC_HEADER_BYTES + bytes.length)
   out[0] = MESSAGE_CODES.crc
   out.writeUInt32BE(crc32(bytes), 1)
@@ -122,29 +122,29 @@ function withChecksum(bytes: Uint8Array): Uint8Array {
  * Decodes the messages of a UDP packet. Malformed parts of a compound message are reported to the callback and skipped,
  * without affecting the other parts. The result does not share memory with `bytes`.
  */
-export function openPacket(
+export function decodeGossipPacket(
   bytes: Uint8Array,
-  envelope: Envelope,
-  dropped: (why: GossipDrop) => void = () => {},
+  envelope: GossipWireConfig,
+  onDrop: (reason: GossipDropReason) => void = () => {},
 ): readonly GossipMessage[] | MalformedGossip {
-  const unlabelled = withoutLabel(bytes, envelope.label)
+  const unlabelled = stripLabel(bytes, envelope.label)
   if (!(unlabelled instanceof Uint8Array)) return unlabelled
-  const plain = decrypted(unlabelled, envelope)
+  const plain = decryptPacket(unlabelled, envelope)
   if (!(plain instanceof Uint8Array)) return plain
-  const checked = withoutChecksum(plain)
+  const checked = stripChecksum(plain)
   if (!(checked instanceof Uint8Array)) return checked
-  const opening = new Opening(dropped)
-  const malformed = opening.open(checked, MAX_WRAPPINGS)
-  return malformed ?? opening.messages
+  const decoder = new PacketDecoder(onDrop)
+  const malformed = decoder.decode(checked, MAX_NESTING_DEPTH)
+  return malformed ?? decoder.messages
 }
 
-function withoutLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGossip {
+function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGossip {
   if (bytes.length === 0) return { malformed: 'truncated' }
   if (bytes[0] !== MESSAGE_CODES.label) return label === '' ? bytes : { malformed: 'wrongLabel' }
   const length = bytes[1]
   if (length === undefined || bytes.length < LABEL_HEADER_BYTES + length) return { malformed: 'truncated' }
   const header = bytes.subarray(0, LABEL_HEADER_BYTES + length)
-  if (label === '' || Buffer.compare(header, labelHeader(label)) !== 0) return { malformed: 'wrongLabel' }
+  if (label === '' || Buffer.compare(header, encodeLabelHeader(label)) !== 0) return { malformed: 'wrongLabel' }
   return bytes.subarray(header.length)
 }
 
@@ -152,7 +152,7 @@ function withoutLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedG
  * Decrypts a packet if a key is configured. Accepts plaintext while `verifyIncoming` is off, so that encryption can be
  * rolled out gradually.
  */
-function decrypted(bytes: Uint8Array, envelope: Envelope): Uint8Array | MalformedGossip {
+function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
   const plain = decrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) })
   if (plain) return plain
@@ -161,7 +161,7 @@ function decrypted(bytes: Uint8Array, envelope: Envelope): Uint8Array | Malforme
   return { malformed: version === 0 || version === 1 ? 'notDecrypted' : 'notEncrypted' }
 }
 
-function withoutChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
+function stripChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
   if (bytes[0] !== MESSAGE_CODES.crc) return bytes
   if (bytes.length < CRC_HEADER_BYTES) return { malformed: 'truncated' }
   const rest = bytes.subarray(CRC_HEADER_BYTES)
@@ -170,40 +170,42 @@ function withoutChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
 }
 
 /** Decodes one packet, applying a shared size limit to all of its compressed parts. */
-class Opening {
+class PacketDecoder {
   readonly messages: GossipMessage[] = []
-  readonly #dropped: (why: GossipDrop) => void
+  readonly #onDrop: (reason: GossipDropReason) => void
   #bytesLeft = MAX_DECOMPRESSED_BYTES
 
-  constructor(dropped: (why: GossipDrop) => void) {
-    this.#dropped = dropped
+  constructor(onDrop: (reason: GossipDropReason) => void) {
+    this.#onDrop = onDrop
   }
 
   /**
    * Decodes `bytes` and appends the result to `messages`. Returns an error if the input as a whole is malformed,
    * otherwise null.
    */
-  open(bytes: Uint8Array, wrappings: number): MalformedGossip | null {
+  decode(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const code = bytes[0]
     if (code === MESSAGE_CODES.compound || code === MESSAGE_CODES.compress) {
-      if (wrappings === 0) return { malformed: 'tooLarge' }
-      return code === MESSAGE_CODES.compound ? this.#parts(bytes, wrappings) : this.#compressed(bytes, wrappings)
+      if (depthLeft === 0) return { malformed: 'tooLarge' }
+      return code === MESSAGE_CODES.compound
+        ? this.#decodeCompound(bytes, depthLeft)
+        : this.#decodeCompressed(bytes, depthLeft)
     }
     if (code !== undefined && STREAM_CODES.has(code)) return { malformed: 'unknownType' }
-    const message = decodeMessage(bytes)
+    const message = decodeGossipMessage(bytes)
     if ('malformed' in message) return message
     this.messages.push(message)
     return null
   }
 
-  #compressed(bytes: Uint8Array, wrappings: number): MalformedGossip | null {
+  #decodeCompressed(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const inner = unwrapCompressed(bytes, this.#bytesLeft)
     if (!(inner instanceof Uint8Array)) return inner
     this.#bytesLeft -= inner.length
-    return this.open(inner, wrappings - 1)
+    return this.decode(inner, depthLeft - 1)
   }
 
-  #parts(bytes: Uint8Array, wrappings: number): MalformedGossip | null {
+  #decodeCompound(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const count = bytes[1]
     if (count === undefined) return { malformed: 'truncated' }
     let at = COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * count
@@ -212,8 +214,8 @@ class Opening {
     for (let index = 0; index < count; index++) {
       const length = view.getUint16(COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * index)
       const part = bytes.subarray(at, at + length)
-      const malformed = part.length < length ? 'truncated' : this.open(part, wrappings - 1)?.malformed
-      if (malformed !== undefined) this.#dropped(malformed)
+      const malformed = part.length < length ? 'truncated' : this.decode(part, depthLeft - 1)?.malformed
+      if (malformed !== undefined) this.#onDrop(malformed)
       at += length
     }
     return null
@@ -225,7 +227,7 @@ class Opening {
  * extra `COMPOUND_BYTES_PER_MESSAGE`. The budget is valid for every receiver, so it is smaller than memberlist's by the
  * 5 checksum bytes. Compression never enlarges a packet.
  */
-export function packetRoom(envelope: Envelope, limitBytes: number): number {
-  const encryption = envelope.key && envelope.verifyOutgoing ? ENCRYPTION_BYTES : 0
-  return limitBytes - labelHeader(envelope.label).length - encryption - CRC_HEADER_BYTES - COMPOUND_HEADER_BYTES
+export function computePayloadBudget(envelope: GossipWireConfig, limitBytes: number): number {
+  const encryption = envelope.key && envelope.verifyOutgoing ? ENCRYPTION_OVERHEAD_BYTES : 0
+  return limitBytes - encodeLabelHeader(envelope.label).length - encryption - CRC_HEADER_BYTES - COMPOUND_HEADER_BYTES
 }

@@ -2,15 +2,15 @@
 /** Options and public interface of the memberlist implementation. */
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import type { Network, SocketAddress } from '../lib/sockets.ts'
+import type { SocketAddress, SocketFactory } from '../lib/sockets.ts'
 import type { GossipConfig } from './config.ts'
 import type { Member, MemberView } from './member.ts'
-import type { GossipDrop } from './messages.ts'
+import type { GossipDropReason } from './messages.ts'
 
 /** Another node that uses this member's name, as reported by some member. */
-export type Namesake = SocketAddress & Pick<MemberView, 'incarnation' | 'meta'>
+export type ConflictingNode = SocketAddress & Pick<MemberView, 'incarnation' | 'meta'>
 
-export type GossipOptions = Readonly<{
+export type MemberlistOptions = Readonly<{
   /** Member name, which is the name of the Kubernetes Node. */
   name: string
   /**
@@ -24,7 +24,7 @@ export type GossipOptions = Readonly<{
   label: string
   /** Node metadata of at most 512 bytes. */
   meta: Uint8Array
-  network: Network
+  network: SocketFactory
   clock: Clock
   random: () => number
   log: Log
@@ -53,20 +53,20 @@ export type GossipOptions = Readonly<{
 }>
 
 /** Receives membership events, and supplies liveness information from a faster failure detector (BFD). */
-export type GossipListener = Readonly<{
+export type MemberlistListener = Readonly<{
   /** Called when another member joins, becomes suspect, fails, leaves, recovers or changes its metadata. */
   onChange(member: MemberView): void
   /** Called after this member has refuted a dead message from the member `from`. */
-  onAccused?(from: string): void
+  onDeathRefuted?(from: string): void
   /**
    * Called when another node is reported under this member's name. It may be a previous process of this member whose
    * exit some member has missed.
    */
-  onNamesake?(namesake: Namesake): void
+  onNameConflict?(conflictingNode: ConflictingNode): void
   /** Called when the fallback path over which a live member is reachable changes. */
-  onDetour?(member: MemberView): void
+  onReachabilityChange?(member: MemberView): void
   /** Called when a malformed message arrives over TCP. Any unauthenticated client can trigger this. */
-  onUnreadable?(): void
+  onMalformedStream?(): void
   hasProofOfLife(name: string): boolean
   /**
    * Returns whether BFD has recently received a packet from a suspect. Called when its suspicion expires, and then
@@ -75,8 +75,8 @@ export type GossipListener = Readonly<{
   hasFreshProof?(member: MemberView): boolean
 }>
 
-export type GossipCounters = Readonly<{
-  drops: Readonly<Record<GossipDrop, number>>
+export type MemberlistCounters = Readonly<{
+  drops: Readonly<Record<GossipDropReason, number>>
   sent: number
   received: number
   healthScore: number
@@ -84,10 +84,10 @@ export type GossipCounters = Readonly<{
 }>
 
 /** The local member of a gossip cluster that is compatible with hashicorp/memberlist. */
-export type Gossip = Readonly<{
+export type Memberlist = Readonly<{
   /** The local address to which the UDP and TCP sockets are bound. */
   local: SocketAddress
-  listen(listener: GossipListener): void
+  listen(listener: MemberlistListener): void
   /** Whether this member is still in observer mode and invisible to the other members. */
   isHidden: boolean
   /**
@@ -96,7 +96,7 @@ export type Gossip = Readonly<{
    */
   predecessor: Uint8Array | null
   /** Leaves observer mode and immediately sends an alive message to the known members. */
-  appear(): void
+  broadcastAlive(): void
   /**
    * Performs a push/pull with the given peers concurrently. Resolves to the number that responded, and never rejects.
    */
@@ -104,14 +104,14 @@ export type Gossip = Readonly<{
   /**
    * Resolves to whether a node with this member's name and key acks a TCP ping at the given address within `timeoutMs`.
    */
-  hasNamesakeAt(place: SocketAddress, timeoutMs: number): Promise<boolean>
+  probeNameConflict(address: SocketAddress, timeoutMs: number): Promise<boolean>
   /** Resolves to whether the named member acks a TCP ping within `timeoutMs`. */
-  answers(name: string, timeoutMs: number): Promise<boolean>
+  pingOverTcp(name: string, timeoutMs: number): Promise<boolean>
   /**
    * Reclaims this member's name after the conflicting node has gone, by broadcasting a leave for that node and an alive
    * message with the local address.
    */
-  replace(namesake: Namesake): void
+  reclaimName(conflictingNode: ConflictingNode): void
   /** Returns all known members, including the local one and dead members that have not been reaped. */
   members(): readonly MemberView[]
   /** Updates the local metadata and broadcasts it immediately with a new incarnation number. */
@@ -137,5 +137,5 @@ export type Gossip = Readonly<{
    * failed.
    */
   close(): void
-  counters(): GossipCounters
+  counters(): MemberlistCounters
 }>

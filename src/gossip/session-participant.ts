@@ -4,56 +4,63 @@
  * rounds and push/pulls, and executes the resulting effects.
  */
 import type { LogFields } from '../lib/log-fields.ts'
-import { zeroCounts } from '../lib/metric.ts'
-import type { Datagrams, SocketAddress } from '../lib/sockets.ts'
-import { supervise } from '../lib/supervise.ts'
-import { Awareness } from './awareness.ts'
-import { Exchange } from './exchange.ts'
-import { addressText, isDeadOrLeft, type Member, socketOf, stateOf, viewOf } from './member.ts'
-import { Members, pushPullEveryMs } from './members.ts'
-import { type Effect, type News, SwimMembership } from './membership.ts'
-import { GOSSIP_DROPS, type GossipMessage, type RemoteState } from './messages.ts'
-import { type Envelope, openPacket } from './packet.ts'
-import type { GossipListener, GossipOptions } from './session-options.ts'
-import { Probing } from './session-probing.ts'
-import { Sender } from './session-sender.ts'
-import { Timers } from './session-timers.ts'
-import { longestStream } from './stream.ts'
+import { createZeroCounters } from '../lib/metric.ts'
+import type { DatagramSocket, SocketAddress } from '../lib/sockets.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import { LocalHealthAwareness } from './awareness.ts'
+import { PushPullTransport } from './exchange.ts'
+import {
+  formatMemberAddress,
+  isDeadOrLeft,
+  type Member,
+  toMemberView,
+  toRemoteState,
+  toSocketAddress,
+} from './member.ts'
+import { MemberTable, scalePushPullIntervalMs } from './members.ts'
+import { type MembershipEffect, type MemberUpdate, SwimMembership } from './membership.ts'
+import { GOSSIP_DROP_REASONS, type GossipMessage, type RemoteState } from './messages.ts'
+import { decodeGossipPacket, type GossipWireConfig } from './packet.ts'
+import type { MemberlistListener, MemberlistOptions } from './session-options.ts'
+import { SwimProbeRunner } from './session-probing.ts'
+import { GossipSender } from './session-sender.ts'
+import { GossipTimers } from './session-timers.ts'
+import { computeMaxStreamBytes } from './stream.ts'
 
 /** Maximum number of membership updates applied before yielding to the event loop. */
-const NEWS_PER_TURN = 256
+const MAX_UPDATES_PER_TICK = 256
 const SUSPICION_EXTENSION_MS = 1000
-const COMPLAIN_AGAIN_MS = 60_000
+const WARNING_INTERVAL_MS = 60_000
 /** A received state list up to this length is always rebroadcast, because it fits in a few packets. */
-const MOST_REPEATED = 32
+const MAX_ALWAYS_REBROADCAST_STATES = 32
 
-const NOBODY: ReadonlySet<string> = new Set()
+const NO_HOSTS: ReadonlySet<string> = new Set()
 
 /** Connects the membership state machine, the failure detector, the UDP sender and the TCP transport of one member. */
-export class Participant {
-  readonly members: Members
+export class GossipDispatcher {
+  readonly members: MemberTable
   readonly membership: SwimMembership
-  readonly awareness: Awareness
-  readonly sender: Sender
-  readonly exchange: Exchange
-  readonly drops = zeroCounts(GOSSIP_DROPS)
+  readonly awareness: LocalHealthAwareness
+  readonly sender: GossipSender
+  readonly transport: PushPullTransport
+  readonly drops = createZeroCounters(GOSSIP_DROP_REASONS)
   received = 0
   isHidden: boolean
   predecessor: Uint8Array | null = null
-  listener: GossipListener | null = null
-  readonly #options: GossipOptions
-  readonly #envelope: Envelope
-  readonly #probing: Probing
-  readonly #inbox: Inbox
-  readonly #timers: Timers
+  listener: MemberlistListener | null = null
+  readonly #options: MemberlistOptions
+  readonly #envelope: GossipWireConfig
+  readonly #probeRunner: SwimProbeRunner
+  readonly #handoffQueue: HandoffQueue
+  readonly #timers: GossipTimers
   /** Called after each gossip round. */
   onRound: (() => void) | undefined
   /** Reference time of the gossip schedule in monotonic milliseconds. Rounds occur whole intervals after it. */
   #roundMs = 0
-  readonly #complained = new Map<string, number>()
+  readonly #lastWarnedMs = new Map<string, number>()
 
-  constructor(options: GossipOptions, self: Member, datagrams: Datagrams) {
-    const { config, random, clock, network, key, label, hosts = () => NOBODY } = options
+  constructor(options: MemberlistOptions, self: Member, datagrams: DatagramSocket) {
+    const { config, random, clock, network, key, label, hosts = () => NO_HOSTS } = options
     this.#options = options
     this.isHidden = options.isHidden ?? false
     const isHidden = (): boolean => this.isHidden
@@ -64,110 +71,125 @@ export class Participant {
       verifyIncoming: config.gossipVerifyIncoming,
       verifyOutgoing: config.gossipVerifyOutgoing,
     }
-    this.members = new Members(self)
+    this.members = new MemberTable(self)
     const hasProofOfLife = (name: string): boolean => this.listener?.hasProofOfLife(name) ?? false
-    const hasFreshProof = (member: Member): boolean => this.listener?.hasFreshProof?.(viewOf(member)) ?? false
+    const hasFreshProof = (member: Member): boolean => this.listener?.hasFreshProof?.(toMemberView(member)) ?? false
     this.membership = new SwimMembership(this.members, { ...config, random, hasProofOfLife, hasFreshProof })
-    this.awareness = new Awareness(config.awarenessMaxMultiplier)
-    this.sender = new Sender({ datagrams, envelope: this.#envelope, members: this.members, random, config, isHidden })
-    this.exchange = new Exchange({
+    this.awareness = new LocalHealthAwareness(config.awarenessMaxMultiplier)
+    this.sender = new GossipSender({
+      datagrams,
+      envelope: this.#envelope,
+      members: this.members,
+      random,
+      config,
+      isHidden,
+    })
+    this.transport = new PushPullTransport({
       self,
       network,
       clock,
       envelope: this.#envelope,
       timeoutMs: config.tcpTimeoutMs,
-      longestBytes: () => longestStream(Math.max(this.members.size, hosts().size)),
+      getMaxMessageBytes: () => computeMaxStreamBytes(Math.max(this.members.size, hosts().size)),
       hosts,
       isHidden,
-      states: () => this.members.all().flatMap((member) => (member === self && isHidden() ? [] : stateOf(member))),
+      states: () =>
+        this.members.all().flatMap((member) => (member === self && isHidden() ? [] : toRemoteState(member))),
       onStates: (states) => this.#merge(states),
-      onDrop: (why) => {
-        this.drops[why]++
-        this.listener?.onUnreadable?.()
+      onDrop: (reason) => {
+        this.drops[reason]++
+        this.listener?.onMalformedStream?.()
       },
-      onCrowd: (from) =>
-        this.#complain('connections to the port of the ring are more than there is room for', { details: { from } }),
+      onEviction: (from) =>
+        this.#warnRateLimited('connections to the port of the ring are more than there is room for', {
+          details: { from },
+        }),
     })
-    this.#inbox = new Inbox(config.handoffQueueDepth)
-    this.#timers = new Timers(clock, config.probeTimeoutMs / 2, (pausedMs, atMs) => this.#wake(pausedMs, atMs))
-    const { members, membership, awareness, sender, exchange } = this
+    this.#handoffQueue = new HandoffQueue(config.handoffQueueDepth)
+    this.#timers = new GossipTimers(clock, config.probeTimeoutMs / 2, (pausedMs, atMs) => this.#onPause(pausedMs, atMs))
+    const { members, membership, awareness, sender, transport } = this
     const timers = this.#timers
-    const carryOut = (effects: readonly Effect[]): unknown => this.carryOut(effects)
+    const applyEffects = (effects: readonly MembershipEffect[]): unknown => this.applyEffects(effects)
     const isSuspended = (): boolean => options.isDetectionSuspended?.() ?? false
-    const parts = { members, membership, awareness, sender, exchange, timers, clock, random, carryOut, isSuspended }
-    this.#probing = new Probing(parts, config)
+    const deps = { members, membership, awareness, sender, transport, timers, clock, random, applyEffects, isSuspended }
+    this.#probeRunner = new SwimProbeRunner(deps, config)
   }
 
-  begin(): void {
+  start(): void {
     const { config, clock, random } = this.#options
     const nowMs = clock.monotonicMs()
     // Start each timer at a random offset in its period, so that members that start together do not run in lockstep.
-    const first = (periodMs: number): number => nowMs + random() * periodMs
-    if (!this.isHidden) this.#probing.begin()
-    if (config.gossipIntervalMs > 0) this.#roundMs = first(config.gossipIntervalMs)
-    if (config.pushPullIntervalMs > 0) this.#timers.arm('pushPull', first(config.pushPullIntervalMs), this.#armPushPull)
+    const pickFirstDueMs = (periodMs: number): number => nowMs + random() * periodMs
+    if (!this.isHidden) this.#probeRunner.start()
+    if (config.gossipIntervalMs > 0) this.#roundMs = pickFirstDueMs(config.gossipIntervalMs)
+    if (config.pushPullIntervalMs > 0)
+      this.#timers.arm('pushPull', pickFirstDueMs(config.pushPullIntervalMs), this.#armPushPull)
   }
 
-  appear(): void {
+  broadcastAlive(): void {
     if (!this.isHidden) return
     this.isHidden = false
-    this.#probing.begin()
-    this.carryOut(this.membership.setMeta(this.members.self.meta))
+    this.#probeRunner.start()
+    this.applyEffects(this.membership.setMeta(this.members.self.meta))
   }
 
   close(): void {
     this.#timers.close()
-    this.exchange.close()
+    this.transport.close()
   }
 
   receive(bytes: Uint8Array, from: SocketAddress): void {
     this.received++
     if (this.isHidden) return
-    const opened = openPacket(bytes, this.#envelope, (why) => this.drops[why]++)
-    if ('malformed' in opened) this.drops[opened.malformed]++
-    else for (const message of opened) this.#handle(message, from)
+    const decoded = decodeGossipPacket(bytes, this.#envelope, (reason) => this.drops[reason]++)
+    if ('malformed' in decoded) this.drops[decoded.malformed]++
+    else for (const message of decoded) this.#handle(message, from)
   }
 
   /**
    * Executes membership effects. Returns the number of live members to which the last urgent update was sent directly.
    */
-  carryOut(effects: readonly Effect[]): number {
+  applyEffects(effects: readonly MembershipEffect[]): number {
     const nowMs = this.#options.clock.monotonicMs()
-    let told = 0
+    let notified = 0
     for (const effect of effects) {
       switch (effect.type) {
         case 'spread':
-          if (effect.urgent) told = this.sender.tellAtOnce(effect.about, effect.news, nowMs)
-          else this.sender.queue(effect.about, effect.news)
+          if (effect.urgent) notified = this.sender.broadcastUrgent(effect.memberName, effect.update, nowMs)
+          else this.sender.enqueue(effect.memberName, effect.update)
           break
         case 'accused':
-          this.listener?.onAccused?.(effect.from)
+          this.listener?.onDeathRefuted?.(effect.from)
           break
         case 'report':
-          this.listener?.onChange(viewOf(effect.member))
+          this.listener?.onChange(toMemberView(effect.member))
           break
         case 'detour':
-          this.listener?.onDetour?.(viewOf(effect.member))
+          this.listener?.onReachabilityChange?.(toMemberView(effect.member))
           break
         case 'score':
-          this.awareness.apply(effect.delta)
+          this.awareness.applyDelta(effect.delta)
           break
         case 'conflict': {
           const { member, alive } = effect
           if (member === this.members.self) {
-            this.listener?.onNamesake?.({ ...socketOf(alive), incarnation: alive.incarnation, meta: alive.meta })
+            this.listener?.onNameConflict?.({
+              ...toSocketAddress(alive),
+              incarnation: alive.incarnation,
+              meta: alive.meta,
+            })
             break
           }
-          const addresses = [member, alive].map(({ address }) => addressText(address))
+          const addresses = [member, alive].map(({ address }) => formatMemberAddress(address))
           const fields = { node: member.name, details: { addresses } }
-          this.#complain('another member uses the name of a member of the ring', fields)
+          this.#warnRateLimited('another member uses the name of a member of the ring', fields)
           break
         }
       }
     }
     this.#armSuspicion()
     this.#armGossip(nowMs)
-    return told
+    return notified
   }
 
   /**
@@ -177,11 +199,14 @@ export class Participant {
    */
   #merge(states: readonly RemoteState[]): void {
     const { size, self } = this.members
-    const own = states.find(({ name }) => name === self.name)
-    if (own && this.isHidden) this.predecessor = isDeadOrLeft(own) ? null : Uint8Array.from(own.meta)
-    const isKnownToAll = size === 1 && states.length > MOST_REPEATED && own !== undefined
+    const localState = states.find(({ name }) => name === self.name)
+    if (localState && this.isHidden)
+      this.predecessor = isDeadOrLeft(localState) ? null : Uint8Array.from(localState.meta)
+    const isKnownToAll = size === 1 && states.length > MAX_ALWAYS_REBROADCAST_STATES && localState !== undefined
     const effects = this.membership.merge(states, this.#options.clock.monotonicMs())
-    this.carryOut(effects.filter((effect) => !(isKnownToAll && effect.type === 'spread' && effect.about !== self.name)))
+    this.applyEffects(
+      effects.filter((effect) => !(isKnownToAll && effect.type === 'spread' && effect.memberName !== self.name)),
+    )
   }
 
   #handle(message: GossipMessage, from: SocketAddress): void {
@@ -190,13 +215,14 @@ export class Participant {
       case 'indirectPing':
       case 'ack':
       case 'nack':
-        return this.#probing.hear(message, from)
+        return this.#probeRunner.handleMessage(message, from)
       case 'alive':
       case 'suspect':
       case 'dead':
         if (this.membership.isKnown(message)) return
-        if (!this.#inbox.put(message)) this.#complain('more news of the ring than can be weighed: some are lost')
-        if (!this.#timers.isArmed('inbox')) this.#timers.arm('inbox', 0, this.#weigh)
+        if (!this.#handoffQueue.enqueue(message))
+          this.#warnRateLimited('more news of the ring than can be weighed: some are lost')
+        if (!this.#timers.isArmed('inbox')) this.#timers.arm('inbox', 0, this.#processUpdates)
         return
       case 'user':
       case 'pushPull':
@@ -204,17 +230,17 @@ export class Participant {
     }
   }
 
-  readonly #weigh = (nowMs: number): void => {
-    for (let weighed = 0; weighed < NEWS_PER_TURN; weighed++) {
-      const news = this.#inbox.take()
-      if (!news) return
-      this.carryOut(this.membership.hear(news, nowMs))
+  readonly #processUpdates = (nowMs: number): void => {
+    for (let processed = 0; processed < MAX_UPDATES_PER_TICK; processed++) {
+      const update = this.#handoffQueue.dequeue()
+      if (!update) return
+      this.applyEffects(this.membership.applyUpdate(update, nowMs))
     }
-    this.#timers.arm('inbox', nowMs, this.#weigh)
+    this.#timers.arm('inbox', nowMs, this.#processUpdates)
   }
 
   readonly #gossip = (nowMs: number): void => {
-    this.sender.gossip(nowMs)
+    this.sender.runGossipRound(nowMs)
     this.onRound?.()
     this.#roundMs = nowMs + this.#options.config.gossipIntervalMs
     this.#armGossip(nowMs)
@@ -225,21 +251,21 @@ export class Participant {
    * interval on average.
    */
   #armGossip(nowMs: number): void {
-    const { gossipIntervalMs: everyMs } = this.#options.config
-    if (everyMs <= 0 || !this.sender.hasNews || this.#timers.isArmed('gossip')) return
-    const missed = Math.max(0, Math.ceil((nowMs - this.#roundMs) / everyMs))
-    this.#timers.arm('gossip', this.#roundMs + missed * everyMs, this.#gossip)
+    const { gossipIntervalMs: intervalMs } = this.#options.config
+    if (intervalMs <= 0 || !this.sender.hasPendingUpdates || this.#timers.isArmed('gossip')) return
+    const missed = Math.max(0, Math.ceil((nowMs - this.#roundMs) / intervalMs))
+    this.#timers.arm('gossip', this.#roundMs + missed * intervalMs, this.#gossip)
   }
 
   readonly #pushPull = (nowMs: number): void => {
-    const [peer] = this.members.pick(1, this.#options.random, ({ state }) => state === 'alive')
-    if (peer) supervise('gossip push/pull', this.exchange.pushPull(socketOf(peer), false))
+    const [peer] = this.members.pickRandom(1, this.#options.random, ({ state }) => state === 'alive')
+    if (peer) runInBackground('gossip push/pull', this.transport.pushPull(toSocketAddress(peer), false))
     this.#armPushPull(nowMs)
   }
 
   readonly #armPushPull = (nowMs: number): void => {
-    const everyMs = pushPullEveryMs(this.#options.config.pushPullIntervalMs, this.members.size)
-    this.#timers.arm('pushPull', nowMs + everyMs, this.#pushPull)
+    const intervalMs = scalePushPullIntervalMs(this.#options.config.pushPullIntervalMs, this.members.size)
+    this.#timers.arm('pushPull', nowMs + intervalMs, this.#pushPull)
   }
 
   #armSuspicion(): void {
@@ -254,27 +280,27 @@ export class Participant {
    */
   readonly #expireSuspicions = (nowMs: number): void => {
     const isSuspended = this.#options.isDetectionSuspended?.()
-    if (isSuspended) this.membership.shift(SUSPICION_EXTENSION_MS)
-    this.carryOut(isSuspended ? [] : this.membership.expire(nowMs))
+    if (isSuspended) this.membership.extendSuspicions(SUSPICION_EXTENSION_MS)
+    this.applyEffects(isSuspended ? [] : this.membership.expireSuspicions(nowMs))
   }
 
   /**
    * Handles a pause of this process. Timeouts that expired during the pause do not indicate remote failures, so the
    * current probe is abandoned and suspicions are extended.
    */
-  #wake(pausedMs: number, nowMs: number): void {
-    this.#probing.abandon(nowMs)
-    this.membership.shift(pausedMs)
-    this.#complain('this process was stopped for a while, and accuses nobody for it', {
+  #onPause(pausedMs: number, nowMs: number): void {
+    this.#probeRunner.abandon(nowMs)
+    this.membership.extendSuspicions(pausedMs)
+    this.#warnRateLimited('this process was stopped for a while, and accuses nobody for it', {
       details: { pausedMs: Math.round(pausedMs) },
     })
   }
 
-  #complain(about: string, fields: LogFields = {}): void {
+  #warnRateLimited(message: string, fields: LogFields = {}): void {
     const nowMs = this.#options.clock.monotonicMs()
-    if (nowMs - (this.#complained.get(about) ?? -Infinity) < COMPLAIN_AGAIN_MS) return
-    this.#complained.set(about, nowMs)
-    this.#options.log.warn(about, fields)
+    if (nowMs - (this.#lastWarnedMs.get(message) ?? -Infinity) < WARNING_INTERVAL_MS) return
+    this.#lastWarnedMs.set(message, nowMs)
+    this.#options.log.warn(message, fields)
   }
 }
 
@@ -283,10 +309,10 @@ export class Participant {
  * have priority, and each class is last-in, first-out, because under load a refutation matters more than another
  * suspect message.
  */
-export class Inbox {
+export class HandoffQueue {
   readonly #depth: number
-  readonly #alive: News[] = []
-  readonly #others: News[] = []
+  readonly #alive: MemberUpdate[] = []
+  readonly #others: MemberUpdate[] = []
 
   /** Creates a queue that holds up to `depth` alive messages and up to `depth` other updates. */
   constructor(depth: number) {
@@ -298,14 +324,14 @@ export class Inbox {
   }
 
   /** Adds an update. Returns false if the queue is full and the update was dropped. */
-  put(news: News): boolean {
-    const queue = news.type === 'alive' ? this.#alive : this.#others
+  enqueue(update: MemberUpdate): boolean {
+    const queue = update.type === 'alive' ? this.#alive : this.#others
     if (queue.length >= this.#depth) return false
-    queue.push(news)
+    queue.push(update)
     return true
   }
 
-  take(): News | undefined {
+  dequeue(): MemberUpdate | undefined {
     return this.#alive.pop() ?? this.#others.pop()
   }
 }

@@ -5,53 +5,60 @@
  */
 import type { Clock } from '../lib/clock.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import { supervise } from '../lib/supervise.ts'
-import type { Awareness } from './awareness.ts'
-import { type Doubt, Doubts } from './detours.ts'
-import type { Exchange } from './exchange.ts'
-import { addressText, type Detour, isDeadOrLeft, isUsableAddress, type Member, socketOf } from './member.ts'
-import type { Members, Random } from './members.ts'
-import type { Effect, SwimMembership } from './membership.ts'
-import type { Ack, GossipMessage, IndirectPing, Nack, Ping } from './messages.ts'
-import { type ProbeAction, type ProbeKnobs, SwimProber, sendsNacks } from './probe.ts'
-import type { Sender } from './session-sender.ts'
-import type { Timers } from './session-timers.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import type { LocalHealthAwareness } from './awareness.ts'
+import { type DirectPathCheck, DirectPathCheckTracker } from './detours.ts'
+import type { PushPullTransport } from './exchange.ts'
+import {
+  formatMemberAddress,
+  isDeadOrLeft,
+  isUnicastAddress,
+  type Member,
+  type ReachableVia,
+  toSocketAddress,
+} from './member.ts'
+import type { MemberTable, RandomSource } from './members.ts'
+import type { MembershipEffect, SwimMembership } from './membership.ts'
+import type { AckMessage, GossipMessage, IndirectPingMessage, NackMessage, PingMessage } from './messages.ts'
+import { SwimFailureDetector, type SwimProbeAction, type SwimProbeConfig, supportsNacks } from './probe.ts'
+import type { GossipSender } from './session-sender.ts'
+import type { GossipTimers } from './session-timers.ts'
 
-type Parts = Readonly<{
-  members: Members
+type ProbeRunnerDeps = Readonly<{
+  members: MemberTable
   membership: SwimMembership
-  awareness: Awareness
-  sender: Sender
-  exchange: Exchange
-  timers: Timers
+  awareness: LocalHealthAwareness
+  sender: GossipSender
+  transport: PushPullTransport
+  timers: GossipTimers
   clock: Clock
-  random: Random
-  carryOut: (effects: readonly Effect[]) => unknown
+  random: RandomSource
+  applyEffects: (effects: readonly MembershipEffect[]) => unknown
   /**
    * Returns whether this node's link is down, in which case a failed probe would not indicate a failure of its target.
    */
   isSuspended: () => boolean
 }>
 
-export class Probing {
-  readonly #parts: Parts
-  readonly #knobs: ProbeKnobs
-  readonly #prober: SwimProber
-  readonly #relays: Relays
-  readonly #doubts = new Doubts()
+export class SwimProbeRunner {
+  readonly #deps: ProbeRunnerDeps
+  readonly #config: SwimProbeConfig
+  readonly #detector: SwimFailureDetector
+  readonly #relays: IndirectPingTable
+  readonly #directPathChecks = new DirectPathCheckTracker()
 
-  constructor(parts: Parts, knobs: ProbeKnobs) {
-    this.#parts = parts
-    this.#knobs = knobs
-    const { members, membership, awareness, random, clock } = parts
-    const table = { members, awareness, random, mostEndangered: () => membership.mostEndangered() }
-    this.#prober = new SwimProber(table, knobs, clock.monotonicMs())
-    this.#relays = new Relays(knobs.probeTimeoutMs)
+  constructor(deps: ProbeRunnerDeps, config: SwimProbeConfig) {
+    this.#deps = deps
+    this.#config = config
+    const { members, membership, awareness, random, clock } = deps
+    const table = { members, awareness, random, findMostUrgentSuspect: () => membership.findMostUrgentSuspect() }
+    this.#detector = new SwimFailureDetector(table, config, clock.monotonicMs())
+    this.#relays = new IndirectPingTable(config.probeTimeoutMs)
   }
 
   /** Starts periodic probing. With an interval of 0 no member is probed, but incoming pings are still acked. */
-  begin(): void {
-    if (this.#knobs.probeIntervalMs > 0) this.#armProbe()
+  start(): void {
+    if (this.#config.probeIntervalMs > 0) this.#armProbe()
   }
 
   /**
@@ -59,195 +66,202 @@ export class Probing {
    * acks.
    */
   abandon(nowMs: number): void {
-    this.#prober.abandon(nowMs)
+    this.#detector.abandon(nowMs)
     this.#relays.clear()
-    this.#doubts.clear()
+    this.#directPathChecks.clear()
   }
 
-  hear(message: Ping | IndirectPing | Ack | Nack, from: SocketAddress): void {
+  handleMessage(message: PingMessage | IndirectPingMessage | AckMessage | NackMessage, from: SocketAddress): void {
     switch (message.type) {
       case 'ping':
-        return this.#answer(message, from)
+        return this.#handlePing(message, from)
       case 'indirectPing':
-        return this.#pingFor(message, from)
+        return this.#handleIndirectPing(message, from)
       case 'ack':
-        return this.#hearAck(message.sequence, from)
+        return this.#handleAck(message.sequence, from)
       case 'nack':
-        return this.#prober.nack(message.sequence)
+        return this.#detector.nack(message.sequence)
     }
   }
 
-  #answer(ping: Ping, from: SocketAddress): void {
-    if (ping.node !== '' && ping.node !== this.#parts.members.self.name) return
+  #handlePing(ping: PingMessage, from: SocketAddress): void {
+    if (ping.node !== '' && ping.node !== this.#deps.members.self.name) return
     const ack = { type: 'ack', sequence: ping.sequence, payload: new Uint8Array(0) } as const
-    const to = sourceOf(ping) ?? from
-    const member = this.#memberAt(ping.sourceNode, to)
+    const to = getReplyAddress(ping) ?? from
+    const member = this.#findMemberAtAddress(ping.sourceNode, to)
     if (!member || !isDeadOrLeft(member)) return this.#send(ping.sourceNode, to, ack)
     // The sender is alive but recorded here as dead or left. It is no longer probed, so without this dead message it
     // would learn of its state only at the next push/pull. It may also refute a leave, because an attacker may have
     // replayed the leave of a previous process.
     const { name: node, incarnation } = member
-    const death = { type: 'dead', incarnation, node, from: this.#parts.members.self.name } as const
-    this.#parts.sender.toMember(member, ack, death)
+    const death = { type: 'dead', incarnation, node, from: this.#deps.members.self.name } as const
+    this.#deps.sender.sendToMember(member, ack, death)
   }
 
-  #pingFor(request: IndirectPing, from: SocketAddress): void {
+  #handleIndirectPing(request: IndirectPingMessage, from: SocketAddress): void {
     const to = { address: request.target, port: request.port }
-    if (!isUsableAddress(to.address) || to.port === 0) return
-    const sequence = this.#prober.nextSequence()
-    const asked = { to: sourceOf(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
-    if (!this.#relays.add(sequence, asked, this.#parts.clock.monotonicMs())) return
-    this.#send(request.node, socketOf(to), this.#ping(request.node, sequence))
+    if (!isUnicastAddress(to.address) || to.port === 0) return
+    const sequence = this.#detector.nextSequence()
+    const relay = { to: getReplyAddress(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
+    if (!this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())) return
+    this.#send(request.node, toSocketAddress(to), this.#buildPing(request.node, sequence))
     this.#armRelays()
   }
 
-  #ping(node: string, sequence: number): Ping {
-    const { address, port, name } = this.#parts.members.self
+  #buildPing(node: string, sequence: number): PingMessage {
+    const { address, port, name } = this.#deps.members.self
     return { type: 'ping', sequence, node, sourceAddress: address, sourcePort: port, sourceNode: name }
   }
 
-  #hearAck(sequence: number, from: SocketAddress): void {
-    const helper = this.#prober.helpers.find(({ name }) => this.#memberAt(name, from))
-    const answered = this.#prober.ack(sequence)
-    if (answered !== undefined) {
-      this.#answered(answered, helper && { way: 'relay', by: helper.name })
+  #handleAck(sequence: number, from: SocketAddress): void {
+    const helper = this.#detector.helpers.find(({ name }) => this.#findMemberAtAddress(name, from))
+    const ackedName = this.#detector.ack(sequence)
+    if (ackedName !== undefined) {
+      this.#recordAck(ackedName, helper && { way: 'relay', by: helper.name })
       return this.#armProbe()
     }
-    const doubted = this.#doubts.ack(sequence)
-    if (doubted !== undefined) return this.#answered(doubted, undefined)
+    const checkedName = this.#directPathChecks.ack(sequence)
+    if (checkedName !== undefined) return this.#recordAck(checkedName, undefined)
     const relay = this.#relays.ack(sequence)
-    if (relay) this.#tell(relay, 'ack')
+    if (relay) this.#replyToRequester(relay, 'ack')
   }
 
-  #answered(name: string, detour: Detour | undefined): void {
-    const { membership, members, clock, timers, carryOut } = this.#parts
-    membership.answered(name)
+  #recordAck(name: string, reachableVia: ReachableVia | undefined): void {
+    const { membership, members, clock, timers, applyEffects } = this.#deps
+    membership.recordAck(name)
     const member = members.get(name)
     if (!member) return
-    member.answeredMs = clock.monotonicMs()
-    if (detour?.way !== 'relay') {
-      this.#doubts.end(name)
-      const effects = membership.reachedBy(member, detour)
-      if (effects.length > 0) carryOut(effects)
-    } else if (member.detour?.way !== 'relay') {
-      this.#doubts.begin({ name, by: detour.by, sequence: this.#prober.nextSequence() })
-      if (!timers.isArmed('detours')) timers.arm('detours', member.answeredMs, this.#pingDoubted)
+    member.lastAckMs = clock.monotonicMs()
+    if (reachableVia?.way !== 'relay') {
+      this.#directPathChecks.remove(name)
+      const effects = membership.setReachableVia(member, reachableVia)
+      if (effects.length > 0) applyEffects(effects)
+    } else if (member.reachableVia?.way !== 'relay') {
+      this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
+      if (!timers.isArmed('detours')) timers.arm('detours', member.lastAckMs, this.#runDirectPathChecks)
     }
   }
 
-  readonly #pingDoubted = (nowMs: number): void => {
-    const { members, sender, timers } = this.#parts
-    for (const doubt of this.#doubts.take()) {
-      const member = members.get(doubt.name)
+  readonly #runDirectPathChecks = (nowMs: number): void => {
+    const { members, sender, timers } = this.#deps
+    for (const check of this.#directPathChecks.takeRound()) {
+      const member = members.get(check.name)
       // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
-      if (!member) this.#doubts.end(doubt.name)
-      else if (doubt.pingsLeft > 0) sender.toStranger(socketOf(member), this.#ping(member.name, doubt.sequence))
-      else supervise('gossip ping by TCP', this.#settle(member, doubt))
+      if (!member) this.#directPathChecks.remove(check.name)
+      else if (check.pingsLeft > 0)
+        sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
+      else runInBackground('gossip ping by TCP', this.#finishDirectPathCheck(member, check))
     }
-    if (this.#doubts.size > 0) timers.arm('detours', nowMs + this.#knobs.probeTimeoutMs / 2, this.#pingDoubted)
+    if (this.#directPathChecks.size > 0)
+      timers.arm('detours', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
   }
 
   /**
    * Finishes a direct path check in which no UDP ping was acked. A TCP ping decides whether the member is reachable
    * over TCP or only through the relay.
    */
-  async #settle(member: Member, doubt: Doubt): Promise<void> {
-    const { exchange, membership, carryOut } = this.#parts
-    const { disableTcpPings, probeTimeoutMs } = this.#knobs
-    const ping = this.#ping(member.name, doubt.sequence)
-    const byTcp = !disableTcpPings && (await exchange.ping(socketOf(member), ping, probeTimeoutMs))
-    if (this.#doubts.ack(doubt.sequence) === undefined || isDeadOrLeft(member)) return
-    carryOut(membership.reachedBy(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: doubt.by }))
+  async #finishDirectPathCheck(member: Member, check: DirectPathCheck): Promise<void> {
+    const { transport, membership, applyEffects } = this.#deps
+    const { disableTcpPings, probeTimeoutMs } = this.#config
+    const ping = this.#buildPing(member.name, check.sequence)
+    const byTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
+    if (this.#directPathChecks.ack(check.sequence) === undefined || isDeadOrLeft(member)) return
+    applyEffects(membership.setReachableVia(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: check.by }))
   }
 
-  #tell({ to, sequence }: Relay, type: 'ack' | 'nack'): void {
+  #replyToRequester({ to, sequence }: IndirectPingRequest, type: 'ack' | 'nack'): void {
     const message = type === 'ack' ? ({ type, sequence, payload: new Uint8Array(0) } as const) : { type, sequence }
-    this.#parts.sender.toStranger(to, message)
+    this.#deps.sender.sendToAddress(to, message)
   }
 
   /** Sends a message, and piggybacks queued updates only if the destination is a member at its known address. */
   #send(name: string, to: SocketAddress, message: GossipMessage): void {
-    const member = this.#memberAt(name, to)
-    if (member) this.#parts.sender.toMember(member, message)
-    else this.#parts.sender.toStranger(to, message)
+    const member = this.#findMemberAtAddress(name, to)
+    if (member) this.#deps.sender.sendToMember(member, message)
+    else this.#deps.sender.sendToAddress(to, message)
   }
 
-  #memberAt(name: string, { address, port }: SocketAddress): Member | undefined {
-    const member = this.#parts.members.get(name)
-    return member?.port === port && addressText(member.address) === address ? member : undefined
+  #findMemberAtAddress(name: string, { address, port }: SocketAddress): Member | undefined {
+    const member = this.#deps.members.get(name)
+    return member?.port === port && formatMemberAddress(member.address) === address ? member : undefined
   }
 
   readonly #probe = (nowMs: number): void => {
-    if (this.#parts.isSuspended()) {
+    if (this.#deps.isSuspended()) {
       this.abandon(nowMs)
-      return this.#parts.timers.arm('probe', nowMs + this.#knobs.probeIntervalMs, this.#probe)
+      return this.#deps.timers.arm('probe', nowMs + this.#config.probeIntervalMs, this.#probe)
     }
-    for (const action of this.#prober.advance(nowMs)) this.#act(action, nowMs)
+    for (const action of this.#detector.advance(nowMs)) this.#execute(action, nowMs)
     this.#armProbe()
   }
 
-  #act(action: ProbeAction, nowMs: number): void {
+  #execute(action: SwimProbeAction, nowMs: number): void {
     switch (action.type) {
       case 'ping':
-        return this.#parts.sender.toMember(
+        return this.#deps.sender.sendToMember(
           action.to,
-          ...(action.accusation ? [action.ping, action.accusation] : [action.ping]),
+          ...(action.suspectMessage ? [action.ping, action.suspectMessage] : [action.ping]),
         )
       case 'askToPing':
-        for (const to of action.helpers) this.#parts.sender.toMember(to, { ...action.request, nack: sendsNacks(to) })
+        for (const to of action.helpers)
+          this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
         return
       case 'pingStream':
-        return supervise('gossip ping by TCP', this.#pingStream(action))
+        return runInBackground('gossip ping by TCP', this.#pingStream(action))
       case 'answered':
-        return this.#answered(action.name, { way: 'tcp' })
+        return this.#recordAck(action.name, { way: 'tcp' })
       case 'accuse':
-        this.#parts.carryOut(this.#parts.membership.accuse(action.name, action.incarnation, nowMs))
+        this.#deps.applyEffects(this.#deps.membership.suspectMember(action.name, action.incarnation, nowMs))
     }
   }
 
-  async #pingStream({ to, ping, withinMs }: Extract<ProbeAction, { type: 'pingStream' }>): Promise<void> {
-    if (await this.#parts.exchange.ping(socketOf(to), ping, withinMs)) this.#prober.streamAck(ping.sequence)
+  async #pingStream({ to, ping, withinMs }: Extract<SwimProbeAction, { type: 'pingStream' }>): Promise<void> {
+    if (await this.#deps.transport.ping(toSocketAddress(to), ping, withinMs)) this.#detector.tcpAck(ping.sequence)
   }
 
   #armProbe(): void {
-    this.#parts.timers.arm('probe', this.#prober.nextMs, this.#probe)
+    this.#deps.timers.arm('probe', this.#detector.nextMs, this.#probe)
   }
 
   #armRelays(): void {
     const atMs = this.#relays.nextMs()
-    if (atMs === undefined || this.#parts.timers.isArmed('relays')) return
-    this.#parts.timers.arm('relays', atMs, (nowMs) => {
-      for (const relay of this.#relays.expire(nowMs)) this.#tell(relay, 'nack')
+    if (atMs === undefined || this.#deps.timers.isArmed('relays')) return
+    this.#deps.timers.arm('relays', atMs, (nowMs) => {
+      for (const relay of this.#relays.expire(nowMs)) this.#replyToRequester(relay, 'nack')
       this.#armRelays()
     })
   }
 }
 
 /** Returns the address at which the sender of a ping expects the ack, or undefined for older members that send none. */
-function sourceOf(ping: Ping | IndirectPing): SocketAddress | undefined {
+function getReplyAddress(ping: PingMessage | IndirectPingMessage): SocketAddress | undefined {
   const { sourceAddress, sourcePort } = ping
-  if (sourcePort === 0 || !isUsableAddress(sourceAddress)) return undefined
-  return { address: addressText(sourceAddress), port: sourcePort }
+  if (sourcePort === 0 || !isUnicastAddress(sourceAddress)) return undefined
+  return { address: formatMemberAddress(sourceAddress), port: sourcePort }
 }
 
-type Relay = Readonly<{ to: SocketAddress; sequence: number; wantsNack: boolean }>
-type Waiting = Relay & { readonly nackAtMs: number; readonly endMs: number; isNacked: boolean }
+type IndirectPingRequest = Readonly<{ to: SocketAddress; sequence: number; wantsNack: boolean }>
+type PendingIndirectPing = IndirectPingRequest & {
+  readonly nackAtMs: number
+  readonly endMs: number
+  isNacked: boolean
+}
 
 /** Maximum number of indirect pings relayed concurrently. Further requests are ignored. */
-const MOST_RELAYS = 512
+const MAX_PENDING_INDIRECT_PINGS = 512
 /**
  * Fraction of the probe timeout after which a nack is sent, so that it arrives within the timeout (Lifeguard, §IV-A).
  */
-const NACK_AFTER = 0.8
+const NACK_TIMEOUT_FRACTION = 0.8
 
 /**
  * Tracks the indirect pings that this member relays for others. The requester receives the ack under its own sequence
  * number, or a nack if no ack arrives in time.
  */
-export class Relays {
+export class IndirectPingTable {
   readonly #timeoutMs: number
   /** Pending requests by local sequence number. All have the same timeout, so insertion order is expiry order. */
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PendingIndirectPing>()
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs
@@ -256,28 +270,28 @@ export class Relays {
   /**
    * Registers a request under the sequence number of the local ping. Returns false if too many requests are pending.
    */
-  add(ours: number, relay: Relay, nowMs: number): boolean {
-    if (this.#waiting.size >= MOST_RELAYS) return false
-    const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_AFTER, nowMs + this.#timeoutMs]
-    this.#waiting.set(ours, { ...relay, nackAtMs, endMs, isNacked: !relay.wantsNack })
+  add(localSequence: number, relay: IndirectPingRequest, nowMs: number): boolean {
+    if (this.#waiting.size >= MAX_PENDING_INDIRECT_PINGS) return false
+    const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_TIMEOUT_FRACTION, nowMs + this.#timeoutMs]
+    this.#waiting.set(localSequence, { ...relay, nackAtMs, endMs, isNacked: !relay.wantsNack })
     return true
   }
 
   /** Removes and returns the request whose local ping was acked, or returns undefined if there is none. */
-  ack(ours: number): Relay | undefined {
-    const relay = this.#waiting.get(ours)
-    this.#waiting.delete(ours)
+  ack(localSequence: number): IndirectPingRequest | undefined {
+    const relay = this.#waiting.get(localSequence)
+    this.#waiting.delete(localSequence)
     return relay
   }
 
   /** Returns the requests for which a nack is now due, and removes those that have timed out. */
-  expire(nowMs: number): Relay[] {
-    const nacks: Relay[] = []
-    for (const [ours, waiting] of this.#waiting) {
+  expire(nowMs: number): IndirectPingRequest[] {
+    const nacks: IndirectPingRequest[] = []
+    for (const [localSequence, waiting] of this.#waiting) {
       if (waiting.nackAtMs > nowMs) break
       if (!waiting.isNacked) nacks.push(waiting)
       waiting.isNacked = true
-      if (waiting.endMs <= nowMs) this.#waiting.delete(ours)
+      if (waiting.endMs <= nowMs) this.#waiting.delete(localSequence)
     }
     return nacks
   }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Clock } from '../lib/clock.ts'
-import { Timers } from './session-timers.ts'
+import { GossipTimers } from './session-timers.ts'
 
 test('GossipTimers reports a process pause once for several late timers, measured from the last timer that fired', () => {
   const fires: (() => void)[] = []
@@ -11,7 +11,7 @@ test('GossipTimers reports a process pause once for several late timers, measure
     fires.push(fire)
     return { cancel() {} }
   }
-  const timers = new Timers({ monotonicMs: () => nowMs, wallMs: () => 0, after }, 250, (ms) => (pausedMs = ms))
+  const timers = new GossipTimers({ monotonicMs: () => nowMs, wallMs: () => 0, after }, 250, (ms) => (pausedMs = ms))
   const rows = [
     ['probe', 'on time', 200, 200, 0],
     ['gossip', 'slightly late', 400, 650, 0],

@@ -4,33 +4,33 @@
  * in favour of streams from cluster hosts and streams that have proved possession of the memberlist key. A message's
  * bytes are charged until it is complete, because only a complete message can be authenticated.
  */
-import { SharedRoom, sourceOf } from '../lib/room.ts'
+import { ConnectionLimiter, getSourceKey } from '../lib/room.ts'
 import type { ByteStream } from '../lib/sockets.ts'
 
 /** Memory charged for a stream that has no buffered data, in bytes. */
-const STREAM_BYTES = 8 * 1024
+const IDLE_STREAM_COST_BYTES = 8 * 1024
 /** Minimum memory budget in bytes: enough for 256 idle streams or a few large messages. */
-const LEAST_BYTES = 256 * STREAM_BYTES
-const LONGEST_AT_ONCE = 4
+const MIN_BUDGET_BYTES = 256 * IDLE_STREAM_COST_BYTES
+const MAX_FULL_SIZE_MESSAGES = 4
 
 /** Trust levels of a stream. Streams with a lower level are evicted first. */
-const NOTHING = 0
-const ADDRESS_OF_HOST = 1
-const KEY = 2
+const TRUST_NONE = 0
+const TRUST_KNOWN_HOST = 1
+const TRUST_AUTHENTICATED = 2
 
-export type StreamRoomOptions = Readonly<{
+export type GossipStreamLimiterOptions = Readonly<{
   hosts: () => ReadonlySet<string>
   /** Returns the current maximum size of a message in bytes. */
-  longestBytes: () => number
+  getMaxMessageBytes: () => number
   /** Called when a stream from this address is closed to stay within the memory budget. */
-  onCrowd: (address: string) => void
+  onEviction: (address: string) => void
 }>
 
-export class StreamRoom {
-  readonly #options: StreamRoomOptions
-  readonly #room = new SharedRoom<ByteStream>(LEAST_BYTES)
+export class GossipStreamLimiter {
+  readonly #options: GossipStreamLimiterOptions
+  readonly #limiter = new ConnectionLimiter<ByteStream>(MIN_BUDGET_BYTES)
 
-  constructor(options: StreamRoomOptions) {
+  constructor(options: GossipStreamLimiterOptions) {
     this.#options = options
   }
 
@@ -38,39 +38,39 @@ export class StreamRoom {
    * Registers a new stream and evicts others if necessary. An outgoing stream was opened by this member to a known
    * address and is fully trusted.
    */
-  admit(stream: ByteStream, isAsked: boolean): void {
-    const { hosts, longestBytes } = this.#options
+  admit(stream: ByteStream, isOutgoing: boolean): void {
+    const { hosts, getMaxMessageBytes } = this.#options
     const { address } = stream.remote
-    const isKnown = isAsked || hosts().has(address)
-    const standing = isAsked ? KEY : isKnown ? ADDRESS_OF_HOST : NOTHING
+    const isKnown = isOutgoing || hosts().has(address)
+    const trustLevel = isOutgoing ? TRUST_AUTHENTICATED : isKnown ? TRUST_KNOWN_HOST : TRUST_NONE
     // Each cluster host is accounted for separately, even if all their addresses share a prefix.
-    const source = isKnown ? address : sourceOf(address)
-    this.#room.limit = Math.max(LEAST_BYTES, LONGEST_AT_ONCE * longestBytes())
-    this.#end(this.#room.admit(stream, { source, size: STREAM_BYTES, standing }))
+    const source = isKnown ? address : getSourceKey(address)
+    this.#limiter.limit = Math.max(MIN_BUDGET_BYTES, MAX_FULL_SIZE_MESSAGES * getMaxMessageBytes())
+    this.#evict(this.#limiter.admit(stream, { source, size: IDLE_STREAM_COST_BYTES, trustLevel }))
   }
 
   /** Updates the number of bytes buffered for a stream. Returns false if the stream was evicted as a result. */
-  keep(stream: ByteStream, bytes: number): boolean {
-    this.#end(this.#room.change(stream, { size: STREAM_BYTES + bytes }))
-    return this.#room.has(stream)
+  setBufferedBytes(stream: ByteStream, bytes: number): boolean {
+    this.#evict(this.#limiter.update(stream, { size: IDLE_STREAM_COST_BYTES + bytes }))
+    return this.#limiter.has(stream)
   }
 
   /** Raises the trust level of a stream that has delivered a valid message. */
-  prove(stream: ByteStream): void {
-    this.#room.change(stream, { standing: KEY })
+  markAuthenticated(stream: ByteStream): void {
+    this.#limiter.update(stream, { trustLevel: TRUST_AUTHENTICATED })
   }
 
-  leave(stream: ByteStream): void {
-    this.#room.leave(stream)
+  release(stream: ByteStream): void {
+    this.#limiter.remove(stream)
   }
 
   close(): void {
-    for (const stream of this.#room.guests()) stream.destroy()
+    for (const stream of this.#limiter.keys()) stream.destroy()
   }
 
-  #end(streams: readonly ByteStream[]): void {
+  #evict(streams: readonly ByteStream[]): void {
     for (const stream of streams) {
-      this.#options.onCrowd(stream.remote.address)
+      this.#options.onEviction(stream.remote.address)
       stream.destroy()
     }
   }

@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../lib/clock.ts'
 
 type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'detours' | 'inbox'
 
-export class Timers {
+export class GossipTimers {
   readonly #clock: Clock
   readonly #lateMs: number
   readonly #onPause: (pausedMs: number, nowMs: number) => void

@@ -11,39 +11,39 @@ import {
   STREAMS,
 } from '../../test/fuzz/gossip-vectors.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
-import { decodeMessage, encodeMessage } from './codec.ts'
-import { compress } from './lzw.ts'
+import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
+import { compressLzw } from './lzw.ts'
 import type { GossipMessage, MalformedGossip } from './messages.ts'
-import { Packer } from './msgpack.ts'
-import { type Envelope, labelHeader, wrapCompressed } from './packet.ts'
-import { StreamReader, sealStream } from './stream.ts'
+import { MsgpackWriter } from './msgpack.ts'
+import { encodeLabelHeader, type GossipWireConfig, wrapCompressed } from './packet.ts'
+import { encodeGossipStream, GossipStreamReader } from './stream.ts'
 
-const BARE: Envelope = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
-const PLAIN: Envelope = { ...BARE, compress: false }
-const SERF: Envelope = { ...BARE, key: fromHex(SERF_KEY) }
-const hexOf = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
-const THREE = hexOf('push/pull of three')
+const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
+const PLAIN: GossipWireConfig = { ...BARE, compress: false }
+const SERF: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
+const getVectorHex = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
+const THREE = getVectorHex('push/pull of three')
 const USER = { type: 'user', bytes: fromHex('7575757575') } as const
-const header = (label: string): string => toHex(labelHeader(label))
+const header = (label: string): string => toHex(encodeLabelHeader(label))
 
-function readAll(bytes: Uint8Array, envelope: Envelope): GossipMessage | MalformedGossip | null {
-  return new StreamReader(envelope).push(bytes)
+function readAll(bytes: Uint8Array, envelope: GossipWireConfig): GossipMessage | MalformedGossip | null {
+  return new GossipStreamReader(envelope).push(bytes)
 }
 
 /**
  * Feeds the reader one byte at a time. Asserts that the message is returned exactly at the last byte, and nothing
  * afterwards.
  */
-function readSlowly(bytes: Uint8Array, envelope: Envelope): GossipMessage | MalformedGossip | null {
-  const reader = new StreamReader(envelope)
+function readByteByByte(bytes: Uint8Array, envelope: GossipWireConfig): GossipMessage | MalformedGossip | null {
+  const reader = new GossipStreamReader(envelope)
   for (const byte of bytes.subarray(0, -1)) assert.equal(reader.push(Uint8Array.of(byte)), null)
-  const answer = reader.push(bytes.subarray(-1))
+  const result = reader.push(bytes.subarray(-1))
   assert.equal(reader.push(bytes), null)
-  return answer
+  return result
 }
 
 /** The test vectors, each with the wire settings that were used to encode it. */
-const VECTORS: readonly (readonly [string, string, Envelope])[] = [
+const VECTORS: readonly (readonly [string, string, GossipWireConfig])[] = [
   ...STREAMS.map(([name, hex]) => [`serf ${name}`, hex, BARE] as const),
   ...ENCRYPTED_STREAMS.map(([name, hex]) => [`serf, encrypted, ${name}`, hex, SERF] as const),
   ...COMPRESSED_STREAMS.map(([name, hex]) => [name, hex, name === 'push/pull' ? BARE : PLAIN] as const),
@@ -53,7 +53,7 @@ const VECTORS: readonly (readonly [string, string, Envelope])[] = [
     return [`encrypted, ${name}`, `${header(label)}${hex}`, { ...BARE, label, key }] as const
   }),
   ...['ping', 'ack', 'error', 'push/pull of nobody', 'push/pull of four in all states, with user state'].map(
-    (name) => [`plain ${name}`, hexOf(name), PLAIN] as const,
+    (name) => [`plain ${name}`, getVectorHex(name), PLAIN] as const,
   ),
 ]
 
@@ -62,9 +62,11 @@ for (const [name, hex, envelope] of VECTORS) {
     const bytes = fromHex(hex)
     const message = readAll(bytes, envelope)
     assert(message !== null && !('malformed' in message), JSON.stringify(message))
-    assert.deepEqual(readSlowly(bytes, envelope), message)
-    const nonceAt = labelHeader(envelope.label).length + 6
-    const again = sealStream(encodeMessage(message), envelope, { nonce: bytes.slice(nonceAt, nonceAt + 12) })
+    assert.deepEqual(readByteByByte(bytes, envelope), message)
+    const nonceAt = encodeLabelHeader(envelope.label).length + 6
+    const again = encodeGossipStream(encodeGossipMessage(message), envelope, {
+      nonce: bytes.slice(nonceAt, nonceAt + 12),
+    })
     assert.deepEqual(readAll(again, envelope), message)
     // Serf's go-msgpack 0.5 writes lengths as unsigned, and protocol version 1 pads. Both forms are decoded, but the
     // encoder follows memberlist v0.5.1.
@@ -73,12 +75,12 @@ for (const [name, hex, envelope] of VECTORS) {
 }
 
 test('GossipStreamReader decodes the member lists and user state of captured Serf joins', () => {
-  const told = STREAMS.map(([, hex]) => {
+  const summaries = STREAMS.map(([, hex]) => {
     const message = readAll(fromHex(hex), BARE)
     assert(message && 'nodes' in message)
     return [message.nodes.map(({ name, state }) => `${name} ${state}`).join(), message.join, message.userState.length]
   })
-  assert.deepEqual(told, [
+  assert.deepEqual(summaries, [
     ['node-2 alive', true, 590],
     ['node-1 alive', true, 590],
     ['node-3 alive', true, 590],
@@ -88,20 +90,20 @@ test('GossipStreamReader decodes the member lists and user state of captured Ser
 
 /** 21 MiB of zeros, LZW-compressed to a few kilobytes. */
 const bombHex = toHex(
-  new Packer()
+  new MsgpackWriter()
     .byte(9)
     .map(2)
     .text('Algo')
     .unsigned(0)
     .text('Buf')
-    .raw(compress(new Uint8Array(21 * 2 ** 20)))
+    .raw(compressLzw(new Uint8Array(21 * 2 ** 20)))
     .finish(),
 )
 const wrap = (hex: string): string => toHex(wrapCompressed(fromHex(hex)))
-const frame = (plainHex: string): string => toHex(sealStream(fromHex(plainHex), { ...SERF, compress: false }))
+const frame = (plainHex: string): string => toHex(encodeGossipStream(fromHex(plainHex), { ...SERF, compress: false }))
 const changed = frame(THREE).replace(/.$/, (digit) => (digit === '0' ? '1' : '0'))
-const BLUE: Envelope = { ...PLAIN, label: 'blue' }
-const CASES: readonly (readonly [string, string, Envelope, string | null])[] = [
+const BLUE: GossipWireConfig = { ...PLAIN, label: 'blue' }
+const CASES: readonly (readonly [string, string, GossipWireConfig, string | null])[] = [
   ['nothing', '', BARE, null],
   [
     'GossipStreamReader rejects a node count above the limit without waiting for the data',
@@ -159,7 +161,12 @@ const CASES: readonly (readonly [string, string, Envelope, string | null])[] = [
   ['GossipStreamReader rejects invalid msgpack', '00c1', BARE, 'notMsgpack'],
   ['GossipStreamReader rejects a number in place of the push/pull header', '0605', BARE, 'notMsgpack'],
   ['GossipStreamReader rejects an unknown message type', '63', BARE, 'unknownType'],
-  ['GossipStreamReader rejects a message type that is valid only over UDP', hexOf('suspect'), BARE, 'unknownType'],
+  [
+    'GossipStreamReader rejects a message type that is valid only over UDP',
+    getVectorHex('suspect'),
+    BARE,
+    'unknownType',
+  ],
   ['HTTP', toHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), BARE, 'unknownType'],
   ['GossipStreamReader rejects a stream without the configured label', THREE, BLUE, 'wrongLabel'],
   ['GossipStreamReader rejects a different label', `${header('grey')}${THREE}`, BLUE, 'wrongLabel'],
@@ -201,59 +208,62 @@ const CASES: readonly (readonly [string, string, Envelope, string | null])[] = [
 ]
 for (const [name, hex, envelope, expected] of CASES) {
   test(name, () => {
-    const answer = readAll(fromHex(hex), envelope)
-    assert.deepEqual(answer, expected === null ? null : { malformed: expected })
-    const reader = new StreamReader(envelope)
-    const answers = Array.from(fromHex(hex.slice(0, 2000)), (byte) => reader.push(Uint8Array.of(byte)))
-    if (hex.length <= 2000) assert.deepEqual(answers.find((one) => one !== null) ?? null, answer, 'byte by byte')
+    const result = readAll(fromHex(hex), envelope)
+    assert.deepEqual(result, expected === null ? null : { malformed: expected })
+    const reader = new GossipStreamReader(envelope)
+    const results = Array.from(fromHex(hex.slice(0, 2000)), (byte) => reader.push(Uint8Array.of(byte)))
+    if (hex.length <= 2000) assert.deepEqual(results.find((one) => one !== null) ?? null, result, 'byte by byte')
   })
 }
 
 test('GossipStreamReader accepts a plaintext push/pull if verifyIncoming is off', () => {
-  assert.deepEqual(readAll(fromHex(THREE), { ...SERF, verifyIncoming: false }), decodeMessage(fromHex(THREE)))
+  assert.deepEqual(readAll(fromHex(THREE), { ...SERF, verifyIncoming: false }), decodeGossipMessage(fromHex(THREE)))
 })
 
 test('gossip stream codec omits the label header from a response, as memberlist does, but authenticates the label', () => {
-  const message = encodeMessage({ type: 'ack', sequence: 7, payload: new Uint8Array(0) })
+  const message = encodeGossipMessage({ type: 'ack', sequence: 7, payload: new Uint8Array(0) })
   for (const envelope of [BLUE, { ...BLUE, key: fromHex(SERF_KEY) }]) {
-    const answer = sealStream(message, envelope, { isAnswer: true })
-    assert.notEqual(answer[0], 244)
-    const read = new StreamReader(envelope, { isAnswer: true }).push(answer)
-    assert.deepEqual(read, decodeMessage(message))
-    assert.deepEqual(new StreamReader(envelope).push(answer), { malformed: 'wrongLabel' })
+    const result = encodeGossipStream(message, envelope, { isResponse: true })
+    assert.notEqual(result[0], 244)
+    const read = new GossipStreamReader(envelope, { isResponse: true }).push(result)
+    assert.deepEqual(read, decodeGossipMessage(message))
+    assert.deepEqual(new GossipStreamReader(envelope).push(result), { malformed: 'wrongLabel' })
   }
   const key = fromHex(SERF_KEY)
-  const sealed = sealStream(message, { ...BLUE, key }, { isAnswer: true })
-  const red = new StreamReader({ ...BLUE, key, label: 'red' }, { isAnswer: true })
+  const sealed = encodeGossipStream(message, { ...BLUE, key }, { isResponse: true })
+  const red = new GossipStreamReader({ ...BLUE, key, label: 'red' }, { isResponse: true })
   assert.deepEqual(red.push(sealed), { malformed: 'notDecrypted' })
 })
 
 test('GossipStreamReader ignores bytes after the message', () => {
-  assert.deepEqual(readAll(fromHex(`${hexOf('ping')}ffff`), BARE), decodeMessage(fromHex(hexOf('ping'))))
+  assert.deepEqual(
+    readAll(fromHex(`${getVectorHex('ping')}ffff`), BARE),
+    decodeGossipMessage(fromHex(getVectorHex('ping'))),
+  )
 })
 
 test('gossip stream codec round-trips a user message', () => {
   for (const envelope of [BARE, PLAIN, SERF, { ...SERF, label: 'blue' }]) {
-    assert.deepEqual(readSlowly(sealStream(encodeMessage(USER), envelope), envelope), USER)
+    assert.deepEqual(readByteByByte(encodeGossipStream(encodeGossipMessage(USER), envelope), envelope), USER)
   }
 })
 
 test('GossipStreamReader accepts a message of exactly maxBytes and rejects a larger one', () => {
-  const message = encodeMessage({ type: 'pushPull', nodes: [], userState: new Uint8Array(5000), join: false })
-  const read = (maxBytes: number, envelope: Envelope) =>
-    new StreamReader(envelope, { maxBytes }).push(sealStream(message, envelope))
-  assert.deepEqual(read(message.length, PLAIN), decodeMessage(message))
+  const message = encodeGossipMessage({ type: 'pushPull', nodes: [], userState: new Uint8Array(5000), join: false })
+  const read = (maxBytes: number, envelope: GossipWireConfig) =>
+    new GossipStreamReader(envelope, { maxBytes }).push(encodeGossipStream(message, envelope))
+  assert.deepEqual(read(message.length, PLAIN), decodeGossipMessage(message))
   assert.deepEqual(read(message.length - 1, PLAIN), { malformed: 'tooLarge' })
   assert.deepEqual(read(message.length - 1, BARE), { malformed: 'tooLarge' })
-  assert.deepEqual(read(message.length, { ...BARE, label: 'x'.repeat(255) }), decodeMessage(message))
+  assert.deepEqual(read(message.length, { ...BARE, label: 'x'.repeat(255) }), decodeGossipMessage(message))
 })
 
 test('GossipStreamReader rejects an endless message when it reaches maxBytes', () => {
-  const reader = new StreamReader(PLAIN, { maxBytes: 100_000 })
-  const answers = [reader.push(fromHex('0682a54e6f6465730aa16187'))]
-  for (let pushed = 0; pushed < 30 && answers.at(-1) === null; pushed++) {
-    answers.push(reader.push(Buffer.alloc(10_000, 0x91)))
+  const reader = new GossipStreamReader(PLAIN, { maxBytes: 100_000 })
+  const results = [reader.push(fromHex('0682a54e6f6465730aa16187'))]
+  for (let pushed = 0; pushed < 30 && results.at(-1) === null; pushed++) {
+    results.push(reader.push(Buffer.alloc(10_000, 0x91)))
   }
-  assert.deepEqual(answers.at(-1), { malformed: 'tooLarge' })
-  assert(answers.length <= 13)
+  assert.deepEqual(results.at(-1), { malformed: 'tooLarge' })
+  assert(results.length <= 13)
 })

@@ -8,28 +8,28 @@
  *   compressed | 9 | map {Algo, Buf}                        even if the result is longer
  *   message    ping, ack, error, push/pull, user           codec.ts
  */
-import { decodeMessage, decodePushPullHeader, decodeUserHeader } from './codec.ts'
-import { decrypt, ENCRYPTION_BYTES, encrypt } from './crypto.ts'
+import { decodeGossipMessage, decodePushPullHeader, decodeUserHeader } from './codec.ts'
+import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 import { type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
-import { Packer, Walk } from './msgpack.ts'
-import { type Envelope, labelHeader, unwrapCompressed, wrapCompressed } from './packet.ts'
+import { MsgpackScanner, MsgpackWriter } from './msgpack.ts'
+import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompressed } from './packet.ts'
 
 /** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
-export const STREAM_MAX_BYTES = 20 * 1024 * 1024
+export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
 /**
  * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
  * may not know the cluster size yet.
  */
-const STREAM_LEAST_BYTES = 256 * 1024
+const MIN_STREAM_LIMIT_BYTES = 256 * 1024
 /**
  * Maximum size of one push/pull entry in bytes: the longest name and metadata, an IPv6 address, and all field names.
  */
-const MEMBER_BYTES = 1024
+const MAX_MEMBER_ENTRY_BYTES = 1024
 /** Headroom for as many unknown members as known ones, or for data that grows when compressed. */
-const GROWTH = 2
+const HEADROOM_FACTOR = 2
 
 const FRAME_HEADER_BYTES = 5
-const FIRST_BYTES = 1024
+const INITIAL_BUFFER_BYTES = 1024
 /** Message types that consist of a single map after the type byte. */
 const PLAIN_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.ping, MESSAGE_CODES.ack, MESSAGE_CODES.error])
 
@@ -38,33 +38,36 @@ const PLAIN_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.ping, MESSAGE_CO
  * 12 bytes that were never used before, and is random by default. A response, sent on a connection that the peer
  * opened, carries no label.
  */
-export function sealStream(
+export function encodeGossipStream(
   message: Uint8Array,
-  envelope: Envelope,
-  options: Readonly<{ nonce?: Uint8Array; isAnswer?: boolean }> = {},
+  envelope: GossipWireConfig,
+  options: Readonly<{ nonce?: Uint8Array; isResponse?: boolean }> = {},
 ): Uint8Array {
-  let bytes = message[0] === MESSAGE_CODES.user ? withUserHeader(message) : message
+  let bytes = message[0] === MESSAGE_CODES.user ? addUserHeader(message) : message
   if (envelope.compress) bytes = wrapCompressed(bytes)
   if (envelope.key && envelope.verifyOutgoing) {
     const header = Buffer.alloc(FRAME_HEADER_BYTES)
     header[0] = MESSAGE_CODES.encrypt
-    header.writeUInt32BE(bytes.length + ENCRYPTION_BYTES, 1)
+    header.writeUInt32BE(bytes.length + ENCRYPTION_OVERHEAD_BYTES, 1)
     const additional = Buffer.concat([header, Buffer.from(envelope.label)])
     bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
   }
-  return envelope.label === '' || options.isAnswer ? bytes : Buffer.concat([labelHeader(envelope.label), bytes])
+  return envelope.label === '' || options.isResponse ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
 }
 
 /**
  * Returns the maximum stream size in bytes for a cluster with the given number of members, which is enough for one full
  * push/pull.
  */
-export function longestStream(members: number): number {
-  return Math.min(STREAM_MAX_BYTES, Math.max(STREAM_LEAST_BYTES, members * MEMBER_BYTES * GROWTH))
+export function computeMaxStreamBytes(members: number): number {
+  return Math.min(
+    MAX_GOSSIP_STREAM_BYTES,
+    Math.max(MIN_STREAM_LIMIT_BYTES, members * MAX_MEMBER_ENTRY_BYTES * HEADROOM_FACTOR),
+  )
 }
 
-function withUserHeader(message: Uint8Array): Uint8Array {
-  const packer = new Packer()
+function addUserHeader(message: Uint8Array): Uint8Array {
+  const packer = new MsgpackWriter()
     .byte(MESSAGE_CODES.user)
     .map(1)
     .text('UserMsgLen')
@@ -73,38 +76,38 @@ function withUserHeader(message: Uint8Array): Uint8Array {
 }
 
 /** Incrementally finds the end of an unencrypted message while its bytes arrive, without rescanning earlier bytes. */
-class Extent {
+class MessageEndScanner {
   readonly #limit: number
-  #walk: Walk
+  #scanner: MsgpackScanner
   #stage: 'head' | 'nodes' = 'head'
   /** Number of user payload bytes that follow the last map. */
   #restBytes = 0
 
   constructor(limit: number) {
     this.#limit = limit
-    this.#walk = new Walk(1, 1, limit)
+    this.#scanner = new MsgpackScanner(1, 1, limit)
   }
 
   /**
    * Returns the offset at which the message ends, or null if more bytes are needed. `bytes` must extend those of the
    * previous call.
    */
-  end(bytes: Uint8Array): number | MalformedGossip | null {
-    const walked = this.#walk.advance(bytes)
-    if (walked === 'more') return null
-    if (walked !== 'done') return { malformed: walked === 'bad' ? 'notMsgpack' : 'tooLarge' }
+  findEnd(bytes: Uint8Array): number | MalformedGossip | null {
+    const status = this.#scanner.advance(bytes)
+    if (status === 'more') return null
+    if (status !== 'done') return { malformed: status === 'bad' ? 'notMsgpack' : 'tooLarge' }
     if (this.#stage === 'head') {
       this.#stage = 'nodes'
-      const malformed = this.#readHead(bytes)
-      return malformed ?? this.end(bytes)
+      const malformed = this.#readHeader(bytes)
+      return malformed ?? this.findEnd(bytes)
     }
-    const end = this.#walk.at + this.#restBytes
+    const end = this.#scanner.at + this.#restBytes
     if (end > this.#limit) return { malformed: 'tooLarge' }
     return end > bytes.length ? null : end
   }
 
   /** Reads the first map, which declares how many nodes and payload bytes follow. */
-  #readHead(bytes: Uint8Array): MalformedGossip | null {
+  #readHeader(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
     if (bytes[0] === MESSAGE_CODES.pushPull) {
       const header = decodePushPullHeader(bytes)
@@ -116,7 +119,7 @@ class Extent {
       if ('malformed' in header) return header
       this.#restBytes = header.userBytes
     }
-    this.#walk = new Walk(this.#walk.at, nodeCount, this.#limit)
+    this.#scanner = new MsgpackScanner(this.#scanner.at, nodeCount, this.#limit)
     return null
   }
 }
@@ -126,22 +129,22 @@ class Extent {
  * frees its buffer. It holds at most `maxBytes` of received data and as much decompressed data. Memory grows with the
  * bytes received, never with the lengths that a header declares.
  */
-export class StreamReader {
-  readonly #envelope: Envelope
+export class GossipStreamReader {
+  readonly #envelope: GossipWireConfig
   readonly #maxBytes: number
   /** The received bytes. The label is checked and removed as soon as it is complete. */
   #buffer = new Uint8Array(0)
   #length = 0
   #overflowed = false
   #labelRead: boolean
-  #extent: Extent | null = null
+  #endScanner: MessageEndScanner | null = null
   #done = false
 
   /** Creates a reader. Set `isResponse` if this member opened the connection, in which case no label is expected. */
-  constructor(envelope: Envelope, options: Readonly<{ maxBytes?: number; isAnswer?: boolean }> = {}) {
+  constructor(envelope: GossipWireConfig, options: Readonly<{ maxBytes?: number; isResponse?: boolean }> = {}) {
     this.#envelope = envelope
-    this.#maxBytes = options.maxBytes ?? STREAM_MAX_BYTES
-    this.#labelRead = options.isAnswer ?? false
+    this.#maxBytes = options.maxBytes ?? MAX_GOSSIP_STREAM_BYTES
+    this.#labelRead = options.isResponse ?? false
   }
 
   /**
@@ -151,26 +154,26 @@ export class StreamReader {
   push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
     if (this.#done) return null
     this.#append(bytes)
-    const answer = this.#read() ?? (this.#overflowed ? { malformed: 'tooLarge' } : null)
-    if (answer === null) return null
+    const result = this.#read() ?? (this.#overflowed ? { malformed: 'tooLarge' } : null)
+    if (result === null) return null
     this.#done = true
     this.#buffer = new Uint8Array(0)
-    this.#extent = null
-    return answer
+    this.#endScanner = null
+    return result
   }
 
   #append(bytes: Uint8Array): void {
-    const capacity = this.#maxBytes + labelHeader(this.#envelope.label).length + FRAME_HEADER_BYTES
-    const room = capacity - this.#length
-    this.#overflowed ||= bytes.length > room
-    const taken = bytes.length > room ? bytes.subarray(0, room) : bytes
-    const needed = this.#length + taken.length
+    const capacity = this.#maxBytes + encodeLabelHeader(this.#envelope.label).length + FRAME_HEADER_BYTES
+    const freeBytes = capacity - this.#length
+    this.#overflowed ||= bytes.length > freeBytes
+    const accepted = bytes.length > freeBytes ? bytes.subarray(0, freeBytes) : bytes
+    const needed = this.#length + accepted.length
     if (needed > this.#buffer.length) {
-      const grown = new Uint8Array(Math.min(capacity, Math.max(needed, FIRST_BYTES, this.#buffer.length * 2)))
+      const grown = new Uint8Array(Math.min(capacity, Math.max(needed, INITIAL_BUFFER_BYTES, this.#buffer.length * 2)))
       grown.set(this.#buffer.subarray(0, this.#length))
       this.#buffer = grown
     }
-    this.#buffer.set(taken, this.#length)
+    this.#buffer.set(accepted, this.#length)
     this.#length = needed
   }
 
@@ -185,28 +188,28 @@ export class StreamReader {
     const { key, verifyIncoming } = this.#envelope
     if (code === MESSAGE_CODES.encrypt) return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
     if (key && verifyIncoming) return { malformed: 'notEncrypted' }
-    if (!isStreamed(code) && code !== MESSAGE_CODES.compress) return { malformed: 'unknownType' }
-    this.#extent ??= new Extent(this.#maxBytes)
-    const end = this.#extent.end(bytes)
+    if (!isStreamMessageType(code) && code !== MESSAGE_CODES.compress) return { malformed: 'unknownType' }
+    this.#endScanner ??= new MessageEndScanner(this.#maxBytes)
+    const end = this.#endScanner.findEnd(bytes)
     if (end === null || typeof end === 'object') return end
     return this.#decode(bytes.subarray(0, end))
   }
 
   /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
   #readLabel(): MalformedGossip | null {
-    const expected = labelHeader(this.#envelope.label)
+    const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {
       if (this.#buffer[0] === MESSAGE_CODES.label && this.#length > 0) return { malformed: 'wrongLabel' }
       this.#labelRead = true
       return null
     }
-    const there = Math.min(this.#length, expected.length)
-    const begun = this.#buffer.subarray(0, there)
-    if (Buffer.compare(begun, expected.subarray(0, there)) !== 0) return { malformed: 'wrongLabel' }
-    if (there < expected.length) return null
+    const available = Math.min(this.#length, expected.length)
+    const prefix = this.#buffer.subarray(0, available)
+    if (Buffer.compare(prefix, expected.subarray(0, available)) !== 0) return { malformed: 'wrongLabel' }
+    if (available < expected.length) return null
     this.#labelRead = true
-    this.#buffer.copyWithin(0, there, this.#length)
-    this.#length -= there
+    this.#buffer.copyWithin(0, available, this.#length)
+    this.#length -= available
     return null
   }
 
@@ -223,21 +226,21 @@ export class StreamReader {
 
   /** Decodes a complete message, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
-    if (bytes[0] !== MESSAGE_CODES.compress) return decodeStreamed(bytes)
+    if (bytes[0] !== MESSAGE_CODES.compress) return decodeStreamMessage(bytes)
     const inner = unwrapCompressed(bytes, this.#maxBytes)
-    return inner instanceof Uint8Array ? decodeStreamed(inner) : inner
+    return inner instanceof Uint8Array ? decodeStreamMessage(inner) : inner
   }
 }
 
-function isStreamed(code: number): boolean {
+function isStreamMessageType(code: number): boolean {
   return code === MESSAGE_CODES.pushPull || code === MESSAGE_CODES.user || PLAIN_CODES.has(code)
 }
 
-function decodeStreamed(bytes: Uint8Array): GossipMessage | MalformedGossip {
+function decodeStreamMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
   const code = bytes[0]
   if (code === undefined) return { malformed: 'truncated' }
-  if (!isStreamed(code)) return { malformed: 'unknownType' }
-  if (code !== MESSAGE_CODES.user) return decodeMessage(bytes)
+  if (!isStreamMessageType(code)) return { malformed: 'unknownType' }
+  if (code !== MESSAGE_CODES.user) return decodeGossipMessage(bytes)
   const header = decodeUserHeader(bytes)
   if ('malformed' in header) return header
   if (header.userBytes > bytes.length - header.end) return { malformed: 'truncated' }

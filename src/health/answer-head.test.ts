@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AnswerHead } from './probe.ts'
+import { HttpStatusParser } from './probe.ts'
 
-const CASES: readonly (readonly [name: string, answer: string, expected: ReturnType<AnswerHead['read']>])[] = [
+const CASES: readonly (readonly [name: string, answer: string, expected: ReturnType<HttpStatusParser['read']>])[] = [
   ['a complete response', 'HTTP/1.1 200 OK\r\nServer: x\r\n\r\nbody', 200],
   ['a status line without a reason phrase', 'HTTP/1.0 503\r\n\r\n', 503],
   ['line endings without CR', 'HTTP/1.1 404 Not Found\nServer: x\n\n', 404],
@@ -21,13 +21,13 @@ const CASES: readonly (readonly [name: string, answer: string, expected: ReturnT
   ['endless interim responses', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(1000), 'tooLarge'],
 ]
 
-for (const [name, answer, expected] of CASES) {
+for (const [name, response, expected] of CASES) {
   test(`HttpStatusParser returns ${expected} for ${name}`, () => {
-    const bytes = Buffer.from(answer)
-    assert.equal(new AnswerHead().read(bytes), expected, 'in one chunk')
-    const head = new AnswerHead()
-    let found: ReturnType<AnswerHead['read']> = null
-    for (let at = 0; at < bytes.length && found === null; at++) found = head.read(bytes.subarray(at, at + 1))
-    assert.equal(found, expected, 'byte by byte')
+    const bytes = Buffer.from(response)
+    assert.equal(new HttpStatusParser().read(bytes), expected, 'in one chunk')
+    const parser = new HttpStatusParser()
+    let result: ReturnType<HttpStatusParser['read']> = null
+    for (let at = 0; at < bytes.length && result === null; at++) result = parser.read(bytes.subarray(at, at + 1))
+    assert.equal(result, expected, 'byte by byte')
   })
 }

@@ -3,121 +3,122 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
 import {
-  Gates,
-  INTERVAL_MS,
-  MOST_AT_ONCE,
-  type ProbeResult,
-  type ProbeTarget,
-  Spread,
-  type WantedGate,
+  type DesiredHealthCheck,
+  HEALTH_CHECK_INTERVAL_MS,
+  HealthCheckScheduler,
+  type HealthCheckTarget,
+  type HealthProbeResult,
+  MAX_CONCURRENT_PROBES_PER_TENANT,
+  PhaseAllocator,
 } from './gates.ts'
 
-const OK: ProbeResult = { ok: true }
-const BAD: ProbeResult = { ok: false, reason: 'status 503' }
-const GATE: WantedGate = { port: 8080, path: '/', askers: ['a'] }
-const HEALTHZ: WantedGate = { port: 8080, path: '/healthz', askers: ['a'] }
-const many = (count: number): WantedGate[] =>
-  Array.from({ length: count }, (_, i) => ({ port: 10_000 + i, path: '/', askers: ['a'] }))
+const OK: HealthProbeResult = { ok: true }
+const BAD: HealthProbeResult = { ok: false, reason: 'status 503' }
+const ROOT_CHECK: DesiredHealthCheck = { port: 8080, path: '/', tenants: ['a'] }
+const HEALTHZ: DesiredHealthCheck = { port: 8080, path: '/healthz', tenants: ['a'] }
+const buildChecks = (count: number): DesiredHealthCheck[] =>
+  Array.from({ length: count }, (_, i) => ({ port: 10_000 + i, path: '/', tenants: ['a'] }))
 
 /**
  * Creates a scheduler whose probes are resolved by the given function, from the target and its number of earlier
  * probes. A promise that never settles simulates a hung probe.
  */
-function setUp(answers: (gate: ProbeTarget, before: number) => ProbeResult | Promise<ProbeResult>) {
+function setUp(results: (target: HealthCheckTarget, before: number) => HealthProbeResult | Promise<HealthProbeResult>) {
   const clock = new SimClock()
-  const asked: { port: number; atMs: number }[] = []
+  const probes: { port: number; atMs: number }[] = []
   const changes: string[] = []
   const counts = new Map<string, number>()
-  let [now, most] = [0, 0]
-  const probe = async (gate: ProbeTarget) => {
-    const key = `${gate.port}${gate.path}`
+  let [running, maxRunning] = [0, 0]
+  const probe = async (target: HealthCheckTarget) => {
+    const key = `${target.port}${target.path}`
     const before = counts.get(key) ?? 0
     counts.set(key, before + 1)
-    asked.push({ port: gate.port, atMs: clock.monotonicMs() })
-    most = Math.max(most, ++now)
+    probes.push({ port: target.port, atMs: clock.monotonicMs() })
+    maxRunning = Math.max(maxRunning, ++running)
     try {
-      return await answers(gate, before)
+      return await results(target, before)
     } finally {
-      now--
+      running--
     }
   }
-  const tested = new Gates({
+  const tested = new HealthCheckScheduler({
     probe,
     clock,
-    onChange: (gate, state, why) => changes.push(`${clock.monotonicMs()} ${gate.port}${gate.path} ${state}: ${why}`),
+    onChange: (target, state, reason) =>
+      changes.push(`${clock.monotonicMs()} ${target.port}${target.path} ${state}: ${reason}`),
   })
-  return { clock, asked, changes, gates: tested, mostAtOnce: () => most }
+  return { clock, probes, changes, scheduler: tested, getMaxConcurrency: () => maxRunning }
 }
 
-const after = (delayMs: number, clock: SimClock, result: ProbeResult) =>
-  new Promise<ProbeResult>((resolve) => void clock.after(delayMs, () => resolve(result)))
-const hang = () => new Promise<ProbeResult>(() => undefined)
+const resolveAfter = (delayMs: number, clock: SimClock, result: HealthProbeResult) =>
+  new Promise<HealthProbeResult>((resolve) => void clock.after(delayMs, () => resolve(result)))
+const hang = () => new Promise<HealthProbeResult>(() => undefined)
 
 test('HealthCheckScheduler reports passing after two successes and failing after three failures, and nothing in between', async () => {
-  const answers = [OK, OK, OK, BAD, BAD, OK, BAD, BAD, BAD, BAD, OK, OK]
-  const { clock, changes, gates } = setUp((_gate, before) => answers[before] ?? OK)
-  gates.set([GATE])
-  assert.equal(gates.stateOf(GATE), 'unknown')
-  await clock.advance(answers.length * INTERVAL_MS)
+  const results = [OK, OK, OK, BAD, BAD, OK, BAD, BAD, BAD, BAD, OK, OK]
+  const { clock, changes, scheduler } = setUp((_gate, before) => results[before] ?? OK)
+  scheduler.set([ROOT_CHECK])
+  assert.equal(scheduler.getStatus(ROOT_CHECK), 'unknown')
+  await clock.advance(results.length * HEALTH_CHECK_INTERVAL_MS)
   assert.deepEqual(changes, [
     '2000 8080/ passing: 2 good answers in a row',
     '16000 8080/ failing: status 503',
     '22000 8080/ passing: 2 good answers in a row',
   ])
-  assert.equal(gates.stateOf(GATE), 'passing')
+  assert.equal(scheduler.getStatus(ROOT_CHECK), 'passing')
 })
 
 test('HealthCheckScheduler fails both a check that never succeeds and one that stops succeeding', async () => {
-  const { clock, gates } = setUp((gate, before) => (gate.path === '/' && before < 2 ? OK : BAD))
-  gates.set([GATE, HEALTHZ])
-  await clock.advance(6 * INTERVAL_MS)
-  assert.deepEqual([gates.stateOf(GATE), gates.stateOf(HEALTHZ)], ['failing', 'failing'])
+  const { clock, scheduler } = setUp((target, before) => (target.path === '/' && before < 2 ? OK : BAD))
+  scheduler.set([ROOT_CHECK, HEALTHZ])
+  await clock.advance(6 * HEALTH_CHECK_INTERVAL_MS)
+  assert.deepEqual([scheduler.getStatus(ROOT_CHECK), scheduler.getStatus(HEALTHZ)], ['failing', 'failing'])
 })
 
 test('HealthCheckScheduler deduplicates identical checks and probes different paths on one port separately', async () => {
-  const { clock, asked, gates } = setUp(() => OK)
-  gates.set([GATE, { ...GATE }, HEALTHZ])
-  await clock.advance(INTERVAL_MS - 1)
+  const { clock, probes, scheduler } = setUp(() => OK)
+  scheduler.set([ROOT_CHECK, { ...ROOT_CHECK }, HEALTHZ])
+  await clock.advance(HEALTH_CHECK_INTERVAL_MS - 1)
   assert.deepEqual(
-    asked.map(({ atMs }) => atMs),
+    probes.map(({ atMs }) => atMs),
     [0, 20],
   )
 })
 
 test('HealthCheckScheduler.set keeps the status of an existing check and resets one that was removed and re-added', async () => {
-  const { clock, asked, changes, gates } = setUp(() => OK)
-  gates.set([GATE, HEALTHZ])
-  await clock.advance(INTERVAL_MS + 500)
+  const { clock, probes, changes, scheduler } = setUp(() => OK)
+  scheduler.set([ROOT_CHECK, HEALTHZ])
+  await clock.advance(HEALTH_CHECK_INTERVAL_MS + 500)
   assert.equal(changes.length, 2)
-  gates.set([GATE])
-  assert.deepEqual([gates.stateOf(GATE), gates.stateOf(HEALTHZ)], ['passing', 'unknown'])
-  gates.set([GATE, HEALTHZ])
-  assert.deepEqual([gates.stateOf(GATE), gates.stateOf(HEALTHZ)], ['passing', 'unknown'])
-  asked.length = 0
-  await clock.advance(INTERVAL_MS - 1)
-  assert.equal(asked.length, 2)
+  scheduler.set([ROOT_CHECK])
+  assert.deepEqual([scheduler.getStatus(ROOT_CHECK), scheduler.getStatus(HEALTHZ)], ['passing', 'unknown'])
+  scheduler.set([ROOT_CHECK, HEALTHZ])
+  assert.deepEqual([scheduler.getStatus(ROOT_CHECK), scheduler.getStatus(HEALTHZ)], ['passing', 'unknown'])
+  probes.length = 0
+  await clock.advance(HEALTH_CHECK_INTERVAL_MS - 1)
+  assert.equal(probes.length, 2)
 })
 
 test('HealthCheckScheduler spreads 200 checks over the interval and keeps the phase of each', async () => {
-  const { clock, asked, gates } = setUp(() => OK)
+  const { clock, probes, scheduler } = setUp(() => OK)
   await clock.advance(777)
-  gates.set(many(200))
-  await clock.advance(10 * INTERVAL_MS - 1)
-  const perMoment = new Map<number, number>()
-  for (const { atMs } of asked) perMoment.set(atMs, (perMoment.get(atMs) ?? 0) + 1)
-  assert.equal(Math.max(...perMoment.values()), 2)
-  assert.equal(asked.length, 2000)
+  scheduler.set(buildChecks(200))
+  await clock.advance(10 * HEALTH_CHECK_INTERVAL_MS - 1)
+  const perPhase = new Map<number, number>()
+  for (const { atMs } of probes) perPhase.set(atMs, (perPhase.get(atMs) ?? 0) + 1)
+  assert.equal(Math.max(...perPhase.values()), 2)
+  assert.equal(probes.length, 2000)
   for (const port of [10_000, 10_123]) {
-    const times = asked.filter((one) => one.port === port).map(({ atMs }) => atMs)
-    assert.ok(times.every((atMs, i) => i === 0 || atMs - (times[i - 1] ?? 0) === INTERVAL_MS))
+    const times = probes.filter((one) => one.port === port).map(({ atMs }) => atMs)
+    assert.ok(times.every((atMs, i) => i === 0 || atMs - (times[i - 1] ?? 0) === HEALTH_CHECK_INTERVAL_MS))
   }
 })
 
 test('HealthCheckScheduler treats a hung probe as failed without delaying other probes', async () => {
-  const { clock, asked, changes, gates } = setUp((gate) => (gate.port < 10_020 ? hang() : OK))
-  gates.set(many(40))
-  await clock.advance(4 * INTERVAL_MS)
-  const good = asked.filter(({ port }) => port >= 10_020)
+  const { clock, probes, changes, scheduler } = setUp((target) => (target.port < 10_020 ? hang() : OK))
+  scheduler.set(buildChecks(40))
+  await clock.advance(4 * HEALTH_CHECK_INTERVAL_MS)
+  const good = probes.filter(({ port }) => port >= 10_020)
   assert.equal(good.length, 80)
   assert.ok(changes.some((line) => line.includes('10000/ failing: the probe said nothing for 1500 ms')))
   assert.equal(changes.filter((line) => line.includes('failing')).length, 20)
@@ -125,84 +126,87 @@ test('HealthCheckScheduler treats a hung probe as failed without delaying other 
 })
 
 test('HealthCheckScheduler runs at most 50 probes per tenant concurrently and serves waiting checks fairly', async () => {
-  const world: ReturnType<typeof setUp> = setUp(() => after(1000, world.clock, BAD))
-  world.gates.set(many(300))
-  await world.clock.advance(20_000)
-  assert.equal(world.mostAtOnce(), MOST_AT_ONCE)
-  assert.ok(world.asked.length > 900, `only ${world.asked.length} probes were sent: the probe slots are underused`)
+  const fixture: ReturnType<typeof setUp> = setUp(() => resolveAfter(1000, fixture.clock, BAD))
+  fixture.scheduler.set(buildChecks(300))
+  await fixture.clock.advance(20_000)
+  assert.equal(fixture.getMaxConcurrency(), MAX_CONCURRENT_PROBES_PER_TENANT)
+  assert.ok(
+    fixture.probes.length > 900,
+    `only ${fixture.probes.length} probes were sent: the probe slots are underused`,
+  )
   const counts = new Map<number, number>()
-  for (const { port } of world.asked) counts.set(port, (counts.get(port) ?? 0) + 1)
+  for (const { port } of fixture.probes) counts.set(port, (counts.get(port) ?? 0) + 1)
   assert.equal(counts.size, 300)
   assert.ok(Math.max(...counts.values()) - Math.min(...counts.values()) <= 1)
-  assert.ok(many(300).every((gate) => world.gates.stateOf(gate) === 'failing'))
+  assert.ok(buildChecks(300).every((target) => fixture.scheduler.getStatus(target) === 'failing'))
 })
 
 test('HealthCheckScheduler.close stops all probes and ignores the results of running ones', async () => {
-  const world: ReturnType<typeof setUp> = setUp(() => after(100, world.clock, OK))
-  world.gates.set(many(120))
-  await world.clock.advance(INTERVAL_MS + 50)
-  const asked = world.asked.length
-  world.gates.close()
-  await world.clock.advance(10 * INTERVAL_MS)
-  assert.equal(world.asked.length, asked)
-  assert.deepEqual(world.changes, [])
-  assert.equal(world.clock.waiting, 0)
+  const fixture: ReturnType<typeof setUp> = setUp(() => resolveAfter(100, fixture.clock, OK))
+  fixture.scheduler.set(buildChecks(120))
+  await fixture.clock.advance(HEALTH_CHECK_INTERVAL_MS + 50)
+  const probes = fixture.probes.length
+  fixture.scheduler.close()
+  await fixture.clock.advance(10 * HEALTH_CHECK_INTERVAL_MS)
+  assert.equal(fixture.probes.length, probes)
+  assert.deepEqual(fixture.changes, [])
+  assert.equal(fixture.clock.pendingTimerCount, 0)
 })
 
 test('HealthCheckScheduler allows the onChange callback to replace the set of checks', async () => {
   const clock = new SimClock()
   const changes: string[] = []
-  let asked = 0
-  const gates = new Gates({
+  let probes = 0
+  const scheduler = new HealthCheckScheduler({
     probe: () => {
-      asked++
+      probes++
       return hang()
     },
     clock,
-    onChange: (gate, state) => {
-      changes.push(`${gate.path} ${state}`)
-      gates.set(gate.path === '/' ? [HEALTHZ] : [])
+    onChange: (target, state) => {
+      changes.push(`${target.path} ${state}`)
+      scheduler.set(target.path === '/' ? [HEALTHZ] : [])
     },
   })
-  gates.set([GATE])
-  await clock.advance(20 * INTERVAL_MS)
+  scheduler.set([ROOT_CHECK])
+  await clock.advance(20 * HEALTH_CHECK_INTERVAL_MS)
   assert.deepEqual(changes, ['/ failing', '/healthz failing'])
-  assert.equal(asked, 6)
-  assert.equal(clock.waiting, 0)
+  assert.equal(probes, 6)
+  assert.equal(clock.pendingTimerCount, 0)
 })
 
 test('HealthCheckScheduler frees the phases of removed checks, so that a single check is probed immediately', async () => {
-  const { clock, asked, gates } = setUp(() => OK)
-  gates.set(many(50))
-  gates.set([GATE])
+  const { clock, probes, scheduler } = setUp(() => OK)
+  scheduler.set(buildChecks(50))
+  scheduler.set([ROOT_CHECK])
   await clock.advance(0)
-  assert.deepEqual(asked, [{ port: GATE.port, atMs: 0 }])
+  assert.deepEqual(probes, [{ port: ROOT_CHECK.port, atMs: 0 }])
 })
 
-const TAKEN: [string, number, number[], number[]][] = [
+const PHASE_CASES: [string, number, number[], number[]][] = [
   ['assigns the current phase to the first event', 0, [], [0]],
   ['assigns the next phase rather than one that has passed', 30, [], [40]],
   ['wraps around at the end of the interval', 1990, [], [0]],
   ['assigns consecutive phases to events added at the same time', 50, [60, 80], [100]],
   ['wraps around if all later phases are in use', 1950, [1960, 1980], [0]],
 ]
-for (const [name, phaseMs, before, expected] of TAKEN) {
+for (const [name, phaseMs, before, expected] of PHASE_CASES) {
   test(`PhaseAllocator ${name}`, () => {
-    const spread = new Spread({ intervalMs: 2000, moments: 100 })
-    for (const atMs of before) assert.equal(spread.take(atMs), atMs)
-    assert.deepEqual([spread.take(phaseMs)], expected)
+    const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
+    for (const atMs of before) assert.equal(allocator.allocate(atMs), atMs)
+    assert.deepEqual([allocator.allocate(phaseMs)], expected)
   })
 }
 
 test('PhaseAllocator distributes 200 events evenly and reuses a released phase first', () => {
-  const spread = new Spread({ intervalMs: 2000, moments: 100 })
+  const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
   const counts = new Map<number, number>()
   for (let i = 0; i < 200; i++) {
-    const atMs = spread.take(700)
+    const atMs = allocator.allocate(700)
     counts.set(atMs, (counts.get(atMs) ?? 0) + 1)
   }
   assert.deepEqual(new Set(counts.values()), new Set([2]))
   assert.equal(counts.size, 100)
-  spread.release(1240)
-  assert.equal(spread.take(0), 1240)
+  allocator.release(1240)
+  assert.equal(allocator.allocate(0), 1240)
 })

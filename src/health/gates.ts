@@ -6,205 +6,212 @@
  * most one per check.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import { supervise } from '../lib/supervise.ts'
-import { type GateSession, NEW_GATE, type ProbeResult, type ProbeState, step } from './fsm.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import {
+  applyProbeResult,
+  type HealthCheckState,
+  type HealthCheckStatus,
+  type HealthProbeResult,
+  INITIAL_HEALTH_CHECK_STATE,
+} from './fsm.ts'
 
-export type { ProbeResult, ProbeState } from './fsm.ts'
+export type { HealthCheckStatus, HealthProbeResult } from './fsm.ts'
 
 /** Target of a health check, which is probed with `GET http://<node address>:<port><path>`. */
-export type ProbeTarget = Readonly<{ port: number; path: string }>
+export type HealthCheckTarget = Readonly<{ port: number; path: string }>
 
 /** A health check to run, with the names of all tenants (namespaces) that request it. */
-export type WantedGate = ProbeTarget & Readonly<{ askers: readonly string[] }>
+export type DesiredHealthCheck = HealthCheckTarget & Readonly<{ tenants: readonly string[] }>
 
-export type GatesOptions = Readonly<{
+export type HealthCheckSchedulerOptions = Readonly<{
   /**
    * Sends one probe. It must not reject and should finish within a second. A probe that does not finish is treated as
    * failed.
    */
-  probe(gate: ProbeTarget): Promise<ProbeResult>
+  probe(target: HealthCheckTarget): Promise<HealthProbeResult>
   clock: Clock
   /** Called when the status of a health check changes. The reason is a message without a trailing period. */
-  onChange(gate: ProbeTarget, state: ProbeState, why: string): void
+  onChange(target: HealthCheckTarget, state: HealthCheckStatus, reason: string): void
 }>
 
 /**
  * Interval between the probes of one health check. A shorter interval would detect failures sooner at the cost of more
  * probes. A check fails after three intervals (6 s).
  */
-export const INTERVAL_MS = 2000
+export const HEALTH_CHECK_INTERVAL_MS = 2000
 /** Maximum number of concurrent health probes per tenant (namespace). */
-export const MOST_AT_ONCE = 50
-const MOMENTS = 100
+export const MAX_CONCURRENT_PROBES_PER_TENANT = 50
+const PHASE_COUNT = 100
 /** Time after which a probe is considered hung. It is then treated as failed and its slot is reused. */
-const HANGS_MS = 1500
+const HUNG_PROBE_TIMEOUT_MS = 1500
 
-type Probed = {
-  gate: WantedGate
+type ScheduledCheck = {
+  target: DesiredHealthCheck
   readonly atMs: number
-  session: GateSession
+  session: HealthCheckState
   timer: Timer | null
   /** The running or waiting probe, or null if there is none. */
-  turn: Turn | null
+  attempt: ProbeAttempt | null
 }
 
 /**
  * One probe of a health check. `begun` is null while it waits for a slot, and afterwards names the tenant whose slot it
  * uses.
  */
-type Turn = { begun: Readonly<{ sinceMs: number; asker: string }> | null }
+type ProbeAttempt = { started: Readonly<{ sinceMs: number; tenant: string }> | null }
 
-export class Gates {
-  readonly #options: GatesOptions
+export class HealthCheckScheduler {
+  readonly #options: HealthCheckSchedulerOptions
   readonly #startMs: number
-  readonly #spread = new Spread({ intervalMs: INTERVAL_MS, moments: MOMENTS })
-  readonly #probed = new Map<string, Probed>()
-  readonly #waiting = new Set<Probed>()
+  readonly #phases = new PhaseAllocator({ intervalMs: HEALTH_CHECK_INTERVAL_MS, phaseCount: PHASE_COUNT })
+  readonly #checks = new Map<string, ScheduledCheck>()
+  readonly #waiting = new Set<ScheduledCheck>()
   /** Number of probe slots in use, by tenant. */
-  readonly #taken = new Map<string, number>()
+  readonly #slotsInUse = new Map<string, number>()
 
-  constructor(options: GatesOptions) {
+  constructor(options: HealthCheckSchedulerOptions) {
     this.#options = options
     this.#startMs = options.clock.monotonicMs()
   }
 
   /** Replaces the set of health checks. New checks start as `unknown`, and the state of removed checks is discarded. */
-  set(gates: readonly WantedGate[]): void {
-    const wanted = new Map(gates.map((gate) => [keyOf(gate), gate]))
-    for (const [key, probed] of this.#probed) if (!wanted.has(key)) this.#drop(key, probed)
-    for (const [key, gate] of wanted) {
-      const probed = this.#probed.get(key)
-      if (probed) probed.gate = gate
-      else this.#add(key, gate)
+  set(targets: readonly DesiredHealthCheck[]): void {
+    const desired = new Map(targets.map((target) => [formatTargetKey(target), target]))
+    for (const [key, check] of this.#checks) if (!desired.has(key)) this.#remove(key, check)
+    for (const [key, target] of desired) {
+      const check = this.#checks.get(key)
+      if (check) check.target = target
+      else this.#add(key, target)
     }
-    this.#fillPlaces()
+    this.#startWaitingProbes()
   }
 
   /** Returns the status of a health check, or `unknown` if it is not scheduled. */
-  stateOf(gate: ProbeTarget): ProbeState {
-    return this.#probed.get(keyOf(gate))?.session.state ?? 'unknown'
+  getStatus(target: HealthCheckTarget): HealthCheckStatus {
+    return this.#checks.get(formatTargetKey(target))?.session.state ?? 'unknown'
   }
 
   /** Stops all health checks. The results of running probes are ignored. */
   close(): void {
-    for (const [key, probed] of this.#probed) this.#drop(key, probed)
+    for (const [key, check] of this.#checks) this.#remove(key, check)
   }
 
-  #add(key: string, gate: WantedGate): void {
-    const phaseMs = this.#phaseMs()
-    const atMs = this.#spread.take(phaseMs)
-    const probed: Probed = { gate, atMs, session: NEW_GATE, timer: null, turn: null }
-    this.#probed.set(key, probed)
-    this.#arm(probed, (atMs - phaseMs + INTERVAL_MS) % INTERVAL_MS)
+  #add(key: string, target: DesiredHealthCheck): void {
+    const phaseMs = this.#getPhaseMs()
+    const atMs = this.#phases.allocate(phaseMs)
+    const check: ScheduledCheck = { target, atMs, session: INITIAL_HEALTH_CHECK_STATE, timer: null, attempt: null }
+    this.#checks.set(key, check)
+    this.#arm(check, (atMs - phaseMs + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS)
   }
 
-  #drop(key: string, probed: Probed): void {
-    this.#probed.delete(key)
-    this.#spread.release(probed.atMs)
-    probed.timer?.cancel()
-    this.#endTurn(probed)
+  #remove(key: string, check: ScheduledCheck): void {
+    this.#checks.delete(key)
+    this.#phases.release(check.atMs)
+    check.timer?.cancel()
+    this.#endAttempt(check)
   }
 
-  #phaseMs(): number {
-    return (this.#options.clock.monotonicMs() - this.#startMs) % INTERVAL_MS
+  #getPhaseMs(): number {
+    return (this.#options.clock.monotonicMs() - this.#startMs) % HEALTH_CHECK_INTERVAL_MS
   }
 
-  #arm(probed: Probed, delayMs: number): void {
-    probed.timer = this.#options.clock.after(delayMs, () => this.#due(probed))
+  #arm(check: ScheduledCheck, delayMs: number): void {
+    check.timer = this.#options.clock.after(delayMs, () => this.#onDue(check))
   }
 
-  #due(probed: Probed): void {
+  #onDue(check: ScheduledCheck): void {
     // Re-arm for the check's own phase in the interval, regardless of how late or early this timer fired.
-    const untilMs = (probed.atMs - this.#phaseMs() + INTERVAL_MS) % INTERVAL_MS
-    this.#arm(probed, untilMs < INTERVAL_MS / 2 ? untilMs + INTERVAL_MS : untilMs)
-    if (probed.turn && !this.#hangs(probed.turn)) return
-    if (probed.turn) this.#finish(probed, { ok: false, reason: `the probe said nothing for ${HANGS_MS} ms` })
+    const untilMs = (check.atMs - this.#getPhaseMs() + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
+    this.#arm(check, untilMs < HEALTH_CHECK_INTERVAL_MS / 2 ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
+    if (check.attempt && !this.#isHung(check.attempt)) return
+    if (check.attempt)
+      this.#finish(check, { ok: false, reason: `the probe said nothing for ${HUNG_PROBE_TIMEOUT_MS} ms` })
     // `onChange` may have removed the health check.
-    if (this.#probed.get(keyOf(probed.gate)) === probed) {
-      probed.turn = { begun: null }
-      this.#waiting.add(probed)
+    if (this.#checks.get(formatTargetKey(check.target)) === check) {
+      check.attempt = { started: null }
+      this.#waiting.add(check)
     }
-    this.#fillPlaces()
+    this.#startWaitingProbes()
   }
 
-  #hangs({ begun }: Turn): boolean {
-    return begun !== null && this.#options.clock.monotonicMs() - begun.sinceMs >= HANGS_MS
+  #isHung({ started }: ProbeAttempt): boolean {
+    return started !== null && this.#options.clock.monotonicMs() - started.sinceMs >= HUNG_PROBE_TIMEOUT_MS
   }
 
   /** Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. */
-  #fillPlaces(): void {
-    for (const probed of this.#waiting) {
-      const asker = probed.gate.askers.find((each) => this.#takenBy(each) < MOST_AT_ONCE)
-      if (asker === undefined) continue
-      this.#waiting.delete(probed)
-      if (!probed.turn) continue
-      probed.turn.begun = { sinceMs: this.#options.clock.monotonicMs(), asker }
-      this.#taken.set(asker, this.#takenBy(asker) + 1)
-      supervise('a health probe', this.#probe(probed, probed.turn))
+  #startWaitingProbes(): void {
+    for (const check of this.#waiting) {
+      const tenant = check.target.tenants.find((each) => this.#countSlotsInUse(each) < MAX_CONCURRENT_PROBES_PER_TENANT)
+      if (tenant === undefined) continue
+      this.#waiting.delete(check)
+      if (!check.attempt) continue
+      check.attempt.started = { sinceMs: this.#options.clock.monotonicMs(), tenant }
+      this.#slotsInUse.set(tenant, this.#countSlotsInUse(tenant) + 1)
+      runInBackground('a health probe', this.#probe(check, check.attempt))
     }
   }
 
-  #takenBy(asker: string): number {
-    return this.#taken.get(asker) ?? 0
+  #countSlotsInUse(tenant: string): number {
+    return this.#slotsInUse.get(tenant) ?? 0
   }
 
-  async #probe(probed: Probed, turn: Turn): Promise<void> {
-    const result = await this.#options.probe(probed.gate)
-    if (probed.turn !== turn) return
-    this.#finish(probed, result)
-    this.#fillPlaces()
+  async #probe(check: ScheduledCheck, attempt: ProbeAttempt): Promise<void> {
+    const result = await this.#options.probe(check.target)
+    if (check.attempt !== attempt) return
+    this.#finish(check, result)
+    this.#startWaitingProbes()
   }
 
-  #finish(probed: Probed, result: ProbeResult): void {
-    this.#endTurn(probed)
-    const [session, why] = step(probed.session, result)
-    probed.session = session
-    if (why !== null) this.#options.onChange(probed.gate, session.state, why)
+  #finish(check: ScheduledCheck, result: HealthProbeResult): void {
+    this.#endAttempt(check)
+    const [session, reason] = applyProbeResult(check.session, result)
+    check.session = session
+    if (reason !== null) this.#options.onChange(check.target, session.state, reason)
   }
 
-  #endTurn(probed: Probed): void {
-    const asker = probed.turn?.begun?.asker
-    if (asker !== undefined) {
-      const taken = this.#takenBy(asker) - 1
-      if (taken > 0) this.#taken.set(asker, taken)
-      else this.#taken.delete(asker)
+  #endAttempt(check: ScheduledCheck): void {
+    const tenant = check.attempt?.started?.tenant
+    if (tenant !== undefined) {
+      const slotsInUse = this.#countSlotsInUse(tenant) - 1
+      if (slotsInUse > 0) this.#slotsInUse.set(tenant, slotsInUse)
+      else this.#slotsInUse.delete(tenant)
     }
-    probed.turn = null
-    this.#waiting.delete(probed)
+    check.attempt = null
+    this.#waiting.delete(check)
   }
 }
 
-function keyOf({ port, path }: ProbeTarget): string {
+function formatTargetKey({ port, path }: HealthCheckTarget): string {
   return `${port}${path}`
 }
 
 /** Assigns periodic events evenly to phases within their interval, so that they do not all fire at once. */
-export class Spread {
+export class PhaseAllocator {
   readonly #stepMs: number
   /** Number of events assigned to each phase. */
-  readonly #taken: number[]
+  readonly #eventsPerPhase: number[]
 
-  constructor({ intervalMs, moments }: Readonly<{ intervalMs: number; moments: number }>) {
-    this.#stepMs = intervalMs / moments
-    this.#taken = Array.from({ length: moments }, () => 0)
+  constructor({ intervalMs, phaseCount }: Readonly<{ intervalMs: number; phaseCount: number }>) {
+    this.#stepMs = intervalMs / phaseCount
+    this.#eventsPerPhase = Array.from({ length: phaseCount }, () => 0)
   }
 
   /**
    * Allocates the first least-used phase at or after `phaseMs`, and returns its offset within the interval in
    * milliseconds.
    */
-  take(phaseMs: number): number {
-    const count = this.#taken.length
-    const fewest = Math.min(...this.#taken)
-    let moment = Math.ceil(phaseMs / this.#stepMs) % count
-    while (this.#taken[moment] !== fewest) moment = (moment + 1) % count
-    this.#taken[moment] = fewest + 1
-    return moment * this.#stepMs
+  allocate(phaseMs: number): number {
+    const count = this.#eventsPerPhase.length
+    const minEvents = Math.min(...this.#eventsPerPhase)
+    let phase = Math.ceil(phaseMs / this.#stepMs) % count
+    while (this.#eventsPerPhase[phase] !== minEvents) phase = (phase + 1) % count
+    this.#eventsPerPhase[phase] = minEvents + 1
+    return phase * this.#stepMs
   }
 
   /** Releases a phase that was allocated earlier. */
   release(atMs: number): void {
-    const moment = Math.round(atMs / this.#stepMs)
-    this.#taken[moment] = (this.#taken[moment] ?? 0) - 1
+    const phase = Math.round(atMs / this.#stepMs)
+    this.#eventsPerPhase[phase] = (this.#eventsPerPhase[phase] ?? 0) - 1
   }
 }

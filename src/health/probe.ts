@@ -2,14 +2,14 @@
 /** Health probes over HTTP, HTTPS or TCP. They use plain sockets, because `node:http` needs twice the CPU time. */
 import { connect, isIP, isIPv6, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
-import type { ProbeResult, ProbeTarget } from './gates.ts'
+import type { HealthCheckTarget, HealthProbeResult } from './gates.ts'
 
 export type HttpProbeOptions = Readonly<{
   /** Returns this node's IP address, or null if it is not known yet. */
   address(): string | null
 }>
 
-export type ProbedServer = Readonly<{
+export type ServerProbeConfig = Readonly<{
   /** IP address of the server. Host names are not resolved. */
   host: string
   port: number
@@ -27,21 +27,25 @@ export type ProbedServer = Readonly<{
 }>
 
 /** Timeout of one health check probe in milliseconds. */
-export const TIMEOUT_MS = 1000
+export const HEALTH_PROBE_TIMEOUT_MS = 1000
 /** Maximum number of response bytes that a health probe reads. */
-export const MOST_ANSWER_BYTES = 64 * 1024
+export const MAX_PROBE_RESPONSE_BYTES = 64 * 1024
 /** Read buffer shared by all probes. Response data is parsed on arrival and not retained. */
-const ARRIVED = Buffer.alloc(16 * 1024)
+const READ_BUFFER = Buffer.alloc(16 * 1024)
 
 /**
  * Returns a function that probes a health check target on this node's address. The function's promise never rejects.
  */
-export function openHttpProbe({ address }: HttpProbeOptions): (gate: ProbeTarget) => Promise<ProbeResult> {
+export function createHttpProbe({
+  address,
+}: HttpProbeOptions): (target: HealthCheckTarget) => Promise<HealthProbeResult> {
   return async ({ port, path }) => {
     const host = address()
     if (host === null) return { ok: false, reason: 'the address of this node is not known yet' }
-    const why = await new Promise<string>((resolve) => probe({ host, port, path, timeoutMs: TIMEOUT_MS }, resolve))
-    return why === '' ? { ok: true } : { ok: false, reason: why }
+    const failure = await new Promise<string>((resolve) =>
+      probeServer({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
+    )
+    return failure === '' ? { ok: true } : { ok: false, reason: failure }
   }
 }
 
@@ -54,37 +58,40 @@ export function openHttpProbe({ address }: HttpProbeOptions): (gate: ProbeTarget
  * When the connection has closed, `onEnd` receives the failure message, or '' on success, and whether the host neither
  * accepted nor refused the connection. A probe never keeps the process alive.
  */
-export function probe(server: ProbedServer, onEnd: (why: string, isSilent: boolean) => void): void {
+export function probeServer(
+  server: ServerProbeConfig,
+  onEnd: (failure: string, isUnresponsive: boolean) => void,
+): void {
   const { host, path, timeoutMs } = server
   // Reject host names, so that a probe never triggers a DNS lookup.
   if (isIP(host) === 0) return onEnd(`'${host}' is no IP address`, false)
-  let why: string | null = null
+  let failure: string | null = null
   const finish = (reason: string): void => {
-    why ??= reason
+    failure ??= reason
     socket.destroy()
   }
-  const answer = new AnswerHead()
-  let [bytes, isSilent] = [0, true]
+  const parser = new HttpStatusParser()
+  let [bytes, isUnresponsive] = [0, true]
   const read = (length: number): boolean => {
-    const head = why === null ? answer.read(ARRIVED.subarray(0, length)) : null
-    if (typeof head === 'number') why = head === 200 ? '' : `the answer has status ${head}`
-    else if (head !== null) finish(HEAD_ERRORS[head])
+    const head = failure === null ? parser.read(READ_BUFFER.subarray(0, length)) : null
+    if (typeof head === 'number') failure = head === 200 ? '' : `the answer has status ${head}`
+    else if (head !== null) finish(HEADER_ERRORS[head])
     bytes += length
-    if (bytes > MOST_ANSWER_BYTES) socket.destroy()
+    if (bytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
     return true
   }
   const socket: Socket = dial(server, read).unref()
   const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
-    isSilent = false
+    isUnresponsive = false
     if (path === null) finish('')
-    else socket.write(requestFor(server, path), 'latin1')
+    else socket.write(formatRequest(server, path), 'latin1')
   })
   // Errors that occur after the response headers do not affect the result.
-  socket.on('error', (error) => (why ??= reasonFor(error)))
+  socket.on('error', (error) => (failure ??= formatSocketError(error)))
   socket.on('close', () => {
     clearTimeout(timer)
-    onEnd(why ?? CLOSED, isSilent && why !== REFUSED)
+    onEnd(failure ?? CONNECTION_CLOSED_REASON, isUnresponsive && failure !== CONNECTION_REFUSED_REASON)
   })
 }
 
@@ -95,8 +102,8 @@ let tlsContext: SecureContext | undefined
  * Connects to the server without verifying its certificate, as kubelet probes do. A probe sends no secrets, and a
  * certificate that expires in all clusters at once is no reason to move traffic.
  */
-function dial({ host, port, serverName, isHttps }: ProbedServer, read: (length: number) => boolean): Socket {
-  const options = { host, port, onread: { buffer: ARRIVED, callback: read } }
+function dial({ host, port, serverName, isHttps }: ServerProbeConfig, read: (length: number) => boolean): Socket {
+  const options = { host, port, onread: { buffer: READ_BUFFER, callback: read } }
   if (!isHttps) return connect(options)
   tlsContext ??= createSecureContext({ ca: [] })
   // SNI does not allow IP addresses (RFC 6066 §3).
@@ -104,32 +111,32 @@ function dial({ host, port, serverName, isHttps }: ProbedServer, read: (length: 
   return connectTls({ ...options, servername, secureContext: tlsContext, rejectUnauthorized: false })
 }
 
-function requestFor({ host, port, serverName }: ProbedServer, path: string): string {
-  const place = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
+function formatRequest({ host, port, serverName }: ServerProbeConfig, path: string): string {
+  const authority = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
   // Escape the path, because a line break would end the request line and inject a header.
   const target = path.replaceAll(/[^!-~]+/g, (text) => encodeURIComponent(text.toWellFormed()))
-  return `GET ${target} HTTP/1.1\r\nHost: ${place}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
+  return `GET ${target} HTTP/1.1\r\nHost: ${authority}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
 }
 
-const HEAD_ERRORS = { notHttp: 'the answer is not HTTP', tooLarge: 'the head of the answer is too large' }
+const HEADER_ERRORS = { notHttp: 'the answer is not HTTP', tooLarge: 'the head of the answer is too large' }
 /** Failure message of a health probe whose connection was refused. */
-export const REFUSED = 'nobody listens there'
-const CLOSED = 'the connection was closed without an answer'
+export const CONNECTION_REFUSED_REASON = 'nobody listens there'
+const CONNECTION_CLOSED_REASON = 'the connection was closed without an answer'
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: REFUSED,
-  ECONNRESET: CLOSED,
-  EPIPE: CLOSED,
+  ECONNREFUSED: CONNECTION_REFUSED_REASON,
+  ECONNRESET: CONNECTION_CLOSED_REASON,
+  EPIPE: CONNECTION_CLOSED_REASON,
 }
 
-const NO_TLS = 'the answer is not TLS'
+const NOT_TLS_REASON = 'the answer is not TLS'
 /** Failure messages by OpenSSL reason string. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
-  'wrong version number': NO_TLS,
-  'packet length too long': NO_TLS,
+  'wrong version number': NOT_TLS_REASON,
+  'packet length too long': NOT_TLS_REASON,
   'tlsv1 unrecognized name': 'the server refuses TLS for this host name, or without one',
 }
 
-function reasonFor(error: Error): string {
+function formatSocketError(error: Error): string {
   const code: unknown = Reflect.get(error, 'code')
   if (typeof code !== 'string') return error.message
   // A TLS error during a write has the code EPROTO, and its reason appears only in the message.
@@ -139,7 +146,7 @@ function reasonFor(error: Error): string {
 }
 
 /** Maximum total size of all response headers in bytes, including those of interim responses. */
-const MOST_BYTES = 16 * 1024
+const MAX_HEADER_BYTES = 16 * 1024
 const PROTOCOL = 'HTTP/1.'
 const STATUS = /^HTTP\/1\.\d (\d{3})[ \r\n]$/
 const STATUS_CHARACTERS = 'HTTP/1.1 200 '.length
@@ -147,7 +154,7 @@ const [CR, LF] = [13, 10]
 /** The only 1xx status that is final. All others are followed by another response (RFC 9110 §15.2). */
 const SWITCHING_PROTOCOLS = 101
 
-export type HeadError = 'notHttp' | 'tooLarge'
+export type HttpHeaderError = 'notHttp' | 'tooLarge'
 
 /**
  * Incrementally parses an HTTP response (RFC 9112 §4) as far as a health probe needs it: the status code and the end of
@@ -159,7 +166,7 @@ export type HeadError = 'notHttp' | 'tooLarge'
  *
  * Regardless of the input, it stores only a few characters and examines each byte once.
  */
-export class AnswerHead {
+export class HttpStatusParser {
   #start = ''
   #bytes = 0
   #lineBytes = 0
@@ -168,9 +175,9 @@ export class AnswerHead {
    * Consumes a chunk. Returns the final status code once the headers are complete, an error code for invalid input, or
    * null if more bytes are needed.
    */
-  read(bytes: Uint8Array): number | HeadError | null {
+  read(bytes: Uint8Array): number | HttpHeaderError | null {
     for (const byte of bytes) {
-      if (++this.#bytes > MOST_BYTES) return 'tooLarge'
+      if (++this.#bytes > MAX_HEADER_BYTES) return 'tooLarge'
       if (this.#start.length < STATUS_CHARACTERS) {
         this.#start += String.fromCharCode(byte)
         if (!this.#isHttp()) return 'notHttp'

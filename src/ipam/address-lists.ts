@@ -8,22 +8,22 @@ import { formatIp, parseIp } from '../lib/ip.ts'
  * Effect of an index update: `added` lists addresses that no Service had before, and `removed` those that no Service
  * has any more.
  */
-type ListChange = Readonly<{ added: readonly string[]; removed: readonly string[] }>
+type AddressIndexChange = Readonly<{ added: readonly string[]; removed: readonly string[] }>
 
-const NO_CHANGE: ListChange = { added: [], removed: [] }
+const NO_CHANGE: AddressIndexChange = { added: [], removed: [] }
 
 /** Maps each Service key to a list of addresses, and each address back to the Services that have it. */
-export class AddressLists {
+export class AddressIndex {
   readonly #byService = new Map<string, readonly string[]>()
   readonly #byAddress = new Map<string, Set<string>>()
 
   /** Returns all indexed addresses without duplicates. */
-  addresses(): Iterable<string> {
+  listAddresses(): Iterable<string> {
     return this.#byAddress.keys()
   }
 
   /** Returns the key of the Service that has had the address longest, ignoring the Service `except`. */
-  first(address: string, except: string): string | undefined {
+  findFirstService(address: string, except: string): string | undefined {
     return this.#byAddress
       .get(address)
       ?.values()
@@ -31,7 +31,7 @@ export class AddressLists {
   }
 
   /** Returns the keys of all Services that have the address. */
-  all(address: string): readonly string[] {
+  listServices(address: string): readonly string[] {
     return [...(this.#byAddress.get(address) ?? [])]
   }
 
@@ -45,7 +45,7 @@ export class AddressLists {
   }
 
   /** Replaces the addresses of a Service. Returns the addresses that entered or left the index as a result. */
-  set(service: string, addresses: readonly string[]): ListChange {
+  set(service: string, addresses: readonly string[]): AddressIndexChange {
     const before = this.#byService.get(service) ?? []
     if (before.length + addresses.length === 0) return NO_CHANGE
     if (addresses.length === 0) this.#byService.delete(service)
@@ -54,24 +54,24 @@ export class AddressLists {
     for (const address of addresses) {
       this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set<string>()).add(service))
     }
-    const left = before.filter((address) => !addresses.includes(address))
-    for (const address of left) this.#byAddress.get(address)?.delete(service)
-    const removed = left.filter((address) => this.#byAddress.get(address)?.size === 0)
+    const dropped = before.filter((address) => !addresses.includes(address))
+    for (const address of dropped) this.#byAddress.get(address)?.delete(service)
+    const removed = dropped.filter((address) => this.#byAddress.get(address)?.size === 0)
     for (const address of removed) this.#byAddress.delete(address)
     return { added, removed }
   }
 }
 
 /** Returns the valid IP addresses among `texts`, in canonical form and without duplicates. */
-export function addressesIn(texts: readonly string[]): readonly string[] {
+export function canonicalizeAddresses(texts: readonly string[]): readonly string[] {
   return [...new Set(texts.flatMap((text) => parseIp(text) ?? []).map(formatIp))]
 }
 
 /**
  * Returns the valid IP addresses in a Service's status.loadBalancer.ingress, in canonical form and without duplicates.
  */
-export function addressesOf({
+export function getStatusAddresses({
   ingress,
 }: Readonly<{ ingress: readonly Readonly<{ ip: string }>[] }>): readonly string[] {
-  return addressesIn(ingress.map(({ ip }) => ip))
+  return canonicalizeAddresses(ingress.map(({ ip }) => ip))
 }

@@ -1,38 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { formatIp, type Ip } from '../lib/ip.ts'
-import { describeService } from '../model/tenancy.ts'
-import { addressesOf } from './address-lists.ts'
-import { stackOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
-import { mismatchOf } from './pools.ts'
-import { isStatusIgnored, leavingFor, moveFrom, whyPromised } from './promised.ts'
-import { isBuggy } from './ranges.ts'
+import { describeServiceForTenant } from '../model/tenancy.ts'
+import { getStatusAddresses } from './address-lists.ts'
+import { toFamilySet } from './family.ts'
+import type { AllocationTable, CandidateAllocation } from './ledger.ts'
+import { checkServiceAllocation } from './pools.ts'
+import { checkReservedOrRetained, findServiceToEvict, formatMoveHint, isStatusAddressIgnored } from './promised.ts'
+import { isBuggyIp } from './ranges.ts'
 import {
-  addressAvoided,
-  addressesInTwoPools,
-  addressInNoPool,
-  addressOfOtherProgram,
-  addressTaken,
-  familyMismatch,
-  poolMismatch,
-  poolNotForService,
-  type Refusal,
+  type AllocationError,
+  createAddressesInTwoPoolsError,
+  createAddressInNoPoolError,
+  createBuggyIpError,
+  createFamilyMismatchError,
+  createPoolMismatchError,
+  createPoolNotForServiceError,
+  createSharingConflictError,
+  createUnmanagedAddressError,
 } from './refusal.ts'
-import type { Request } from './request-types.ts'
+import type { AllocationRequest } from './request-types.ts'
 
 /** Result of an address search: a candidate allocation that the Service may claim now, or the allocation error. */
-export type Found =
-  | Readonly<{ ok: true; bid: Bid }>
+export type AllocateResult =
+  | Readonly<{ ok: true; candidate: CandidateAllocation }>
   /** `waitsFor` names the pools in which freed capacity could resolve the error. */
-  | Readonly<{ ok: false; refusal: Refusal; waitsFor: readonly string[] }>
+  | Readonly<{ ok: false; error: AllocationError; waitsFor: readonly string[] }>
 
 /**
  * Returns a failed `Found` for an allocation error. `waitsFor` names the pools in which freed capacity could resolve
  * the error, if any.
  */
-export function no(refusal: Refusal, waitsFor: readonly string[] = []): Found & { ok: false } {
-  return { ok: false, refusal, waitsFor }
+export function createAllocateFailure(
+  error: AllocationError,
+  waitsFor: readonly string[] = [],
+): AllocateResult & { ok: false } {
+  return { ok: false, error, waitsFor }
 }
 
 /**
@@ -40,21 +43,25 @@ export function no(refusal: Refusal, waitsFor: readonly string[] = []): Found & 
  * serviceAllocation matches the Service. The pool's autoAssign is ignored. Returns the candidate allocation or the
  * error.
  */
-export function place(ledger: Ledger, { service, terms }: Request, ips: readonly Ip[]): Found {
-  const pools = ips.map((ip) => ledger.poolAt(ip))
-  const homeless = ips.filter((_, i) => !pools[i])
+export function validateAgainstPools(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
+  ips: readonly Ip[],
+): AllocateResult {
+  const pools = ips.map((ip) => table.findPool(ip))
+  const outsidePools = ips.filter((_, i) => !pools[i])
   const [pool] = pools
-  if (!pool || homeless.length > 0) return no(addressInNoPool(ips, homeless))
+  if (!pool || outsidePools.length > 0) return createAllocateFailure(createAddressInNoPoolError(ips, outsidePools))
   if (pools.some((other) => other !== pool)) {
     const names = pools.map((other) => other?.name ?? '')
-    return no(addressesInTwoPools(ips, names))
+    return createAllocateFailure(createAddressesInTwoPoolsError(ips, names))
   }
-  const buggy = pool.avoidBuggyIps ? ips.find(isBuggy) : undefined
-  if (buggy) return no(addressAvoided(buggy, pool.name))
-  const isHolder = () => ips.every((ip) => addressesOf(service).includes(formatIp(ip)))
-  const mismatch = mismatchOf(pool, service, isHolder)
-  if (mismatch !== null) return no(poolNotForService(pool.name, mismatch, ips))
-  return { ok: true, bid: { pool: pool.name, ips, terms } }
+  const buggy = pool.avoidBuggyIps ? ips.find(isBuggyIp) : undefined
+  if (buggy) return createAllocateFailure(createBuggyIpError(buggy, pool.name))
+  const isHolder = () => ips.every((ip) => getStatusAddresses(service).includes(formatIp(ip)))
+  const mismatch = checkServiceAllocation(pool, service, isHolder)
+  if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch, ips))
+  return { ok: true, candidate: { pool: pool.name, ips, sharing } }
 }
 
 /**
@@ -65,36 +72,46 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
  * already has it, because a tenant's Gateway could otherwise evict other Services. It also does not block the owner of
  * a reserved or retained address.
  */
-export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
+export function checkAddressConflicts(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): AllocateResult {
   const { service, reservation } = request
-  for (const address of bid.ips.map(formatIp)) {
-    const user = ledger
-      .listReservers(address)
-      .find((other) => other !== service.key && !isStatusIgnored(ledger, other, address))
-    if (user !== undefined && !addressesOf(service).includes(address))
-      return no(addressOfOtherProgram(service.key, address, user), [bid.pool])
-    const promised = whyPromised(ledger, request, address)
-    if (promised) return no(promised, [bid.pool])
+  for (const address of candidate.ips.map(formatIp)) {
+    const user = table
+      .listUnmanagedUsers(address)
+      .find((other) => other !== service.key && !isStatusAddressIgnored(table, other, address))
+    if (user !== undefined && !getStatusAddresses(service).includes(address))
+      return createAllocateFailure(createUnmanagedAddressError(service.key, address, user), [candidate.pool])
+    const reservationError = checkReservedOrRetained(table, request, address)
+    if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
   }
-  const conflict = ledger.conflict(service.key, bid, leavingFor(ledger, request, bid.ips))
-  if (!conflict) return { ok: true, bid }
-  if (reservation?.service !== '' || bid.terms.key !== '' || conflict.type === 'port')
-    return no(addressTaken(service.key, bid.terms, conflict), [bid.pool])
+  const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
+  if (!conflict) return { ok: true, candidate }
+  if (reservation?.service !== '' || candidate.sharing.key !== '' || conflict.type === 'port')
+    return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   const [user = ''] = conflict.users
-  const message = `${describeService(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${moveFrom(user, service)}`
-  return no({ code: 'addressInUse', message }, [bid.pool])
+  const message = `${describeServiceForTenant(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${formatMoveHint(user, service)}`
+  return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
 }
 
 /**
  * Returns a candidate allocation of exactly the requested addresses, or the error that prevents it. The addresses must
  * also match the Service's IP families and its requested pool.
  */
-export function allocateExactly(ledger: Ledger, request: Request, ips: readonly Ip[]): Found {
-  const { pool, stack } = request
-  if (stack !== null && stackOf(ips.map(({ family }) => family)) !== stack) return no(familyMismatch(ips, stack))
-  const placed = place(ledger, request, ips)
-  if (!placed.ok) return placed
-  const { bid } = placed
-  if (pool !== '' && !ledger.means(pool, bid.pool)) return no(poolMismatch(ips, { holds: bid.pool, asked: pool }))
-  return admit(ledger, request, bid)
+export function allocateRequested(
+  table: AllocationTable,
+  request: AllocationRequest,
+  ips: readonly Ip[],
+): AllocateResult {
+  const { pool, familySet } = request
+  if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet)
+    return createAllocateFailure(createFamilyMismatchError(ips, familySet))
+  const validated = validateAgainstPools(table, request, ips)
+  if (!validated.ok) return validated
+  const { candidate } = validated
+  if (pool !== '' && !table.poolNameMatches(pool, candidate.pool))
+    return createAllocateFailure(createPoolMismatchError(ips, { actualPool: candidate.pool, requestedPool: pool }))
+  return checkAddressConflicts(table, request, candidate)
 }

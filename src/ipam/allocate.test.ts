@@ -1,104 +1,136 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asks, dual, ipv6, label, pinned, pool, ports, requireDual, service } from '../../test/ipam/objects.ts'
+import {
+  buildLabelSelector,
+  buildPool,
+  buildService,
+  IPV6_ONLY,
+  PREFER_DUAL_STACK,
+  REQUIRE_DUAL_STACK,
+  withMetallbAnnotations,
+  withPorts,
+  withServiceAllocation,
+} from '../../test/ipam/objects.ts'
 import { formatIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { allocate } from './allocate.ts'
-import { converge } from './converge.ts'
-import { Ledger } from './ledger.ts'
-import type { RefusalCode } from './refusal.ts'
-import { requestOf } from './request.ts'
+import { findAllocation } from './allocate.ts'
+import { convergeService } from './converge.ts'
+import { AllocationTable } from './ledger.ts'
+import type { AllocationErrorCode } from './refusal.ts'
+import { parseAllocationRequest } from './request.ts'
 
 type Fields = Partial<Service>
-type Scene = Readonly<{ pools: Pool[]; others?: Service[] }>
+type Fixture = Readonly<{ pools: Pool[]; others?: Service[] }>
 
-function ask({ pools, others = [] }: Scene, fields: Fields) {
-  const ledger = new Ledger(pools)
-  for (const other of others) assert.equal(converge(ledger, other).refusal, null, `${other.key} gets its address`)
-  return allocate(ledger, requestOf(service('web', fields)))
+function allocateInFixture({ pools, others = [] }: Fixture, fields: Fields) {
+  const table = new AllocationTable(pools)
+  for (const other of others) assert.equal(convergeService(table, other).error, null, `${other.key} gets its address`)
+  return findAllocation(table, parseAllocationRequest(buildService('web', fields)))
 }
 
-const both = pool('both', '192.0.2.0/31 2001:db8::/127')
-const four = pool('four', '198.51.100.0/31')
-const six = pool('six', '2001:db8:6::/127')
-const byName = { autoAssign: false }
-const ip = (...ips: string[]) => asks({ loadBalancerIPs: ips.join(',') })
-const from = (name: string) => asks({ 'address-pool': name })
-const inside = (key: string, address: string, fields: Fields = {}) => service(key, { ...ip(address), ...fields })
-const shared = (key: string) => asks({ 'allow-shared-ip': key })
+const dualStackPool = buildPool('both', '192.0.2.0/31 2001:db8::/127')
+const ipv4Pool = buildPool('four', '198.51.100.0/31')
+const ipv6Pool = buildPool('six', '2001:db8:6::/127')
+const manualAssign = { autoAssign: false }
+const requestIps = (...ips: string[]) => withMetallbAnnotations({ loadBalancerIPs: ips.join(',') })
+const requestPool = (name: string) => withMetallbAnnotations({ 'address-pool': name })
+const buildServiceRequesting = (key: string, address: string, fields: Fields = {}) =>
+  buildService(key, { ...requestIps(address), ...fields })
+const withSharingKey = (key: string) => withMetallbAnnotations({ 'allow-shared-ip': key })
 
-const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: string[]][] = [
-  ['the first address of the only pool', { pools: [four] }, {}, 'four', '198.51.100.0'],
+const SUCCESS_CASES: [name: string, scene: Fixture, fields: Fields, pool: string, ...ips: string[]][] = [
+  ['the first address of the only pool', { pools: [ipv4Pool] }, {}, 'four', '198.51.100.0'],
   [
     'the next free address when the first is in use',
-    { pools: [four], others: [service('a')] },
+    { pools: [ipv4Pool], others: [buildService('a')] },
     {},
     'four',
     '198.51.100.1',
   ],
   [
     'the first free address in a gap between allocations',
-    { pools: [pool('a', '192.0.2.0/24')], others: [service('a'), inside('b', '192.0.2.2')] },
+    { pools: [buildPool('a', '192.0.2.0/24')], others: [buildService('a'), buildServiceRequesting('b', '192.0.2.2')] },
     {},
     'a',
     '192.0.2.1',
   ],
   [
     '.1 instead of .0 when avoidBuggyIPs is set',
-    { pools: [pool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
+    { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
     {},
     'a',
     '192.0.2.1',
   ],
-  ['from pools in name order', { pools: [pool('b', '192.0.2.0/24'), pool('a', '192.0.3.0/24')] }, {}, 'a', '192.0.3.0'],
+  [
+    'from pools in name order',
+    { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
+    {},
+    'a',
+    '192.0.3.0',
+  ],
   [
     'from the next pool when the first is exhausted',
-    { pools: [pool('a', '192.0.3.0/32'), pool('b', '192.0.2.0/24')], others: [service('x')] },
+    { pools: [buildPool('a', '192.0.3.0/32'), buildPool('b', '192.0.2.0/24')], others: [buildService('x')] },
     {},
     'b',
     '192.0.2.0',
   ],
   [
     'from another pool when the first has autoAssign off',
-    { pools: [pool('a', '192.0.3.0/24', byName), pool('b', '192.0.2.0/24')] },
+    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), buildPool('b', '192.0.2.0/24')] },
     {},
     'b',
     '192.0.2.0',
   ],
   [
     'from a pool with autoAssign off that is requested by name',
-    { pools: [pool('a', '192.0.3.0/24', byName), four] },
-    from('a'),
+    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
+    requestPool('a'),
     'a',
     '192.0.3.0',
   ],
   [
     'a requested address from a pool with autoAssign off',
-    { pools: [pool('a', '192.0.3.0/24', byName), four] },
-    ip('192.0.3.9'),
+    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
+    requestIps('192.0.3.9'),
     'a',
     '192.0.3.9',
   ],
   // Pinned pools
   [
     "from a pool pinned to the Service's namespace first",
-    { pools: [pool('a', '192.0.2.0/24'), pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
+    {
+      pools: [
+        buildPool('a', '192.0.2.0/24'),
+        buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] })),
+      ],
+    },
     {},
     'z',
     '192.0.3.0',
   ],
   [
     'from a pool pinned to a label of the Service first',
-    { pools: [pool('a', '192.0.2.0/24'), pool('z', '192.0.3.0/24', pinned({ selectors: [label('tier', 'web')] }))] },
+    {
+      pools: [
+        buildPool('a', '192.0.2.0/24'),
+        buildPool('z', '192.0.3.0/24', withServiceAllocation({ selectors: [buildLabelSelector('tier', 'web')] })),
+      ],
+    },
     { labels: { tier: 'web' } },
     'z',
     '192.0.3.0',
   ],
   [
     'from an unpinned pool when the other is pinned to another namespace',
-    { pools: [pool('a', '192.0.2.0/24', pinned({ namespaces: ['prod'] })), pool('z', '192.0.3.0/24')] },
+    {
+      pools: [
+        buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['prod'] })),
+        buildPool('z', '192.0.3.0/24'),
+      ],
+    },
     {},
     'z',
     '192.0.3.0',
@@ -107,8 +139,12 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     "from an unpinned pool when a pinned pool's namespace matches but its label does not",
     {
       pools: [
-        pool('a', '192.0.2.0/24', pinned({ namespaces: ['default'], selectors: [label('tier', 'web')] })),
-        pool('z', '192.0.3.0/24'),
+        buildPool(
+          'a',
+          '192.0.2.0/24',
+          withServiceAllocation({ namespaces: ['default'], selectors: [buildLabelSelector('tier', 'web')] }),
+        ),
+        buildPool('z', '192.0.3.0/24'),
       ],
     },
     {},
@@ -117,14 +153,27 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   ],
   [
     'from a pool when one of several serviceSelectors matches',
-    { pools: [pool('z', '192.0.3.0/24', pinned({ selectors: [label('tier', 'db'), label('tier', 'web')] }))] },
+    {
+      pools: [
+        buildPool(
+          'z',
+          '192.0.3.0/24',
+          withServiceAllocation({ selectors: [buildLabelSelector('tier', 'db'), buildLabelSelector('tier', 'web')] }),
+        ),
+      ],
+    },
     { labels: { tier: 'web' } },
     'z',
     '192.0.3.0',
   ],
   [
     'from an unpinned pool when the pinned pool has autoAssign off',
-    { pools: [pool('a', '192.0.2.0/24', { ...byName, ...pinned({ namespaces: ['default'] }) }), four] },
+    {
+      pools: [
+        buildPool('a', '192.0.2.0/24', { ...manualAssign, ...withServiceAllocation({ namespaces: ['default'] }) }),
+        ipv4Pool,
+      ],
+    },
     {},
     'four',
     '198.51.100.0',
@@ -133,8 +182,8 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     'from a pool whose serviceAllocation has only a priority before an unpinned pool',
     {
       pools: [
-        pool('a', '192.0.2.0/24'),
-        pool('z', '192.0.3.0/24', pinned({ priority: 5, selectors: [{ requirements: [] }] })),
+        buildPool('a', '192.0.2.0/24'),
+        buildPool('z', '192.0.3.0/24', withServiceAllocation({ priority: 5, selectors: [{ requirements: [] }] })),
       ],
     },
     {},
@@ -145,8 +194,8 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     'from the pool with the lower priority number first',
     {
       pools: [
-        pool('a', '192.0.2.0/24', pinned({ priority: 20, namespaces: ['default'] })),
-        pool('b', '192.0.3.0/24', pinned({ priority: 10, namespaces: ['default'] })),
+        buildPool('a', '192.0.2.0/24', withServiceAllocation({ priority: 20, namespaces: ['default'] })),
+        buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 10, namespaces: ['default'] })),
       ],
     },
     {},
@@ -157,8 +206,8 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     'from a pool with a priority before a pool without one',
     {
       pools: [
-        pool('a', '192.0.2.0/24', pinned({ namespaces: ['default'] })),
-        pool('b', '192.0.3.0/24', pinned({ priority: 1000, namespaces: ['default'] })),
+        buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['default'] })),
+        buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 1000, namespaces: ['default'] })),
       ],
     },
     {},
@@ -169,8 +218,8 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     'from a pool with a positive priority before a pool with a negative one',
     {
       pools: [
-        pool('a', '192.0.2.0/24', pinned({ priority: -1, namespaces: ['default'] })),
-        pool('b', '192.0.3.0/24', pinned({ priority: 1000, namespaces: ['default'] })),
+        buildPool('a', '192.0.2.0/24', withServiceAllocation({ priority: -1, namespaces: ['default'] })),
+        buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 1000, namespaces: ['default'] })),
       ],
     },
     {},
@@ -181,8 +230,12 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     'from pools of equal priority in name order',
     {
       pools: [
-        pool('b', '192.0.2.0/24', pinned({ priority: 7, namespaces: ['default'] })),
-        pool('a', '192.0.3.0/24', pinned({ priority: 7, selectors: [label('tier', 'web')] })),
+        buildPool('b', '192.0.2.0/24', withServiceAllocation({ priority: 7, namespaces: ['default'] })),
+        buildPool(
+          'a',
+          '192.0.3.0/24',
+          withServiceAllocation({ priority: 7, selectors: [buildLabelSelector('tier', 'web')] }),
+        ),
       ],
     },
     { labels: { tier: 'web' } },
@@ -191,221 +244,233 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   ],
   [
     'from an unpinned pool when the pinned pool is exhausted',
-    { pools: [four, pool('z', '192.0.3.0/32', pinned({ namespaces: ['default'] }))], others: [service('x')] },
+    {
+      pools: [ipv4Pool, buildPool('z', '192.0.3.0/32', withServiceAllocation({ namespaces: ['default'] }))],
+      others: [buildService('x')],
+    },
     {},
     'four',
     '198.51.100.0',
   ],
   [
     'a requested address from a pool whose serviceAllocation selects nothing',
-    { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
-    ip('192.0.2.7'),
+    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    requestIps('192.0.2.7'),
     'a',
     '192.0.2.7',
   ],
   [
     'from a requested pool whose serviceAllocation selects nothing',
-    { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
-    from('a'),
+    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    requestPool('a'),
     'a',
     '192.0.2.0',
   ],
   // IP families
-  ['an IPv6 address to an IPv6 Service', { pools: [both] }, ipv6, 'both', '2001:db8::'],
-  ["from the first pool that has the Service's IP family", { pools: [four, six] }, ipv6, 'six', '2001:db8:6::'],
+  ['an IPv6 address to an IPv6 Service', { pools: [dualStackPool] }, IPV6_ONLY, 'both', '2001:db8::'],
+  [
+    "from the first pool that has the Service's IP family",
+    { pools: [ipv4Pool, ipv6Pool] },
+    IPV6_ONLY,
+    'six',
+    '2001:db8:6::',
+  ],
   [
     'one address of each family to a dual-stack Service, IPv4 first',
-    { pools: [both] },
-    dual,
+    { pools: [dualStackPool] },
+    PREFER_DUAL_STACK,
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
   [
     'IPv4 first even if spec.ipFamilies lists IPv6 first',
-    { pools: [both] },
-    { ...dual, ipFamilies: ['ipv6', 'ipv4'] },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
   [
     'from the first dual-stack pool for RequireDualStack',
-    { pools: [pool('a', '198.51.100.0/31'), both, six] },
-    requireDual,
+    { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool, ipv6Pool] },
+    REQUIRE_DUAL_STACK,
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
   [
     'both families from a later pool for PreferDualStack',
-    { pools: [pool('a', '198.51.100.0/31'), both] },
-    dual,
+    { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool] },
+    PREFER_DUAL_STACK,
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
   [
     'the primary family for PreferDualStack when no pool has both',
-    { pools: [pool('a6', '2001:db8:6::/127'), pool('b4', '198.51.100.0/31')] },
-    dual,
+    { pools: [buildPool('a6', '2001:db8:6::/127'), buildPool('b4', '198.51.100.0/31')] },
+    PREFER_DUAL_STACK,
     'b4',
     '198.51.100.0',
   ],
   [
     'IPv6 for PreferDualStack when spec.ipFamilies lists it first and no pool has both',
-    { pools: [pool('a4', '198.51.100.0/31'), pool('b6', '2001:db8:6::/127')] },
-    { ...dual, ipFamilies: ['ipv6', 'ipv4'] },
+    { pools: [buildPool('a4', '198.51.100.0/31'), buildPool('b6', '2001:db8:6::/127')] },
+    { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
     'b6',
     '2001:db8:6::',
   ],
   [
     'the secondary family for PreferDualStack when no pool has the primary one',
-    { pools: [six] },
-    dual,
+    { pools: [ipv6Pool] },
+    PREFER_DUAL_STACK,
     'six',
     '2001:db8:6::',
   ],
   [
     "only IPv6 for PreferDualStack when the pool's IPv4 addresses are exhausted",
-    { pools: [pool('a', '192.0.2.0/32 2001:db8::/64')], others: [service('x')] },
-    dual,
+    { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
+    PREFER_DUAL_STACK,
     'a',
     '2001:db8::',
   ],
   [
     'one address for PreferDualStack with one cluster IP',
-    { pools: [both] },
+    { pools: [dualStackPool] },
     { ipFamilyPolicy: 'PreferDualStack' },
     'both',
     '192.0.2.0',
   ],
   [
     'from a pinned single-stack pool before an unpinned dual-stack pool for PreferDualStack',
-    { pools: [both, pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
-    dual,
+    { pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))] },
+    PREFER_DUAL_STACK,
     'z',
     '192.0.3.0',
   ],
   [
     'from an unpinned dual-stack pool for RequireDualStack when the pinned pool is single-stack',
-    { pools: [both, pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
-    requireDual,
+    { pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))] },
+    REQUIRE_DUAL_STACK,
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
   [
     'one address for PreferDualStack from a requested single-stack pool',
-    { pools: [four, both] },
-    { ...dual, ...from('four') },
+    { pools: [ipv4Pool, dualStackPool] },
+    { ...PREFER_DUAL_STACK, ...requestPool('four') },
     'four',
     '198.51.100.0',
   ],
   // Requested addresses
-  ['exactly the requested address', { pools: [four] }, ip('198.51.100.1'), 'four', '198.51.100.1'],
+  ['exactly the requested address', { pools: [ipv4Pool] }, requestIps('198.51.100.1'), 'four', '198.51.100.1'],
   [
     'both requested addresses in the requested order',
-    { pools: [both] },
-    { ...dual, ...ip('2001:db8::1', '192.0.2.1') },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ...requestIps('2001:db8::1', '192.0.2.1') },
     'both',
     '2001:db8::1',
     '192.0.2.1',
   ],
   [
     'both requested addresses for SingleStack with two cluster IPs',
-    { pools: [both] },
-    { ...dual, ipFamilyPolicy: 'SingleStack', ...ip('192.0.2.1', '2001:db8::1') },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack', ...requestIps('192.0.2.1', '2001:db8::1') },
     'both',
     '192.0.2.1',
     '2001:db8::1',
   ],
   [
     'the requested address from the requested pool',
-    { pools: [four] },
-    asks({ loadBalancerIPs: '198.51.100.1', 'address-pool': 'four' }),
+    { pools: [ipv4Pool] },
+    withMetallbAnnotations({ loadBalancerIPs: '198.51.100.1', 'address-pool': 'four' }),
     'four',
     '198.51.100.1',
   ],
-  ['spec.loadBalancerIP', { pools: [four] }, { loadBalancerIp: '198.51.100.1' }, 'four', '198.51.100.1'],
+  ['spec.loadBalancerIP', { pools: [ipv4Pool] }, { loadBalancerIp: '198.51.100.1' }, 'four', '198.51.100.1'],
   [
     'an address that a Service in another namespace uses with the same sharing key',
-    { pools: [four], others: [service('prod/a', shared('k'))] },
-    { ...shared('k'), ...ports('TCP/81') },
+    { pools: [ipv4Pool], others: [buildService('prod/a', withSharingKey('k'))] },
+    { ...withSharingKey('k'), ...withPorts('TCP/81') },
     'four',
     '198.51.100.0',
   ],
   // Sharing without a requested address
   [
     "the first shared address on which the Service's ports are free",
-    { pools: [pool('a', '192.0.2.0/24')], others: [service('a', shared('k')), service('b', shared('k'))] },
-    { ...shared('k'), ...ports('UDP/80') },
+    {
+      pools: [buildPool('a', '192.0.2.0/24')],
+      others: [buildService('a', withSharingKey('k')), buildService('b', withSharingKey('k'))],
+    },
+    { ...withSharingKey('k'), ...withPorts('UDP/80') },
     'a',
     '192.0.2.0',
   ],
   [
     'a free address that comes before a shareable one',
     {
-      pools: [pool('a', '192.0.2.0/24')],
+      pools: [buildPool('a', '192.0.2.0/24')],
       others: [
-        inside('a', '192.0.2.5', {
+        buildServiceRequesting('a', '192.0.2.5', {
           annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.5', 'metallb.io/allow-shared-ip': 'k' },
         }),
       ],
     },
-    { ...shared('k'), ...ports('TCP/81') },
+    { ...withSharingKey('k'), ...withPorts('TCP/81') },
     'a',
     '192.0.2.0',
   ],
   [
     'a shareable address when no address is free',
-    { pools: [pool('a', '192.0.2.0/32')], others: [service('a', shared('k'))] },
-    { ...shared('k'), ...ports('TCP/81') },
+    { pools: [buildPool('a', '192.0.2.0/32')], others: [buildService('a', withSharingKey('k'))] },
+    { ...withSharingKey('k'), ...withPorts('TCP/81') },
     'a',
     '192.0.2.0',
   ],
   [
     'the next address when the port is in use on the shared one',
-    { pools: [pool('a', '192.0.2.0/31')], others: [service('a', shared('k'))] },
-    shared('k'),
+    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
+    withSharingKey('k'),
     'a',
     '192.0.2.1',
   ],
   [
     'a free address when the sharing keys differ',
-    { pools: [pool('a', '192.0.2.0/31')], others: [service('a', shared('k'))] },
-    { ...shared('m'), ...ports('TCP/81') },
+    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
+    { ...withSharingKey('m'), ...withPorts('TCP/81') },
     'a',
     '192.0.2.1',
   ],
   [
     'shared addresses of both families',
-    { pools: [both], others: [service('a', { ...dual, ...shared('k') })] },
-    { ...dual, ...shared('k'), ...ports('TCP/81') },
+    { pools: [dualStackPool], others: [buildService('a', { ...PREFER_DUAL_STACK, ...withSharingKey('k') })] },
+    { ...PREFER_DUAL_STACK, ...withSharingKey('k'), ...withPorts('TCP/81') },
     'both',
     '192.0.2.0',
     '2001:db8::',
   ],
 ]
-for (const [name, scene, fields, from_, ...ips] of GIVEN) {
+for (const [name, fixture, fields, expectedPool, ...ips] of SUCCESS_CASES) {
   test(`findAllocation assigns ${name}`, () => {
-    const found = ask(scene, fields)
-    assert.ok(found.ok, found.ok ? '' : found.refusal.message)
-    assert.deepEqual([found.bid.pool, ...found.bid.ips.map(formatIp)], [from_, ...ips])
+    const found = allocateInFixture(fixture, fields)
+    assert.ok(found.ok, found.ok ? '' : found.error.message)
+    assert.deepEqual([found.candidate.pool, ...found.candidate.ips.map(formatIp)], [expectedPool, ...ips])
   })
 }
 
-const REFUSED: [
+const FAILURE_CASES: [
   name: string,
-  scene: Scene,
+  scene: Fixture,
   fields: Fields,
-  code: RefusalCode,
+  code: AllocationErrorCode,
   message: string,
   ...waitsFor: string[],
 ][] = [
   [
     'an exhausted pool',
-    { pools: [pool('a', '192.0.2.0/31')], others: [service('x'), service('y')] },
+    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('x'), buildService('y')] },
     {},
     'poolExhausted',
     'no available IPs: pool a is full: 2 of 2 in use',
@@ -413,15 +478,18 @@ const REFUSED: [
   ],
   [
     'an exhausted pool that is requested by name',
-    { pools: [pool('a', '192.0.2.0/32'), four], others: [service('x')] },
-    from('a'),
+    { pools: [buildPool('a', '192.0.2.0/32'), ipv4Pool], others: [buildService('x')] },
+    requestPool('a'),
     'poolExhausted',
     'no available IPs in pool "a": pool a is full: 1 of 1 in use',
     'a',
   ],
   [
     'several exhausted pools',
-    { pools: [pool('a', '192.0.2.0/32'), pool('b', '192.0.3.0/32')], others: [service('x'), service('y')] },
+    {
+      pools: [buildPool('a', '192.0.2.0/32'), buildPool('b', '192.0.3.0/32')],
+      others: [buildService('x'), buildService('y')],
+    },
     {},
     'poolExhausted',
     'no available IPs: pool a is full: 1 of 1 in use; pool b is full: 1 of 1 in use',
@@ -431,8 +499,8 @@ const REFUSED: [
   [
     'five exhausted pools, of which the message lists three',
     {
-      pools: [1, 2, 3, 4, 5].map((i) => pool(`p${i}`, `192.0.2.${i}/32`)),
-      others: [1, 2, 3, 4, 5].map((i) => service(`x${i}`)),
+      pools: [1, 2, 3, 4, 5].map((i) => buildPool(`p${i}`, `192.0.2.${i}/32`)),
+      others: [1, 2, 3, 4, 5].map((i) => buildService(`x${i}`)),
     },
     {},
     'poolExhausted',
@@ -445,15 +513,15 @@ const REFUSED: [
   ],
   [
     'a pool that is exhausted in one IP family',
-    { pools: [pool('a', '192.0.2.0/32 2001:db8::/64')], others: [service('x')] },
-    requireDual,
+    { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
+    REQUIRE_DUAL_STACK,
     'poolExhausted',
     'no available IPs: pool a is full in IPv4: 1 of 1 in use',
     'a',
   ],
   [
     "an exhausted pool, and waits only for pools of the Service's IP family",
-    { pools: [pool('a', '192.0.2.0/32'), six], others: [service('x')] },
+    { pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool], others: [buildService('x')] },
     {},
     'poolExhausted',
     'no available IPs: pool a is full: 1 of 1 in use',
@@ -461,8 +529,11 @@ const REFUSED: [
   ],
   [
     'PreferDualStack, and names only the exhausted families',
-    { pools: [pool('a', '192.0.2.0/32'), six], others: [service('x'), service('y', ipv6), service('z', ipv6)] },
-    dual,
+    {
+      pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool],
+      others: [buildService('x'), buildService('y', IPV6_ONLY), buildService('z', IPV6_ONLY)],
+    },
+    PREFER_DUAL_STACK,
     'poolExhausted',
     'no available IPs: pool a is full: 1 of 1 in use; pool six is full: 2 of 2 in use',
     'a',
@@ -470,35 +541,35 @@ const REFUSED: [
   ],
   [
     'an IP family that no pool has',
-    { pools: [four] },
-    ipv6,
+    { pools: [ipv4Pool] },
+    IPV6_ONLY,
     'poolLacksFamily',
     'no available IPs: pool four does not have IPv6 addresses to hand out',
   ],
   [
     "a requested pool without the Service's IP family",
-    { pools: [four, six] },
-    { ...ipv6, ...from('four') },
+    { pools: [ipv4Pool, ipv6Pool] },
+    { ...IPV6_ONLY, ...requestPool('four') },
     'poolLacksFamily',
     'no available IPs: pool four does not have IPv6 addresses to hand out',
   ],
   [
     'RequireDualStack with only single-stack pools',
-    { pools: [four, six] },
-    requireDual,
+    { pools: [ipv4Pool, ipv6Pool] },
+    REQUIRE_DUAL_STACK,
     'poolLacksFamily',
     'no available IPs: none of the pools four and six has both IPv4 and IPv6 addresses to hand out',
   ],
   [
     'SingleStack with two cluster IPs',
-    { pools: [both] },
-    { ...dual, ipFamilyPolicy: 'SingleStack' },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack' },
     'familyMismatch',
     'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack',
   ],
   [
     'autoAssign off in all pools',
-    { pools: [pool('a', '192.0.2.0/24', byName), pool('b', '192.0.3.0/24', byName)] },
+    { pools: [buildPool('a', '192.0.2.0/24', manualAssign), buildPool('b', '192.0.3.0/24', manualAssign)] },
     {},
     'autoAssignOff',
     'no available IPs: pools a and b have autoAssign off: name the pool in annotation metallb.io/address-pool',
@@ -507,8 +578,8 @@ const REFUSED: [
     'pools that are all pinned to other Services',
     {
       pools: [
-        pool('a', '192.0.2.0/24', pinned({ namespaces: ['x'] })),
-        pool('b', '192.0.3.0/24', pinned({ selectors: [label('zone', 'a', 'b')] })),
+        buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] })),
+        buildPool('b', '192.0.3.0/24', withServiceAllocation({ selectors: [buildLabelSelector('zone', 'a', 'b')] })),
       ],
     },
     {},
@@ -517,36 +588,36 @@ const REFUSED: [
   ],
   [
     'a pool whose serviceAllocation selects nothing',
-    { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
+    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
     {},
     'noAvailablePool',
     'no available IPs: no pool is for this Service: pool a has a serviceAllocation that selects nothing',
   ],
   [
     'an unknown pool, and lists the existing pools',
-    { pools: [pool('b', '192.0.2.0/24'), pool('a', '192.0.3.0/24')] },
-    from('x'),
+    { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
+    requestPool('x'),
     'unknownPool',
     'unknown pool "x"; the pools there are: a and b',
   ],
   [
     'an unknown pool, and names the only existing pool',
-    { pools: [four] },
-    from('x'),
+    { pools: [ipv4Pool] },
+    requestPool('x'),
     'unknownPool',
     'unknown pool "x"; the pools there are: four',
   ],
   [
     'a requested pool that is pinned to another namespace',
-    { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x'] }))] },
-    from('b'),
+    { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
+    requestPool('b'),
     'poolNotForService',
     'pool b not compatible for ip assignment: pool b is pinned to other namespaces than default',
   ],
   [
     'a requested address whose pool is pinned to other namespaces',
-    { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x', 'y'] }))] },
-    ip('192.0.2.9'),
+    { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
+    requestIps('192.0.2.9'),
     'poolNotForService',
     'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is pinned to other namespaces than default',
   ],
@@ -554,14 +625,18 @@ const REFUSED: [
     'a requested pool that requires a label that the Service does not have',
     {
       pools: [
-        pool(
+        buildPool(
           'p',
           '10.0.3.100-10.0.3.130',
-          pinned({ priority: 100, namespaces: ['default'], selectors: [label('metallb.io/class', 'internal')] }),
+          withServiceAllocation({
+            priority: 100,
+            namespaces: ['default'],
+            selectors: [buildLabelSelector('metallb.io/class', 'internal')],
+          }),
         ),
       ],
     },
-    asks({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
+    withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
     'poolNotForService',
     'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: it wants label metallb.io/class=internal',
   ],
@@ -569,10 +644,10 @@ const REFUSED: [
     'a requested pool whose serviceSelectors all fail to match',
     {
       pools: [
-        pool(
+        buildPool(
           'p',
           '192.0.2.0/24',
-          pinned({
+          withServiceAllocation({
             selectors: [
               {
                 requirements: [
@@ -591,118 +666,124 @@ const REFUSED: [
         ),
       ],
     },
-    from('p'),
+    requestPool('p'),
     'poolNotForService',
     'pool p not compatible for ip assignment: pool p is not for this Service: its serviceSelectors want other labels',
   ],
   [
     'a requested address outside all pools',
-    { pools: [four] },
-    ip('192.0.2.9'),
+    { pools: [ipv4Pool] },
+    requestIps('192.0.2.9'),
     'addressInNoPool',
     '["192.0.2.9"] is not allowed in config: no pool holds 192.0.2.9; ask for an address of a pool',
   ],
   [
     'two requested addresses of which one is outside all pools',
-    { pools: [both] },
-    { ...dual, ...ip('192.0.2.1', '2001:db8:9::1') },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1', '2001:db8:9::1') },
     'addressInNoPool',
     '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool holds 2001:db8:9::1; ask for an address of a pool',
   ],
   [
     'requested addresses from two pools',
-    { pools: [four, six] },
-    { ...dual, ...ip('198.51.100.1', '2001:db8:6::1') },
+    { pools: [ipv4Pool, ipv6Pool] },
+    { ...PREFER_DUAL_STACK, ...requestIps('198.51.100.1', '2001:db8:6::1') },
     'addressesInTwoPools',
     '["198.51.100.1" "2001:db8:6::1"] is not allowed in config: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
   ],
   [
     'a requested address that avoidBuggyIPs excludes',
-    { pools: [pool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
-    ip('192.0.2.0'),
+    { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
+    requestIps('192.0.2.0'),
     'addressAvoided',
     '["192.0.2.0"] is not allowed in config: pool a has avoidBuggyIPs on, and so hands out no .0 and no .255',
   ],
   [
     'a requested address of the wrong IP family',
-    { pools: [both] },
-    ip('2001:db8::1'),
+    { pools: [dualStackPool] },
+    requestIps('2001:db8::1'),
     'familyMismatch',
     'requested loadBalancer IP(s) ["2001:db8::1"] does not match the ipFamily of the service: ask for one IPv4 address',
   ],
   [
     'a single requested address with PreferDualStack',
-    { pools: [both] },
-    { ...dual, ...ip('192.0.2.1') },
+    { pools: [dualStackPool] },
+    { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
     'familyMismatch',
     'requested loadBalancer IP(s) ["192.0.2.1"] does not match the ipFamily of the service: ask for an IPv4 and an IPv6 address',
   ],
   [
     'two requested addresses with one cluster IP',
-    { pools: [both] },
-    { ...ipv6, ...ip('192.0.2.1', '2001:db8::1') },
+    { pools: [dualStackPool] },
+    { ...IPV6_ONLY, ...requestIps('192.0.2.1', '2001:db8::1') },
     'familyMismatch',
     'requested loadBalancer IP(s) ["192.0.2.1" "2001:db8::1"] does not match the ipFamily of the service: ask for one IPv6 address',
   ],
   [
     'a requested address outside the requested pool',
-    { pools: [four, both] },
-    asks({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
+    { pools: [ipv4Pool, dualStackPool] },
+    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
     'poolMismatch',
     'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both holds it, ask for one of the two',
   ],
   [
     'a headless Service',
-    { pools: [four] },
+    { pools: [ipv4Pool] },
     { headless: true },
     'unknownFamily',
     'the Service has no IP family that an address could match: it is headless (clusterIP None)',
   ],
   [
     'two cluster IPs of the same family',
-    { pools: [four] },
+    { pools: [ipv4Pool] },
     { clusterFamilies: ['ipv4', 'ipv4'] },
     'unknownFamily',
     'the Service has no IP family that an address could match: its cluster IPs are not one, or one of each family',
   ],
   [
     'a malformed requested address',
-    { pools: [four] },
-    ip('x'),
+    { pools: [ipv4Pool] },
+    requestIps('x'),
     'invalidRequest',
     '"x" in annotation loadBalancerIPs is not an IP address',
   ],
   // Sharing
   [
     'a requested address that another Service uses',
-    { pools: [four], others: [service('a')] },
-    ip('198.51.100.0'),
+    { pools: [ipv4Pool], others: [buildService('a')] },
+    requestIps('198.51.100.0'),
     'addressInUse',
     `198.51.100.0 belongs to default/a: free it there, ask for another address, or share it with an equal annotation metallb.io/allow-shared-ip`,
     'four',
   ],
   [
     'a requested shared address when the Service has no sharing key',
-    { pools: [four], others: [service('a', shared('k'))] },
-    ip('198.51.100.0'),
+    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
+    requestIps('198.51.100.0'),
     'addressInUse',
     `198.51.100.0 belongs to default/a: free it there, ask for another address, or share it with an equal annotation metallb.io/allow-shared-ip`,
     'four',
   ],
   [
     'a requested address that is shared under another key',
-    { pools: [four], others: [service('a', shared('k')), service('b', { ...shared('k'), ...ports('TCP/81') })] },
-    asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
+    {
+      pools: [ipv4Pool],
+      others: [
+        buildService('a', withSharingKey('k')),
+        buildService('b', { ...withSharingKey('k'), ...withPorts('TCP/81') }),
+      ],
+    },
+    withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     'sharingKeyMismatch',
     `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
     'four',
   ],
   [
     'externalTrafficPolicy Local on an address shared with Cluster',
-    { pools: [four], others: [service('a', shared('k'))] },
+    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
     {
-      ...asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
-      ...ports('TCP/81'),
+      ...withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
+      ...withPorts('TCP/81'),
       externalTrafficPolicy: 'Local',
       podSelector: { app: 'x' },
     },
@@ -712,23 +793,28 @@ const REFUSED: [
   ],
   [
     'a port that is in use on the shared address',
-    { pools: [four], others: [service('a', shared('k'))] },
-    { ...asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }), ...ports('TCP/81', 'TCP/80') },
+    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
+    {
+      ...withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
+      ...withPorts('TCP/81', 'TCP/80'),
+    },
     'portInUse',
     'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or ask for another address',
     'four',
   ],
 ]
-for (const [name, scene, fields, code, message, ...waitsFor] of REFUSED) {
+for (const [name, fixture, fields, code, message, ...waitsFor] of FAILURE_CASES) {
   test(`findAllocation returns an error for ${name}`, () => {
-    const found = ask(scene, fields)
-    assert.deepEqual(found, { ok: false, refusal: { code, message }, waitsFor })
+    const found = allocateInFixture(fixture, fields)
+    assert.deepEqual(found, { ok: false, error: { code, message }, waitsFor })
   })
 }
 
 test('findAllocation names at most three users of an address in its error', () => {
-  const crowd = Array.from({ length: 9 }, (_, i) => service(`s${i}`, { ...shared('k'), ...ports(`TCP/${i + 1}`) }))
-  const found = ask({ pools: [four], others: crowd }, ip('198.51.100.0'))
+  const sharers = Array.from({ length: 9 }, (_, i) =>
+    buildService(`s${i}`, { ...withSharingKey('k'), ...withPorts(`TCP/${i + 1}`) }),
+  )
+  const found = allocateInFixture({ pools: [ipv4Pool], others: sharers }, requestIps('198.51.100.0'))
   assert.ok(!found.ok)
-  assert.match(found.refusal.message, /belongs to default\/s0, default\/s1, default\/s2:/)
+  assert.match(found.error.message, /belongs to default\/s0, default\/s1, default\/s2:/)
 })

@@ -6,41 +6,54 @@
  */
 import { formatIp, type Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
-import { namesOf } from '../model/wording.ts'
-import { allocateExactly, type Found, no } from './admit.ts'
-import { familiesOf, primaryOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
-import { refuseOversizedNamespace } from './oversized.ts'
-import { automaticGroups, mismatchOf } from './pools.ts'
-import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree, whyWithheld } from './reasons.ts'
-import { isOwnDespiteHint, recall } from './recall.ts'
-import { noPools, poolNotForService, singleStackWithTwo, unknownFamily, unknownPool } from './refusal.ts'
-import type { Request } from './request-types.ts'
+import { getNames } from '../model/wording.ts'
+import { type AllocateResult, allocateRequested, createAllocateFailure } from './admit.ts'
+import { getPrimaryFamily, listFamilies } from './family.ts'
+import type { AllocationTable, CandidateAllocation } from './ledger.ts'
+import { checkOversizedNamespace } from './oversized.ts'
+import { checkServiceAllocation, listAutoAssignGroups } from './pools.ts'
+import {
+  explainNoAutoAssignPool,
+  explainNoFreeAddress,
+  explainWithheldAddress,
+  poolHasRequiredFamilies,
+  preferStaleConfigError,
+} from './reasons.ts'
+import { isEntitledDespiteHint, reusePreviousAddresses } from './recall.ts'
+import {
+  createNoPoolsError,
+  createPoolNotForServiceError,
+  createSingleStackMismatchError,
+  createUnknownFamilyError,
+  createUnknownPoolError,
+} from './refusal.ts'
+import type { AllocationRequest } from './request-types.ts'
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
  * actionable for the user (see reasons.ts).
  */
-export function allocate(ledger: Ledger, request: Request): Found {
-  if (request.chosen) return { ok: true, bid: request.chosen }
-  const now = search(ledger, request)
-  if (now.ok || !ledger.heldBack) return now
-  return unlessHeldBack(ledger, request, { now, later: search(ledger.heldBack.later, request) })
+export function findAllocation(table: AllocationTable, request: AllocationRequest): AllocateResult {
+  if (request.chosen) return { ok: true, candidate: request.chosen }
+  const now = searchPools(table, request)
+  if (now.ok || !table.staleConfig) return now
+  return preferStaleConfigError(table, request, { now, pending: searchPools(table.staleConfig.pending, request) })
 }
 
-function search(ledger: Ledger, request: Request): Found {
-  const { service, wanted, pool, stack } = request
-  if (ledger.pools.length === 0) return no(noPools())
-  if (!wanted.ok) return no(wanted.refusal)
-  const oversized = refuseOversizedNamespace(ledger.pools, service)
-  if (oversized) return no(oversized)
-  if (stack === null) return no(unknownFamily(service.headless))
-  if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)
-  if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())
-  const bid = recall(ledger, request)
-  if (bid) return dropWithheld(ledger, request, bid)
-  const found = pool === '' ? allocateAutomatically(ledger, request) : allocateFromPool(ledger, request)
-  return found.ok ? dropWithheld(ledger, request, found.bid) : found
+function searchPools(table: AllocationTable, request: AllocationRequest): AllocateResult {
+  const { service, requested, pool, familySet } = request
+  if (table.pools.length === 0) return createAllocateFailure(createNoPoolsError())
+  if (!requested.ok) return createAllocateFailure(requested.error)
+  const oversized = checkOversizedNamespace(table.pools, service)
+  if (oversized) return createAllocateFailure(oversized)
+  if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
+  if (requested.ips.length > 0) return allocateRequested(table, request, requested.ips)
+  if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack')
+    return createAllocateFailure(createSingleStackMismatchError())
+  const candidate = reusePreviousAddresses(table, request)
+  if (candidate) return removeWithheld(table, request, candidate)
+  const found = pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)
+  return found.ok ? removeWithheld(table, request, found.candidate) : found
 }
 
 /**
@@ -48,36 +61,43 @@ function search(ledger: Ledger, request: Request): Found {
  * chosen without regard to such reports. If they exclude all that is left in the pool, the Service waits, because a
  * forged report must not redirect it to another pool.
  */
-function dropWithheld(ledger: Ledger, request: Request, bid: Bid): Found {
-  const isWithheld = (ip: Ip) => ledger.isWithheldByReport(ip) && !isOwnDespiteHint(ledger, request, ip)
-  const withheld = bid.ips.find(isWithheld)
-  if (!withheld) return { ok: true, bid }
-  const ips = bid.ips.filter((ip) => !isWithheld(ip))
-  if (ips.length > 0 && request.service.ipFamilyPolicy === 'PreferDualStack') return { ok: true, bid: { ...bid, ips } }
-  return whyWithheld(ledger, request, { ...bid, ip: withheld })
+function removeWithheld(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): AllocateResult {
+  const isWithheld = (ip: Ip) => table.isWithheldByReport(ip) && !isEntitledDespiteHint(table, request, ip)
+  const withheld = candidate.ips.find(isWithheld)
+  if (!withheld) return { ok: true, candidate }
+  const ips = candidate.ips.filter((ip) => !isWithheld(ip))
+  if (ips.length > 0 && request.service.ipFamilyPolicy === 'PreferDualStack')
+    return { ok: true, candidate: { ...candidate, ips } }
+  return explainWithheldAddress(table, request, { ...candidate, ip: withheld })
 }
 
-function allocateFromPool(ledger: Ledger, request: Request): Found {
-  const pool = ledger.pool(request.pool)
-  if (!pool) return no(unknownPool(request.pool, namesOf(ledger.pools)))
-  const pools = ledger.meantBy(pool.name).filter((one) => mismatchOf(one, request.service) === null)
-  const mismatch = pools.length === 0 ? mismatchOf(pool, request.service) : null
-  if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))
-  return choose(ledger, request, pools) ?? whyNothingFree(ledger, request, pools)
+function allocateFromPool(table: AllocationTable, request: AllocationRequest): AllocateResult {
+  const pool = table.pool(request.pool)
+  if (!pool) return createAllocateFailure(createUnknownPoolError(request.pool, getNames(table.pools)))
+  const pools = table
+    .resolvePoolName(pool.name)
+    .filter((item) => checkServiceAllocation(item, request.service) === null)
+  const mismatch = pools.length === 0 ? checkServiceAllocation(pool, request.service) : null
+  if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))
+  return chooseFromPools(table, request, pools) ?? explainNoFreeAddress(table, request, pools)
 }
 
-function allocateAutomatically(ledger: Ledger, request: Request): Found {
-  const groups = automaticGroups(ledger.pools, request.service)
-  let lastChoice: Found | null = null
+function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
+  const groups = listAutoAssignGroups(table.pools, request.service)
+  let lastResort: AllocateResult | null = null
   for (const group of groups) {
-    const found = choose(ledger, request, group)
-    if (found?.ok && !isLastChoice(ledger, found.bid.ips)) return found
-    lastChoice = preferLessHarm(ledger, lastChoice, found)
+    const found = chooseFromPools(table, request, group)
+    if (found?.ok && !includesRetained(table, found.candidate.ips)) return found
+    lastResort = pickLeastDisruptive(table, lastResort, found)
   }
-  if (lastChoice) return lastChoice
+  if (lastResort) return lastResort
   const candidates = groups.flat()
-  const isFull = candidates.some((pool) => suits(ledger, request, pool))
-  return isFull ? whyNothingFree(ledger, request, candidates) : whyNoneAutomatic(ledger, request, candidates)
+  const isFull = candidates.some((pool) => poolHasRequiredFamilies(table, request, pool))
+  return isFull ? explainNoFreeAddress(table, request, candidates) : explainNoAutoAssignPool(table, request, candidates)
 }
 
 /**
@@ -86,34 +106,44 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
  * other family. A pool that has only retained addresses left is tried last. In-use hints (taken.ts) do not affect the
  * choice of the pool.
  */
-function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
-  const { service, terms, stack } = request
-  const families = stack === null ? [] : familiesOf(stack)
-  const primary = primaryOf(service.ipFamilies)
-  let fallback: Bid | null = null
-  let lastChoice: Found | null = null
+function chooseFromPools(
+  table: AllocationTable,
+  request: AllocationRequest,
+  pools: readonly Pool[],
+): AllocateResult | null {
+  const { service, sharing, familySet } = request
+  const families = familySet === null ? [] : listFamilies(familySet)
+  const primary = getPrimaryFamily(service.ipFamilies)
+  let fallback: CandidateAllocation | null = null
+  let lastResort: AllocateResult | null = null
   for (const { name } of pools) {
-    const ips = families.map((family) => ledger.findCandidate(name, family, terms)).filter((ip) => ip !== null)
+    const ips = families.map((family) => table.findCandidate(name, family, sharing)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
-      const found = { ok: true, bid: { pool: name, ips, terms } } as const
-      if (!isLastChoice(ledger, ips)) return found
-      lastChoice = preferLessHarm(ledger, lastChoice, found)
+      const found = { ok: true, candidate: { pool: name, ips, sharing } } as const
+      if (!includesRetained(table, ips)) return found
+      lastResort = pickLeastDisruptive(table, lastResort, found)
     }
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
-    if (ips.length > 0 && better) fallback = { pool: name, ips, terms }
+    if (ips.length > 0 && better) fallback = { pool: name, ips, sharing }
   }
-  return lastChoice ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null)
+  return (
+    lastResort ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, candidate: fallback } : null)
+  )
 }
 
 /**
  * Chooses between the retained addresses of two exhausted pools, by the reassignment order that applies within one
  * pool. `earlier` wins a tie.
  */
-function preferLessHarm(ledger: Ledger, earlier: Found | null, later: Found | null): Found | null {
+function pickLeastDisruptive(
+  table: AllocationTable,
+  earlier: AllocateResult | null,
+  later: AllocateResult | null,
+): AllocateResult | null {
   if (!earlier?.ok || !later?.ok) return earlier ?? later
-  return ledger.measureReassignment(later.bid) < ledger.measureReassignment(earlier.bid) ? later : earlier
+  return table.getReassignmentCost(later.candidate) < table.getReassignmentCost(earlier.candidate) ? later : earlier
 }
 
-function isLastChoice(ledger: Ledger, ips: Bid['ips']): boolean {
-  return ips.some((ip) => ledger.promises.keptAt(formatIp(ip)).length > 0)
+function includesRetained(table: AllocationTable, ips: CandidateAllocation['ips']): boolean {
+  return ips.some((ip) => table.reservations.listRetainedRecords(formatIp(ip)).length > 0)
 }

@@ -1,70 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asks, holds, pool, service } from '../../test/ipam/objects.ts'
+import { buildPool, buildService, withIngressIps, withMetallbAnnotations } from '../../test/ipam/objects.ts'
 import type { Service } from '../model/service.ts'
-import { Allocator, type Applicant } from './allocator.ts'
+import { Allocator, type ServiceEntry } from './allocator.ts'
 
-const applicant = (one: Service, readable = true): Applicant => ({ service: one, readable, said: null })
+const buildEntry = (item: Service, readable = true): ServiceEntry => ({ service: item, readable, lastEvents: null })
 
-function rig(pools: Parameters<typeof pool>[1], ...all: readonly Applicant[]) {
-  const applicants = new Map(all.map((one) => [one.service.key, one]))
-  const allocator = new Allocator(applicants)
-  allocator.configure({ pools: [pool('a', pools)], heldPools: [] }, '')
-  const decide = () =>
-    Array.from(allocator.work()).flatMap((decision) => {
+function createFixture(pools: Parameters<typeof buildPool>[1], ...all: readonly ServiceEntry[]) {
+  const entries = new Map(all.map((item) => [item.service.key, item]))
+  const allocator = new Allocator(entries)
+  allocator.configure({ pools: [buildPool('a', pools)], heldPools: [] }, '')
+  const reconcile = () =>
+    Array.from(allocator.reconcile()).flatMap((decision) => {
       if (!decision) return []
-      const { applicant: told, verdict, news } = decision
-      return `${told.service.name}: ${verdict.lease?.ips.join() ?? 'none'}${news.map(({ reason }) => ` ${reason}`).join('')}`
+      const { entry, result, newEvents } = decision
+      return `${entry.service.name}: ${result.allocation?.ips.join() ?? 'none'}${newEvents.map(({ reason }) => ` ${reason}`).join('')}`
     })
-  return { applicants, allocator, decide }
+  return { entries, allocator, reconcile }
 }
 
 test('Allocator validates a new Service exactly once, both in a batch and alone', () => {
-  let reviews = 0
-  const counted = (name: string): Service =>
-    Object.defineProperty(service(name), 'type', {
+  let validations = 0
+  const buildCountingService = (name: string): Service =>
+    Object.defineProperty(buildService(name), 'type', {
       enumerable: false, // The updated copy of the Service must not trigger the getter.
       get: () => {
-        reviews++
+        validations++
         return 'LoadBalancer'
       },
     })
-  const { applicants, allocator, decide } = rig('192.0.2.0/24', applicant(counted('a')), applicant(counted('b')))
-  assert.deepEqual([decide(), reviews], [['a: 192.0.2.0 IPAllocated', 'b: 192.0.2.1 IPAllocated'], 2])
-  applicants.set('default/c', applicant(counted('c')))
-  allocator.changed('default/c')
-  assert.deepEqual([decide(), reviews], [['c: 192.0.2.2 IPAllocated'], 3])
+  const { entries, allocator, reconcile } = createFixture(
+    '192.0.2.0/24',
+    buildEntry(buildCountingService('a')),
+    buildEntry(buildCountingService('b')),
+  )
+  assert.deepEqual([reconcile(), validations], [['a: 192.0.2.0 IPAllocated', 'b: 192.0.2.1 IPAllocated'], 2])
+  entries.set('default/c', buildEntry(buildCountingService('c')))
+  allocator.onServiceChanged('default/c')
+  assert.deepEqual([reconcile(), validations], [['c: 192.0.2.2 IPAllocated'], 3])
 })
 
 test('Allocator reports a failure once and gives the pending Service a released address', () => {
-  const { applicants, allocator, decide } = rig('192.0.2.1/32', applicant(service('a')), applicant(service('b')))
-  assert.deepEqual(decide(), ['a: 192.0.2.1 IPAllocated', 'b: none AllocationFailed'])
-  allocator.touch('default/b')
-  assert.deepEqual(decide(), ['b: none'])
-  applicants.delete('default/a')
-  allocator.gone('default/a')
-  assert.deepEqual(decide(), ['b: 192.0.2.1 IPAllocated'])
-  assert.deepEqual(applicants.get('default/b')?.service.ingress, [{ ip: '192.0.2.1' }])
+  const { entries, allocator, reconcile } = createFixture(
+    '192.0.2.1/32',
+    buildEntry(buildService('a')),
+    buildEntry(buildService('b')),
+  )
+  assert.deepEqual(reconcile(), ['a: 192.0.2.1 IPAllocated', 'b: none AllocationFailed'])
+  allocator.requeue('default/b')
+  assert.deepEqual(reconcile(), ['b: none'])
+  entries.delete('default/a')
+  allocator.onServiceDeleted('default/a')
+  assert.deepEqual(reconcile(), ['b: 192.0.2.1 IPAllocated'])
+  assert.deepEqual(entries.get('default/b')?.service.ingress, [{ ip: '192.0.2.1' }])
 })
 
 test('Allocator lets an unparsable Service keep its valid address and assigns it no new one', () => {
-  const [kept, lost] = [service('kept', holds('192.0.2.1')), service('lost', holds('198.51.100.1'))]
-  const { allocator, decide } = rig('192.0.2.0/30', applicant(kept, false), applicant(lost, false))
-  assert.deepEqual(decide(), [])
-  assert.deepEqual(allocator.ledger.leaseOf(kept.key)?.ips, ['192.0.2.1'])
-  assert.equal(allocator.ledger.leaseOf(lost.key), null)
+  const [kept, lost] = [
+    buildService('kept', withIngressIps('192.0.2.1')),
+    buildService('lost', withIngressIps('198.51.100.1')),
+  ]
+  const { allocator, reconcile } = createFixture('192.0.2.0/30', buildEntry(kept, false), buildEntry(lost, false))
+  assert.deepEqual(reconcile(), [])
+  assert.deepEqual(allocator.table.getAllocation(kept.key)?.ips, ['192.0.2.1'])
+  assert.equal(allocator.table.getAllocation(lost.key), null)
 })
 
 test('Allocator updates the error of a Service when the not yet applied pool that it requests is deleted', () => {
-  const asking = service('web', asks({ 'address-pool': 'b' }))
-  const { applicants, allocator, decide } = rig('192.0.2.0/30', applicant(asking))
-  const pools = [pool('a', '192.0.2.0/30')]
-  const words = () => [...(applicants.get(asking.key)?.said ?? [])].join()
-  allocator.configure({ pools, heldPools: [pool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
-  decide()
-  assert.match(words(), /pool "b" is not in use as it is now, .*: IPAddressPool b spec: x$/)
+  const requester = buildService('web', withMetallbAnnotations({ 'address-pool': 'b' }))
+  const { entries, allocator, reconcile } = createFixture('192.0.2.0/30', buildEntry(requester))
+  const pools = [buildPool('a', '192.0.2.0/30')]
+  const formatLastEvents = () => [...(entries.get(requester.key)?.lastEvents ?? [])].join()
+  allocator.configure({ pools, heldPools: [buildPool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
+  reconcile()
+  assert.match(formatLastEvents(), /pool "b" is not in use as it is now, .*: IPAddressPool b spec: x$/)
   allocator.configure({ pools, heldPools: [] }, '')
-  decide()
-  assert.match(words(), /unknown pool "b"/)
+  reconcile()
+  assert.match(formatLastEvents(), /unknown pool "b"/)
 })

@@ -9,88 +9,88 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Model } from '../model/model.ts'
+import type { ConfigModel } from '../model/model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { addressesOf } from './address-lists.ts'
-import { Clashes, type Party } from './clashes.ts'
-import { isWritten, postpone, type Verdict, withHolding } from './converge.ts'
+import { getStatusAddresses } from './address-lists.ts'
+import { AddressConflictChecker, type ConflictingService } from './clashes.ts'
+import { buildNotConfiguredResult, type ConvergeResult, isStatusUpToDate, withAssignedAddresses } from './converge.ts'
 import { convergeInSteps } from './converge-all.ts'
 import { mustAwaitProbes, undoAllocation } from './defer.ts'
-import { Ledger } from './ledger.ts'
-import { Notes } from './notes.ts'
-import { reservationFor } from './promised.ts'
-import { requestOf } from './request.ts'
-import { Reservations } from './reservations.ts'
-import { review, type ServiceEvent } from './review.ts'
-import type { TakenAddresses } from './taken.ts'
-import { Waiting } from './waiting.ts'
+import { AllocationTable } from './ledger.ts'
+import { RetentionTracker } from './notes.ts'
+import { findReservation } from './promised.ts'
+import { parseAllocationRequest } from './request.ts'
+import { ReservationTracker } from './reservations.ts'
+import { type ServiceEvent, validateExisting } from './review.ts'
+import type { ExcludedAddresses } from './taken.ts'
+import { PendingServiceQueue } from './waiting.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
-export type Applicant = {
+export type ServiceEntry = {
   /** The Service, with the addresses from which the next decision starts. */
   service: Service
   /** False if only the addresses of the Service could be parsed. The Service may then keep them, and gets no events. */
   readable: boolean
   /** Events of the last result, so that an unchanged error is reported only once. Null before the first result. */
-  said: ReadonlySet<string> | null
+  lastEvents: ReadonlySet<string> | null
 }
 
 /** Outcome of reconciling one Service, as yielded by the allocator. */
-export type Decision<One extends Applicant> = Readonly<{
-  applicant: One
+export type AllocationDecision<Entry extends ServiceEntry> = Readonly<{
+  entry: Entry
   /** The Service before the decision, with the addresses that it had then. */
   service: Service
-  verdict: Verdict
+  result: ConvergeResult
   /** Events that the previous result for the Service did not contain. */
-  news: readonly ServiceEvent[]
+  newEvents: readonly ServiceEvent[]
   /** True if this is the first result for the Service. */
   isFirst: boolean
 }>
 
 /** A new address conflict warning (see clashes.ts) for the Service with this key. */
-export type Notice = Readonly<{ key: string; event: ServiceEvent }>
+export type ConflictWarning = Readonly<{ key: string; event: ServiceEvent }>
 
 /** Read-only view of the Service cache, keyed by `namespace/name`. */
-type Applicants<One> = Readonly<{ size: number; keys(): Iterable<string>; get(key: string): One | undefined }>
+type ServiceEntries<Entry> = Readonly<{ size: number; keys(): Iterable<string>; get(key: string): Entry | undefined }>
 
 /**
  * Assigns IP addresses from pools to LoadBalancer Services, and reconciles them as Services, pools and reservations
  * change.
  */
-export class Allocator<One extends Applicant> {
-  readonly ledger = new Ledger([])
-  readonly notes = new Notes(
-    this.ledger,
-    (pools) => this.#waiting.free(pools),
-    (key) => this.#applicants.get(key)?.service,
+export class Allocator<One extends ServiceEntry> {
+  readonly table = new AllocationTable([])
+  readonly retention = new RetentionTracker(
+    this.table,
+    (pools) => this.#pending.onFreed(pools),
+    (key) => this.#entries.get(key)?.service,
   )
-  readonly reservations = new Reservations(this.ledger, {
-    serviceOf: (key) => this.#applicants.get(key)?.service,
-    touch: (key) => this.touch(key),
-    free: (pools) => this.#waiting.free(pools),
+  readonly reservations = new ReservationTracker(this.table, {
+    getService: (key) => this.#entries.get(key)?.service,
+    requeue: (key) => this.requeue(key),
+    onFreed: (pools) => this.#pending.onFreed(pools),
     onOwnerChange: (address) => {
-      for (const key of this.ledger.listReservers(address)) this.#unnoticed.add(key)
+      for (const key of this.table.listUnmanagedUsers(address)) this.#conflictDirty.add(key)
     },
   })
-  readonly #applicants: Applicants<One>
-  readonly #isHeldBack: (service: Service) => boolean
-  readonly #waiting = new Waiting()
+  readonly #entries: ServiceEntries<One>
+  readonly #isFrozen: (service: Service) => boolean
+  readonly #pending = new PendingServiceQueue()
   readonly #dirty = new Set<string>()
   /** Services whose allocation is deferred until a pool has been probed. */
   readonly #deferred = new Set<string>()
   /** LoadBalancer Services of a loadBalancerClass that this controller does not handle. */
   readonly #foreign = new Map<string, Service>()
-  readonly #clashes = new Clashes(this.ledger)
+  readonly #conflicts = new AddressConflictChecker(this.table)
   /** Services whose conflict warnings `notices` must recompute. */
-  readonly #unnoticed = new Set<string>()
+  readonly #conflictDirty = new Set<string>()
   /** The warnings last reported for each Service that has any. */
-  readonly #noticed = new Map<string, readonly string[]>()
+  readonly #lastWarnings = new Map<string, readonly string[]>()
   /** The pools with which all Services were last converged. */
   #pools: readonly Pool[] | null = null
-  #heldBack: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
+  #staleConfig: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
   /** The error that blocks the first valid configuration, as last reported to pending Services. */
-  #obstacle: string | null = null
+  #blockingError: string | null = null
   /**
    * Whether the addresses that Services had at startup are in the allocation table. Addresses that appear in a status
    * later were written by another controller.
@@ -98,16 +98,16 @@ export class Allocator<One extends Applicant> {
   #hasInitialState = false
 
   /**
-   * Creates an allocator over a Service cache. `isFrozen` is called for each result, and returns whether the Service
+   * Creates an allocator over a Service cache. `isApiServerDown` is called for each result, and returns whether the Service
    * may only keep its current addresses and must get no others.
    */
-  constructor(applicants: Applicants<One>, isHeldBack: (service: Service) => boolean = () => false) {
-    this.#applicants = applicants
-    this.#isHeldBack = isHeldBack
+  constructor(entries: ServiceEntries<One>, isFrozen: (service: Service) => boolean = () => false) {
+    this.#entries = entries
+    this.#isFrozen = isFrozen
   }
 
   /** Marks a Service dirty, so that the next reconcile pass processes it. */
-  touch(key: string): void {
+  requeue(key: string): void {
     this.#dirty.add(key)
   }
 
@@ -115,56 +115,56 @@ export class Allocator<One extends Applicant> {
    * Handles a change of a Service's request. Removes the Service from its pending queue, where it would otherwise be
    * woken instead of another Service, and marks it dirty.
    */
-  changed(key: string): void {
-    if (this.#foreign.has(key)) this.gone(key)
-    const service = this.#hasInitialState && this.#applicants.get(key)?.service
-    if (service) this.ledger.observeStatus(key, addressesOf(service))
-    this.#waiting.remove(key)
+  onServiceChanged(key: string): void {
+    if (this.#foreign.has(key)) this.onServiceDeleted(key)
+    const service = this.#hasInitialState && this.#entries.get(key)?.service
+    if (service) this.table.observeStatus(key, getStatusAddresses(service))
+    this.#pending.remove(key)
     this.#dirty.add(key)
   }
 
   /** Handles the deletion of a Service: releases its addresses, starts their retention and drops its state. */
-  gone(key: string): void {
-    this.#waiting.remove(key)
+  onServiceDeleted(key: string): void {
+    this.#pending.remove(key)
     this.#dirty.delete(key)
     this.#deferred.delete(key)
-    this.notes.gone(key)
-    this.reservations.gone(key, this.ledger.leaseOf(key)?.ips ?? [])
-    this.#waiting.free(this.ledger.release(key))
-    this.#waiting.free(this.ledger.reserveForeign(key, []))
+    this.retention.onServiceDeleted(key)
+    this.reservations.onServiceDeleted(key, this.table.getAllocation(key)?.ips ?? [])
+    this.#pending.onFreed(this.table.release(key))
+    this.#pending.onFreed(this.table.setForeignAddresses(key, []))
     this.#foreign.delete(key)
-    this.#clashes.forget(key)
-    this.#noticed.delete(key)
+    this.#conflicts.forget(key)
+    this.#lastWarnings.delete(key)
   }
 
   /**
    * Records the latest version of a LoadBalancer Service of a foreign class. If this controller handled the Service
    * before, call `onServiceDeleted` first.
    */
-  foreign(service: Service): void {
+  onForeignService(service: Service): void {
     this.#foreign.set(service.key, service)
-    this.#waiting.free(this.ledger.reserveForeign(service.key, addressesOf(service)))
-    this.#unnoticed.add(service.key)
+    this.#pending.onFreed(this.table.setForeignAddresses(service.key, getStatusAddresses(service)))
+    this.#conflictDirty.add(service.key)
   }
 
   /**
    * Sets the active configuration, and marks every Service dirty if it changed. `error` is the configuration error that
    * blocks pool changes, if there is one. Returns whether the active pools changed.
    */
-  configure({ pools, heldPools }: Pick<Model, 'pools' | 'heldPools'>, error: string): boolean {
-    const isNews = !isDeepStrictEqual(pools, this.#pools)
-    const heldBack = heldPools.length === 0 ? null : { heldPools, error }
-    if (!isNews && isDeepStrictEqual(heldBack, this.#heldBack)) return false
-    this.#heldBack = heldBack
+  configure({ pools, heldPools }: Pick<ConfigModel, 'pools' | 'heldPools'>, error: string): boolean {
+    const poolsChanged = !isDeepStrictEqual(pools, this.#pools)
+    const staleConfig = heldPools.length === 0 ? null : { heldPools, error }
+    if (!poolsChanged && isDeepStrictEqual(staleConfig, this.#staleConfig)) return false
+    this.#staleConfig = staleConfig
     // Some allocation errors refer to the stale configuration.
-    this.ledger.heldBack = heldBack && { later: new Ledger(heldPools), error }
-    this.#touchAll()
-    if (!isNews) return false
+    this.table.staleConfig = staleConfig && { pending: new AllocationTable(heldPools), error }
+    this.#requeueAll()
+    if (!poolsChanged) return false
     this.#pools = pools
-    this.ledger.setPools(pools)
-    this.notes.configured()
-    this.reservations.configured()
-    for (const key of this.#foreign.keys()) this.#unnoticed.add(key)
+    this.table.setPools(pools)
+    this.retention.onPoolsChanged()
+    this.reservations.onPoolsChanged()
+    for (const key of this.#foreign.keys()) this.#conflictDirty.add(key)
     return true
   }
 
@@ -172,17 +172,17 @@ export class Allocator<One extends Applicant> {
    * Sets the addresses that are in use by hosts other than Services, such as nodes and gateways. No Service loses an
    * address as a result.
    */
-  avoid(taken: TakenAddresses): void {
-    this.#waiting.free(this.ledger.setTaken(taken))
+  setExcludedAddresses(excluded: ExcludedAddresses): void {
+    this.#pending.onFreed(this.table.setExcluded(excluded))
   }
 
   /**
    * Sets the names of the pools whose first free addresses are being probed. A Service that would get a free address
    * from one of these pools is deferred until the pool leaves the set; it does not fall through to another pool.
    */
-  awaitProbes(pools: ReadonlySet<string>): void {
-    const isAnyDone = !this.ledger.probingPools.isSubsetOf(pools)
-    this.ledger.probingPools = pools
+  setProbingPools(pools: ReadonlySet<string>): void {
+    const isAnyDone = !this.table.probingPools.isSubsetOf(pools)
+    this.table.probingPools = pools
     if (!isAnyDone) return
     for (const key of this.#deferred) this.#dirty.add(key)
     this.#deferred.clear()
@@ -192,14 +192,14 @@ export class Allocator<One extends Applicant> {
    * Reports to pending Services the error that blocks the first valid configuration. Services that have addresses keep
    * them.
    */
-  *postpone(obstacle: string): Generator<Decision<One> | null> {
-    if (obstacle !== this.#obstacle) this.#touchAll()
-    this.#obstacle = obstacle
+  *reportNotConfigured(blockingError: string): Generator<AllocationDecision<One> | null> {
+    if (blockingError !== this.#blockingError) this.#requeueAll()
+    this.#blockingError = blockingError
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
-      const applicant = this.#applicants.get(key)
-      const verdict = applicant?.readable ? postpone(applicant.service, obstacle) : null
-      yield applicant && verdict ? this.#settle(applicant, verdict) : null
+      const entry = this.#entries.get(key)
+      const result = entry?.readable ? buildNotConfiguredResult(entry.service, blockingError) : null
+      yield entry && result ? this.#commit(entry, result) : null
     }
   }
 
@@ -207,18 +207,21 @@ export class Allocator<One extends Applicant> {
    * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
    * `configure` first.
    */
-  *work(): Generator<Decision<One> | null> {
+  *reconcile(): Generator<AllocationDecision<One> | null> {
     this.#wake()
-    if (this.#dirty.size === 0) this.reservations.choose()
+    if (this.#dirty.size === 0) this.reservations.assignAddresses()
     while (this.#dirty.size > 0) {
-      if (this.#dirty.size < this.#applicants.size) yield* this.#wakeEarly()
-      const services = [...this.#dirty].flatMap((key) => this.#applicants.get(key)?.service ?? [])
+      if (this.#dirty.size < this.#entries.size) yield* this.#wakeEarly()
+      const services = [...this.#dirty].flatMap((key) => this.#entries.get(key)?.service ?? [])
       this.#dirty.clear()
-      for (const service of services) this.reservations.seen(service)
-      const hooks = { onLosing: (key: string) => this.notes.leave(key), onBooked: () => this.reservations.choose() }
-      for (const step of convergeInSteps(this.ledger, services, hooks)) {
-        const applicant = step && this.#applicants.get(step[0].key)
-        yield applicant ? this.#settle(applicant, step[1]) : null
+      for (const service of services) this.reservations.observeService(service)
+      const hooks = {
+        onLosingAddresses: (key: string) => this.retention.startRetention(key),
+        onExistingRecorded: () => this.reservations.assignAddresses(),
+      }
+      for (const step of convergeInSteps(this.table, services, hooks)) {
+        const entry = step && this.#entries.get(step[0].key)
+        yield entry ? this.#commit(entry, step[1]) : null
       }
       this.#wake()
     }
@@ -226,36 +229,39 @@ export class Allocator<One extends Applicant> {
   }
 
   /** Yields new warnings about Services that use the same address, in short steps. Call `reconcile` first. */
-  *notices(): Generator<Notice | null> {
-    for (const key of this.#unnoticed) {
-      const party = this.#partyOf(key)
-      const used = party
-        ? [...this.#clashes.note(party.service), ...(party.isForeign ? addressesOf(party.service) : [])]
+  *reportConflicts(): Generator<ConflictWarning | null> {
+    for (const key of this.#conflictDirty) {
+      const subject = this.#getConflictSubject(key)
+      const used = subject
+        ? [
+            ...this.#conflicts.observe(subject.service),
+            ...(subject.isForeign ? getStatusAddresses(subject.service) : []),
+          ]
         : []
-      for (const address of used) for (const holder of this.#usersOf(address)) this.#unnoticed.add(holder)
+      for (const address of used) for (const holder of this.#listAddressUsers(address)) this.#conflictDirty.add(holder)
       yield null
     }
-    for (const key of this.#unnoticed) {
-      this.#unnoticed.delete(key)
-      const party = this.#partyOf(key)
-      const [events, said] = [party ? this.#clashes.warningsOf(party) : [], this.#noticed.get(key)]
-      if (events.length === 0) this.#noticed.delete(key)
-      else this.#noticed.set(key, events.map(wordsOf))
-      for (const event of events) if (!said?.includes(wordsOf(event))) yield { key, event }
+    for (const key of this.#conflictDirty) {
+      this.#conflictDirty.delete(key)
+      const subject = this.#getConflictSubject(key)
+      const [events, lastEvents] = [subject ? this.#conflicts.getWarnings(subject) : [], this.#lastWarnings.get(key)]
+      if (events.length === 0) this.#lastWarnings.delete(key)
+      else this.#lastWarnings.set(key, events.map(formatEventKey))
+      for (const event of events) if (!lastEvents?.includes(formatEventKey(event))) yield { key, event }
       yield null
     }
   }
 
-  #partyOf(key: string): Party | null {
+  #getConflictSubject(key: string): ConflictingService | null {
     const foreign = this.#foreign.get(key)
     if (foreign) return { service: foreign, isForeign: true }
-    const applicant = this.#applicants.get(key)
-    return applicant?.readable ? { service: applicant.service, isForeign: false } : null
+    const entry = this.#entries.get(key)
+    return entry?.readable ? { service: entry.service, isForeign: false } : null
   }
 
-  #usersOf(address: string): readonly string[] {
-    const reserver = this.ledger.reserverOf(address, '')
-    return [...this.ledger.holdersOf(address), ...(reserver === undefined ? [] : [reserver])]
+  #listAddressUsers(address: string): readonly string[] {
+    const unmanagedUser = this.table.findUnmanagedUser(address, '')
+    return [...this.table.listHolders(address), ...(unmanagedUser === undefined ? [] : [unmanagedUser])]
   }
 
   /**
@@ -264,61 +270,69 @@ export class Allocator<One extends Applicant> {
    */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
-      const service = this.ledger.leaseOf(key) && this.#applicants.get(key)?.service
+      const service = this.table.getAllocation(key) && this.#entries.get(key)?.service
       if (service)
-        this.#waiting.free(this.ledger.roomLeftBy(key, review(this.ledger, requestOf(service, this.ledger)).kept))
+        this.#pending.onFreed(
+          this.table.predictFreedPools(
+            key,
+            validateExisting(this.table, parseAllocationRequest(service, this.table)).kept,
+          ),
+        )
       yield null
     }
     this.#wake()
   }
 
-  #settle(applicant: One, verdict: Verdict): Decision<One> | null {
-    const { service, said } = applicant
-    const { lease, waitsFor, freed } = verdict
-    if (!applicant.readable || this.#isHeldBack(service)) {
+  #commit(entry: One, result: ConvergeResult): AllocationDecision<One> | null {
+    const { service, lastEvents } = entry
+    const { allocation, waitsFor, freed } = result
+    if (!entry.readable || this.#isFrozen(service)) {
       // An address that the Service cannot keep is not replaced, because the new address would never be published.
-      const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
-      this.#waiting.free(keeps ? freed : this.ledger.release(service.key))
-      this.#waiting.free(this.ledger.reserve(service.key, keeps ? [] : addressesOf(service)))
-      if (keeps) this.ledger.writtenByOthers.set(service.key, [])
+      const isUnchanged = allocation?.ips.join() === service.ingress.map(({ ip }) => ip).join()
+      this.#pending.onFreed(isUnchanged ? freed : this.table.release(service.key))
+      this.#pending.onFreed(
+        this.table.setUnmanagedAddresses(service.key, isUnchanged ? [] : getStatusAddresses(service)),
+      )
+      if (isUnchanged) this.table.externallyWritten.set(service.key, [])
       return null
     }
-    if (mustAwaitProbes(this.ledger, service, lease)) {
+    if (mustAwaitProbes(this.table, service, allocation)) {
       this.#deferred.add(service.key)
       // Otherwise the address that the Service releases would wake it again immediately.
-      this.#waiting.remove(service.key)
-      this.#waiting.free([...freed, ...undoAllocation(this.ledger, service, lease)])
+      this.#pending.remove(service.key)
+      this.#pending.onFreed([...freed, ...undoAllocation(this.table, service, allocation)])
       return null
     }
-    this.#waiting.free(this.ledger.reserve(service.key, []))
-    this.#unnoticed.add(service.key)
-    const events = [...verdict.events, ...this.notes.settled(service, lease)]
-    if (isAwaitingMove(service, verdict)) this.notes.forget(service.key)
-    this.reservations.settled(service, lease)
-    this.ledger.writtenByOthers.set(service.key, [])
-    applicant.said = new Set(events.map(wordsOf))
-    if (!isWritten(service, lease)) applicant.service = withHolding(service, lease ?? { ips: [], pool: null })
-    this.#waiting.set(applicant.service, waitsFor, waitsFor.length > 0 && this.#isSpecial(service))
-    this.#waiting.free(freed)
-    const news = events.filter((event) => !said?.has(wordsOf(event)))
-    return { applicant, service, verdict, news, isFirst: said === null }
+    this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
+    this.#conflictDirty.add(service.key)
+    const events = [...result.events, ...this.retention.onServiceConverged(service, allocation)]
+    if (isAwaitingMove(service, result)) this.retention.forget(service.key)
+    this.reservations.onServiceConverged(service, allocation)
+    this.table.externallyWritten.set(service.key, [])
+    entry.lastEvents = new Set(events.map(formatEventKey))
+    if (!isStatusUpToDate(service, allocation))
+      entry.service = withAssignedAddresses(service, allocation ?? { ips: [], pool: null })
+    this.#pending.set(entry.service, waitsFor, waitsFor.length > 0 && this.#needsDedicatedQueue(service))
+    this.#pending.onFreed(freed)
+    const newEvents = events.filter((event) => !lastEvents?.has(formatEventKey(event)))
+    return { entry, service, result, newEvents, isFirst: lastEvents === null }
   }
 
   /**
    * Returns whether freed capacity could serve this Service even if it serves no other Service with an identical
    * request.
    */
-  #isSpecial(service: Service): boolean {
-    const note = this.ledger.promises.noteOf(service.key)
-    return (note?.sharingKey ?? '') !== '' || reservationFor(this.ledger, service) !== undefined
+  #needsDedicatedQueue(service: Service): boolean {
+    const record = this.table.reservations.getRecord(service.key)
+    return (record?.sharingKey ?? '') !== '' || findReservation(this.table, service) !== undefined
   }
 
   #wake(): void {
-    for (const key of this.#waiting.wake()) this.#dirty.add(key)
+    for (const key of this.#pending.wake()) this.#dirty.add(key)
   }
 
-  #touchAll(): void {
-    for (const key of this.#applicants.keys()) this.#dirty.add(key)
+  #requeueAll(): void {
+    for (const key of this.#entries.keys()) this.#dirty.add(key)
   }
 }
 
@@ -326,11 +340,11 @@ export class Allocator<One extends Applicant> {
  * Returns whether the Service would have replaced all its addresses and is pending only because of a speaker's report.
  * A retention record would return it to its old addresses, so the report would have decided its pool.
  */
-function isAwaitingMove(service: Service, { refusal }: Verdict): boolean {
-  const [had, awaited] = [addressesOf(service), refusal?.awaited]
-  return awaited !== undefined && had.length > 0 && !had.some((address) => awaited.includes(address))
+function isAwaitingMove(service: Service, { error }: ConvergeResult): boolean {
+  const [previous, awaited] = [getStatusAddresses(service), error?.withheldAddresses]
+  return awaited !== undefined && previous.length > 0 && !previous.some((address) => awaited.includes(address))
 }
 
-function wordsOf({ reason, message }: ServiceEvent): string {
+function formatEventKey({ reason, message }: ServiceEvent): string {
   return `${reason} ${message}`
 }

@@ -12,40 +12,41 @@
  */
 
 import { parseIp } from '../lib/ip.ts'
-import { describeLimit, findTruncated } from '../lib/object-limits.ts'
+import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
-import { classOf, type Service } from '../model/service.ts'
-import { describeService } from '../model/tenancy.ts'
-import { AddressLists, addressesIn, addressesOf } from './address-lists.ts'
-import type { Ledger } from './ledger.ts'
-import { isStatusIgnored } from './promised.ts'
-import { isOpen, requestOf } from './request.ts'
-import { type ServiceEvent, warning } from './review.ts'
+import { describeLoadBalancerClass, type Service } from '../model/service.ts'
+import { describeServiceForTenant } from '../model/tenancy.ts'
+import { AddressIndex, canonicalizeAddresses, getStatusAddresses } from './address-lists.ts'
+import type { AllocationTable } from './ledger.ts'
+import { isStatusAddressIgnored } from './promised.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './request.ts'
+import { createWarningEvent, type ServiceEvent } from './review.ts'
 
 /** Event reasons of address conflict warnings. The `check` command uses the same strings as problem codes. */
-export const CLASH_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
+export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
 
 /**
  * A Service that is checked for address conflicts. `isForeign` marks a LoadBalancer of a class that this controller
  * does not handle.
  */
-export type Party = Readonly<{ service: Service; isForeign: boolean }>
+export type ConflictingService = Readonly<{ service: Service; isForeign: boolean }>
 
-const BEYOND_LIMIT = 'no speaker announces the Service, and its later addresses may be allocated to other Services'
+const TRUNCATED_STATUS_EFFECT =
+  'no speaker announces the Service, and its later addresses may be allocated to other Services'
 
 /** Computes warning events for Services whose spec.externalIPs or status conflict with the allocation table. */
-export class Clashes {
-  readonly #ledger: Ledger
-  readonly #describe: typeof describeService
+export class AddressConflictChecker {
+  readonly #table: AllocationTable
+  readonly #describe: typeof describeServiceForTenant
   /** The addresses in spec.externalIPs that are not in the status of the same Service. */
-  readonly #external = new AddressLists()
+  readonly #external = new AddressIndex()
 
   /**
    * Creates a checker. `describe` formats the other Service in a conflict. Only output for administrators may name a
    * Service in another namespace.
    */
-  constructor(ledger: Ledger, describe = describeService) {
-    this.#ledger = ledger
+  constructor(table: AllocationTable, describe = describeServiceForTenant) {
+    this.#table = table
     this.#describe = describe
   }
 
@@ -53,8 +54,8 @@ export class Clashes {
    * Records the latest version of a Service. Returns the addresses that it is the first Service to list only in
    * spec.externalIPs.
    */
-  note(service: Service): readonly string[] {
-    return this.#external.set(service.key, onlyExternal(service)).added
+  observe(service: Service): readonly string[] {
+    return this.#external.set(service.key, listUnassignedExternalIps(service)).added
   }
 
   forget(key: string): void {
@@ -64,17 +65,23 @@ export class Clashes {
   /**
    * Returns the address conflict warnings for a Service, at most one per reason. Call `observe` for all Services first.
    */
-  warningsOf(party: Party): readonly ServiceEvent[] {
-    const { service } = party
-    const [ignored] = onlyExternal(service).flatMap((address) => this.#whyIgnored(address, party) ?? [])
-    const [twice] = addressesOf(service).flatMap((address) => this.#whoElse(address, party) ?? [])
-    const notOwned = explainNotOwned(this.#ledger, service)
-    const truncated = party.isForeign && findTruncated(service, 'status.loadBalancer.ingress')
+  getWarnings(subject: ConflictingService): readonly ServiceEvent[] {
+    const { service } = subject
+    const [ignored] = listUnassignedExternalIps(service).flatMap(
+      (address) => this.#checkIgnoredExternalIp(address, subject) ?? [],
+    )
+    const [duplicate] = getStatusAddresses(service).flatMap(
+      (address) => this.#checkDuplicateAddress(address, subject) ?? [],
+    )
+    const notOwned = checkStatusOwnership(this.#table, service)
+    const truncated = subject.isForeign && findTruncatedField(service, 'status.loadBalancer.ingress')
     return [
-      ...(notOwned === null ? [] : [warning('addressNotOwned', notOwned)]),
-      ...(truncated ? [warning('objectTooLarge', `${describeLimit(truncated)}; ${BEYOND_LIMIT}`)] : []),
-      ...(ignored === undefined ? [] : [warning('externalIPIgnored', ignored)]),
-      ...(twice === undefined ? [] : [warning('addressUsedTwice', twice)]),
+      ...(notOwned === null ? [] : [createWarningEvent('addressNotOwned', notOwned)]),
+      ...(truncated
+        ? [createWarningEvent('objectTooLarge', `${describeLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
+        : []),
+      ...(ignored === undefined ? [] : [createWarningEvent('externalIPIgnored', ignored)]),
+      ...(duplicate === undefined ? [] : [createWarningEvent('addressUsedTwice', duplicate)]),
     ]
   }
 
@@ -82,31 +89,36 @@ export class Clashes {
    * Returns why an address in spec.externalIPs is ignored. Returns null if the address is in no pool, or if it is
    * treated as a request, whose failure has a separate event.
    */
-  #whyIgnored(address: string, { service, isForeign }: Party): string | null {
-    const pool = this.#poolOf(address)
+  #checkIgnoredExternalIp(address: string, { service, isForeign }: ConflictingService): string | null {
+    const pool = this.#findPool(address)
     if (!pool) return null
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither kept nor announced for this Service`
-    const cures = [
+    const remediations = [
       ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
-      ...(isForeign ? [`let this load balancer handle Services with ${classOf(service)} (--lb-class)`] : []),
-      ...(isOpen(requestOf(service).wanted) ? [] : ['remove its request for another address']),
-      ...(pool.allowExternalIps ? [] : [permit(pool)]),
+      ...(isForeign
+        ? [`let this load balancer handle Services with ${describeLoadBalancerClass(service)} (--lb-class)`]
+        : []),
+      ...(isAutomaticRequest(parseAllocationRequest(service).requested)
+        ? []
+        : ['remove its request for another address']),
+      ...(pool.allowExternalIps ? [] : [formatAllowExternalIpsHint(pool)]),
     ]
-    return cures.length === 0 ? null : `${found}; to permit it, ${cures.join(', and ')}`
+    return remediations.length === 0 ? null : `${found}; to permit it, ${remediations.join(', and ')}`
   }
 
-  #whoElse(address: string, { service: { key }, isForeign }: Party): string | null {
-    const [holder] = isForeign ? this.#ledger.holdersOf(address) : [this.#ledger.reserverOf(address, key)]
-    const other = holder ?? this.#external.first(address, key)
-    const pool = this.#poolOf(address)
+  #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ConflictingService): string | null {
+    const [holder] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
+    const other = holder ?? this.#external.findFirstService(address, key)
+    const pool = this.#findPool(address)
     if (other === undefined || !pool) return null
-    const [where, or] = holder === undefined ? ['spec.externalIPs', leaveIt(pool)] : ['its status', '']
-    return `${this.#describe(key, other)} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${or}`
+    const [where, hint] =
+      holder === undefined ? ['spec.externalIPs', formatOptionalAllowHint(pool)] : ['its status', '']
+    return `${this.#describe(key, other)} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${hint}`
   }
 
-  #poolOf(address: string): Pool | undefined {
+  #findPool(address: string): Pool | undefined {
     const ip = parseIp(address)
-    return ip && this.#ledger.poolAt(ip)
+    return ip && this.#table.findPool(ip)
   }
 }
 
@@ -114,22 +126,22 @@ export class Clashes {
  * Returns why an address that another controller wrote into the Service's status is ignored, or null if none is. The
  * message does not name the owner of the address.
  */
-export function explainNotOwned(ledger: Ledger, service: Service): string | null {
-  const address = addressesOf(service).find((one) => isStatusIgnored(ledger, service.key, one))
+export function checkStatusOwnership(table: AllocationTable, service: Service): string | null {
+  const address = getStatusAddresses(service).find((item) => isStatusAddressIgnored(table, service.key, item))
   if (address === undefined) return null
   return `${address} in the status is reserved or kept for another Service, so speakers do not announce it for this one; choose another address`
 }
 
-function onlyExternal(service: Service): readonly string[] {
+function listUnassignedExternalIps(service: Service): readonly string[] {
   if (service.externalIps.length === 0) return service.externalIps
-  const held = addressesOf(service)
-  return addressesIn(service.externalIps).filter((address) => !held.includes(address))
+  const held = getStatusAddresses(service)
+  return canonicalizeAddresses(service.externalIps).filter((address) => !held.includes(address))
 }
 
-function permit({ name }: Pool): string {
+function formatAllowExternalIpsHint({ name }: Pool): string {
   return `set spec.allowExternalIPs: true in IPAddressPool ${name}`
 }
 
-function leaveIt(pool: Pool): string {
-  return pool.allowExternalIps ? '' : `. To permit such requests, ${permit(pool)}`
+function formatOptionalAllowHint(pool: Pool): string {
+  return pool.allowExternalIps ? '' : `. To permit such requests, ${formatAllowExternalIpsHint(pool)}`
 }

@@ -10,44 +10,53 @@
  * the other while no controller was the leader. The result depends on nothing else, so `simulate` can predict it.
  * Unlike in MetalLB, a Service that moves never gets the address of a Service that could have kept it.
  */
-import { formatIp, otherFamily, parseIp } from '../lib/ip.ts'
-import { compareVersions } from '../lib/object.ts'
+import { formatIp, getOtherFamily, parseIp } from '../lib/ip.ts'
+import { compareResourceVersions } from '../lib/object.ts'
 import type { Service } from '../model/service.ts'
-import { allocate } from './allocate.ts'
-import { converge, lacksSecond, prefersTwo, settle, type Verdict } from './converge.ts'
-import { primaryOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
-import { reservationFor } from './promised.ts'
-import { findLastAddresses, recalled } from './recall.ts'
-import { requestOf } from './request.ts'
-import type { Request } from './request-types.ts'
-import { hasAddress, review } from './review.ts'
+import { findAllocation } from './allocate.ts'
+import {
+  type ConvergeResult,
+  commitAllocation,
+  convergeService,
+  needsSecondAddress,
+  prefersDualStack,
+} from './converge.ts'
+import { getPrimaryFamily } from './family.ts'
+import type { AllocationTable, CandidateAllocation } from './ledger.ts'
+import { findReservation } from './promised.ts'
+import { findPreviousAddresses, findReusableAddresses } from './recall.ts'
+import { parseAllocationRequest } from './request.ts'
+import type { AllocationRequest } from './request-types.ts'
+import { hasIngressIp, validateExisting } from './review.ts'
 
-type Turn = Readonly<{
-  ledger: Ledger
+type ConvergePass = Readonly<{
+  table: AllocationTable
   /**
    * Services that keep an address and want a second one, or that wait for their reservation to be assigned an address.
    */
   extending: Service[]
   /** Pools in which a Service freed capacity before its result was computed, by Service key. */
-  left: Map<string, readonly string[]>
+  freedPools: Map<string, readonly string[]>
 }>
 
-type Hooks = Readonly<{
+type ConvergeHooks = Readonly<{
   /**
    * Called when the Service with this key will lose its addresses and get no others, before any other Service can get
    * them.
    */
-  onLosing?: (key: string) => void
+  onLosingAddresses?: (key: string) => void
   /**
    * Called once all addresses that Services keep are in the allocation table, before any Service gets a new address.
    */
-  onBooked?: () => void
+  onExistingRecorded?: () => void
 }>
 
 /** Converges a batch of Services, and yields each Service with its result in processing order. */
-export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Generator<[Service, Verdict]> {
-  for (const step of convergeInSteps(ledger, services)) if (step) yield step
+export function* convergeAll(
+  table: AllocationTable,
+  services: Iterable<Service>,
+): Generator<[Service, ConvergeResult]> {
+  for (const step of convergeInSteps(table, services)) if (step) yield step
 }
 
 /**
@@ -56,65 +65,66 @@ export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Gener
  * because addresses that Services will keep may not be in the allocation table yet.
  */
 export function* convergeInSteps(
-  ledger: Ledger,
+  table: AllocationTable,
   services: Iterable<Service>,
-  { onLosing, onBooked }: Hooks = {},
-): Generator<ServedService> {
-  const turn: Turn = { ledger, extending: [], left: new Map() }
-  const leaving = yield* keep(turn, byChange(services))
+  { onLosingAddresses, onExistingRecorded }: ConvergeHooks = {},
+): Generator<ConvergeStep> {
+  const pass: ConvergePass = { table, extending: [], freedPools: new Map() }
+  const releasing = yield* keepExisting(pass, sortByLastChange(services))
   // All of these Services give up their addresses. Releasing them first lets each Service take an address that another
   // one frees.
-  for (const { key } of leaving) {
-    turn.left.set(key, ledger.release(key))
+  for (const { key } of releasing) {
+    pass.freedPools.set(key, table.release(key))
     yield null
   }
   // Start retention now. Starting it with the result would be too late for Services that are processed earlier in this
   // pass.
-  for (const service of leaving) {
-    if (ledger.promises.noteOf(service.key)?.state !== 'InUse') continue
-    if (isLosingAddresses(ledger, service)) onLosing?.(service.key)
+  for (const service of releasing) {
+    if (table.reservations.getRecord(service.key)?.state !== 'InUse') continue
+    if (isLosingAddresses(table, service)) onLosingAddresses?.(service.key)
     yield null
   }
   // Two Services that share an address and change their sharing key together conflicted in the first attempt. Now both
   // may keep it.
-  const others = yield* keep(turn, leaving)
-  onBooked?.()
-  const newcomers = yield* welcome(turn, inOrder(others))
-  for (const step of serve(ledger, newcomers)) yield step && decided(turn, ...step)
-  for (const service of inOrder(turn.extending)) yield decided(turn, service, converge(ledger, service))
+  const others = yield* keepExisting(pass, releasing)
+  onExistingRecorded?.()
+  const unallocated = yield* restorePrevious(pass, sortByPrecedence(others))
+  for (const step of allocateNew(table, unallocated)) yield step && withFreedPools(pass, ...step)
+  for (const service of sortByPrecedence(pass.extending))
+    yield withFreedPools(pass, service, convergeService(table, service))
 }
 
 /**
  * Returns whether the Service's status has been cleared, or the Service can neither keep its addresses nor get others.
  */
-function isLosingAddresses(ledger: Ledger, service: Service): boolean {
-  if (!hasAddress(service)) return true
-  const request = requestOf(service, ledger)
-  const { kept, settled } = review(ledger, request)
-  return !kept && (settled || !allocate(ledger, request).ok)
+function isLosingAddresses(table: AllocationTable, service: Service): boolean {
+  if (!hasIngressIp(service)) return true
+  const request = parseAllocationRequest(service, table)
+  const { kept, isFinal } = validateExisting(table, request)
+  return !kept && (isFinal || !findAllocation(table, request).ok)
 }
 
 /**
  * Yields results for Services that keep all their addresses and need no more. Returns the Services that cannot keep
  * their addresses.
  */
-function* keep(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
-  const { ledger, extending, left } = turn
+function* keepExisting(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
+  const { table, extending, freedPools } = pass
   const others: Service[] = []
   for (const service of services) {
-    if (!hasAddress(service)) {
+    if (!hasIngressIp(service)) {
       others.push(service) // `serve` validates it later.
       continue
     }
-    const request = requestOf(service, ledger)
-    const found = review(ledger, request)
+    const request = parseAllocationRequest(service, table)
+    const found = validateExisting(table, request)
     const awaitsChoice = request.reservation?.addresses.length === 0
-    if (found.kept && !awaitsChoice && !lacksSecond(request, found.kept)) {
-      yield decided(turn, service, settle(ledger, request, found))
+    if (found.kept && !awaitsChoice && !needsSecondAddress(request, found.kept)) {
+      yield withFreedPools(pass, service, commitAllocation(table, request, found))
       continue
     }
     if (found.kept) {
-      left.set(service.key, [...(left.get(service.key) ?? []), ...ledger.claim(service.key, found.kept)])
+      freedPools.set(service.key, [...(freedPools.get(service.key) ?? []), ...table.claim(service.key, found.kept)])
       extending.push(service)
     } else others.push(service)
     yield null
@@ -125,40 +135,44 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
 /**
  * Converges the Services that have a reservation or can reuse their previous address. Returns the remaining Services.
  */
-function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
-  const { ledger, extending } = turn
+function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
+  const { table, extending } = pass
   const others: Service[] = []
   const displaced: Service[] = []
   for (const service of services) {
-    const isKnown = ledger.promises.noteOf(service.key) || reservationFor(ledger, service)
-    const request = isKnown && service.type === 'LoadBalancer' ? requestOf(service, ledger) : null
-    const bid = request && recalled(ledger, request)
-    if (bid && lacksSecond(request, bid)) {
-      ledger.claim(service.key, bid)
+    const hasHistory = table.reservations.getRecord(service.key) || findReservation(table, service)
+    const request = hasHistory && service.type === 'LoadBalancer' ? parseAllocationRequest(service, table) : null
+    const candidate = request && findReusableAddresses(table, request)
+    if (candidate && needsSecondAddress(request, candidate)) {
+      table.claim(service.key, candidate)
       extending.push(service)
       yield null
-    } else if (bid || request?.reservation) yield decided(turn, service, converge(ledger, service))
-    else if (request && findLastAddresses(ledger, request)) displaced.push(service)
+    } else if (candidate || request?.reservation) yield withFreedPools(pass, service, convergeService(table, service))
+    else if (request && findPreviousAddresses(table, request)) displaced.push(service)
     else others.push(service)
   }
   // An in-use hint blocks the previous addresses of these Services. They go first, so that the hint does not also cost
   // them the pool's remaining capacity.
-  for (const service of displaced) yield decided(turn, service, converge(ledger, service))
+  for (const service of displaced) yield withFreedPools(pass, service, convergeService(table, service))
   return others
 }
 
-function decided({ left }: Turn, service: Service, verdict: Verdict): [Service, Verdict] {
-  const before = left.get(service.key) ?? []
-  return [service, before.length === 0 ? verdict : { ...verdict, freed: [...new Set([...verdict.freed, ...before])] }]
+function withFreedPools(
+  { freedPools }: ConvergePass,
+  service: Service,
+  result: ConvergeResult,
+): [Service, ConvergeResult] {
+  const before = freedPools.get(service.key) ?? []
+  return [service, before.length === 0 ? result : { ...result, freed: [...new Set([...result.freed, ...before])] }]
 }
 
 /** Sorts Services by resourceVersion, so that a Service that had an address before another one changed comes first. */
-function byChange(services: Iterable<Service>): Service[] {
-  return inOrder(services).toSorted((a, b) => compareVersions(a.version, b.version))
+function sortByLastChange(services: Iterable<Service>): Service[] {
+  return sortByPrecedence(services).toSorted((a, b) => compareResourceVersions(a.version, b.version))
 }
 
 /** Sorts Services by number of addresses (descending), then by age, then by key. */
-function inOrder(services: Iterable<Service>): Service[] {
+function sortByPrecedence(services: Iterable<Service>): Service[] {
   const ranked = Array.from(services, (service) => ({ service, count: countAddresses(service) }))
   ranked.sort(
     (a, b) =>
@@ -172,7 +186,7 @@ function countAddresses({ ingress }: Service): number {
 }
 
 /** Output of one convergence step: a Service with its result, or null if the step produced no result. */
-type ServedService = [Service, Verdict] | null
+type ConvergeStep = [Service, ConvergeResult] | null
 
 /**
  * Assigns addresses, in the given order, to Services that have none. None of `services` may have an entry in the
@@ -181,64 +195,76 @@ type ServedService = [Service, Verdict] | null
  * A PreferDualStack Service gets both families if a pool has them, but its result is yielded last: if another Service
  * finds no first address in the meantime, every PreferDualStack Service releases its second address.
  */
-function* serve(ledger: Ledger, services: readonly Service[]): Generator<ServedService> {
-  const open: [Request, Verdict][] = []
-  let isCrowded = false
+function* allocateNew(table: AllocationTable, services: readonly Service[]): Generator<ConvergeStep> {
+  const provisional: [AllocationRequest, ConvergeResult][] = []
+  let isContended = false
   for (const service of services) {
-    const request = requestOf(service, ledger)
-    const verdict = settle(ledger, request, review(ledger, request))
-    const isRefused = open.length > 0 && !verdict.lease && verdict.waitsFor.length > 0
-    const isOpen = isRefused || (verdict.lease !== null && prefersTwo(request))
-    if (isOpen) open.push([request, verdict])
-    if (isRefused) isCrowded = true
-    yield isOpen ? null : [service, verdict]
+    const request = parseAllocationRequest(service, table)
+    const result = commitAllocation(table, request, validateExisting(table, request))
+    const hasFailed = provisional.length > 0 && !result.allocation && result.waitsFor.length > 0
+    const isProvisional = hasFailed || (result.allocation !== null && prefersDualStack(request))
+    if (isProvisional) provisional.push([request, result])
+    if (hasFailed) isContended = true
+    yield isProvisional ? null : [service, result]
   }
-  if (isCrowded) yield* share(ledger, open)
-  else for (const [{ service }, verdict] of open) yield [service, verdict]
+  if (isContended) yield* rebalanceSecondAddresses(table, provisional)
+  else for (const [{ service }, result] of provisional) yield [service, result]
 }
 
 /**
  * Assigns a first address to each of these Services, then second addresses to PreferDualStack Services while any are
  * left.
  */
-function* share(ledger: Ledger, open: Iterable<[Request, Verdict]>): Generator<ServedService> {
-  for (const [request] of open) {
-    giveUpSecond(ledger, request)
+function* rebalanceSecondAddresses(
+  table: AllocationTable,
+  provisional: Iterable<[AllocationRequest, ConvergeResult]>,
+): Generator<ConvergeStep> {
+  for (const [request] of provisional) {
+    releaseSecondAddress(table, request)
     yield null
   }
-  const lacking: [Request, Bid][] = []
-  for (const [request] of open) {
+  const singleStack: [AllocationRequest, CandidateAllocation][] = []
+  for (const [request] of provisional) {
     const { service } = request
-    const verdict = ledger.leaseOf(service.key) ? null : settle(ledger, request, review(ledger, request))
-    const first = giveUpSecond(ledger, request)
-    if (first) lacking.push([request, first])
-    yield first || !verdict ? null : [service, verdict]
+    const result = table.getAllocation(service.key)
+      ? null
+      : commitAllocation(table, request, validateExisting(table, request))
+    const first = releaseSecondAddress(table, request)
+    if (first) singleStack.push([request, first])
+    yield first || !result ? null : [service, result]
   }
-  for (const [request, first] of lacking) yield [request.service, complete(ledger, request, first)]
+  for (const [request, first] of singleStack) yield [request.service, completeDualStack(table, request, first)]
 }
 
 /**
  * Reduces the allocation of a PreferDualStack Service to its most preferred address, and returns it. Returns null for
  * other Services.
  */
-function giveUpSecond(ledger: Ledger, request: Request): Bid | null {
-  const { service, terms } = request
-  const lease = ledger.leaseOf(service.key)
-  if (!lease || !prefersTwo(request)) return null
-  const ips = lease.ips.flatMap((ip) => parseIp(ip) ?? [])
+function releaseSecondAddress(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const { service, sharing } = request
+  const allocation = table.getAllocation(service.key)
+  if (!allocation || !prefersDualStack(request)) return null
+  const ips = allocation.ips.flatMap((ip) => parseIp(ip) ?? [])
   const held = ips.find((ip) => service.ingress.some((before) => before.ip === formatIp(ip)))
-  const first = held ?? ips.find(({ family }) => family === primaryOf(service.ipFamilies)) ?? ips[0]
-  const bid = { pool: lease.pool, ips: first ? [first] : [], terms }
-  ledger.claim(service.key, bid)
-  return bid
+  const first = held ?? ips.find(({ family }) => family === getPrimaryFamily(service.ipFamilies)) ?? ips[0]
+  const candidate = { pool: allocation.pool, ips: first ? [first] : [], sharing }
+  table.claim(service.key, candidate)
+  return candidate
 }
 
 /**
  * Returns the result for a Service that has its first address, adding a second address from the same pool if one is
  * free.
  */
-function complete(ledger: Ledger, request: Request, { pool, ips: [first], terms }: Bid): Verdict {
-  const second = first && ledger.firstUsable(pool, otherFamily(first.family), terms)
+function completeDualStack(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { pool, ips: [first], sharing }: CandidateAllocation,
+): ConvergeResult {
+  const second = first && table.findFirstUsable(pool, getOtherFamily(first.family), sharing)
   const ips = [first, second].filter((ip) => !!ip).toSorted((a, b) => (a.family < b.family ? -1 : 1))
-  return { ...settle(ledger, { ...request, chosen: { pool, ips, terms } }, review(ledger, request)), freed: [] }
+  return {
+    ...commitAllocation(table, { ...request, chosen: { pool, ips, sharing } }, validateExisting(table, request)),
+    freed: [],
+  }
 }

@@ -2,63 +2,75 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  asks,
-  dual,
-  holds,
-  ipv6,
-  label,
-  pinned,
-  pool,
-  ports,
-  requireDual,
-  service,
-  written,
+  applyAllocationToService,
+  buildLabelSelector,
+  buildPool,
+  buildService,
+  IPV6_ONLY,
+  PREFER_DUAL_STACK,
+  REQUIRE_DUAL_STACK,
+  withIngressIps,
+  withMetallbAnnotations,
+  withPorts,
+  withServiceAllocation,
 } from '../../test/ipam/objects.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { converge, type Verdict } from './converge.ts'
-import { Ledger } from './ledger.ts'
+import { type ConvergeResult, convergeService } from './converge.ts'
+import { AllocationTable } from './ledger.ts'
 
 /**
  * Summary of a result: pool and addresses, error code, event reasons, pools waited for, and pools with freed capacity.
  */
-type Short = Readonly<{ lease?: string; refusal?: string; events?: string[]; waitsFor?: string[]; freed?: string[] }>
+type ResultSummary = Readonly<{
+  allocation?: string
+  error?: string
+  events?: string[]
+  waitsFor?: string[]
+  freed?: string[]
+}>
 
-function short({ lease, refusal, events, waitsFor, freed }: Verdict): Required<Short> {
+function summarizeResult({ allocation, error, events, waitsFor, freed }: ConvergeResult): Required<ResultSummary> {
   return {
-    lease: lease ? [lease.pool, ...lease.ips].join(' ') : '',
-    refusal: refusal?.code ?? '',
+    allocation: allocation ? [allocation.pool, ...allocation.ips].join(' ') : '',
+    error: error?.code ?? '',
     events: events.map(({ reason }) => reason),
     waitsFor: [...waitsFor],
     freed: [...freed],
   }
 }
 
-const NOTHING: Required<Short> = { lease: '', refusal: '', events: [], waitsFor: [], freed: [] }
+const EMPTY_SUMMARY: Required<ResultSummary> = { allocation: '', error: '', events: [], waitsFor: [], freed: [] }
 
 /** Returns the status and pool annotation of a Service that has been allocated these addresses. */
-const held = (pool_: string, ...ips: string[]) => ({
-  ...holds(...ips),
-  annotations: { 'metallb.io/ip-allocated-from-pool': pool_ },
+const withAllocation = (poolName: string, ...ips: string[]) => ({
+  ...withIngressIps(...ips),
+  annotations: { 'metallb.io/ip-allocated-from-pool': poolName },
 })
-const and = (fields: Partial<Service>, annotations: Record<string, string>): Partial<Service> => ({
+const withAnnotations = (fields: Partial<Service>, annotations: Record<string, string>): Partial<Service> => ({
   ...fields,
-  annotations: { ...fields.annotations, ...asks(annotations).annotations },
+  annotations: { ...fields.annotations, ...withMetallbAnnotations(annotations).annotations },
 })
 
-const a = pool('a', '192.0.2.0/30')
-const b = pool('b', '198.51.100.0/30')
-const both = pool('both', '192.0.2.0/30 2001:db8::/126')
-const v4only = held('a', '192.0.2.2')
-const v4 = held('both', '192.0.2.2')
+const a = buildPool('a', '192.0.2.0/30')
+const b = buildPool('b', '198.51.100.0/30')
+const both = buildPool('both', '192.0.2.0/30 2001:db8::/126')
+const v4only = withAllocation('a', '192.0.2.2')
+const v4 = withAllocation('both', '192.0.2.2')
 /** Returns the fields of a Service that has 192.0.2.2 and whose GlobalService requests another address. */
-const shares = (address: string): Partial<Service> => ({
+const withFleetAddress = (address: string): Partial<Service> => ({
   ...v4only,
   annotations: { ...v4only.annotations, 'fleet.metallb.io/address': address },
 })
-const onBoth = held('both', '192.0.2.2', '2001:db8::2')
+const onBoth = withAllocation('both', '192.0.2.2', '2001:db8::2')
 
-const ROWS: [name: string, pools: Pool[], fields: Partial<Service>, others: Service[], expected: Short][] = [
+const RULE_CASES: [
+  name: string,
+  pools: Pool[],
+  fields: Partial<Service>,
+  others: Service[],
+  expected: ResultSummary,
+][] = [
   [
     '1: clears the address of a Service that is not a LoadBalancer',
     [a],
@@ -70,356 +82,365 @@ const ROWS: [name: string, pools: Pool[], fields: Partial<Service>, others: Serv
   [
     '2: clears the address when there are no pools',
     [],
-    { ...holds('192.0.2.2') },
+    { ...withIngressIps('192.0.2.2') },
     [],
-    { refusal: 'noPools', events: ['AllocationFailed'] },
+    { error: 'noPools', events: ['AllocationFailed'] },
   ],
   [
     '3: clears the address of a Service without a cluster IP',
     [a],
     { ...v4only, clusterFamilies: [] },
     [],
-    { refusal: 'noClusterIPs', events: ['AllocationFailed'], freed: ['a'] },
+    { error: 'noClusterIPs', events: ['AllocationFailed'], freed: ['a'] },
   ],
   [
     '3: reports a missing cluster IP before an invalid request',
     [a],
-    { clusterFamilies: [], ...asks({ loadBalancerIPs: 'x' }) },
+    { clusterFamilies: [], ...withMetallbAnnotations({ loadBalancerIPs: 'x' }) },
     [],
-    { refusal: 'noClusterIPs', events: ['AllocationFailed'] },
+    { error: 'noClusterIPs', events: ['AllocationFailed'] },
   ],
   [
     '5: clears the address for RequireDualStack with one cluster IP',
     [both],
     { ...v4, ipFamilyPolicy: 'RequireDualStack' },
     [],
-    { refusal: 'notEnoughClusterIPs', events: ['not enough clusterips'], freed: ['both'] },
+    { error: 'notEnoughClusterIPs', events: ['not enough clusterips'], freed: ['both'] },
   ],
   [
     '5: treats a headless Service as having one cluster IP',
     [both],
-    { ...requireDual, headless: true },
+    { ...REQUIRE_DUAL_STACK, headless: true },
     [],
-    { refusal: 'notEnoughClusterIPs', events: ['not enough clusterips'] },
+    { error: 'notEnoughClusterIPs', events: ['not enough clusterips'] },
   ],
-  ['6: allocates to a Service without an address', [a], {}, [], { lease: 'a 192.0.2.0', events: ['IPAllocated'] }],
+  ['6: allocates to a Service without an address', [a], {}, [], { allocation: 'a 192.0.2.0', events: ['IPAllocated'] }],
   [
     '6: ignores hostname-only ingress entries',
     [a],
     { ingress: [{ ip: '' }] },
     [],
-    { lease: 'a 192.0.2.0', events: ['IPAllocated'] },
+    { allocation: 'a 192.0.2.0', events: ['IPAllocated'] },
   ],
-  ['7: keeps a valid address without an event', [a], v4only, [], { lease: 'a 192.0.2.2' }],
+  ['7: keeps a valid address without an event', [a], v4only, [], { allocation: 'a 192.0.2.2' }],
   [
     '7: keeps valid dual-stack addresses in their order',
     [both],
-    { ...dual, ...held('both', '2001:db8::2', '192.0.2.2') },
+    { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2', '192.0.2.2') },
     [],
-    { lease: 'both 2001:db8::2 192.0.2.2' },
+    { allocation: 'both 2001:db8::2 192.0.2.2' },
   ],
   [
     '7: replaces an address of the wrong family',
     [both],
-    { ...ipv6, ...v4 },
+    { ...IPV6_ONLY, ...v4 },
     [],
-    { lease: 'both 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
+    { allocation: 'both 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
   ],
   [
     '7: reallocates a Service with two addresses and one cluster IP',
     [both],
     onBoth,
     [],
-    { lease: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+    { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
   ],
   [
     '7: reallocates a PreferDualStack Service with two addresses and one cluster IP',
     [both],
     { ...onBoth, ipFamilyPolicy: 'PreferDualStack' },
     [],
-    { lease: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+    { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
   ],
   [
     '7: reallocates both addresses for RequireDualStack with one address',
     [both],
-    { ...requireDual, ...v4 },
+    { ...REQUIRE_DUAL_STACK, ...v4 },
     [],
-    { lease: 'both 192.0.2.0 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
+    { allocation: 'both 192.0.2.0 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
   ],
   [
     '7: replaces a malformed address',
     [a],
-    holds('web'),
+    withIngressIps('web'),
     [],
-    { lease: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+    { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
   ],
   [
     '7: replaces two addresses of the same family',
     [a],
-    holds('192.0.2.1', '192.0.2.2'),
+    withIngressIps('192.0.2.1', '192.0.2.2'),
     [],
-    { lease: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+    { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
   ],
   [
     '7: replaces three addresses',
     [both],
-    { ...dual, ...holds('192.0.2.1', '2001:db8::1', '2001:db8::2') },
+    { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::1', '2001:db8::2') },
     [],
-    { lease: 'both 192.0.2.0 2001:db8::', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+    { allocation: 'both 192.0.2.0 2001:db8::', events: ['nolbIPsIPFamily', 'IPAllocated'] },
   ],
   [
     '7: keeps the address of a headless Service and warns',
     [a],
     { ...v4only, headless: true },
     [],
-    { lease: 'a 192.0.2.2', refusal: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
+    { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
   ],
   [
     '7: keeps the address of a headless Service that requests another pool and warns',
     [a, b],
-    { ...and(v4only, { 'address-pool': 'b' }), headless: true },
+    { ...withAnnotations(v4only, { 'address-pool': 'b' }), headless: true },
     [],
-    { lease: 'a 192.0.2.2', refusal: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
+    { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
   ],
   [
     '7: clears the address of a headless Service if it is in no pool',
     [a],
-    { ...holds('203.0.113.1'), headless: true },
+    { ...withIngressIps('203.0.113.1'), headless: true },
     [],
-    { refusal: 'unknownFamily', events: ['noclusterIPsIPFamily', 'ClearAssignment'] },
+    { error: 'unknownFamily', events: ['noclusterIPsIPFamily', 'ClearAssignment'] },
   ],
   [
     '7: allocates no address to a headless Service',
     [a],
     { headless: true },
     [],
-    { refusal: 'unknownFamily', events: ['AllocationFailed'] },
+    { error: 'unknownFamily', events: ['AllocationFailed'] },
   ],
   [
     '8: replaces an address that is in no pool',
     [a],
-    holds('203.0.113.1'),
+    withIngressIps('203.0.113.1'),
     [],
-    { lease: 'a 192.0.2.0', events: ['ClearAssignment', 'IPAllocated'] },
+    { allocation: 'a 192.0.2.0', events: ['ClearAssignment', 'IPAllocated'] },
   ],
   [
     '8: moves a Service whose pool is now pinned to another namespace',
-    [pool('a', '192.0.2.0/30', pinned({ namespaces: ['x'] })), b],
+    [buildPool('a', '192.0.2.0/30', withServiceAllocation({ namespaces: ['x'] })), b],
     v4only,
     [],
-    { lease: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
+    { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
   ],
   [
     '8: moves a Service that lost the label that its pool requires',
-    [pool('a', '192.0.2.0/30', pinned({ selectors: [label('tier', 'web')] })), b],
+    [buildPool('a', '192.0.2.0/30', withServiceAllocation({ selectors: [buildLabelSelector('tier', 'web')] })), b],
     v4only,
     [],
-    { lease: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
+    { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
   ],
   [
     '8: replaces an address that avoidBuggyIPs now excludes',
-    [pool('a', '192.0.2.0/30', { avoidBuggyIps: true })],
-    holds('192.0.2.0'),
+    [buildPool('a', '192.0.2.0/30', { avoidBuggyIps: true })],
+    withIngressIps('192.0.2.0'),
     [],
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
   ],
   [
     '8: keeps an address when autoAssign is turned off',
-    [pool('a', '192.0.2.0/30', { autoAssign: false })],
+    [buildPool('a', '192.0.2.0/30', { autoAssign: false })],
     v4only,
     [],
-    { lease: 'a 192.0.2.2' },
+    { allocation: 'a 192.0.2.2' },
   ],
   [
     '8: keeps an address when a pool with higher priority appears',
-    [a, pool('z', '198.51.100.0/30', pinned({ priority: 1, namespaces: ['default'] }))],
+    [a, buildPool('z', '198.51.100.0/30', withServiceAllocation({ priority: 1, namespaces: ['default'] }))],
     v4only,
     [],
-    { lease: 'a 192.0.2.2' },
+    { allocation: 'a 192.0.2.2' },
   ],
   [
     '8: replaces an address that belongs to another Service',
     [a],
-    holds('192.0.2.0'),
-    [service('x')],
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
+    withIngressIps('192.0.2.0'),
+    [buildService('x')],
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
   ],
   [
     '8: clears a conflicting address when no other address is free',
-    [pool('a', '192.0.2.0/32')],
-    holds('192.0.2.0'),
-    [service('x')],
-    { refusal: 'poolExhausted', events: ['ClearAssignment', 'AllocationFailed'], waitsFor: ['a'] },
+    [buildPool('a', '192.0.2.0/32')],
+    withIngressIps('192.0.2.0'),
+    [buildService('x')],
+    { error: 'poolExhausted', events: ['ClearAssignment', 'AllocationFailed'], waitsFor: ['a'] },
   ],
   [
     '9: moves to another requested pool without a ClearAssignment event',
     [a, b],
-    and(v4only, { 'address-pool': 'b' }),
+    withAnnotations(v4only, { 'address-pool': 'b' }),
     [],
-    { lease: 'b 198.51.100.0', events: ['IPAllocated'], freed: ['a'] },
+    { allocation: 'b 198.51.100.0', events: ['IPAllocated'], freed: ['a'] },
   ],
   [
     '9: keeps an address that is in the requested pool',
     [a, b],
-    and(v4only, { 'address-pool': 'a' }),
+    withAnnotations(v4only, { 'address-pool': 'a' }),
     [],
-    { lease: 'a 192.0.2.2' },
+    { allocation: 'a 192.0.2.2' },
   ],
   [
     '9: clears the address when an unknown pool is requested',
     [a],
-    and(v4only, { 'address-pool': 'x' }),
+    withAnnotations(v4only, { 'address-pool': 'x' }),
     [],
-    { refusal: 'unknownPool', events: ['AllocationFailed'], freed: ['a'] },
+    { error: 'unknownPool', events: ['AllocationFailed'], freed: ['a'] },
   ],
   [
     '10: keeps the address and warns about an invalid request',
     [a],
-    and(v4only, { loadBalancerIPs: 'x' }),
+    withAnnotations(v4only, { loadBalancerIPs: 'x' }),
     [],
-    { lease: 'a 192.0.2.2', refusal: 'invalidRequest', events: ['LoadBalancerFailed'] },
+    { allocation: 'a 192.0.2.2', error: 'invalidRequest', events: ['LoadBalancerFailed'] },
   ],
   [
     '10: keeps the address and warns when both the annotation and spec.loadBalancerIP are set',
     [a],
-    { ...and(v4only, { loadBalancerIPs: '192.0.2.1' }), loadBalancerIp: '192.0.2.1' },
+    { ...withAnnotations(v4only, { loadBalancerIPs: '192.0.2.1' }), loadBalancerIp: '192.0.2.1' },
     [],
-    { lease: 'a 192.0.2.2', refusal: 'conflictingRequest', events: ['LoadBalancerFailed'] },
+    { allocation: 'a 192.0.2.2', error: 'conflictingRequest', events: ['LoadBalancerFailed'] },
   ],
   [
     '10: allocates nothing to a new Service with an invalid request',
     [a],
-    asks({ loadBalancerIPs: 'x' }),
+    withMetallbAnnotations({ loadBalancerIPs: 'x' }),
     [],
-    { refusal: 'invalidRequest', events: ['AllocationFailed'] },
+    { error: 'invalidRequest', events: ['AllocationFailed'] },
   ],
   [
     '10: runs after a request for another pool has cleared the address',
     [a, b],
-    and(v4only, { loadBalancerIPs: 'x', 'address-pool': 'b' }),
+    withAnnotations(v4only, { loadBalancerIPs: 'x', 'address-pool': 'b' }),
     [],
-    { refusal: 'invalidRequest', events: ['AllocationFailed'], freed: ['a'] },
+    { error: 'invalidRequest', events: ['AllocationFailed'], freed: ['a'] },
   ],
-  ['11: keeps the requested address', [a], and(v4only, { loadBalancerIPs: '192.0.2.2' }), [], { lease: 'a 192.0.2.2' }],
+  [
+    '11: keeps the requested address',
+    [a],
+    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.2' }),
+    [],
+    { allocation: 'a 192.0.2.2' },
+  ],
   [
     '11: keeps the order of the addresses when they are requested in another order',
     [both],
-    and({ ...dual, ...onBoth }, { loadBalancerIPs: '2001:db8::2,192.0.2.2' }),
+    withAnnotations({ ...PREFER_DUAL_STACK, ...onBoth }, { loadBalancerIPs: '2001:db8::2,192.0.2.2' }),
     [],
-    { lease: 'both 192.0.2.2 2001:db8::2' },
+    { allocation: 'both 192.0.2.2 2001:db8::2' },
   ],
   [
     '11: moves to another requested address',
     [a],
-    and(v4only, { loadBalancerIPs: '192.0.2.3' }),
+    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.3' }),
     [],
-    { lease: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
+    { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
   ],
   [
     '11: clears the address when the newly requested one is in use',
     [a],
-    and(v4only, { loadBalancerIPs: '192.0.2.0' }),
-    [service('x')],
-    { refusal: 'addressInUse', events: ['AllocationFailed'], waitsFor: ['a'], freed: ['a'] },
+    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.0' }),
+    [buildService('x')],
+    { error: 'addressInUse', events: ['AllocationFailed'], waitsFor: ['a'], freed: ['a'] },
   ],
   [
     '11: moves to the address of a GlobalService',
     [a],
-    shares('192.0.2.3'),
+    withFleetAddress('192.0.2.3'),
     [],
-    { lease: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
+    { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
   ],
   [
     '10: keeps the address and warns when the GlobalService address is in no pool',
     [a],
-    shares('203.0.113.10'),
+    withFleetAddress('203.0.113.10'),
     [],
-    { lease: 'a 192.0.2.2', refusal: 'addressInNoPool', events: ['LoadBalancerFailed'] },
+    { allocation: 'a 192.0.2.2', error: 'addressInNoPool', events: ['LoadBalancerFailed'] },
   ],
   [
     '10: keeps the address and waits when the GlobalService address is in use',
     [a],
-    shares('192.0.2.0'),
-    [service('x')],
-    { lease: 'a 192.0.2.2', refusal: 'addressInUse', events: ['LoadBalancerFailed'], waitsFor: ['a'] },
+    withFleetAddress('192.0.2.0'),
+    [buildService('x')],
+    { allocation: 'a 192.0.2.2', error: 'addressInUse', events: ['LoadBalancerFailed'], waitsFor: ['a'] },
   ],
   [
     '10: keeps the address and warns when the GlobalService address has the wrong family',
     [a],
-    shares('2001:db8::1'),
+    withFleetAddress('2001:db8::1'),
     [],
-    { lease: 'a 192.0.2.2', refusal: 'familyMismatch', events: ['LoadBalancerFailed'] },
+    { allocation: 'a 192.0.2.2', error: 'familyMismatch', events: ['LoadBalancerFailed'] },
   ],
   [
     '12: adds the other family for PreferDualStack with one address',
     [both],
-    { ...dual, ...v4 },
+    { ...PREFER_DUAL_STACK, ...v4 },
     [],
-    { lease: 'both 192.0.2.2 2001:db8::', events: ['IPAllocated'] },
+    { allocation: 'both 192.0.2.2 2001:db8::', events: ['IPAllocated'] },
   ],
   [
     '12: keeps the existing address first when adding a second one',
     [both],
-    { ...dual, ...held('both', '2001:db8::2') },
+    { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2') },
     [],
-    { lease: 'both 2001:db8::2 192.0.2.0', events: ['IPAllocated'] },
+    { allocation: 'both 2001:db8::2 192.0.2.0', events: ['IPAllocated'] },
   ],
   [
     '12: keeps one address and reports that the pool has no other family',
-    [a, pool('six', '2001:db8::/126')],
-    { ...dual, ...v4only },
+    [a, buildPool('six', '2001:db8::/126')],
+    { ...PREFER_DUAL_STACK, ...v4only },
     [],
-    { lease: 'a 192.0.2.2', events: ['AdditionalAssignFailed'] },
+    { allocation: 'a 192.0.2.2', events: ['AdditionalAssignFailed'] },
   ],
   [
     "12: keeps one address and waits when the pool's other family is exhausted",
-    [pool('both', '192.0.2.0/30 2001:db8::/128')],
-    { ...dual, ...v4 },
-    [service('x', ipv6)],
-    { lease: 'both 192.0.2.2', events: ['AdditionalAssignFailed'], waitsFor: ['both'] },
+    [buildPool('both', '192.0.2.0/30 2001:db8::/128')],
+    { ...PREFER_DUAL_STACK, ...v4 },
+    [buildService('x', IPV6_ONLY)],
+    { allocation: 'both 192.0.2.2', events: ['AdditionalAssignFailed'], waitsFor: ['both'] },
   ],
   [
     '12: adds no second address with one cluster IP, where MetalLB flaps forever',
     [both],
     { ...v4, ipFamilyPolicy: 'PreferDualStack' },
     [],
-    { lease: 'both 192.0.2.2' },
+    { allocation: 'both 192.0.2.2' },
   ],
   [
     '12: adds no second address when a single address is requested',
     [both],
-    and({ ...dual, ...v4 }, { loadBalancerIPs: '192.0.2.2' }),
+    withAnnotations({ ...PREFER_DUAL_STACK, ...v4 }, { loadBalancerIPs: '192.0.2.2' }),
     [],
-    { lease: 'both 192.0.2.2' },
+    { allocation: 'both 192.0.2.2' },
   ],
   [
     '13: fails and waits when the pool is exhausted',
-    [pool('a', '192.0.2.0/32')],
+    [buildPool('a', '192.0.2.0/32')],
     {},
-    [service('x')],
-    { refusal: 'poolExhausted', events: ['AllocationFailed'], waitsFor: ['a'] },
+    [buildService('x')],
+    { error: 'poolExhausted', events: ['AllocationFailed'], waitsFor: ['a'] },
   ],
   [
     '15: normalizes an address to its canonical form',
     [both],
-    { ...ipv6, ...holds('2001:DB8:0::2') },
+    { ...IPV6_ONLY, ...withIngressIps('2001:DB8:0::2') },
     [],
-    { lease: 'both 2001:db8::2' },
+    { allocation: 'both 2001:db8::2' },
   ],
 ]
-for (const [name, pools, fields, others, expected] of ROWS) {
+for (const [name, pools, fields, others, expected] of RULE_CASES) {
   test(`convergeService rule ${name}`, () => {
-    const ledger = new Ledger([pool('a', '192.0.2.0/30'), pool('b', '198.51.100.0/30')])
-    const before = service('web', fields)
-    ledger.setPools(pools)
-    for (const other of others) assert.notEqual(converge(ledger, other).lease, null)
+    const table = new AllocationTable([buildPool('a', '192.0.2.0/30'), buildPool('b', '198.51.100.0/30')])
+    const before = buildService('web', fields)
+    table.setPools(pools)
+    for (const other of others) assert.notEqual(convergeService(table, other).allocation, null)
     if (expected.freed)
-      converge(ledger, service('web', { ...fields, ...AS_BEFORE, annotations: {}, ...familiesHeld(before) }))
-    const verdict = converge(ledger, before)
-    assert.deepEqual(short(verdict), { ...NOTHING, ...expected })
-    assert.deepEqual(ledger.leaseOf('default/web'), verdict.lease)
-    const after = converge(ledger, written(before, verdict))
-    assert.deepEqual(after.lease, verdict.lease, 'a second reconcile must not change the allocation')
+      convergeService(
+        table,
+        buildService('web', { ...fields, ...AS_BEFORE, annotations: {}, ...getAssignedFamilies(before) }),
+      )
+    const result = convergeService(table, before)
+    assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, ...expected })
+    assert.deepEqual(table.getAllocation('default/web'), result.allocation)
+    const after = convergeService(table, applyAllocationToService(before, result))
+    assert.deepEqual(after.allocation, result.allocation, 'a second reconcile must not change the allocation')
     assert.deepEqual(after.freed, [])
   })
 }
@@ -431,22 +452,26 @@ const AS_BEFORE: Partial<Service> = {
   loadBalancerIp: '',
   ipFamilyPolicy: 'SingleStack',
 }
-function familiesHeld({ ingress }: Service): Partial<Service> {
+function getAssignedFamilies({ ingress }: Service): Partial<Service> {
   return { clusterFamilies: ingress.map(({ ip }) => (ip.includes(':') ? 'ipv6' : 'ipv4')) }
 }
 
 const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, reason: string, message: string][]][] =
   [
     ['one assigned address', {}, [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]']]],
-    ['two assigned addresses', dual, [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1" "2001:db8::"]']]],
+    [
+      'two assigned addresses',
+      PREFER_DUAL_STACK,
+      [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1" "2001:db8::"]']],
+    ],
     [
       'an additional address',
-      { ...dual, ...holds('192.0.2.2') },
+      { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.2') },
       [['Normal', 'IPAllocated', 'Assigned additional IP "2001:db8::"']],
     ],
     [
       'an allocation failure',
-      asks({ 'address-pool': 'x' }),
+      withMetallbAnnotations({ 'address-pool': 'x' }),
       [
         [
           'Warning',
@@ -457,7 +482,7 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
     ],
     [
       'an address that is no longer allowed',
-      holds('203.0.113.1'),
+      withIngressIps('203.0.113.1'),
       [
         [
           'Normal',
@@ -469,7 +494,7 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
     ],
     [
       'an invalid request of a Service with an address',
-      and(holds('192.0.2.1'), { loadBalancerIPs: 'x' }),
+      withAnnotations(withIngressIps('192.0.2.1'), { loadBalancerIPs: 'x' }),
       [
         [
           'Warning',
@@ -480,7 +505,7 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
     ],
     [
       'an invalid request of a Service without an address',
-      asks({ loadBalancerIPs: 'x' }),
+      withMetallbAnnotations({ loadBalancerIPs: 'x' }),
       [
         [
           'Warning',
@@ -491,7 +516,7 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
     ],
     [
       'a malformed status',
-      { ...holds('web'), headless: true },
+      { ...withIngressIps('web'), headless: true },
       [
         ['Warning', 'nolbIPsIPFamily', '["web"] in the status is neither one address nor one of each family'],
         [
@@ -515,11 +540,11 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
   ]
 for (const [name, fields, events] of MESSAGES) {
   test(`convergeService emits the expected events for ${name}`, () => {
-    const ledger = new Ledger([both])
-    converge(ledger, service('first'))
-    const verdict = converge(ledger, service('web', fields))
+    const table = new AllocationTable([both])
+    convergeService(table, buildService('first'))
+    const result = convergeService(table, buildService('web', fields))
     assert.deepEqual(
-      verdict.events.map(({ type, reason, message }) => [type, reason, message]),
+      result.events.map(({ type, reason, message }) => [type, reason, message]),
       events,
     )
   })
@@ -528,9 +553,9 @@ for (const [name, fields, events] of MESSAGES) {
 const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.2', 'metallb.universe.tf/address-pool': 'a' }
 
 test('convergeService warns once per deprecated annotation, and only when it changes the Service', () => {
-  const ledger = new Ledger([a])
-  const first = service('web', { annotations: legacy })
-  const given = converge(ledger, first)
+  const table = new AllocationTable([a])
+  const first = buildService('web', { annotations: legacy })
+  const given = convergeService(table, first)
   assert.deepEqual(given.events.slice(1), [
     {
       type: 'Warning',
@@ -543,12 +568,12 @@ test('convergeService warns once per deprecated annotation, and only when it cha
       message: 'Service uses deprecated annotation metallb.universe.tf/loadBalancerIPs',
     },
   ])
-  const second = written(first, given)
-  assert.deepEqual(converge(ledger, second).events, [])
-  const refused = converge(ledger, service('other', { annotations: legacy }))
-  assert.deepEqual(short(refused).events, ['AllocationFailed'])
-  const gone = converge(ledger, { ...second, type: 'ClusterIP' })
-  assert.deepEqual(short(gone).events, ['deprecatedAnnotation', 'deprecatedAnnotation'])
+  const second = applyAllocationToService(first, given)
+  assert.deepEqual(convergeService(table, second).events, [])
+  const refused = convergeService(table, buildService('other', { annotations: legacy }))
+  assert.deepEqual(summarizeResult(refused).events, ['AllocationFailed'])
+  const gone = convergeService(table, { ...second, type: 'ClusterIP' })
+  assert.deepEqual(summarizeResult(gone).events, ['deprecatedAnnotation', 'deprecatedAnnotation'])
 })
 
 test('convergeService emits one warning for all unknown annotations when it changes the Service', () => {
@@ -558,7 +583,7 @@ test('convergeService emits one warning for all unknown annotations when it chan
     // Written by MetalLB before 0.15.
     'metallb.universe.tf/ip-allocated-from-pool': 'a',
   }
-  const given = converge(new Ledger([a]), service('web', { annotations }))
+  const given = convergeService(new AllocationTable([a]), buildService('web', { annotations }))
   assert.deepEqual(given.events.slice(1), [
     {
       type: 'Warning',
@@ -571,9 +596,12 @@ test('convergeService emits one warning for all unknown annotations when it chan
 })
 
 test('convergeService warns about an unknown annotation when allocation fails, because it may be the cause', () => {
-  const manual = pool('a', '192.0.2.0/30', { autoAssign: false })
-  const { refusal, events } = converge(new Ledger([manual]), service('web', asks({ 'adress-pool': 'a' })))
-  assert.equal(refusal?.code, 'autoAssignOff')
+  const manual = buildPool('a', '192.0.2.0/30', { autoAssign: false })
+  const { error, events } = convergeService(
+    new AllocationTable([manual]),
+    buildService('web', withMetallbAnnotations({ 'adress-pool': 'a' })),
+  )
+  assert.equal(error?.code, 'autoAssignOff')
   assert.deepEqual(
     events.map(({ reason }) => reason),
     ['AllocationFailed', 'unknownAnnotation'],
@@ -581,129 +609,147 @@ test('convergeService warns about an unknown annotation when allocation fails, b
 })
 
 test('convergeService keeps an address when its pool is renamed', () => {
-  const ledger = new Ledger([a])
-  const given = converge(ledger, service('web'))
-  ledger.setPools([pool('renamed', '192.0.2.0/30')])
-  assert.deepEqual(ledger.leaseOf('default/web'), { pool: 'renamed', ips: ['192.0.2.0'] })
-  const verdict = converge(ledger, written(service('web'), given))
-  assert.deepEqual(short(verdict), { ...NOTHING, lease: 'renamed 192.0.2.0' })
+  const table = new AllocationTable([a])
+  const given = convergeService(table, buildService('web'))
+  table.setPools([buildPool('renamed', '192.0.2.0/30')])
+  assert.deepEqual(table.getAllocation('default/web'), { pool: 'renamed', ips: ['192.0.2.0'] })
+  const result = convergeService(table, applyAllocationToService(buildService('web'), given))
+  assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, allocation: 'renamed 192.0.2.0' })
 })
 
 test('convergeService clears both addresses and reallocates when a dual-stack pool loses a family', () => {
-  const ledger = new Ledger([both])
-  const given = converge(ledger, service('web', dual))
-  ledger.setPools([a])
-  assert.equal(ledger.leaseOf('default/web'), null)
-  const verdict = converge(ledger, written(service('web', dual), given))
-  assert.deepEqual(short(verdict), { ...NOTHING, lease: 'a 192.0.2.0', events: ['ClearAssignment', 'IPAllocated'] })
+  const table = new AllocationTable([both])
+  const given = convergeService(table, buildService('web', PREFER_DUAL_STACK))
+  table.setPools([a])
+  assert.equal(table.getAllocation('default/web'), null)
+  const result = convergeService(table, applyAllocationToService(buildService('web', PREFER_DUAL_STACK), given))
+  assert.deepEqual(summarizeResult(result), {
+    ...EMPTY_SUMMARY,
+    allocation: 'a 192.0.2.0',
+    events: ['ClearAssignment', 'IPAllocated'],
+  })
 })
 
 test('convergeService adds a second address when the pool gains the other family', () => {
-  const ledger = new Ledger([a])
-  const given = converge(ledger, service('web', dual))
-  ledger.setPools([pool('a', '192.0.2.0/30 2001:db8::/126')])
-  const verdict = converge(ledger, written(service('web', dual), given))
-  assert.deepEqual(short(verdict), { ...NOTHING, lease: 'a 192.0.2.0 2001:db8::', events: ['IPAllocated'] })
+  const table = new AllocationTable([a])
+  const given = convergeService(table, buildService('web', PREFER_DUAL_STACK))
+  table.setPools([buildPool('a', '192.0.2.0/30 2001:db8::/126')])
+  const result = convergeService(table, applyAllocationToService(buildService('web', PREFER_DUAL_STACK), given))
+  assert.deepEqual(summarizeResult(result), {
+    ...EMPTY_SUMMARY,
+    allocation: 'a 192.0.2.0 2001:db8::',
+    events: ['IPAllocated'],
+  })
 })
 
-const shared = (key: string) => asks({ 'allow-shared-ip': key })
+const withSharingKey = (key: string) => withMetallbAnnotations({ 'allow-shared-ip': key })
 
 /** In each case, `web` has 192.0.2.0 with sharing key k and port TCP/80, and then changes. */
-const SHARING: [name: string, sharer: boolean, change: Partial<Service>, expected: Short][] = [
+const SHARING: [name: string, sharer: boolean, change: Partial<Service>, expected: ResultSummary][] = [
   [
     'keeps the address and reopens it for sharing when its only user changes the key',
     false,
-    shared('m'),
-    { lease: 'a 192.0.2.0', freed: ['a'] },
+    withSharingKey('m'),
+    { allocation: 'a 192.0.2.0', freed: ['a'] },
   ],
-  ['keeps the address when its only user removes the key', false, asks({}), { lease: 'a 192.0.2.0' }],
+  [
+    'keeps the address when its only user removes the key',
+    false,
+    withMetallbAnnotations({}),
+    { allocation: 'a 192.0.2.0' },
+  ],
   [
     'keeps the address and frees the old port when its only user changes ports',
     false,
-    { ...shared('k'), ...ports('TCP/82') },
-    { lease: 'a 192.0.2.0', freed: ['a'] },
+    { ...withSharingKey('k'), ...withPorts('TCP/82') },
+    { allocation: 'a 192.0.2.0', freed: ['a'] },
   ],
   [
     'keeps the address when its only user adds a port',
     false,
-    { ...shared('k'), ...ports('TCP/80', 'TCP/82') },
-    { lease: 'a 192.0.2.0' },
+    { ...withSharingKey('k'), ...withPorts('TCP/80', 'TCP/82') },
+    { allocation: 'a 192.0.2.0' },
   ],
   [
     'keeps the address when its only user switches to Local',
     false,
-    { ...shared('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
-    { lease: 'a 192.0.2.0', freed: ['a'] },
+    { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
+    { allocation: 'a 192.0.2.0', freed: ['a'] },
   ],
   [
     'moves a Service that changes its key on a shared address',
     true,
-    shared('m'),
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+    withSharingKey('m'),
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
   ],
   [
     'moves a Service that removes its key on a shared address',
     true,
-    asks({}),
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+    withMetallbAnnotations({}),
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
   ],
   [
     'moves a Service that switches to Local on a shared address',
     true,
-    { ...shared('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+    { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
   ],
   [
     'moves a Service that changes to the port of another sharer',
     true,
-    { ...shared('k'), ...ports('TCP/81') },
-    { lease: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+    { ...withSharingKey('k'), ...withPorts('TCP/81') },
+    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
   ],
   [
     'keeps a shared address when the Service changes to a free port',
     true,
-    { ...shared('k'), ...ports('TCP/82') },
-    { lease: 'a 192.0.2.0', freed: ['a'] },
+    { ...withSharingKey('k'), ...withPorts('TCP/82') },
+    { allocation: 'a 192.0.2.0', freed: ['a'] },
   ],
 ]
 for (const [name, sharer, change, expected] of SHARING) {
   test(`address sharing: convergeService ${name}`, () => {
-    const ledger = new Ledger([a])
-    const before = service('web', shared('k'))
-    const given = converge(ledger, before)
-    if (sharer) converge(ledger, service('sharer', { ...shared('k'), ...ports('TCP/81') }))
-    const changed = written({ ...before, ...change }, given)
-    const verdict = converge(ledger, changed)
-    assert.deepEqual(short(verdict), { ...NOTHING, ...expected })
-    const again = converge(ledger, written(changed, verdict))
-    assert.deepEqual(short(again), { ...NOTHING, lease: expected.lease })
+    const table = new AllocationTable([a])
+    const before = buildService('web', withSharingKey('k'))
+    const given = convergeService(table, before)
+    if (sharer) convergeService(table, buildService('sharer', { ...withSharingKey('k'), ...withPorts('TCP/81') }))
+    const changed = applyAllocationToService({ ...before, ...change }, given)
+    const result = convergeService(table, changed)
+    assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, ...expected })
+    const again = convergeService(table, applyAllocationToService(changed, result))
+    assert.deepEqual(summarizeResult(again), { ...EMPTY_SUMMARY, allocation: expected.allocation })
   })
 }
 
 test('AllocationTable.release frees the ports of a Service on a shared address', () => {
-  const ledger = new Ledger([pool('a', '192.0.2.0/32')])
-  converge(ledger, service('one', shared('k')))
-  converge(ledger, service('two', { ...shared('k'), ...ports('TCP/81') }))
-  const third = service('three', shared('k'))
-  assert.deepEqual(converge(ledger, third).waitsFor, ['a'])
-  assert.deepEqual(ledger.release('default/one'), ['a'])
-  assert.equal(converge(ledger, third).lease?.ips[0], '192.0.2.0')
-  assert.deepEqual(ledger.release('default/one'), [], 'a second release must free nothing')
+  const table = new AllocationTable([buildPool('a', '192.0.2.0/32')])
+  convergeService(table, buildService('one', withSharingKey('k')))
+  convergeService(table, buildService('two', { ...withSharingKey('k'), ...withPorts('TCP/81') }))
+  const third = buildService('three', withSharingKey('k'))
+  assert.deepEqual(convergeService(table, third).waitsFor, ['a'])
+  assert.deepEqual(table.release('default/one'), ['a'])
+  assert.equal(convergeService(table, third).allocation?.ips[0], '192.0.2.0')
+  assert.deepEqual(table.release('default/one'), [], 'a second release must free nothing')
 })
 
 test('convergeService adopts a different address from the status and frees the recorded one', () => {
-  const ledger = new Ledger([a])
-  converge(ledger, service('web'))
-  const verdict = converge(ledger, service('web', held('a', '192.0.2.3')))
-  assert.deepEqual(short(verdict), { ...NOTHING, lease: 'a 192.0.2.3', freed: ['a'] })
-  assert.equal(converge(ledger, service('next')).lease?.ips[0], '192.0.2.0')
+  const table = new AllocationTable([a])
+  convergeService(table, buildService('web'))
+  const result = convergeService(table, buildService('web', withAllocation('a', '192.0.2.3')))
+  assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, allocation: 'a 192.0.2.3', freed: ['a'] })
+  assert.equal(convergeService(table, buildService('next')).allocation?.ips[0], '192.0.2.0')
 })
 
 test('convergeService reallocates a Service with an empty status even if an allocation is recorded', () => {
-  const ledger = new Ledger([a])
-  converge(ledger, service('first'))
-  converge(ledger, service('web'))
-  ledger.release('default/first')
-  const verdict = converge(ledger, service('web'))
-  assert.deepEqual(short(verdict), { ...NOTHING, lease: 'a 192.0.2.0', events: ['IPAllocated'], freed: ['a'] })
+  const table = new AllocationTable([a])
+  convergeService(table, buildService('first'))
+  convergeService(table, buildService('web'))
+  table.release('default/first')
+  const result = convergeService(table, buildService('web'))
+  assert.deepEqual(summarizeResult(result), {
+    ...EMPTY_SUMMARY,
+    allocation: 'a 192.0.2.0',
+    events: ['IPAllocated'],
+    freed: ['a'],
+  })
 })

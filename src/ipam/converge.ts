@@ -24,32 +24,44 @@
  * Service cannot get.
  */
 
-import { formatIp, type Ip, otherFamily } from '../lib/ip.ts'
-import { isDeprecated, PREFIX, unknownAnnotations, WRITTEN } from '../model/annotations.ts'
+import { formatIp, getOtherFamily, type Ip } from '../lib/ip.ts'
+import {
+  ALLOCATED_FROM_POOL_NAME,
+  ANNOTATION_PREFIX,
+  findUnknownAnnotations,
+  isDeprecatedAnnotation,
+} from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
-import { join } from '../model/wording.ts'
-import { allocate } from './allocate.ts'
-import type { Bid, Lease, Ledger } from './ledger.ts'
-import { leavingFor } from './promised.ts'
-import { notTakenBack } from './recall.ts'
-import { FAMILY_NAME, notConfigured, quoted, type Refusal } from './refusal.ts'
-import { isOpen, requestOf } from './request.ts'
-import type { Request } from './request-types.ts'
-import { allocationFailed, normal, type Review, review, type ServiceEvent, warning } from './review.ts'
-import { isServedBy, sentenceAbout, type Taken } from './taken.ts'
+import { joinClauses } from '../model/wording.ts'
+import { findAllocation } from './allocate.ts'
+import type { Allocation, AllocationTable, CandidateAllocation } from './ledger.ts'
+import { findServiceToEvict } from './promised.ts'
+import { buildRetainedLostEvents } from './recall.ts'
+import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY_NAMES } from './refusal.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './request.ts'
+import type { AllocationRequest } from './request-types.ts'
+import {
+  createAllocationFailedEvent,
+  createNormalEvent,
+  createWarningEvent,
+  type ServiceEvent,
+  type ValidationResult,
+  validateExisting,
+} from './review.ts'
+import { describeExcludedAddress, type ExcludedAddress, isProvidedByService } from './taken.ts'
 
 /**
  * Service annotation that names the pool of the allocated addresses. The controller writes it together with the
  * addresses.
  */
-export const ALLOCATED_FROM_POOL = PREFIX + WRITTEN
+export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_NAME
 
 /** Result of reconciling the addresses of one Service. */
-export type Verdict = Readonly<{
+export type ConvergeResult = Readonly<{
   /** The Service's allocation after reconciling, or null if it has no address. */
-  lease: Lease | null
+  allocation: Allocation | null
   /** Why the Service has no address or its request was not honored, or null if there is no error. */
-  refusal: Refusal | null
+  error: AllocationError | null
   events: readonly ServiceEvent[]
   /** Pools in which freed capacity could give this Service a missing address. */
   waitsFor: readonly string[]
@@ -62,37 +74,40 @@ export type Verdict = Readonly<{
  * is the error that prevents one. Returns null for a Service that has addresses or needs none; it stays unchanged until
  * then.
  */
-export function postpone({ key, type, ingress }: Service, obstacle: string): Verdict | null {
+export function buildNotConfiguredResult(
+  { key, type, ingress }: Service,
+  blockingError: string,
+): ConvergeResult | null {
   if (type !== 'LoadBalancer' || ingress.length > 0) return null
-  return { lease: null, ...refused(key, notConfigured(obstacle)), waitsFor: [], freed: [] }
+  return { allocation: null, ...buildFailure(key, createNotConfiguredError(blockingError)), waitsFor: [], freed: [] }
 }
 
 /**
  * Reconciles the addresses of one Service and records the result in the allocation table. Requires a valid
  * configuration.
  */
-export function converge(ledger: Ledger, service: Service): Verdict {
-  const request = requestOf(service, ledger)
-  return settle(ledger, request, review(ledger, request))
+export function convergeService(table: AllocationTable, service: Service): ConvergeResult {
+  const request = parseAllocationRequest(service, table)
+  return commitAllocation(table, request, validateExisting(table, request))
 }
 
 /**
  * Applies a validation result that was just computed on the same allocation table, and then allocates missing addresses
  * (rules 12 and 13).
  */
-export function settle(
-  ledger: Ledger,
-  request: Request,
-  { kept, events, settled, refusal, waitsFor = [] }: Review,
-): Verdict {
+export function commitAllocation(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { kept, events, isFinal, error, waitsFor = [] }: ValidationResult,
+): ConvergeResult {
   const { service } = request
-  const freed = kept ? book(ledger, request, kept) : ledger.release(service.key)
-  const step = settled ? { events: [], refusal, waitsFor } : complete(ledger, request, kept)
-  const lease = ledger.leaseOf(service.key)
+  const freed = kept ? claimAddresses(table, request, kept) : table.release(service.key)
+  const step = isFinal ? { events: [], error, waitsFor } : allocateMissing(table, request, kept)
+  const allocation = table.getAllocation(service.key)
   return {
-    lease,
-    refusal: step.refusal,
-    events: [...events, ...step.events, ...remarks(service, { lease, refusal: step.refusal })],
+    allocation,
+    error: step.error,
+    events: [...events, ...step.events, ...buildAnnotationWarnings(service, { allocation, error: step.error })],
     waitsFor: step.waitsFor,
     freed,
   }
@@ -102,105 +117,143 @@ export function settle(
  * Records the candidate's addresses for the Service. If a reservation moves them, the source Service loses them in the
  * same step. Returns the pools in which capacity was freed.
  */
-function book(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
-  return [...ledger.release(leavingFor(ledger, request, bid.ips)), ...ledger.claim(request.service.key, bid)]
+function claimAddresses(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  return [
+    ...table.release(findServiceToEvict(table, request, candidate.ips)),
+    ...table.claim(request.service.key, candidate),
+  ]
 }
 
-type Step = Pick<Verdict, 'events' | 'refusal' | 'waitsFor'>
+type AllocationStep = Pick<ConvergeResult, 'events' | 'error' | 'waitsFor'>
 
-function complete(ledger: Ledger, request: Request, kept: Bid | null): Step {
-  if (!kept) return allocateAnew(ledger, request)
-  return lacksSecond(request, kept) ? addSecond(ledger, request, kept) : { events: [], refusal: null, waitsFor: [] }
+function allocateMissing(
+  table: AllocationTable,
+  request: AllocationRequest,
+  kept: CandidateAllocation | null,
+): AllocationStep {
+  if (!kept) return allocateNew(table, request)
+  return needsSecondAddress(request, kept)
+    ? addSecondAddress(table, request, kept)
+    : { events: [], error: null, waitsFor: [] }
 }
 
 /**
  * Returns whether a PreferDualStack Service that keeps these addresses should get an address of the other family (rule
  * 12).
  */
-export function lacksSecond(request: Request, kept: Bid): boolean {
-  return kept.ips.length === 1 && prefersTwo(request)
+export function needsSecondAddress(request: AllocationRequest, kept: CandidateAllocation): boolean {
+  return kept.ips.length === 1 && prefersDualStack(request)
 }
 
 /** Returns whether the Service wants an automatically chosen address of each IP family but accepts a single address. */
-export function prefersTwo({ service, stack, wanted }: Request): boolean {
-  const isFree = wanted.ok && wanted.ips.length === 0
-  return isFree && stack === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+export function prefersDualStack({ service, familySet, requested }: AllocationRequest): boolean {
+  const isAutomatic = requested.ok && requested.ips.length === 0
+  return isAutomatic && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
 }
 
-function addSecond(ledger: Ledger, request: Request, kept: Bid): Step {
-  const { pool, ips, terms } = kept
+function addSecondAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  kept: CandidateAllocation,
+): AllocationStep {
+  const { pool, ips, sharing } = kept
   const { key } = request.service
-  const family = otherFamily(ips[0]?.family ?? 'ipv4')
-  const second = ledger.firstUsable(pool, family, terms)
+  const family = getOtherFamily(ips[0]?.family ?? 'ipv4')
+  const second = table.findFirstUsable(pool, family, sharing)
   if (second) {
-    ledger.claim(key, { pool, ips: [...ips, second], terms })
-    const event = normal('IPAllocated', `Assigned additional IP "${formatIp(second)}"`)
-    return { events: [event, ...ofTaken(ledger, request, [second])], refusal: null, waitsFor: [] }
+    table.claim(key, { pool, ips: [...ips, second], sharing })
+    const event = createNormalEvent('IPAllocated', `Assigned additional IP "${formatIp(second)}"`)
+    return { events: [event, ...buildExcludedAddressWarnings(table, request, [second])], error: null, waitsFor: [] }
   }
-  const { assigned, capacity } = ledger.fill(pool, family)
-  const why = capacity === 0n ? `it has no ${FAMILY_NAME[family]} addresses` : `${assigned} of ${capacity} in use`
-  const message = `Failed to assign an additional IP for ${key}: no available IPs in pool "${pool}": ${why}`
+  const { assigned, capacity } = table.getUsage(pool, family)
+  const reason =
+    capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`
+  const message = `Failed to assign an additional IP for ${key}: no available IPs in pool "${pool}": ${reason}`
   return {
-    events: [normal('AdditionalAssignFailed', message)],
-    refusal: null,
-    waitsFor: secondFrom(ledger, request, kept),
+    events: [createNormalEvent('AdditionalAssignFailed', message)],
+    error: null,
+    waitsFor: listSecondAddressPools(table, request, kept),
   }
 }
 
-function allocateAnew(ledger: Ledger, request: Request): Step {
+function allocateNew(table: AllocationTable, request: AllocationRequest): AllocationStep {
   const { key } = request.service
-  const found = allocate(ledger, request)
+  const found = findAllocation(table, request)
   if (!found.ok) {
-    return { ...refused(key, found.refusal), waitsFor: found.waitsFor }
+    return { ...buildFailure(key, found.error), waitsFor: found.waitsFor }
   }
-  const lost = notTakenBack(ledger, request, found.bid.ips)
-  book(ledger, request, found.bid)
-  const event = normal('IPAllocated', `Assigned IP ${quoted(found.bid.ips)}`)
-  const events = [event, ...lost, ...ofTaken(ledger, request, found.bid.ips)]
-  return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }
+  const lost = buildRetainedLostEvents(table, request, found.candidate.ips)
+  claimAddresses(table, request, found.candidate)
+  const event = createNormalEvent('IPAllocated', `Assigned IP ${formatIpList(found.candidate.ips)}`)
+  const events = [event, ...lost, ...buildExcludedAddressWarnings(table, request, found.candidate.ips)]
+  return { events, error: null, waitsFor: listSecondAddressPools(table, request, found.candidate) }
 }
 
 /** Returns a warning if a node, gateway or other host uses one of the addresses that the Service was just assigned. */
-function ofTaken(ledger: Ledger, { service, wanted }: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
+function buildExcludedAddressWarnings(
+  table: AllocationTable,
+  { service, requested }: AllocationRequest,
+  ips: readonly Ip[],
+): readonly ServiceEvent[] {
   // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
-  const isRelevant = (one: Taken) => !isServedBy(one, service) && (isOpen(wanted) || !one.isWeak)
-  const taken = ips.flatMap((ip) => ledger.takenAt(ip) ?? []).filter(isRelevant)
-  if (taken.length === 0) return []
-  const advice = isOpen(wanted) ? 'no other address was free, so add addresses to the pool' : 'ask for another address'
-  return [warning('addressTaken', `${join(taken.map(sentenceAbout), '; ')}; ${advice}`)]
+  const isRelevant = (item: ExcludedAddress) =>
+    !isProvidedByService(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
+  const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
+  if (excluded.length === 0) return []
+  const remediation = isAutomaticRequest(requested)
+    ? 'no other address was free, so add addresses to the pool'
+    : 'ask for another address'
+  return [
+    createWarningEvent('addressTaken', `${joinClauses(excluded.map(describeExcludedAddress), '; ')}; ${remediation}`),
+  ]
 }
 
-function refused(key: string, refusal: Refusal): Pick<Verdict, 'events' | 'refusal'> {
-  return { events: [allocationFailed(key, refusal)], refusal }
+function buildFailure(key: string, error: AllocationError): Pick<ConvergeResult, 'events' | 'error'> {
+  return { events: [createAllocationFailedEvent(key, error)], error }
 }
 
 /**
  * Returns the pool in which freed capacity could give the Service its second address, as a list of zero or one names.
  */
-function secondFrom(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
-  if (!lacksSecond(request, bid)) return []
-  const { capacity } = ledger.fill(bid.pool, otherFamily(bid.ips[0]?.family ?? 'ipv4'))
-  return capacity === 0n ? [] : [bid.pool]
+function listSecondAddressPools(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  if (!needsSecondAddress(request, candidate)) return []
+  const { capacity } = table.getUsage(candidate.pool, getOtherFamily(candidate.ips[0]?.family ?? 'ipv4'))
+  return capacity === 0n ? [] : [candidate.pool]
 }
 
 /**
  * Returns warning events about annotations: one for all unknown keys, which may be the cause of an allocation error,
  * and one per deprecated key if this result changes the Service.
  */
-function remarks(service: Service, { lease, refusal }: Pick<Verdict, 'lease' | 'refusal'>): readonly ServiceEvent[] {
-  const isChanged = !isWritten(service, lease)
-  if (!isChanged && !refusal) return []
-  const keys = isChanged ? Object.keys(service.annotations).filter(isDeprecated).toSorted() : []
-  const deprecated = keys.map((key) => warning('deprecatedAnnotation', `Service uses deprecated annotation ${key}`))
-  const unknown = unknownAnnotations(service).map(({ message }) => message)
-  return unknown.length === 0 ? deprecated : [...deprecated, warning('unknownAnnotation', join(unknown, ' '))]
+function buildAnnotationWarnings(
+  service: Service,
+  { allocation, error }: Pick<ConvergeResult, 'allocation' | 'error'>,
+): readonly ServiceEvent[] {
+  const isChanged = !isStatusUpToDate(service, allocation)
+  if (!isChanged && !error) return []
+  const keys = isChanged ? Object.keys(service.annotations).filter(isDeprecatedAnnotation).toSorted() : []
+  const deprecated = keys.map((key) =>
+    createWarningEvent('deprecatedAnnotation', `Service uses deprecated annotation ${key}`),
+  )
+  const unknown = findUnknownAnnotations(service).map(({ message }) => message)
+  return unknown.length === 0
+    ? deprecated
+    : [...deprecated, createWarningEvent('unknownAnnotation', joinClauses(unknown, ' '))]
 }
 
 /** Returns whether the Service's status and pool annotation already match the allocation. */
-export function isWritten({ ingress, annotations }: Service, lease: Lease | null): boolean {
-  const ips = lease?.ips ?? []
+export function isStatusUpToDate({ ingress, annotations }: Service, allocation: Allocation | null): boolean {
+  const ips = allocation?.ips ?? []
   return (
-    annotations[ALLOCATED_FROM_POOL] === lease?.pool &&
+    annotations[ALLOCATED_FROM_POOL_ANNOTATION] === allocation?.pool &&
     ingress.length === ips.length &&
     ips.every((ip, i) => ip === ingress[i]?.ip)
   )
@@ -209,11 +262,11 @@ export function isWritten({ ingress, annotations }: Service, lease: Lease | null
 /**
  * Returns a copy of the Service with these status addresses and this pool annotation, as input for the next reconcile.
  */
-export function withHolding(
+export function withAssignedAddresses(
   service: Service,
   { ips, pool }: Readonly<{ ips: readonly string[]; pool: string | null }>,
 ): Service {
-  const { [ALLOCATED_FROM_POOL]: _, ...others } = service.annotations
-  const annotations = pool === null ? others : { ...others, [ALLOCATED_FROM_POOL]: pool }
+  const { [ALLOCATED_FROM_POOL_ANNOTATION]: _, ...others } = service.annotations
+  const annotations = pool === null ? others : { ...others, [ALLOCATED_FROM_POOL_ANNOTATION]: pool }
   return { ...service, annotations, ingress: ips.map((ip) => ({ ip })) }
 }

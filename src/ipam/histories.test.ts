@@ -3,19 +3,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { Cluster } from '../../test/ipam/cluster.ts'
-import { label, pinned, pool, service } from '../../test/ipam/objects.ts'
-import { playStaying } from '../../test/ipam/staying.ts'
+import { AllocatorFixture } from '../../test/ipam/cluster.ts'
+import { buildLabelSelector, buildPool, buildService, withServiceAllocation } from '../../test/ipam/objects.ts'
+import { runRetentionHistories } from '../../test/ipam/staying.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { allocate } from './allocate.ts'
+import { findAllocation } from './allocate.ts'
 import { convergeAll } from './converge-all.ts'
-import { Ledger } from './ledger.ts'
-import { isBuggy } from './ranges.ts'
-import { requestOf } from './request.ts'
-import { review } from './review.ts'
-import { termsOf } from './sharing.ts'
+import { AllocationTable } from './ledger.ts'
+import { isBuggyIp } from './ranges.ts'
+import { parseAllocationRequest } from './request.ts'
+import { validateExisting } from './review.ts'
+import { getSharingParams } from './sharing.ts'
 
 const ADDRESSES = [
   '192.0.2.254-192.0.3.1',
@@ -30,12 +30,12 @@ function mostly<T>(usual: T, ...others: T[]): fc.Arbitrary<T> {
 }
 
 const PINS = [
-  pinned({ namespaces: ['red'] }),
-  pinned({ priority: 2, selectors: [label('tier', 'web')] }),
-  pinned({ priority: 1, namespaces: ['red', 'blue'], selectors: [label('tier', 'web')] }),
-  pinned({}),
+  withServiceAllocation({ namespaces: ['red'] }),
+  withServiceAllocation({ priority: 2, selectors: [buildLabelSelector('tier', 'web')] }),
+  withServiceAllocation({ priority: 1, namespaces: ['red', 'blue'], selectors: [buildLabelSelector('tier', 'web')] }),
+  withServiceAllocation({}),
 ]
-const aPool = fc.record({
+const poolArbitrary = fc.record({
   addresses: fc.constantFrom(...ADDRESSES),
   name: fc.constantFrom('p', 'q', 'r', 's', 't'),
   pin: mostly<Partial<Pool>>({}, ...PINS),
@@ -43,10 +43,10 @@ const aPool = fc.record({
   avoidBuggyIps: fc.boolean(),
 })
 /** Random pool lists without duplicate names or addresses, as in every valid configuration. */
-const somePools = fc
-  .uniqueArray(aPool, { minLength: 1, maxLength: 4, size: 'max', selector: ({ addresses }) => addresses })
+const poolsArbitrary = fc
+  .uniqueArray(poolArbitrary, { minLength: 1, maxLength: 4, size: 'max', selector: ({ addresses }) => addresses })
   .map((list) => [...new Map(list.map((fields) => [fields.name, fields])).values()])
-  .map((list) => list.map(({ name, addresses, pin, ...fields }) => pool(name, addresses, { ...fields, ...pin })))
+  .map((list) => list.map(({ name, addresses, pin, ...fields }) => buildPool(name, addresses, { ...fields, ...pin })))
 
 const REQUESTS = [
   '192.0.2.255',
@@ -57,7 +57,7 @@ const REQUESTS = [
   '203.0.113.7',
   'x',
 ]
-const somePorts = fc.subarray(['TCP/80', 'TCP/81', 'UDP/80'])
+const portsArbitrary = fc.subarray(['TCP/80', 'TCP/81', 'UDP/80'])
 const families: fc.Arbitrary<Partial<Service>> = fc.constantFrom<Partial<Service>>(
   { clusterFamilies: ['ipv4'] },
   { clusterFamilies: ['ipv4'], ipFamilyPolicy: 'PreferDualStack' },
@@ -66,7 +66,7 @@ const families: fc.Arbitrary<Partial<Service>> = fc.constantFrom<Partial<Service
   { clusterFamilies: ['ipv6', 'ipv4'], ipFamilies: ['ipv6', 'ipv4'], ipFamilyPolicy: 'PreferDualStack' },
   { clusterFamilies: ['ipv4', 'ipv6'], ipFamilyPolicy: 'RequireDualStack' },
 )
-const aService = fc
+const serviceArbitrary = fc
   .record({
     key: fc.constantFrom(...['red', 'blue'].flatMap((namespace) => [1, 2, 3, 4, 5].map((i) => `${namespace}/s${i}`))),
     families,
@@ -75,12 +75,12 @@ const aService = fc
     pool: mostly('', 'p', 'q', 'r'),
     sharing: fc.constantFrom('', 'k', 'k', 'm'),
     local: mostly(false, true),
-    ports: somePorts,
+    ports: portsArbitrary,
     tier: fc.constantFrom('web', 'db'),
     createdMs: fc.nat(3),
   })
   .map((drawn) =>
-    service(drawn.key, {
+    buildService(drawn.key, {
       ...drawn.families,
       type: drawn.type,
       createdMs: drawn.createdMs,
@@ -97,19 +97,22 @@ const aService = fc
   )
 
 type Change = { type: 'apply'; service: Service } | { type: 'delete'; key: string } | { type: 'pools'; pools: Pool[] }
-const aChange: fc.Arbitrary<Change> = fc.oneof(
-  { weight: 8, arbitrary: aService.map((drawn) => ({ type: 'apply' as const, service: drawn })) },
-  { weight: 2, arbitrary: aService.map(({ key }) => ({ type: 'delete' as const, key })) },
-  { weight: 1, arbitrary: somePools.map((pools) => ({ type: 'pools' as const, pools })) },
+const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
+  { weight: 8, arbitrary: serviceArbitrary.map((drawn) => ({ type: 'apply' as const, service: drawn })) },
+  { weight: 2, arbitrary: serviceArbitrary.map(({ key }) => ({ type: 'delete' as const, key })) },
+  { weight: 1, arbitrary: poolsArbitrary.map((pools) => ({ type: 'pools' as const, pools })) },
 )
-const aHistory = fc.record({
-  pools: somePools,
-  changes: fc.array(aChange, { minLength: 5, maxLength: 40, size: 'max' }),
+const historyArbitrary = fc.record({
+  pools: poolsArbitrary,
+  changes: fc.array(changeArbitrary, { minLength: 5, maxLength: 40, size: 'max' }),
 })
 
 /** Applies a history to a new cluster, and calls `check` after each change. */
-function play({ pools, changes }: { pools: Pool[]; changes: Change[] }, check: (cluster: Cluster) => void): Cluster {
-  const cluster = new Cluster(pools)
+function runHistory(
+  { pools, changes }: { pools: Pool[]; changes: Change[] },
+  check: (cluster: AllocatorFixture) => void,
+): AllocatorFixture {
+  const cluster = new AllocatorFixture(pools)
   for (const change of changes) {
     if (change.type === 'apply') cluster.apply(change.service)
     else if (change.type === 'delete') cluster.delete(change.key)
@@ -119,24 +122,24 @@ function play({ pools, changes }: { pools: Pool[]; changes: Change[] }, check: (
   return cluster
 }
 
-const leasesOf = (cluster: Cluster) =>
-  [...cluster.services.keys()].map((key) => [key, cluster.ledger.leaseOf(key)] as const)
+const listAllocations = (cluster: AllocatorFixture) =>
+  [...cluster.services.keys()].map((key) => [key, cluster.table.getAllocation(key)] as const)
 
 /** Independent reimplementation of the rules in sharing.ts. */
-const sharingKey = ({ annotations }: Service) => annotations['metallb.io/allow-shared-ip']
-const pods = (of: Service) => (of.externalTrafficPolicy === 'Local' ? `tier=${of.podSelector['tier']}` : '')
+const getSharingKey = ({ annotations }: Service) => annotations['metallb.io/allow-shared-ip']
+const getBackendKey = (of: Service) => (of.externalTrafficPolicy === 'Local' ? `tier=${of.podSelector['tier']}` : '')
 
 function mayShare(one: Service, other: Service): boolean {
-  const taken = new Set(one.ports.map(({ protocol, port }) => protocol + port))
+  const usedPorts = new Set(one.ports.map(({ protocol, port }) => protocol + port))
   return (
-    sharingKey(one) !== '' &&
-    sharingKey(one) === sharingKey(other) &&
-    pods(one) === pods(other) &&
-    !other.ports.some(({ protocol, port }) => taken.has(protocol + port))
+    getSharingKey(one) !== '' &&
+    getSharingKey(one) === getSharingKey(other) &&
+    getBackendKey(one) === getBackendKey(other) &&
+    !other.ports.some(({ protocol, port }) => usedPorts.has(protocol + port))
   )
 }
 
-function assertSharing(cluster: Cluster): void {
+function assertSharing(cluster: AllocatorFixture): void {
   const users = new Map<string, Service[]>()
   for (const user of cluster.services.values()) {
     for (const { ip } of user.ingress) {
@@ -147,45 +150,47 @@ function assertSharing(cluster: Cluster): void {
 }
 
 test('property: Allocator assigns an address twice only to Services that may share it', () => {
-  fc.assert(fc.property(aHistory, (history) => void play(history, assertSharing)))
+  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertSharing)))
 })
 
-function assertPlaces({ ledger, services }: Cluster): void {
+function assertValidAllocations({ table, services }: AllocatorFixture): void {
   for (const { key, clusterFamilies, ingress, annotations, type } of services.values()) {
-    const lease = ledger.leaseOf(key)
+    const allocation = table.getAllocation(key)
     assert.deepEqual(
       ingress.map(({ ip }) => ip),
-      lease?.ips ?? [],
+      allocation?.ips ?? [],
     )
-    assert.equal(annotations['metallb.io/ip-allocated-from-pool'], lease?.pool)
-    if (!lease) continue
+    assert.equal(annotations['metallb.io/ip-allocated-from-pool'], allocation?.pool)
+    if (!allocation) continue
     assert.equal(type, 'LoadBalancer')
-    const from = ledger.pools.find(({ name }) => name === lease.pool)
+    const from = table.pools.find(({ name }) => name === allocation.pool)
     assert.ok(from)
-    for (const ip of lease.ips.map((text) => parseIp(text))) {
+    for (const ip of allocation.ips.map((text) => parseIp(text))) {
       assert.ok(
         ip &&
           from.blocks.some(
             ({ range }) => range.family === ip.family && range.first <= ip.bits && ip.bits <= range.last,
           ),
       )
-      assert.ok(!(from.avoidBuggyIps && isBuggy(ip)))
+      assert.ok(!(from.avoidBuggyIps && isBuggyIp(ip)))
       assert.ok(clusterFamilies.includes(ip.family))
     }
   }
 }
 
 test("property: every allocated address is assignable, has a matching IP family and is in the Service's pool", () => {
-  fc.assert(fc.property(aHistory, (history) => void play(history, assertPlaces)))
+  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertValidAllocations)))
 })
 
-function assertCounters({ ledger, services }: Cluster): void {
-  for (const counters of ledger.counters()) {
-    const held = [...services.keys()].map((key) => ledger.leaseOf(key)).filter((lease) => lease?.pool === counters.name)
-    const distinct = [...new Set(held.flatMap((lease) => lease?.ips ?? []))]
+function assertCounters({ table, services }: AllocatorFixture): void {
+  for (const counters of table.getCounters()) {
+    const held = [...services.keys()]
+      .map((key) => table.getAllocation(key))
+      .filter((allocation) => allocation?.pool === counters.name)
+    const distinct = [...new Set(held.flatMap((allocation) => allocation?.ips ?? []))]
     assert.equal(counters.assignedIPv6, BigInt(distinct.filter((ip) => ip.includes(':')).length))
     assert.equal(counters.assignedIPv4, BigInt(distinct.filter((ip) => !ip.includes(':')).length))
-    const usable = addressesOf(ledger, counters.name)
+    const usable = listAssignableAddresses(table, counters.name)
     assert.equal(
       counters.assignedIPv4 + counters.availableIPv4,
       BigInt(usable.filter(({ family }) => family === 'ipv4').length),
@@ -198,21 +203,22 @@ function assertCounters({ ledger, services }: Cluster): void {
 }
 
 test('property: pool counters equal a recount of the allocations', () => {
-  fc.assert(fc.property(aHistory, (history) => void play(history, assertCounters)))
+  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertCounters)))
 })
 
 test('property: the first usable address equals the result of a linear scan', () => {
-  const newcomer = aService.map((drawn) => ({ ...drawn, key: 'red/newcomer' }))
+  const newcomer = serviceArbitrary.map((drawn) => ({ ...drawn, key: 'red/newcomer' }))
   fc.assert(
-    fc.property(aHistory, newcomer, (history, asking) => {
-      const { ledger } = play(history, () => {})
-      const terms = termsOf(asking)
-      for (const { name } of ledger.pools) {
+    fc.property(historyArbitrary, newcomer, (history, requester) => {
+      const { table } = runHistory(history, () => {})
+      const sharing = getSharingParams(requester)
+      for (const { name } of table.pools) {
         for (const family of ['ipv4', 'ipv6'] as const) {
-          const scanned = addressesOf(ledger, name).find(
-            (ip) => ip.family === family && ledger.conflict(asking.key, { pool: name, ips: [ip], terms }) === null,
+          const scanned = listAssignableAddresses(table, name).find(
+            (ip) =>
+              ip.family === family && table.findConflict(requester.key, { pool: name, ips: [ip], sharing }) === null,
           )
-          const found = ledger.firstUsable(name, family, terms)
+          const found = table.findFirstUsable(name, family, sharing)
           assert.equal(found && formatIp(found), scanned ? formatIp(scanned) : null)
         }
       }
@@ -223,64 +229,64 @@ test('property: the first usable address equals the result of a linear scan', ()
 
 test('property: a restart changes no allocation, regardless of the order of the Services', () => {
   fc.assert(
-    fc.property(aHistory, fc.infiniteStream(fc.nat()), (history, dice) => {
-      const before = play(history, () => {})
-      const order = new Map([...before.services.keys()].map((key) => [key, dice.next().value ?? 0]))
+    fc.property(historyArbitrary, fc.infiniteStream(fc.nat()), (history, randomNumbers) => {
+      const before = runHistory(history, () => {})
+      const order = new Map([...before.services.keys()].map((key) => [key, randomNumbers.next().value ?? 0]))
       const shuffled = [...before.services.values()].toSorted(
         (a, b) => (order.get(a.key) ?? 0) - (order.get(b.key) ?? 0),
       )
-      const ledger = new Ledger(before.ledger.pools)
-      const verdicts = new Map([...convergeAll(ledger, shuffled)].map(([{ key }, verdict]) => [key, verdict]))
-      assert.equal(verdicts.size, before.services.size)
-      for (const [key, lease] of leasesOf(before)) {
-        assert.deepEqual(verdicts.get(key)?.lease, lease, key)
+      const table = new AllocationTable(before.table.pools)
+      const results = new Map([...convergeAll(table, shuffled)].map(([{ key }, result]) => [key, result]))
+      assert.equal(results.size, before.services.size)
+      for (const [key, allocation] of listAllocations(before)) {
+        assert.deepEqual(results.get(key)?.allocation, allocation, key)
         // The error code is not compared: with two requested addresses, the users of either one may cause the error.
-        assert.equal(verdicts.get(key)?.refusal === null, before.verdicts.get(key)?.refusal === null, key)
+        assert.equal(results.get(key)?.error === null, before.results.get(key)?.error === null, key)
       }
-      assert.deepEqual(ledger.counters(), before.ledger.counters())
+      assert.deepEqual(table.getCounters(), before.table.getCounters())
     }),
     { numRuns: 500 },
   )
 })
 
-type Turn = Readonly<{
+type Pass = Readonly<{
   before: ReadonlyMap<string, Service>
   changed: readonly Service[]
-  cluster: Cluster
+  cluster: AllocatorFixture
   last: ReadonlyMap<string, readonly string[]>
 }>
 
 /** Applies a history, and then changes several Services in one pass. */
-function turnOf(history: Parameters<typeof play>[0], changed: readonly Service[]): Turn {
-  const cluster = play(history, () => {})
+function runPass(history: Parameters<typeof runHistory>[0], changed: readonly Service[]): Pass {
+  const cluster = runHistory(history, () => {})
   const before = new Map(cluster.services)
-  const last = new Map(before.keys().map((key) => [key, cluster.ledger.promises.noteOf(key)?.addresses ?? []]))
+  const last = new Map(before.keys().map((key) => [key, cluster.table.reservations.getRecord(key)?.addresses ?? []]))
   cluster.apply(...changed)
   return { before, changed, cluster, last }
 }
-const together = fc.uniqueArray(aService, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
-const addressesOn = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
+const batchArbitrary = fc.uniqueArray(serviceArbitrary, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
+const getIngressIps = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
 
 test('property: a full resync changes nothing, because every pending Service that could be served was woken', () => {
   fc.assert(
-    fc.property(aHistory, together, (history, changed) => {
-      const { cluster } = turnOf(history, changed)
-      const before = leasesOf(cluster)
-      cluster.configure(cluster.ledger.pools)
-      assert.deepEqual(leasesOf(cluster), before)
+    fc.property(historyArbitrary, batchArbitrary, (history, changed) => {
+      const { cluster } = runPass(history, changed)
+      const before = listAllocations(cluster)
+      cluster.configure(cluster.table.pools)
+      assert.deepEqual(listAllocations(cluster), before)
     }),
     { numRuns: 500 },
   )
 })
 
-function assertKept({ before, cluster: { ledger, services } }: Turn): void {
+function assertKept({ before, cluster: { table, services } }: Pass): void {
   for (const [key, after] of services) {
-    const held = addressesOn(before.get(key))
-    if (held.every((ip) => addressesOn(after).includes(ip))) continue
+    const held = getIngressIps(before.get(key))
+    if (held.every((ip) => getIngressIps(after).includes(ip))) continue
     const alone = { ...after, ingress: held.map((ip) => ({ ip })) }
-    if (!review(new Ledger(ledger.pools), requestOf(alone)).kept) continue
+    if (!validateExisting(new AllocationTable(table.pools), parseAllocationRequest(alone)).kept) continue
     const stayed = [...services.values()].filter((other) => {
-      const kept = addressesOn(before.get(other.key)).filter((ip) => addressesOn(other).includes(ip))
+      const kept = getIngressIps(before.get(other.key)).filter((ip) => getIngressIps(other).includes(ip))
       return other !== after && !mayShare(alone, other) && kept.some((ip) => held.includes(ip))
     })
     assert.notDeepEqual(stayed, [], `${key} lost ${held.join()}`)
@@ -289,23 +295,23 @@ function assertKept({ before, cluster: { ledger, services } }: Turn): void {
 
 test('property: a Service loses a valid address in a pass only to another Service that also had it', () => {
   fc.assert(
-    fc.property(aHistory, together, (history, changed) => assertKept(turnOf(history, changed))),
+    fc.property(historyArbitrary, batchArbitrary, (history, changed) => assertKept(runPass(history, changed))),
     { numRuns: 2000 },
   )
 })
 
 test('property: a Service that is unchanged while there is no leader keeps its addresses, whatever others request', () => {
   fc.assert(
-    fc.property(aHistory, together, (history, changed) => {
-      const { ledger, services } = play(history, () => {})
+    fc.property(historyArbitrary, batchArbitrary, (history, changed) => {
+      const { table, services } = runHistory(history, () => {})
       const later = new Map(Array.from(services, ([key, before]) => [key, { ...before, version: '9' }]))
-      for (const one of changed) {
-        later.set(one.key, { ...one, version: '10', ingress: services.get(one.key)?.ingress ?? [] })
+      for (const item of changed) {
+        later.set(item.key, { ...item, version: '10', ingress: services.get(item.key)?.ingress ?? [] })
       }
-      const next = new Cluster(ledger.pools, later.values())
+      const next = new AllocatorFixture(table.pools, later.values())
       for (const { key, ingress } of services.values()) {
-        if (changed.some((one) => one.key === key)) continue
-        const now = addressesOn(next.services.get(key))
+        if (changed.some((item) => item.key === key)) continue
+        const now = getIngressIps(next.services.get(key))
         for (const { ip } of ingress) assert.ok(now.includes(ip), `${key} lost ${ip}`)
       }
     }),
@@ -317,56 +323,62 @@ test('property: a Service that is unchanged while there is no leader keeps its a
  * Returns the optional second address that a PreferDualStack Service got in this pass. Its previous addresses are not
  * considered optional.
  */
-function secondOf(holder: Service, { before, last, cluster: { ledger } }: Turn): string | undefined {
-  const { ips = [] } = ledger.leaseOf(holder.key) ?? {}
-  const { wanted } = requestOf(holder)
-  const isFree = wanted.ok && wanted.ips.length === 0
-  if (ips.length < 2 || holder.ipFamilyPolicy !== 'PreferDualStack' || !isFree) return undefined
-  const held = new Set([...addressesOn(before.get(holder.key)), ...(last.get(holder.key) ?? [])])
+function findOptionalSecondAddress(holder: Service, { before, last, cluster: { table } }: Pass): string | undefined {
+  const { ips = [] } = table.getAllocation(holder.key) ?? {}
+  const { requested } = parseAllocationRequest(holder)
+  const isAutomatic = requested.ok && requested.ips.length === 0
+  if (ips.length < 2 || holder.ipFamilyPolicy !== 'PreferDualStack' || !isAutomatic) return undefined
+  const held = new Set([...getIngressIps(before.get(holder.key)), ...(last.get(holder.key) ?? [])])
   const primary = holder.ipFamilies[0] ?? 'ipv4'
   const first = ips.find((ip) => held.has(ip)) ?? ips.find((ip) => parseIp(ip)?.family === primary)
   return ips.find((ip) => ip !== first && !held.has(ip))
 }
 
-function assertFirst(turn: Turn): void {
-  const { ledger, services, verdicts } = turn.cluster
-  const waiting = [...services.values()].filter(({ key }) => !ledger.leaseOf(key) && verdicts.get(key)?.refusal)
+function assertFirstAddressesWin(pass: Pass): void {
+  const { table, services, results } = pass.cluster
+  const waiting = [...services.values()].filter(({ key }) => !table.getAllocation(key) && results.get(key)?.error)
   for (const holder of services.values()) {
     const { key } = holder
-    const second = secondOf(holder, turn)
-    const lease = ledger.leaseOf(key)
-    if (second === undefined || !lease) continue
-    const bid = { pool: lease.pool, ips: lease.ips.flatMap((ip) => parseIp(ip) ?? []), terms: termsOf(holder) }
-    ledger.claim(key, { ...bid, ips: bid.ips.filter((ip) => formatIp(ip) !== second) })
+    const second = findOptionalSecondAddress(holder, pass)
+    const allocation = table.getAllocation(key)
+    if (second === undefined || !allocation) continue
+    const candidate = {
+      pool: allocation.pool,
+      ips: allocation.ips.flatMap((ip) => parseIp(ip) ?? []),
+      sharing: getSharingParams(holder),
+    }
+    table.claim(key, { ...candidate, ips: candidate.ips.filter((ip) => formatIp(ip) !== second) })
     for (const other of waiting) {
       assert.ok(
-        !allocate(ledger, requestOf(other)).ok,
+        !findAllocation(table, parseAllocationRequest(other)).ok,
         `${other.key} could have had ${second}, the second address of ${key}`,
       )
     }
-    ledger.claim(key, bid)
+    table.claim(key, candidate)
   }
 }
 
 test('property: no Service waits for a first address that another Service got as a second address in the same pass', () => {
   fc.assert(
-    fc.property(aHistory, together, (history, changed) => assertFirst(turnOf(history, changed))),
+    fc.property(historyArbitrary, batchArbitrary, (history, changed) =>
+      assertFirstAddressesWin(runPass(history, changed)),
+    ),
     { numRuns: 500 },
   )
 })
 
 // test/failures/address-histories.test.ts runs 10,000 histories.
 test('property: retained and reserved addresses stay with their owners despite a greedy tenant and leader crashes', () => {
-  const tally = playStaying(Number(process.env['FUZZ_RUNS'] ?? 500))
+  const tally = runRetentionHistories(Number(process.env['FUZZ_RUNS'] ?? 500))
   for (const [what, count] of Object.entries(tally))
     assert.ok(count >= 50, `the histories covered ${what} only ${count} times`)
 })
 
 /** Returns every address that the pool may assign, in the order of its spec. */
-function addressesOf(ledger: Ledger, name: string) {
-  const { blocks = [], avoidBuggyIps } = ledger.pools.find((one) => one.name === name) ?? {}
+function listAssignableAddresses(table: AllocationTable, name: string) {
+  const { blocks = [], avoidBuggyIps } = table.pools.find((item) => item.name === name) ?? {}
   const ips = blocks.flatMap(({ range: { family, first, last } }) =>
     Array.from({ length: Number(last - first) + 1 }, (_, i) => ({ family, bits: first + BigInt(i) })),
   )
-  return ips.filter((ip) => !(avoidBuggyIps && isBuggy(ip)))
+  return ips.filter((ip) => !(avoidBuggyIps && isBuggyIp(ip)))
 }

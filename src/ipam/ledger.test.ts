@@ -1,81 +1,88 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asks, dual, ipv6, pool, ports, service } from '../../test/ipam/objects.ts'
+import {
+  buildPool,
+  buildService,
+  IPV6_ONLY,
+  PREFER_DUAL_STACK,
+  withMetallbAnnotations,
+  withPorts,
+} from '../../test/ipam/objects.ts'
 import type { Pool } from '../model/pool.ts'
-import { converge } from './converge.ts'
-import { type Lease, Ledger } from './ledger.ts'
+import { convergeService } from './converge.ts'
+import { type Allocation, AllocationTable } from './ledger.ts'
 
-const both = pool('a', '192.0.2.0/30 2001:db8::/126')
+const both = buildPool('a', '192.0.2.0/30 2001:db8::/126')
 
 /**
  * In each case, a dual-stack Service has the first address of each family. The last field is the pool of its allocation
  * after the change.
  */
-const CHANGES: [name: string, pools: Pool[], lease: Lease['pool'] | null][] = [
+const CHANGES: [name: string, pools: Pool[], lease: Allocation['pool'] | null][] = [
   ['keeps an allocation when nothing changed', [both], 'a'],
-  ['keeps an allocation when its pool is renamed', [pool('b', '192.0.2.0/30 2001:db8::/126')], 'b'],
-  ['keeps an allocation when its pool grows', [pool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')], 'a'],
-  ["keeps an allocation when the pool's ranges are reordered", [pool('a', '2001:db8::/126 192.0.2.0/30')], 'a'],
-  ['keeps an allocation when a pool that sorts earlier is added', [pool('0', '198.51.100.0/24'), both], 'a'],
+  ['keeps an allocation when its pool is renamed', [buildPool('b', '192.0.2.0/30 2001:db8::/126')], 'b'],
+  ['keeps an allocation when its pool grows', [buildPool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')], 'a'],
+  ["keeps an allocation when the pool's ranges are reordered", [buildPool('a', '2001:db8::/126 192.0.2.0/30')], 'a'],
+  ['keeps an allocation when a pool that sorts earlier is added', [buildPool('0', '198.51.100.0/24'), both], 'a'],
   ['keeps an allocation when autoAssign is turned off', [{ ...both, autoAssign: false }], 'a'],
-  ['drops an allocation when its pool is deleted', [pool('b', '198.51.100.0/24')], null],
+  ['drops an allocation when its pool is deleted', [buildPool('b', '198.51.100.0/24')], null],
   ['drops an allocation when no pool is left', [], null],
-  ['drops an allocation when the pool loses an IP family', [pool('a', '192.0.2.0/30')], null],
+  ['drops an allocation when the pool loses an IP family', [buildPool('a', '192.0.2.0/30')], null],
   [
     'drops an allocation when the pool shrinks past one of its addresses',
-    [pool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')],
+    [buildPool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')],
     null,
   ],
   [
     'drops an allocation whose addresses are now in two pools',
-    [pool('a', '192.0.2.0/30'), pool('b', '2001:db8::/126')],
+    [buildPool('a', '192.0.2.0/30'), buildPool('b', '2001:db8::/126')],
     null,
   ],
   ['drops an allocation of .0 when avoidBuggyIPs is turned on', [{ ...both, avoidBuggyIps: true }], null],
 ]
-for (const [name, pools, home] of CHANGES) {
+for (const [name, pools, expectedPool] of CHANGES) {
   test(`AllocationTable.setPools ${name}`, () => {
-    const ledger = new Ledger([both])
-    converge(ledger, service('web', dual))
-    ledger.setPools(pools)
+    const table = new AllocationTable([both])
+    convergeService(table, buildService('web', PREFER_DUAL_STACK))
+    table.setPools(pools)
     const ips = ['192.0.2.0', '2001:db8::']
-    assert.deepEqual(ledger.leaseOf('default/web'), home === null ? null : { pool: home, ips })
-    for (const { name: of, assignedIPv4, availableIPv4, assignedIPv6 } of ledger.counters()) {
-      assert.equal(assignedIPv4, of === home ? 1n : 0n)
-      assert.equal(assignedIPv6, of === home ? 1n : 0n)
+    assert.deepEqual(table.getAllocation('default/web'), expectedPool === null ? null : { pool: expectedPool, ips })
+    for (const { name: of, assignedIPv4, availableIPv4, assignedIPv6 } of table.getCounters()) {
+      assert.equal(assignedIPv4, of === expectedPool ? 1n : 0n)
+      assert.equal(assignedIPv6, of === expectedPool ? 1n : 0n)
       assert.ok(availableIPv4 >= 0n)
     }
   })
 }
 
 test('AllocationTable.getCounters sorts by name, counts a shared address once and subtracts from an unbounded IPv6 capacity', () => {
-  const ledger = new Ledger([pool('b', '2001:db8::/64'), pool('a', '192.0.2.0/30')])
-  const shared = asks({ 'allow-shared-ip': 'k' })
-  converge(ledger, service('one', shared))
-  converge(ledger, service('two', { ...shared, ...ports('TCP/81') }))
-  converge(ledger, service('three', ipv6))
-  assert.deepEqual(ledger.counters(), [
+  const table = new AllocationTable([buildPool('b', '2001:db8::/64'), buildPool('a', '192.0.2.0/30')])
+  const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
+  convergeService(table, buildService('one', shared))
+  convergeService(table, buildService('two', { ...shared, ...withPorts('TCP/81') }))
+  convergeService(table, buildService('three', IPV6_ONLY))
+  assert.deepEqual(table.getCounters(), [
     { name: 'a', assignedIPv4: 1n, availableIPv4: 3n, assignedIPv6: 0n, availableIPv6: 0n },
     { name: 'b', assignedIPv4: 0n, availableIPv4: 0n, assignedIPv6: 1n, availableIPv6: 9223372036854775806n },
   ])
-  ledger.release('default/one')
-  assert.equal(ledger.counters()[0]?.assignedIPv4, 1n)
-  ledger.release('default/two')
-  assert.equal(ledger.counters()[0]?.assignedIPv4, 0n)
+  table.release('default/one')
+  assert.equal(table.getCounters()[0]?.assignedIPv4, 1n)
+  table.release('default/two')
+  assert.equal(table.getCounters()[0]?.assignedIPv4, 0n)
 })
 
 test('AllocationTable.release frees nothing for a Service without an allocation', () => {
-  assert.deepEqual(new Ledger([both]).release('default/web'), [])
-  assert.equal(new Ledger([both]).leaseOf('default/web'), null)
+  assert.deepEqual(new AllocationTable([both]).release('default/web'), [])
+  assert.equal(new AllocationTable([both]).getAllocation('default/web'), null)
 })
 
 test('AllocationTable.claim throws on a sharing conflict or an unknown pool', () => {
-  const ledger = new Ledger([both])
-  const given = converge(ledger, service('web')).lease
+  const table = new AllocationTable([both])
+  const given = convergeService(table, buildService('web')).allocation
   assert.ok(given)
-  const terms = { namespace: 'default', sharingKey: '', backendKey: '', key: '', ports: [] }
-  const bid = { pool: 'a', ips: [{ family: 'ipv4', bits: 0xc000_0200n }], terms } as const
-  assert.throws(() => ledger.claim('default/other', bid), /the sharing check comes first/)
-  assert.throws(() => ledger.claim('default/other', { ...bid, pool: 'x' }), /pool x is configured/)
+  const sharing = { namespace: 'default', sharingKey: '', backendKey: '', key: '', ports: [] }
+  const candidate = { pool: 'a', ips: [{ family: 'ipv4', bits: 0xc000_0200n }], sharing } as const
+  assert.throws(() => table.claim('default/other', candidate), /the sharing check comes first/)
+  assert.throws(() => table.claim('default/other', { ...candidate, pool: 'x' }), /pool x is configured/)
 })

@@ -2,18 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
-import { type Family, formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
+import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
-import { AddressLists } from './address-lists.ts'
-import { Promises } from './promises.ts'
-import { isBuggy, UNBOUNDED } from './ranges.ts'
-import { Room } from './room.ts'
-import type { SharingConflict, Terms } from './sharing.ts'
-import { isUnauthenticated, type Taken, type TakenAddresses } from './taken.ts'
+import { AddressIndex } from './address-lists.ts'
+import { ReservationIndex } from './promises.ts'
+import { isBuggyIp, UNBOUNDED_CAPACITY } from './ranges.ts'
+import { PoolUsage } from './room.ts'
+import type { SharingConflict, SharingParams } from './sharing.ts'
+import { type ExcludedAddress, type ExcludedAddresses, isUnauthenticated } from './taken.ts'
 
 /** Addresses allocated to a Service, in canonical form and in order of assignment. All come from one pool. */
-export type Lease = Readonly<{ pool: string; ips: readonly string[] }>
+export type Allocation = Readonly<{ pool: string; ips: readonly string[] }>
 
 /** Numbers of assigned and available addresses of one pool, as in the status of an IPAddressPool. */
 export type PoolCounters = Readonly<{
@@ -26,10 +26,10 @@ export type PoolCounters = Readonly<{
 }>
 
 /** Addresses of one pool that are proposed for a Service, with the Service's sharing parameters. */
-export type Bid = Readonly<{ pool: string; ips: readonly Ip[]; terms: Terms }>
+export type CandidateAllocation = Readonly<{ pool: string; ips: readonly Ip[]; sharing: SharingParams }>
 
-type Rooms = Readonly<{ pool: Pool; ipv4: Room; ipv6: Room }>
-type Holding = Readonly<{ lease: Lease; ips: readonly Ip[]; terms: Terms }>
+type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolUsage; ipv6: PoolUsage }>
+type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sharing: SharingParams }>
 
 /**
  * Records which Service has which address. The table only stores state; review.ts and allocate.ts decide what a Service
@@ -37,31 +37,31 @@ type Holding = Readonly<{ lease: Lease; ips: readonly Ip[]; terms: Terms }>
  * status of the Services. Every call except `setPools`, `setExcluded` and `getCounters` costs O(log n) in the number of
  * Services.
  */
-export class Ledger {
+export class AllocationTable {
   #pools: readonly Pool[] = []
   /**
    * Set while the configuration error `error` blocks pool changes. `pending` is an empty table over the latest specs of
    * the affected pools.
    */
-  heldBack: Readonly<{ later: Ledger; error: string }> | null = null
+  staleConfig: Readonly<{ pending: AllocationTable; error: string }> | null = null
   /** Names of the pools whose first free addresses are being probed. No address is chosen from them in the meantime. */
   probingPools: ReadonlySet<string> = new Set()
   #index = new PoolIndex([])
-  #rooms: ReadonlyMap<string, Rooms> = new Map()
-  #holdings = new Map<string, Holding>()
+  #usages: ReadonlyMap<string, DualStackUsage> = new Map()
+  #entries = new Map<string, AllocationEntry>()
   /**
    * Addresses in a Service status that have no allocation. Includes addresses outside all pools, because a later pool
    * may contain them.
    */
-  readonly #reserved = new AddressLists()
+  readonly #unmanaged = new AddressIndex()
   /**
    * Addresses that another controller wrote into a Service status: all addresses of foreign-class Services, and those
    * that appeared while this table was authoritative. They give no right to a reserved or retained address.
    */
-  readonly writtenByOthers = new AddressLists()
-  #taken: TakenAddresses = new Map()
+  readonly externallyWritten = new AddressIndex()
+  #excluded: ExcludedAddresses = new Map()
   /** Reservations and retention records, including those of addresses outside all pools. */
-  readonly promises = new Promises((address) => this.#mark(address))
+  readonly reservations = new ReservationIndex((address) => this.#refreshAddressState(address))
 
   constructor(pools: readonly Pool[]) {
     this.setPools(pools)
@@ -74,50 +74,52 @@ export class Ledger {
   setPools(pools: readonly Pool[]): void {
     this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     this.#index = new PoolIndex(pools)
-    this.#rooms = new Map(
-      pools.map((pool) => [pool.name, { pool, ipv4: new Room(pool, 'ipv4'), ipv6: new Room(pool, 'ipv6') }]),
+    this.#usages = new Map(
+      pools.map((pool) => [pool.name, { pool, ipv4: new PoolUsage(pool, 'ipv4'), ipv6: new PoolUsage(pool, 'ipv6') }]),
     )
-    const before = this.#holdings
-    this.#holdings = new Map()
-    for (const [service, { ips, lease, terms }] of before) {
+    const before = this.#entries
+    this.#entries = new Map()
+    for (const [service, { ips, allocation, sharing }] of before) {
       const pool = this.#index.findAll(ips)
-      if (!pool || (pool.avoidBuggyIps && ips.some(isBuggy))) continue
-      this.#enter(service, { ips, terms, lease: { pool: pool.name, ips: lease.ips } })
+      if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) continue
+      this.#addEntry(service, { ips, sharing, allocation: { pool: pool.name, ips: allocation.ips } })
     }
-    for (const { room, bits } of this.#placed(this.#reserved.addresses())) room.reserve(bits)
-    for (const address of this.#taken.keys()) this.#mark(address)
-    this.promises.remarkAll()
+    for (const { usage, bits } of this.#locate(this.#unmanaged.listAddresses())) usage.addUnmanaged(bits)
+    for (const address of this.#excluded.keys()) this.#refreshAddressState(address)
+    this.reservations.refreshAll()
   }
 
   /**
    * Sets all addresses that are in use by hosts other than Services. Existing allocations are unchanged. Returns the
    * pools in which capacity was freed.
    */
-  setTaken(taken: TakenAddresses): readonly string[] {
-    const before = this.#taken
-    if (taken === before) return []
-    this.#taken = taken
-    for (const address of taken.keys()) if (!before.has(address)) this.#mark(address)
-    const changed = before.entries().filter(([address, { what }]) => taken.get(address)?.what !== what)
-    return [...changed].flatMap(([address]) => this.#mark(address))
+  setExcluded(excluded: ExcludedAddresses): readonly string[] {
+    const before = this.#excluded
+    if (excluded === before) return []
+    this.#excluded = excluded
+    for (const address of excluded.keys()) if (!before.has(address)) this.#refreshAddressState(address)
+    const changed = before
+      .entries()
+      .filter(([address, { description }]) => excluded.get(address)?.description !== description)
+    return [...changed].flatMap(([address]) => this.#refreshAddressState(address))
   }
 
   /** Returns the node, gateway or other host that uses the address, if any. */
-  takenAt(ip: Ip): Taken | undefined {
-    return this.#taken.get(formatIp(ip))
+  getExcluded(ip: Ip): ExcludedAddress | undefined {
+    return this.#excluded.get(formatIp(ip))
   }
 
   /**
    * Recomputes whether the address is excluded, reserved or retained. Returns its pool as a list of zero or one names.
    */
-  #mark(address: string): readonly string[] {
-    const placed = this.#placed([address])
-    const taken = this.#taken.get(address)
+  #refreshAddressState(address: string): readonly string[] {
+    const located = this.#locate([address])
+    const excluded = this.#excluded.get(address)
     // An unauthenticated hint does not override a reservation or a retention.
-    const promised = taken && !isUnauthenticated(taken) ? undefined : this.promises.at(address)
-    for (const { room, bits } of placed)
-      room.mark(bits, promised ? { ...promised, ip: { family: room.family, bits } } : taken)
-    return placed.map(({ pool }) => pool)
+    const reserved = excluded && !isUnauthenticated(excluded) ? undefined : this.reservations.getAddressState(address)
+    for (const { usage, bits } of located)
+      usage.setState(bits, reserved ? { ...reserved, ip: { family: usage.family, bits } } : excluded)
+    return located.map(({ pool }) => pool)
   }
 
   /** The active pools, sorted by name. */
@@ -126,38 +128,42 @@ export class Ledger {
   }
 
   pool(name: string): Pool | undefined {
-    return this.#rooms.get(name)?.pool
+    return this.#usages.get(name)?.pool
   }
 
   /**
    * Returns the pools that a requested pool name refers to: the pool itself, then the pools that it overlaps through
    * metallb.io/replaces. Returns an empty list for an unknown name.
    */
-  meantBy(name: string): readonly Pool[] {
-    return [name, ...(this.pool(name)?.partners ?? [])].flatMap((one) => this.pool(one) ?? [])
+  resolvePoolName(name: string): readonly Pool[] {
+    return [name, ...(this.pool(name)?.overlapsWith ?? [])].flatMap((item) => this.pool(item) ?? [])
   }
 
   /** Returns whether a Service that requests `requestedPool` may have addresses of `pool`. */
-  means(asked: string, pool: string): boolean {
-    return this.meantBy(asked).some(({ name }) => name === pool)
+  poolNameMatches(requestedPool: string, pool: string): boolean {
+    return this.resolvePoolName(requestedPool).some(({ name }) => name === pool)
   }
 
-  poolAt(ip: Ip): Pool | undefined {
+  findPool(ip: Ip): Pool | undefined {
     return this.#index.find(ip)
   }
 
-  leaseOf(service: string): Lease | null {
-    return this.#holdings.get(service)?.lease ?? null
+  getAllocation(service: string): Allocation | null {
+    return this.#entries.get(service)?.allocation ?? null
   }
 
   /**
    * Returns the sharing conflict between the candidate and the other users of its addresses, ignoring the Service
    * `leaving`. Returns null if there is no conflict.
    */
-  conflict(service: string, { pool, ips, terms }: Bid, leaving = ''): (SharingConflict & { ip: Ip }) | null {
-    const rooms = this.#roomsOf(pool)
+  findConflict(
+    service: string,
+    { pool, ips, sharing }: CandidateAllocation,
+    leaving = '',
+  ): (SharingConflict & { ip: Ip }) | null {
+    const usages = this.#getUsages(pool)
     for (const ip of ips) {
-      const conflict = rooms[ip.family].conflict(ip.bits, [service, leaving], terms)
+      const conflict = usages[ip.family].findConflict(ip.bits, [service, leaving], sharing)
       if (conflict) return { ...conflict, ip }
     }
     return null
@@ -167,8 +173,8 @@ export class Ledger {
    * Returns the first address of the pool, in spec order, that a Service without an address can get, or null if there
    * is none.
    */
-  firstUsable(pool: string, family: Family, terms: Terms): Ip | null {
-    const ip = this.findCandidate(pool, family, terms)
+  findFirstUsable(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    const ip = this.findCandidate(pool, family, sharing)
     return ip && !this.isWithheldByReport(ip) ? ip : null
   }
 
@@ -176,60 +182,63 @@ export class Ledger {
    * Returns the first usable address of the pool, even if a speaker's report withholds it (see `isWithheldByReport`).
    * Pool selection uses this method.
    */
-  findCandidate(pool: string, family: Family, terms: Terms): Ip | null {
-    return this.#roomsOf(pool)[family].firstUsable(terms)
+  findCandidate(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    return this.#getUsages(pool)[family].findFirstUsable(sharing)
   }
 
   /** Returns whether a speaker reports the address as infrastructure, such as a gateway, and no Service has it yet. */
   isWithheldByReport(ip: Ip): boolean {
-    return this.takenAt(ip)?.isReported === true && !this.isLeased(formatIp(ip))
+    return this.getExcluded(ip)?.isReported === true && !this.isAllocated(formatIp(ip))
   }
 
   /**
    * Returns the relative cost of the candidate to the owners of retained addresses. The value is only meaningful for
    * comparison, and is 0 if none of the addresses is retained.
    */
-  measureReassignment({ pool, ips, terms }: Bid): number {
-    const rooms = this.#roomsOf(pool)
-    return Math.max(0, ...ips.map(({ family, bits }) => rooms[family].measureReassignment(bits, terms.namespace)))
+  getReassignmentCost({ pool, ips, sharing }: CandidateAllocation): number {
+    const usages = this.#getUsages(pool)
+    return Math.max(0, ...ips.map(({ family, bits }) => usages[family].getReassignmentCost(bits, sharing.namespace)))
   }
 
   /** Yields the free addresses of the pool in allocation order. Consume only as many as needed. */
-  freeIn(pool: string, family: Family): Generator<Ip> {
-    return this.#roomsOf(pool)[family].free()
+  listFree(pool: string, family: IpFamily): Generator<Ip> {
+    return this.#getUsages(pool)[family].listFree()
   }
 
   /**
    * Returns the first address of the pool that is neither allocated, reserved nor retained. Addresses with an in-use
    * hint come last.
    */
-  findUnclaimed(pool: string, family: Family): Ip | null {
-    return this.#roomsOf(pool)[family].findUnclaimed()
+  findUnclaimed(pool: string, family: IpFamily): Ip | null {
+    return this.#getUsages(pool)[family].findUnclaimed()
   }
 
   /**
    * Returns an address of the pool that other Services use with the same sharing key, even if their backends or ports
    * conflict. Returns null if there is none.
    */
-  firstUnderKey(pool: string, family: Family, terms: Terms): Ip | null {
-    return this.#roomsOf(pool)[family].firstUnderKey(terms)
+  findFirstWithSharingKey(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    return this.#getUsages(pool)[family].findFirstWithSharingKey(sharing)
   }
 
   /** Returns the capacity of one IP family of a pool, and its numbers of assigned, withheld and retained addresses. */
-  fill(pool: string, family: Family): Pick<Room, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'kept'> {
-    return this.#roomsOf(pool)[family]
+  getUsage(
+    pool: string,
+    family: IpFamily,
+  ): Pick<PoolUsage, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'retained'> {
+    return this.#getUsages(pool)[family]
   }
 
   /**
    * Replaces the allocation of `service` with exactly the candidate's addresses. The caller must have checked that they
    * are in the pool and free of conflicts. Returns the pools in which capacity was freed.
    */
-  claim(service: string, bid: Bid): readonly string[] {
-    const before = this.#holdings.get(service)
-    if (before && isSame(before, bid)) return []
-    const freed = before ? roomLeftBy(before, bid) : []
-    if (before) this.#leave(service, before)
-    this.#enter(service, { ...bid, lease: { pool: bid.pool, ips: bid.ips.map(formatIp) } })
+  claim(service: string, candidate: CandidateAllocation): readonly string[] {
+    const before = this.#entries.get(service)
+    if (before && isSameAllocation(before, candidate)) return []
+    const freed = before ? computeFreedPools(before, candidate) : []
+    if (before) this.#removeEntry(service, before)
+    this.#addEntry(service, { ...candidate, allocation: { pool: candidate.pool, ips: candidate.ips.map(formatIp) } })
     return freed
   }
 
@@ -237,18 +246,18 @@ export class Ledger {
    * Returns the pools in which capacity would be freed if `candidate` replaced the allocation of `service`. A null
    * candidate stands for releasing the allocation.
    */
-  roomLeftBy(service: string, bid: Bid | null): readonly string[] {
-    const holding = this.#holdings.get(service)
-    if (!holding) return []
-    return bid ? roomLeftBy(holding, bid) : [holding.lease.pool]
+  predictFreedPools(service: string, candidate: CandidateAllocation | null): readonly string[] {
+    const entry = this.#entries.get(service)
+    if (!entry) return []
+    return candidate ? computeFreedPools(entry, candidate) : [entry.allocation.pool]
   }
 
   /** Releases the allocation of `service`, if any. Returns the pools in which capacity was freed. */
   release(service: string): readonly string[] {
-    const holding = this.#holdings.get(service)
-    if (!holding) return []
-    this.#leave(service, holding)
-    return [holding.lease.pool]
+    const entry = this.#entries.get(service)
+    if (!entry) return []
+    this.#removeEntry(service, entry)
+    return [entry.allocation.pool]
   }
 
   /**
@@ -256,11 +265,11 @@ export class Ledger {
    * controller wrote them. They are counted as assigned and are not offered to any Service. Returns the pools in which
    * capacity was freed.
    */
-  reserve(service: string, addresses: readonly string[]): readonly string[] {
-    const { added, removed } = this.#reserved.set(service, addresses)
-    for (const { room, bits } of this.#placed(added)) room.reserve(bits)
-    const freed = this.#placed(removed)
-    for (const { room, bits } of freed) room.unreserve(bits)
+  setUnmanagedAddresses(service: string, addresses: readonly string[]): readonly string[] {
+    const { added, removed } = this.#unmanaged.set(service, addresses)
+    for (const { usage, bits } of this.#locate(added)) usage.addUnmanaged(bits)
+    const freed = this.#locate(removed)
+    for (const { usage, bits } of freed) usage.removeUnmanaged(bits)
     return freed.map(({ pool }) => pool)
   }
 
@@ -268,9 +277,9 @@ export class Ledger {
    * Records the status addresses of a foreign-class Service as unmanaged and externally written. Returns the pools in
    * which capacity was freed.
    */
-  reserveForeign(service: string, addresses: readonly string[]): readonly string[] {
-    this.writtenByOthers.set(service, addresses)
-    return this.reserve(service, addresses)
+  setForeignAddresses(service: string, addresses: readonly string[]): readonly string[] {
+    this.externallyWritten.set(service, addresses)
+    return this.setUnmanagedAddresses(service, addresses)
   }
 
   /**
@@ -279,92 +288,97 @@ export class Ledger {
    */
   observeStatus(service: string, addresses: readonly string[]): void {
     const isAccepted = (address: string) =>
-      this.leaseOf(service)?.ips.includes(address) ||
-      (this.#reserved.has(service, address) && !this.writtenByOthers.has(service, address))
-    this.writtenByOthers.set(
+      this.getAllocation(service)?.ips.includes(address) ||
+      (this.#unmanaged.has(service, address) && !this.externallyWritten.has(service, address))
+    this.externallyWritten.set(
       service,
       addresses.filter((address) => !isAccepted(address)),
     )
   }
 
   /** Returns all Services that have the address (in canonical form) in their status without an allocation. */
-  listReservers(address: string): readonly string[] {
-    return this.#reserved.all(address)
+  listUnmanagedUsers(address: string): readonly string[] {
+    return this.#unmanaged.listServices(address)
   }
 
   /**
    * Returns a Service other than `except` that has the address (in canonical form) in its status without an allocation.
    */
-  reserverOf(address: string, except: string): string | undefined {
-    return this.#reserved.first(address, except)
+  findUnmanagedUser(address: string, except: string): string | undefined {
+    return this.#unmanaged.findFirstService(address, except)
   }
 
   /** Returns the keys of the Services whose allocation contains the address. */
-  holdersOf(address: string): Iterable<string> {
-    const [found] = this.#placed([address])
-    return found?.room.usersOf(found.bits) ?? []
+  listHolders(address: string): Iterable<string> {
+    const [found] = this.#locate([address])
+    return found?.usage.listUsers(found.bits) ?? []
   }
 
   /** Returns whether the address is allocated to any Service. */
-  isLeased(address: string): boolean {
-    const [holder] = this.holdersOf(address)
+  isAllocated(address: string): boolean {
+    const [holder] = this.listHolders(address)
     return holder !== undefined
   }
 
   /** Returns the address counters of every pool, sorted by pool name. */
-  counters(): PoolCounters[] {
+  getCounters(): PoolCounters[] {
     return this.#pools.map(({ name }) => {
-      const { ipv4, ipv6 } = this.#roomsOf(name)
+      const { ipv4, ipv6 } = this.#getUsages(name)
       return {
         name,
         assignedIPv4: ipv4.assigned,
         availableIPv4: ipv4.capacity - ipv4.assigned - ipv4.withheld,
         assignedIPv6: ipv6.assigned,
-        availableIPv6: ipv6.capacity - ipv6.assigned - (ipv6.capacity === UNBOUNDED ? 0n : ipv6.withheld),
+        availableIPv6: ipv6.capacity - ipv6.assigned - (ipv6.capacity === UNBOUNDED_CAPACITY ? 0n : ipv6.withheld),
       }
     })
   }
 
   /** Returns the pool and its usage for each of these addresses that a pool can assign. */
-  #placed(addresses: Iterable<string>): Readonly<{ pool: string; room: Room; bits: bigint }>[] {
+  #locate(addresses: Iterable<string>): Readonly<{ pool: string; usage: PoolUsage; bits: bigint }>[] {
     return [...addresses].flatMap((address) => {
       const ip = parseIp(address)
       const pool = ip && this.#index.find(ip)
-      if (!ip || !pool || (pool.avoidBuggyIps && isBuggy(ip))) return []
-      return { pool: pool.name, room: this.#roomsOf(pool.name)[ip.family], bits: ip.bits }
+      if (!ip || !pool || (pool.avoidBuggyIps && isBuggyIp(ip))) return []
+      return { pool: pool.name, usage: this.#getUsages(pool.name)[ip.family], bits: ip.bits }
     })
   }
 
-  #roomsOf(pool: string): Rooms {
-    const rooms = this.#rooms.get(pool)
-    assert(rooms, `pool ${pool} is configured`)
-    return rooms
+  #getUsages(pool: string): DualStackUsage {
+    const usages = this.#usages.get(pool)
+    assert(usages, `pool ${pool} is configured`)
+    return usages
   }
 
-  #enter(service: string, holding: Holding): void {
-    const rooms = this.#roomsOf(holding.lease.pool)
-    for (const { family, bits } of holding.ips) rooms[family].add(bits, service, holding.terms)
-    this.#holdings.set(service, holding)
+  #addEntry(service: string, entry: AllocationEntry): void {
+    const usages = this.#getUsages(entry.allocation.pool)
+    for (const { family, bits } of entry.ips) usages[family].add(bits, service, entry.sharing)
+    this.#entries.set(service, entry)
   }
 
-  #leave(service: string, { ips, lease, terms }: Holding): void {
-    const rooms = this.#roomsOf(lease.pool)
-    for (const { family, bits } of ips) rooms[family].remove(bits, service, terms)
-    this.#holdings.delete(service)
+  #removeEntry(service: string, { ips, allocation, sharing }: AllocationEntry): void {
+    const usages = this.#getUsages(allocation.pool)
+    for (const { family, bits } of ips) usages[family].remove(bits, service, sharing)
+    this.#entries.delete(service)
   }
 }
 
-function isSame({ lease, ips, terms }: Holding, bid: Bid): boolean {
-  return lease.pool === bid.pool && isDeepStrictEqual([ips, terms], [bid.ips, bid.terms])
+function isSameAllocation({ allocation, ips, sharing }: AllocationEntry, candidate: CandidateAllocation): boolean {
+  return allocation.pool === candidate.pool && isDeepStrictEqual([ips, sharing], [candidate.ips, candidate.sharing])
 }
 
 /**
  * Returns the pools in which replacing an allocation frees capacity. Releasing an address frees capacity, and so does
  * changing the sharing key or dropping a port on a shareable address.
  */
-function roomLeftBy({ lease, ips, terms }: Holding, bid: Bid): readonly string[] {
-  const gaveUpAddress = ips.some((ip) => !bid.ips.some((other) => sameIp(ip, other)))
-  const ports = new Set(bid.terms.ports)
-  const reopened = bid.terms.key !== '' && (terms.key !== bid.terms.key || terms.ports.some((port) => !ports.has(port)))
-  return gaveUpAddress || reopened ? [lease.pool] : []
+function computeFreedPools(
+  { allocation, ips, sharing }: AllocationEntry,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  const releasedAddress = ips.some((ip) => !candidate.ips.some((other) => isSameIp(ip, other)))
+  const ports = new Set(candidate.sharing.ports)
+  const reopened =
+    candidate.sharing.key !== '' &&
+    (sharing.key !== candidate.sharing.key || sharing.ports.some((port) => !ports.has(port)))
+  return releasedAddress || reopened ? [allocation.pool] : []
 }

@@ -18,31 +18,31 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { type AddressNote, parseNamespace } from '../model/reservation.ts'
+import { parseNamespace, type RetentionRecord } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
-import { describeService } from '../model/tenancy.ts'
-import { addressesOf } from './address-lists.ts'
-import type { Lease, Ledger } from './ledger.ts'
-import { displacedBy, holdsAddress, ipsOf, sharesWith } from './promised.ts'
-import { requestOf } from './request.ts'
-import { type ServiceEvent, warning } from './review.ts'
-import { termsOf } from './sharing.ts'
+import { describeServiceForTenant } from '../model/tenancy.ts'
+import { getStatusAddresses } from './address-lists.ts'
+import type { Allocation, AllocationTable } from './ledger.ts'
+import { canShareWithRecord, getDisplacedService, hasTrustedAddress, parseRecordedIps } from './promised.ts'
+import { parseAllocationRequest } from './request.ts'
+import { createWarningEvent, type ServiceEvent } from './review.ts'
+import { getSharingParams } from './sharing.ts'
 
 /**
  * Maximum number of deleted Services whose addresses are retained. Without a limit, a tenant that creates and deletes
  * Services could retain addresses without bound, because an IPv6 pool never fills up.
  */
-export const MOST_KEPT = { ofNamespace: 250, inAll: 5000 } as const
+export const MAX_RETAINED = { perNamespace: 250, total: 5000 } as const
 /**
  * Above this total of retained Services, a namespace can grow only to the smaller limit, so that a few namespaces
  * cannot use up the quota of all others.
  */
-const NEARLY_FULL = { inAll: 4000, ofNamespace: 10 } as const
+const HIGH_WATERMARK = { total: 4000, perNamespace: 10 } as const
 /**
  * Maximum length in characters of the sharing key and ports in a retention record. Further ports are not recorded. With
  * a longer key, the address is retained as unshared.
  */
-const LONGEST_TERMS = 1000
+const MAX_SHARING_CHARS = 1000
 const UNSHARED = { sharingKey: '', backendKey: '', ports: [] } as const
 
 /**
@@ -55,7 +55,7 @@ type Retention = Readonly<{ startMs: number; ageMs: number }>
  * Retains the addresses of deleted Services for the pool's retainFor period, and remembers the previous addresses of
  * other Services.
  */
-export class Notes {
+export class RetentionTracker {
   /**
    * Called with the addresses that are no longer retained for a Service and the reason, unless the Service itself ended
    * the retention.
@@ -63,33 +63,33 @@ export class Notes {
   onRelease: (service: string, addresses: readonly string[], reason: string) => void = () => {}
   /** Keys of the Services whose retention record changed. The component that persists the records clears this set. */
   readonly changed = new Set<string>()
-  readonly #ledger: Ledger
-  readonly #free: (pools: readonly string[]) => void
-  readonly #serviceOf: (key: string) => Service | undefined
+  readonly #table: AllocationTable
+  readonly #onFreed: (pools: readonly string[]) => void
+  readonly #getService: (key: string) => Service | undefined
   /** Services with retained addresses, oldest first: across the cluster, and by namespace. */
-  readonly #kept = new Map<string, Retention>()
-  readonly #keptIn = new Map<string, Set<string>>()
+  readonly #retained = new Map<string, Retention>()
+  readonly #retainedByNamespace = new Map<string, Set<string>>()
   #nowMs = 0
   #monotonicMs = 0
-  #nextEndMs = Number.POSITIVE_INFINITY
+  #nextExpiryMs = Number.POSITIVE_INFINITY
 
   /**
    * Creates a tracker. `onFreed` is called with the pools in which capacity was freed, and `getService` returns the
    * current version of a Service.
    */
   constructor(
-    ledger: Ledger,
-    free: (pools: readonly string[]) => void,
-    serviceOf: (key: string) => Service | undefined,
+    table: AllocationTable,
+    onFreed: (pools: readonly string[]) => void,
+    getService: (key: string) => Service | undefined,
   ) {
-    this.#serviceOf = serviceOf
-    this.#ledger = ledger
-    this.#free = free
+    this.#getService = getService
+    this.#table = table
+    this.#onFreed = onFreed
   }
 
   /** Earliest time on the monotonic clock, in milliseconds, at which a retained address can expire. */
-  get nextEndMs(): number {
-    return this.#nextEndMs
+  get nextExpiryMs(): number {
+    return this.#nextExpiryMs
   }
 
   /**
@@ -99,12 +99,12 @@ export class Notes {
   advance(nowMs: number, monotonicMs = nowMs): void {
     this.#nowMs = nowMs
     this.#monotonicMs = monotonicMs
-    if (monotonicMs < this.#nextEndMs) return
-    this.#nextEndMs = Number.POSITIVE_INFINITY
-    for (const note of this.#keptNotes()) {
-      const endMs = this.#computeEndMs(note)
-      if (endMs <= monotonicMs) this.#endKeeping(note.service, 'keepFor has passed')
-      else this.#nextEndMs = Math.min(this.#nextEndMs, endMs)
+    if (monotonicMs < this.#nextExpiryMs) return
+    this.#nextExpiryMs = Number.POSITIVE_INFINITY
+    for (const record of this.#listRetainedRecords()) {
+      const expiryMs = this.#computeExpiryMs(record)
+      if (expiryMs <= monotonicMs) this.#endRetention(record.service, 'keepFor has passed')
+      else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiryMs)
     }
   }
 
@@ -112,10 +112,10 @@ export class Notes {
    * Returns the monotonic time at which a retention expires: when this leader has measured the whole retainFor period
    * itself, or earlier if both clocks agree that it is over.
    */
-  #computeEndMs({ service, sinceMs, keepMs }: AddressNote): number {
-    const { startMs = this.#monotonicMs, ageMs = 0 } = this.#kept.get(service) ?? {}
-    const byWallClockMs = this.#monotonicMs + sinceMs + keepMs - this.#nowMs
-    return Math.min(startMs + keepMs, Math.max(startMs + keepMs - ageMs, byWallClockMs))
+  #computeExpiryMs({ service, sinceMs, retainMs }: RetentionRecord): number {
+    const { startMs = this.#monotonicMs, ageMs = 0 } = this.#retained.get(service) ?? {}
+    const byWallClockMs = this.#monotonicMs + sinceMs + retainMs - this.#nowMs
+    return Math.min(startMs + retainMs, Math.max(startMs + retainMs - ageMs, byWallClockMs))
   }
 
   /**
@@ -123,30 +123,31 @@ export class Notes {
    * Services whose retention restarts because its timestamp is in the future or older than retainFor, which suggests
    * that the clock of this or the previous leader is wrong.
    */
-  load(notes: readonly AddressNote[]): readonly string[] {
-    const sorted = notes.toSorted((a, b) => a.sinceMs - b.sinceMs)
+  load(records: readonly RetentionRecord[]): readonly string[] {
+    const sorted = records.toSorted((a, b) => a.sinceMs - b.sinceMs)
     const restarted: string[] = []
-    for (const note of sorted) {
-      const ageMs = this.#nowMs - note.sinceMs
-      const isImplausible = note.state === 'Kept' && (ageMs < 0 || ageMs >= note.keepMs)
-      if (isImplausible) restarted.push(note.service)
+    for (const record of sorted) {
+      const ageMs = this.#nowMs - record.sinceMs
+      const isImplausible = record.state === 'Kept' && (ageMs < 0 || ageMs >= record.retainMs)
+      if (isImplausible) restarted.push(record.service)
       // Keep a timestamp that is in the future. If this clock is behind, an earlier timestamp would make the next
       // leader release the address too soon.
-      const sinceMs = isImplausible ? Math.max(note.sinceMs, this.#nowMs) : note.sinceMs
-      this.#set(note.service, { ...note, sinceMs }, isImplausible ? 0 : ageMs)
+      const sinceMs = isImplausible ? Math.max(record.sinceMs, this.#nowMs) : record.sinceMs
+      this.#set(record.service, { ...record, sinceMs }, isImplausible ? 0 : ageMs)
     }
     for (const { service: key } of sorted) {
-      const service = this.#serviceOf(key)
-      if (!service) this.gone(key)
-      else if (addressesOf(service).length === 0) this.leave(key)
+      const service = this.#getService(key)
+      if (!service) this.onServiceDeleted(key)
+      else if (getStatusAddresses(service).length === 0) this.startRetention(key)
     }
     this.advance(this.#nowMs, this.#monotonicMs)
     return restarted
   }
 
   /** Applies the current retainFor of each pool to the addresses that are already retained. */
-  configured(): void {
-    for (const note of this.#keptNotes()) this.#set(note.service, { ...note, keepMs: this.#keepMsOf(note) })
+  onPoolsChanged(): void {
+    for (const record of this.#listRetainedRecords())
+      this.#set(record.service, { ...record, retainMs: this.#getRetainMs(record) })
     this.advance(this.#nowMs, this.#monotonicMs)
   }
 
@@ -154,9 +155,9 @@ export class Notes {
    * Handles the deletion of a Service: retains its addresses if their pool has retainFor, and otherwise removes its
    * record.
    */
-  gone(key: string): void {
-    this.leave(key)
-    if (this.#ledger.promises.noteOf(key)?.state === 'Remembered') this.forget(key)
+  onServiceDeleted(key: string): void {
+    this.startRetention(key)
+    if (this.#table.reservations.getRecord(key)?.state === 'Remembered') this.forget(key)
   }
 
   /** Removes the retention record of a Service. */
@@ -166,8 +167,8 @@ export class Notes {
 
   /** Removes the retention record of a Service, and reports its retained addresses to `onRelease`. */
   release(key: string, reason: string): void {
-    const note = this.#ledger.promises.noteOf(key)
-    if (note?.state === 'Kept') this.onRelease(key, note.addresses, reason)
+    const record = this.#table.reservations.getRecord(key)
+    if (record?.state === 'Kept') this.onRelease(key, record.addresses, reason)
     this.forget(key)
   }
 
@@ -175,70 +176,87 @@ export class Notes {
    * Updates the retention record after a Service was converged; `service` still has its previous addresses. Returns an
    * event if the new allocation ends the retention of an address.
    */
-  settled(service: Service, lease: Lease | null): readonly ServiceEvent[] {
+  onServiceConverged(service: Service, allocation: Allocation | null): readonly ServiceEvent[] {
     const { key } = service
-    const { promises } = this.#ledger
-    const before = promises.noteOf(key)
-    const had = addressesOf(service)
-    const events = lease
-      ? this.#giveUpFor(
+    const { reservations } = this.#table
+    const before = reservations.getRecord(key)
+    const previous = getStatusAddresses(service)
+    const events = allocation
+      ? this.#reassignTo(
           service,
-          lease.ips.filter((address) => !holdsAddress(this.#ledger, service, address)),
+          allocation.ips.filter((address) => !hasTrustedAddress(this.#table, service, address)),
         )
       : []
-    const keepMs = lease ? (this.#ledger.pool(lease.pool)?.keepMs ?? 0) : (before?.keepMs ?? 0)
+    const retainMs = allocation ? (this.#table.pool(allocation.pool)?.retainMs ?? 0) : (before?.retainMs ?? 0)
     // A reservation tracks its addresses itself.
-    const addresses = (lease?.ips ?? had.slice(0, 2)).filter((address) => promises.reservationsOf(address).length === 0)
-    if (lease ? keepMs === 0 || addresses.length === 0 : had.length > 0 && addresses.length === 0) this.forget(key)
-    else if (lease || (!before && had.length > 0)) {
+    const addresses = (allocation?.ips ?? previous.slice(0, 2)).filter(
+      (address) => reservations.findReservations(address).length === 0,
+    )
+    if (allocation ? retainMs === 0 || addresses.length === 0 : previous.length > 0 && addresses.length === 0)
+      this.forget(key)
+    else if (allocation || (!before && previous.length > 0)) {
       const sorted = addresses.toSorted((a, b) => Number(a.includes(':')) - Number(b.includes(':')))
       const sinceMs = before?.state === 'InUse' && before.addresses[0] === sorted[0] ? before.sinceMs : this.#nowMs
-      this.#set(key, { service: key, addresses: sorted, state: 'InUse', sinceMs, keepMs, ...termsToNote(service) })
+      this.#set(key, {
+        service: key,
+        addresses: sorted,
+        state: 'InUse',
+        sinceMs,
+        retainMs,
+        ...getSharingFields(service),
+      })
     }
-    if (!lease) this.leave(key)
+    if (!allocation) this.startRetention(key)
     return events
   }
 
-  #giveUpFor(service: Service, addresses: readonly string[]): readonly ServiceEvent[] {
+  #reassignTo(service: Service, addresses: readonly string[]): readonly ServiceEvent[] {
     return addresses.flatMap((address) => {
-      const others = this.#ledger.promises.keptAt(address).filter((note) => note.service !== service.key)
+      const others = this.#table.reservations
+        .listRetainedRecords(address)
+        .filter((record) => record.service !== service.key)
       if (others.length === 0) return []
-      const request = requestOf(service, this.#ledger)
-      const ended = others.filter((note) => note.service === displacedBy(request) || !sharesWith(note, request.terms))
-      for (const note of ended) this.#giveUp(note, address, `${service.key} got it`)
-      const isAsked = addressesOf(service).includes(address) || (request.wanted.ok && request.wanted.ips.length > 0)
-      const isOwn = this.#ledger.promises.keptAt(address).some((note) => note.service === service.key)
-      const unasked = isOwn
+      const request = parseAllocationRequest(service, this.#table)
+      const ended = others.filter(
+        (record) => record.service === getDisplacedService(request) || !canShareWithRecord(record, request.sharing),
+      )
+      for (const record of ended) this.#releaseAddress(record, address, `${service.key} got it`)
+      const isRequested =
+        getStatusAddresses(service).includes(address) || (request.requested.ok && request.requested.ips.length > 0)
+      const wasShared = this.#table.reservations
+        .listRetainedRecords(address)
+        .some((record) => record.service === service.key)
+      const automaticReason = wasShared
         ? 'both Services had the address, and can no longer share it'
         : 'no other address was free, so add addresses to the pool'
-      const why = isAsked ? 'this Service asks for it' : unasked
-      return ended.slice(0, 1).map((note): ServiceEvent => {
-        const owner = describeService(service.key, note.service)
-        const event = warning('keptAddressGivenUp', `${address} is no longer kept for ${owner}: ${why}`)
-        return isAsked ? { ...event, type: 'Normal' } : event
+      const reason = isRequested ? 'this Service asks for it' : automaticReason
+      return ended.slice(0, 1).map((record): ServiceEvent => {
+        const owner = describeServiceForTenant(service.key, record.service)
+        const event = createWarningEvent('keptAddressGivenUp', `${address} is no longer kept for ${owner}: ${reason}`)
+        return isRequested ? { ...event, type: 'Normal' } : event
       })
     })
   }
 
-  #giveUp(note: AddressNote, address: string, reason: string): void {
-    this.onRelease(note.service, [address], reason)
-    const addresses = note.addresses.filter((one) => one !== address)
-    this.#set(note.service, addresses.length === 0 ? null : { ...note, addresses })
+  #releaseAddress(record: RetentionRecord, address: string, reason: string): void {
+    this.onRelease(record.service, [address], reason)
+    const addresses = record.addresses.filter((item) => item !== address)
+    this.#set(record.service, addresses.length === 0 ? null : { ...record, addresses })
   }
 
   /**
    * Starts the retention of addresses that a Service has lost, or only remembers them if the pool has no retainFor. The
    * Service was their last user, so it supersedes older records that cannot share with it.
    */
-  leave(key: string): void {
-    const note = this.#ledger.promises.noteOf(key)
-    if (note?.state !== 'InUse') return
-    const keepMs = this.#keepMsOf(note)
-    for (const address of note.addresses)
-      for (const other of this.#ledger.promises.keptAt(address))
-        if (!sharesWith(other, note)) this.#giveUp(other, address, `${key} had it last`)
-    this.#set(key, { ...note, state: keepMs > 0 ? 'Kept' : 'Remembered', sinceMs: this.#nowMs, keepMs })
-    if (keepMs > 0) this.#enforceLimits(parseNamespace(key))
+  startRetention(key: string): void {
+    const record = this.#table.reservations.getRecord(key)
+    if (record?.state !== 'InUse') return
+    const retainMs = this.#getRetainMs(record)
+    for (const address of record.addresses)
+      for (const other of this.#table.reservations.listRetainedRecords(address))
+        if (!canShareWithRecord(other, record)) this.#releaseAddress(other, address, `${key} had it last`)
+    this.#set(key, { ...record, state: retainMs > 0 ? 'Kept' : 'Remembered', sinceMs: this.#nowMs, retainMs })
+    if (retainMs > 0) this.#enforceLimits(parseNamespace(key))
   }
 
   /**
@@ -246,54 +264,54 @@ export class Notes {
    * new entry. Other namespaces are never affected.
    */
   #enforceLimits(namespace: string): void {
-    const own = this.#keptIn.get(namespace) ?? new Set()
-    const { ofNamespace } = this.#kept.size > NEARLY_FULL.inAll ? NEARLY_FULL : MOST_KEPT
-    const [oldest] = own.size > ofNamespace || this.#kept.size > MOST_KEPT.inAll ? own : []
-    const reason = `the limit is reached, with ${own.size} in its namespace and ${this.#kept.size} in all`
-    if (oldest !== undefined) this.#endKeeping(oldest, reason)
+    const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
+    const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED
+    const [oldest] = namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED.total ? namespaceKeys : []
+    const reason = `the limit is reached, with ${namespaceKeys.size} in its namespace and ${this.#retained.size} in all`
+    if (oldest !== undefined) this.#endRetention(oldest, reason)
   }
 
-  #endKeeping(key: string, reason: string): void {
-    const note = this.#ledger.promises.noteOf(key)
-    if (note) this.onRelease(key, note.addresses, reason)
-    this.#set(key, note && this.#serviceOf(key) ? { ...note, state: 'Remembered' } : null)
+  #endRetention(key: string, reason: string): void {
+    const record = this.#table.reservations.getRecord(key)
+    if (record) this.onRelease(key, record.addresses, reason)
+    this.#set(key, record && this.#getService(key) ? { ...record, state: 'Remembered' } : null)
   }
 
   /**
    * Returns the retention period of a record in milliseconds. A missing pool may be recreated, so its last known period
    * still applies.
    */
-  #keepMsOf(note: AddressNote): number {
-    const [pool] = ipsOf(note).flatMap((ip) => this.#ledger.poolAt(ip) ?? [])
-    return pool ? (pool.keepMs ?? 0) : note.keepMs
+  #getRetainMs(record: RetentionRecord): number {
+    const [pool] = parseRecordedIps(record).flatMap((ip) => this.#table.findPool(ip) ?? [])
+    return pool ? (pool.retainMs ?? 0) : record.retainMs
   }
 
-  #keptNotes(): readonly AddressNote[] {
-    return [...this.#kept.keys()].flatMap((key) => this.#ledger.promises.noteOf(key) ?? [])
+  #listRetainedRecords(): readonly RetentionRecord[] {
+    return [...this.#retained.keys()].flatMap((key) => this.#table.reservations.getRecord(key) ?? [])
   }
 
-  #set(key: string, note: AddressNote | null, ageMs = 0): void {
-    if (isDeepStrictEqual(this.#ledger.promises.noteOf(key) ?? null, note)) return
+  #set(key: string, record: RetentionRecord | null, ageMs = 0): void {
+    if (isDeepStrictEqual(this.#table.reservations.getRecord(key) ?? null, record)) return
     this.changed.add(key)
-    this.#free(this.#ledger.promises.setNote(key, note))
+    this.#onFreed(this.#table.reservations.setRecord(key, record))
     const namespace = parseNamespace(key)
-    const neighbours = this.#keptIn.get(namespace) ?? new Set()
-    if (note?.state !== 'Kept') for (const keys of [this.#kept, neighbours]) keys.delete(key)
-    else if (!this.#kept.has(key)) {
-      this.#kept.set(key, { startMs: this.#monotonicMs, ageMs })
-      neighbours.add(key)
+    const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
+    if (record?.state !== 'Kept') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
+    else if (!this.#retained.has(key)) {
+      this.#retained.set(key, { startMs: this.#monotonicMs, ageMs })
+      namespaceKeys.add(key)
     }
-    if (neighbours.size === 0) this.#keptIn.delete(namespace)
-    else this.#keptIn.set(namespace, neighbours)
-    if (note?.state === 'Kept') this.#nextEndMs = Math.min(this.#nextEndMs, this.#computeEndMs(note))
+    if (namespaceKeys.size === 0) this.#retainedByNamespace.delete(namespace)
+    else this.#retainedByNamespace.set(namespace, namespaceKeys)
+    if (record?.state === 'Kept') this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
   }
 }
 
-function termsToNote(service: Service): Pick<AddressNote, 'sharingKey' | 'backendKey' | 'ports'> {
-  const { key, sharingKey, backendKey, ports } = termsOf(service)
-  if (key === '' || key.length > LONGEST_TERMS) return UNSHARED
+function getSharingFields(service: Service): Pick<RetentionRecord, 'sharingKey' | 'backendKey' | 'ports'> {
+  const { key, sharingKey, backendKey, ports } = getSharingParams(service)
+  if (key === '' || key.length > MAX_SHARING_CHARS) return UNSHARED
   // Record the sharing key regardless of the number of ports. Otherwise a sharer could add ports until its record
   // superseded those of other Services.
-  const fitting = Math.floor((LONGEST_TERMS - key.length) / 'SCTP/65535,'.length)
+  const fitting = Math.floor((MAX_SHARING_CHARS - key.length) / 'SCTP/65535,'.length)
   return { sharingKey, backendKey, ports: ports.slice(0, Math.max(fitting, 1)) }
 }

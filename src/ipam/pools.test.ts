@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { label, pinned, pool } from '../../test/ipam/objects.ts'
+import { buildLabelSelector, buildPool, withServiceAllocation } from '../../test/ipam/objects.ts'
 import type { Selector } from '../model/selector.ts'
-import { describeAllocation } from './pools.ts'
+import { describeServiceAllocation } from './pools.ts'
 
 const NEGATED: Selector = {
   requirements: [
@@ -15,15 +15,15 @@ const NEGATED: Selector = {
 
 const CASES = [
   [{ namespaces: ['x', 'y'] }, 'namespaces x and y'],
-  [{ namespaces: ['x'], selectors: [label('tier', 'web')] }, 'namespace x, with label tier=web'],
+  [{ namespaces: ['x'], selectors: [buildLabelSelector('tier', 'web')] }, 'namespace x, with label tier=web'],
   [
-    { selectors: [label('zone', 'a', 'b'), NEGATED] },
+    { selectors: [buildLabelSelector('zone', 'a', 'b'), NEGATED] },
     'label zone in (a, b) or label a not in (x, y) and no label b and label c',
   ],
 ] as const
 
 for (const [allocation, expected] of CASES) {
   test(`describeServiceAllocation returns "${expected}"`, () => {
-    assert.equal(describeAllocation(pool('p', '192.0.2.0/28', pinned(allocation))), expected)
+    assert.equal(describeServiceAllocation(buildPool('p', '192.0.2.0/28', withServiceAllocation(allocation))), expected)
   })
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the pools that a Service may use, and the order in which they are tried. */
-import { findTruncated } from '../lib/object-limits.ts'
+import { findTruncatedField } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
-import { matches, type Requirement, type Selector } from '../model/selector.ts'
+import { type LabelRequirement, matchesSelector, type Selector } from '../model/selector.ts'
 import type { Service } from '../model/service.ts'
-import { join, list } from '../model/wording.ts'
+import { formatList, joinClauses } from '../model/wording.ts'
 
 /**
  * Returns why the pool's serviceAllocation excludes the Service, as a phrase that follows the pool's name, or null if
@@ -17,7 +17,7 @@ import { join, list } from '../model/wording.ts'
  * Tenants read the result, so it never names other namespaces. Any tenant could copy the required labels, so they are
  * revealed only to a namespace that the pool lists.
  */
-export function mismatchOf({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
+export function checkServiceAllocation({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
   if (!allocation) return null
   const { namespaces, serviceSelectors } = allocation
   const { unknownNamespaces } = allocation
@@ -30,10 +30,11 @@ export function mismatchOf({ allocation }: Pool, service: Service, isHolder = ()
     return `is pinned to other namespaces than ${service.namespace}`
   }
   if (serviceSelectors.length === 0) return null
-  if (findTruncated(service, 'metadata.labels'))
+  if (findTruncatedField(service, 'metadata.labels'))
     return isHolder() ? null : 'selects Services by their labels, and this one has too many labels to be read'
-  if (serviceSelectors.some((selector) => matches(selector, service.labels))) return null
-  if (namespaces.size > 0) return `is not for this Service: it wants ${join(serviceSelectors.map(describe), ' or ')}`
+  if (serviceSelectors.some((selector) => matchesSelector(selector, service.labels))) return null
+  if (namespaces.size > 0)
+    return `is not for this Service: it wants ${joinClauses(serviceSelectors.map(describeSelector), ' or ')}`
   return 'is not for this Service: its serviceSelectors want other labels'
 }
 
@@ -41,23 +42,24 @@ export function mismatchOf({ allocation }: Pool, service: Service, isHolder = ()
  * Describes which Services a pool's serviceAllocation selects, for example `namespace shop, with label tier=web`. Show
  * the result only to administrators.
  */
-export function describeAllocation({ allocation }: Pool): string {
+export function describeServiceAllocation({ allocation }: Pool): string {
   const namespaces = [...(allocation?.namespaces ?? [])]
-  const selectors = allocation?.serviceSelectors.map(describe) ?? []
-  const pinned = namespaces.length === 0 ? '' : `namespace${namespaces.length === 1 ? '' : 's'} ${list(namespaces)}`
-  return [pinned, join(selectors, ' or ')].filter((part) => part !== '').join(', with ')
+  const selectors = allocation?.serviceSelectors.map(describeSelector) ?? []
+  const pinned =
+    namespaces.length === 0 ? '' : `namespace${namespaces.length === 1 ? '' : 's'} ${formatList(namespaces)}`
+  return [pinned, joinClauses(selectors, ' or ')].filter((part) => part !== '').join(', with ')
 }
 
-function describe({ requirements }: Selector): string {
-  return join(requirements.map(describeRequirement), ' and ')
+function describeSelector({ requirements }: Selector): string {
+  return joinClauses(requirements.map(describeRequirement), ' and ')
 }
 
-function describeRequirement({ key, operator, values }: Requirement): string {
+function describeRequirement({ key, operator, values }: LabelRequirement): string {
   switch (operator) {
     case 'In':
-      return values.length === 1 ? `label ${key}=${values[0]}` : `label ${key} in (${join(values, ', ')})`
+      return values.length === 1 ? `label ${key}=${values[0]}` : `label ${key} in (${joinClauses(values, ', ')})`
     case 'NotIn':
-      return `label ${key} not in (${join(values, ', ')})`
+      return `label ${key} not in (${joinClauses(values, ', ')})`
     case 'Exists':
       return `label ${key}`
     case 'DoesNotExist':
@@ -70,8 +72,10 @@ function describeRequirement({ key, operator, values }: Requirement): string {
  * unrestricted pools. Each group is searched completely before the next. `pools` must be sorted by name, which breaks
  * ties.
  */
-export function automaticGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
-  const pinned = pools.filter((pool) => isPinnedTo(pool, service)).toSorted((a, b) => rank(a) - rank(b))
+export function listAutoAssignGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
+  const pinned = pools
+    .filter((pool) => isPinnedTo(pool, service))
+    .toSorted((a, b) => getSortPriority(a) - getSortPriority(b))
   return [pinned, pools.filter(({ autoAssign, allocation }) => autoAssign && !allocation)]
 }
 
@@ -83,7 +87,8 @@ function isPinnedTo(pool: Pool, service: Service): boolean {
   const { autoAssign, allocation } = pool
   if (!autoAssign || !allocation) return false
   return (
-    (allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) && mismatchOf(pool, service) === null
+    (allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) &&
+    checkServiceAllocation(pool, service) === null
   )
 }
 
@@ -91,7 +96,7 @@ function isPinnedTo(pool: Pool, service: Service): boolean {
  * Returns the sort key for a pool's priority. Lower numbers come first; unset (0) and invalid (negative) priorities
  * come last.
  */
-function rank({ allocation }: Pool): number {
+function getSortPriority({ allocation }: Pool): number {
   const priority = allocation?.priority ?? 0
   return priority > 0 ? priority : Number.MAX_SAFE_INTEGER
 }

@@ -11,31 +11,40 @@
  */
 
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
-import { type AddressNote, BINDS, parseNamespace, type Reservation, untilOf } from '../model/reservation.ts'
+import {
+  formatRetentionExpiry,
+  parseNamespace,
+  RESERVATION_ANNOTATION,
+  type Reservation,
+  type RetentionRecord,
+} from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
-import { describeReservation, describeService, isVisibleTo } from '../model/tenancy.ts'
+import { describeReservationForTenant, describeServiceForTenant, isInSameNamespace } from '../model/tenancy.ts'
 import { quote } from '../model/wording.ts'
-import { addressesOf } from './address-lists.ts'
-import { familiesOf, stackOf } from './family.ts'
-import type { Ledger } from './ledger.ts'
-import { isBuggy } from './ranges.ts'
-import { FAMILY_NAME, type Refusal } from './refusal.ts'
-import type { Request, Wanted } from './request-types.ts'
-import type { Terms } from './sharing.ts'
+import { getStatusAddresses } from './address-lists.ts'
+import { listFamilies, toFamilySet } from './family.ts'
+import type { AllocationTable } from './ledger.ts'
+import { isBuggyIp } from './ranges.ts'
+import { type AllocationError, IP_FAMILY_NAMES } from './refusal.ts'
+import type { AllocationRequest, RequestedIps } from './request-types.ts'
+import type { SharingParams } from './sharing.ts'
 
 /**
  * Returns the AddressReservation whose spec.service names the Service, or else the one that the Service binds by
  * annotation.
  */
-export function reservationFor({ promises }: Ledger, { key, annotations }: Service): Reservation | undefined {
-  return promises.reservationsOf(key)[0] ?? promises.reservation(annotations[BINDS] ?? '')
+export function findReservation(
+  { reservations }: AllocationTable,
+  { key, annotations }: Service,
+): Reservation | undefined {
+  return reservations.findReservations(key)[0] ?? reservations.getReservation(annotations[RESERVATION_ANNOTATION] ?? '')
 }
 
 /**
  * Whether a Service (`namespace/name`) may use an address that another program wrote into its status. `reservation` is the one
  * that counts for the address, and `retainedFor` are the Services for which it is retained. The allocator and reservation-cache.ts both ask here.
  */
-export function isEntitled(
+export function mayUseReservedAddress(
   service: string,
   reservation: Reservation | undefined,
   retainedFor: readonly string[],
@@ -50,25 +59,29 @@ export function isEntitled(
  * Returns whether another controller wrote the address into the Service's status although it is reserved or retained
  * for other Services.
  */
-export function isStatusIgnored({ promises, writtenByOthers }: Ledger, service: string, address: string): boolean {
-  if (!writtenByOthers.has(service, address)) return false
-  const retainedFor = promises.keptAt(address).map((note) => note.service)
-  return !isEntitled(service, promises.reservationsOf(address)[0], retainedFor)
+export function isStatusAddressIgnored(
+  { reservations, externallyWritten }: AllocationTable,
+  service: string,
+  address: string,
+): boolean {
+  if (!externallyWritten.has(service, address)) return false
+  const retainedFor = reservations.listRetainedRecords(address).map((record) => record.service)
+  return !mayUseReservedAddress(service, reservations.findReservations(address)[0], retainedFor)
 }
 
 /** Returns whether speakers must not announce this address for a foreign-class Service. */
-export function isUnannounceable(ledger: Ledger, service: string, address: string): boolean {
-  return ledger.isLeased(address) || isStatusIgnored(ledger, service, address)
+export function isUnannounceable(table: AllocationTable, service: string, address: string): boolean {
+  return table.isAllocated(address) || isStatusAddressIgnored(table, service, address)
 }
 
 /**
  * Returns whether the Service once had the reservation's addresses and now has only other addresses. A pending move
  * overrides this.
  */
-export function isOutdatedFor(reservation: Reservation, key: string, held: readonly string[]): boolean {
+export function isReservationOutdated(reservation: Reservation, key: string, current: readonly string[]): boolean {
   if (reservation.service === key && findMoveSource(reservation) !== '') return false
-  const isElsewhere = held.length > 0 && !held.some((address) => reservation.addresses.includes(address))
-  return isElsewhere && reservation.boundServices.includes(key)
+  const hasOtherAddresses = current.length > 0 && !current.some((address) => reservation.addresses.includes(address))
+  return hasOtherAddresses && reservation.boundServices.includes(key)
 }
 
 /**
@@ -83,61 +96,67 @@ export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reserv
  * Applies the AddressReservation that a Service binds, or that names it, to the Service's request. Returns other
  * requests unchanged.
  */
-export function bound(ledger: Ledger, request: Request): Request {
-  const { service, stack } = request
-  const name = service.annotations[BINDS] ?? ''
-  const reservation = reservationFor(ledger, service)
+export function applyReservation(table: AllocationTable, request: AllocationRequest): AllocationRequest {
+  const { service, familySet } = request
+  const name = service.annotations[RESERVATION_ANNOTATION] ?? ''
+  const reservation = findReservation(table, service)
   if (!reservation) {
     if (name === '') return request
-    const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${BINDS}, or ask an administrator to create it`
-    return { ...request, wanted: no('unknownReservation', message) }
+    const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it`
+    return { ...request, requested: createRequestError('unknownReservation', message) }
   }
-  const wanted = wantedOf(ledger, request, reservation)
-  const isPart = wanted.ok && stack === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
-  return { ...request, reservation, wanted, stack: isPart ? stackOf(wanted.ips.map(({ family }) => family)) : stack }
+  const requested = getReservedIps(table, request, reservation)
+  const allowsOneFamily = requested.ok && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+  return {
+    ...request,
+    reservation,
+    requested,
+    familySet: allowsOneFamily ? toFamilySet(requested.ips.map(({ family }) => family)) : familySet,
+  }
 }
 
-function no(code: Refusal['code'], message: string): Wanted {
-  return { ok: false, refusal: { code, message } }
+function createRequestError(code: AllocationError['code'], message: string): RequestedIps {
+  return { ok: false, error: { code, message } }
 }
 
-function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): Wanted {
-  const { service, stack, wanted: own } = request
+function getReservedIps(table: AllocationTable, request: AllocationRequest, reservation: Reservation): RequestedIps {
+  const { service, familySet, requested: explicit } = request
   const { name, addresses, takeFrom } = reservation
-  const isHolder = addresses.some((address) => holdsAddress(ledger, service, address))
-  const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
-  if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
-  const flaw = whyUnusable(ledger, reservation, service.key)
-  if (flaw !== null) return no('invalidReservation', `AddressReservation ${name} cannot be used: ${flaw}`)
-  if (!own.ok) return own
-  const families = stack === null ? [] : familiesOf(stack)
-  const ips = ipsOf(reservation).filter(({ family }) => families.includes(family))
-  const moved = ledger.leaseOf(findMoveSource(reservation))?.ips ?? []
-  const left = ipsOf(reservation).find((ip) => {
+  const isHolder = addresses.some((address) => hasTrustedAddress(table, service, address))
+  const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
+  if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
+  const error = checkReservationUsable(table, reservation, service.key)
+  if (error !== null)
+    return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used: ${error}`)
+  if (!explicit.ok) return explicit
+  const families = familySet === null ? [] : listFamilies(familySet)
+  const ips = parseRecordedIps(reservation).filter(({ family }) => families.includes(family))
+  const moved = table.getAllocation(findMoveSource(reservation))?.ips ?? []
+  const unusableIp = parseRecordedIps(reservation).find((ip) => {
     return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
   })
-  if (left) {
-    const family = FAMILY_NAME[left.family]
-    return no(
+  if (unusableIp) {
+    const family = IP_FAMILY_NAMES[unusableIp.family]
+    return createRequestError(
       'familyMismatch',
-      `${formatIp(left)} of AddressReservation ${name} is ${family}; add ${family} to spec.ipFamilies of the Service`,
+      `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}; add ${family} to spec.ipFamilies of the Service`,
     )
   }
   if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack')
-    return no(
+    return createRequestError(
       'familyMismatch',
       `AddressReservation ${name} has only ${addresses.join()}; make the ipFamilyPolicy PreferDualStack`,
     )
-  const other = own.ips.map(formatIp).find((address) => !addresses.includes(address))
+  const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
   if (other === undefined) return { ok: true, ips }
-  return no(
+  return createRequestError(
     'conflictingRequest',
     `the Service asks for ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove that request`,
   )
 }
 
 /** Parses the addresses of a reservation or a retention record, skipping invalid ones. */
-export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
+export function parseRecordedIps({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
   return addresses.flatMap((address) => parseIp(address) ?? [])
 }
 
@@ -145,10 +164,14 @@ export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly I
  * Returns why no Service can get the reservation's addresses and how to fix that, or null if the reservation is usable.
  * `reader` is the key of the Service that receives the message; without it, the message is for administrators.
  */
-export function whyUnusable(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
+export function checkReservationUsable(
+  table: AllocationTable,
+  reservation: Reservation,
+  reader?: string,
+): string | null {
   const { pool, addresses } = reservation
   return (
-    flawIn(ledger, reservation, reader) ??
+    validateReservation(table, reservation, reader) ??
     (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
   )
 }
@@ -157,22 +180,23 @@ export function whyUnusable(ledger: Ledger, reservation: Reservation, reader?: s
  * Returns why a reservation is unusable, as far as that is known before its addresses are chosen, or null if it is
  * valid. `reader` is the key of the Service that receives the message.
  */
-export function flawIn(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
-  const { name, flaw, pool, addresses, service } = reservation
-  if (flaw) return reader ? `${flaw.field} is invalid; its status says why` : `${flaw.field}: ${flaw.message}`
-  if (pool !== '' && !ledger.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
-  for (const what of [...addresses, service]) {
-    const [first] = ledger.promises.reservationsOf(what)
+export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
+  const { name, error, pool, addresses, service } = reservation
+  if (error) return reader ? `${error.field} is invalid; its status says why` : `${error.field}: ${error.message}`
+  if (pool !== '' && !table.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
+  for (const addressOrService of [...addresses, service]) {
+    const [first] = table.reservations.findReservations(addressOrService)
     if (!first || first.name === name) continue
-    const subject = reader && what === service ? describeService(reader, service) : what
-    const other = reader ? describeReservation(reader, first) : `AddressReservation ${first.name}`
+    const subject =
+      reader && addressOrService === service ? describeServiceForTenant(reader, service) : addressOrService
+    const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
     return `${subject} is in ${other}, too; delete one of the two`
   }
-  for (const ip of ipsOf(reservation)) {
-    const found = ledger.poolAt(ip)
-    if (!found || (found.avoidBuggyIps && isBuggy(ip)))
+  for (const ip of parseRecordedIps(reservation)) {
+    const found = table.findPool(ip)
+    if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
       return `no pool hands out ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
-    if (pool !== '' && !ledger.means(pool, found.name))
+    if (pool !== '' && !table.poolNameMatches(pool, found.name))
       return `${formatIp(ip)} belongs to pool ${found.name}; change spec.pool`
   }
   return null
@@ -182,12 +206,16 @@ export function flawIn(ledger: Ledger, reservation: Reservation, reader?: string
  * Returns why the Service may not use the reservation, as a phrase that follows the reservation's name, or null if it
  * may.
  */
-export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservation: Reservation): string | null {
+export function checkReservationAccess(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
+  reservation: Reservation,
+): string | null {
   const { service: owner, takeFrom, namespaces } = reservation
   if (service.key === owner) return null
   if (!namespaces.includes(service.namespace))
     return `is not for namespace ${service.namespace}; an administrator can add the namespace to its spec.namespaces`
-  const isSharing = terms.key !== '' && service.key !== takeFrom && isWithOwner(ledger, reservation)
+  const isSharing = sharing.key !== '' && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
   return owner === '' || isSharing ? null : describeOwner(owner, service)
 }
 
@@ -195,32 +223,36 @@ export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservati
  * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
  * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
  */
-function whyNotBeside(
-  ledger: Ledger,
-  { service, terms }: Request,
+function checkSharedOwner(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
   { reservation: { service: owner }, address }: Readonly<{ reservation: Reservation; address: string }>,
 ): string | null {
-  const lease = owner === service.key ? null : ledger.leaseOf(owner)
-  if (!lease || lease.ips.includes(address)) return null
-  const conflict = ledger.conflict(service.key, { pool: lease.pool, ips: ipsOf({ addresses: lease.ips }), terms })
+  const allocation = owner === service.key ? null : table.getAllocation(owner)
+  if (!allocation || allocation.ips.includes(address)) return null
+  const conflict = table.findConflict(service.key, {
+    pool: allocation.pool,
+    ips: parseRecordedIps({ addresses: allocation.ips }),
+    sharing,
+  })
   return conflict && describeOwner(owner, service)
 }
 
 function describeOwner(owner: string, service: Service): string {
-  return `belongs to ${describeService(service.key, owner)}; ${moveFrom(owner, service)}`
+  return `belongs to ${describeServiceForTenant(service.key, owner)}; ${formatMoveHint(owner, service)}`
 }
 
 /** Returns whether the Service in the reservation's spec.service is allocated any of the reserved addresses. */
-export function isWithOwner(ledger: Ledger, { service, addresses }: Reservation): boolean {
-  return ledger.leaseOf(service)?.ips.some((address) => addresses.includes(address)) ?? false
+export function isReservationBoundToOwner(table: AllocationTable, { service, addresses }: Reservation): boolean {
+  return table.getAllocation(service)?.ips.some((address) => addresses.includes(address)) ?? false
 }
 
 /**
  * Returns the remediation for an allocation error that `kubectl metallb move` would resolve. It names the source
  * Service only within the same namespace.
  */
-export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
-  return isVisibleTo(key, from)
+export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): string {
+  return isInSameNamespace(key, from)
     ? `an administrator moves it with: kubectl metallb move ${from} ${key}`
     : `an administrator can move it, and sees from where with: kubectl metallb explain service ${key}`
 }
@@ -229,7 +261,7 @@ export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
  * Returns the key of the Service that must give up its addresses for this request because of a move, or '' if there is
  * none.
  */
-export function displacedBy({ service, reservation }: Request): string {
+export function getDisplacedService({ service, reservation }: AllocationRequest): string {
   return reservation?.service === service.key ? findMoveSource(reservation) : ''
 }
 
@@ -237,10 +269,11 @@ export function displacedBy({ service, reservation }: Request): string {
  * Returns the key of the move's source Service if it currently has a reserved address among `ips` and must be evicted
  * from it. Returns '' otherwise.
  */
-export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[]): string {
-  const from = displacedBy(request)
-  const had = ledger.leaseOf(from)?.ips
-  const isMove = had && ips.map(formatIp).some((ip) => had.includes(ip) && request.reservation?.addresses.includes(ip))
+export function findServiceToEvict(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): string {
+  const from = getDisplacedService(request)
+  const previous = table.getAllocation(from)?.ips
+  const isMove =
+    previous && ips.map(formatIp).some((ip) => previous.includes(ip) && request.reservation?.addresses.includes(ip))
   return isMove ? from : ''
 }
 
@@ -248,50 +281,63 @@ export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[])
  * Returns whether the address is in the Service's status and was not written there by another controller during this
  * leader's term.
  */
-export function holdsAddress(ledger: Ledger, service: Service, address: string): boolean {
-  return addressesOf(service).includes(address) && !ledger.writtenByOthers.has(service.key, address)
+export function hasTrustedAddress(table: AllocationTable, service: Service, address: string): boolean {
+  return getStatusAddresses(service).includes(address) && !table.externallyWritten.has(service.key, address)
 }
 
 /**
  * Returns the error if a reservation or a retention for another Service blocks the Service from this address (in
  * canonical form), or null if none does.
  */
-export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
+export function checkReservedOrRetained(
+  table: AllocationTable,
+  request: AllocationRequest,
+  address: string,
+): AllocationError | null {
   const { service } = request
-  const [reservation] = ledger.promises.reservationsOf(address)
-  const kept = ledger.promises.keptAt(address)
-  if (!reservation && kept.length === 0) return null
-  const isMoved = reservation && findMoveSource(reservation) === service.key && isWithOwner(ledger, reservation)
-  if (holdsAddress(ledger, service, address) && !isMoved) {
+  const [reservation] = table.reservations.findReservations(address)
+  const retained = table.reservations.listRetainedRecords(address)
+  if (!reservation && retained.length === 0) return null
+  const isMoved =
+    reservation && findMoveSource(reservation) === service.key && isReservationBoundToOwner(table, reservation)
+  if (hasTrustedAddress(table, service, address) && !isMoved) {
     // A sharer must leave the ports of a deleted Service free, as it did while that Service existed. A Service that was
     // never compatible with the retention record got the address by other means, so the record is stale.
-    const own = ledger.promises.noteOf(service.key)
-    const sharers = own?.addresses.includes(address) ? kept.filter((note) => sharesWith(note, own)) : []
-    return whyRetained(request, address, sharers)
+    const serviceRecord = table.reservations.getRecord(service.key)
+    const sharers = serviceRecord?.addresses.includes(address)
+      ? retained.filter((record) => canShareWithRecord(record, serviceRecord))
+      : []
+    return checkRetained(request, address, sharers)
   }
-  const foreign = reservation
-    ? (whyNotFor(ledger, request, reservation) ?? whyNotBeside(ledger, request, { reservation, address }))
+  const accessError = reservation
+    ? (checkReservationAccess(table, request, reservation) ??
+      checkSharedOwner(table, request, { reservation, address }))
     : null
-  if (reservation && foreign !== null)
+  if (reservation && accessError !== null)
     return {
       code: 'addressReserved',
-      message: `${address} is in ${describeReservation(service.key, reservation)}, which ${foreign}`,
+      message: `${address} is in ${describeReservationForTenant(service.key, reservation)}, which ${accessError}`,
     }
-  return whyRetained(request, address, kept)
+  return checkRetained(request, address, retained)
 }
 
 /**
  * Returns the addressRetained error if the request would prevent the Service of one of these retention records from
  * getting its address back.
  */
-function whyRetained(request: Request, address: string, notes: readonly AddressNote[]): Refusal | null {
-  const { service, terms } = request
-  const note = notes.find((one) => {
-    const isYielding = one.service.startsWith(`${service.namespace}/`) || one.service === displacedBy(request)
-    return !isYielding && !sharesWith(one, terms)
+function checkRetained(
+  request: AllocationRequest,
+  address: string,
+  records: readonly RetentionRecord[],
+): AllocationError | null {
+  const { service, sharing } = request
+  const record = records.find((item) => {
+    const canOverride =
+      item.service.startsWith(`${service.namespace}/`) || item.service === getDisplacedService(request)
+    return !canOverride && !canShareWithRecord(item, sharing)
   })
-  if (!note) return null
-  const message = `${address} is kept for ${describeService(service.key, note.service)} until ${untilOf(note)}; ${moveFrom(note.service, service)}`
+  if (!record) return null
+  const message = `${address} is kept for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
   return { code: 'addressKept', message }
 }
 
@@ -299,8 +345,11 @@ function whyRetained(request: Request, address: string, notes: readonly AddressN
  * Returns whether the Service of a retention record could share its address with a Service that has these sharing
  * parameters.
  */
-export function sharesWith(note: AddressNote, terms: Pick<Terms, 'sharingKey' | 'backendKey' | 'ports'>): boolean {
-  if (note.sharingKey === '' || note.sharingKey !== terms.sharingKey || note.backendKey !== terms.backendKey)
+export function canShareWithRecord(
+  record: RetentionRecord,
+  sharing: Pick<SharingParams, 'sharingKey' | 'backendKey' | 'ports'>,
+): boolean {
+  if (record.sharingKey === '' || record.sharingKey !== sharing.sharingKey || record.backendKey !== sharing.backendKey)
     return false
-  return !note.ports.some((port) => terms.ports.includes(port))
+  return !record.ports.some((port) => sharing.ports.includes(port))
 }

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { pool } from '../../test/ipam/objects.ts'
-import { type Family, formatIp, parseIp } from '../lib/ip.ts'
+import { buildPool } from '../../test/ipam/objects.ts'
+import { formatIp, type IpFamily, parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
-import { capacityOf, FreeRanges, isBuggy, UNBOUNDED } from './ranges.ts'
+import { FreeAddressRanges, getPoolCapacity, isBuggyIp, UNBOUNDED_CAPACITY } from './ranges.ts'
 
-const CAPACITIES: [name: string, addresses: string, family: Family, capacity: bigint, avoiding: bigint][] = [
+const CAPACITIES: [name: string, addresses: string, family: IpFamily, capacity: bigint, avoiding: bigint][] = [
   ['a /24', '192.0.2.0/24', 'ipv4', 256n, 254n],
   ['a /23, which has four buggy IPs', '192.0.2.0/23', 'ipv4', 512n, 508n],
   ['a /16, which has two buggy IPs per /24', '10.1.0.0/16', 'ipv4', 65536n, 65024n],
@@ -24,130 +24,136 @@ const CAPACITIES: [name: string, addresses: string, family: Family, capacity: bi
   ['zero for a pool without the IP family', '192.0.2.0/24', 'ipv6', 0n, 0n],
   ['an IPv6 prefix, which has no buggy IPs', '2001:db8::/120', 'ipv6', 256n, 256n],
   ['a prefix with 61 host bits exactly', '2001:db8::/67', 'ipv6', 1n << 61n, 1n << 61n],
-  ['a prefix with 62 host bits as unbounded', '2001:db8::/66', 'ipv6', UNBOUNDED, UNBOUNDED],
-  ['the whole IPv6 space as unbounded', '::/0', 'ipv6', UNBOUNDED, UNBOUNDED],
-  ['two unbounded prefixes as unbounded', '2001:db8::/64 2001:db8:1::/64', 'ipv6', UNBOUNDED, UNBOUNDED],
+  ['a prefix with 62 host bits as unbounded', '2001:db8::/66', 'ipv6', UNBOUNDED_CAPACITY, UNBOUNDED_CAPACITY],
+  ['the whole IPv6 space as unbounded', '::/0', 'ipv6', UNBOUNDED_CAPACITY, UNBOUNDED_CAPACITY],
+  [
+    'two unbounded prefixes as unbounded',
+    '2001:db8::/64 2001:db8:1::/64',
+    'ipv6',
+    UNBOUNDED_CAPACITY,
+    UNBOUNDED_CAPACITY,
+  ],
   [
     'a range that saturates the int64 counter as unbounded',
     '2001:db8::-2001:db8::7fff:ffff:ffff:fffe',
     'ipv6',
-    UNBOUNDED,
-    UNBOUNDED,
+    UNBOUNDED_CAPACITY,
+    UNBOUNDED_CAPACITY,
   ],
 ]
-for (const [name, addresses, family, capacity, avoiding] of CAPACITIES) {
+for (const [name, addresses, family, capacity, capacityAvoidingBuggy] of CAPACITIES) {
   test(`getPoolCapacity counts ${name}`, () => {
-    assert.equal(capacityOf(pool('a', addresses), family), capacity)
-    assert.equal(capacityOf(pool('a', addresses, { avoidBuggyIps: true }), family), avoiding)
+    assert.equal(getPoolCapacity(buildPool('a', addresses), family), capacity)
+    assert.equal(getPoolCapacity(buildPool('a', addresses, { avoidBuggyIps: true }), family), capacityAvoidingBuggy)
   })
 }
 
 /** Allocates up to `count` addresses from an empty pool and returns them in order. */
-function handOut(from: Pool, family: Family, count: number): string[] {
-  const free = new FreeRanges(from, family)
-  const given: string[] = []
-  while (given.length < count) {
-    const position = free.firstFree()
-    if (position === null) return given
-    free.take(position)
-    given.push(formatIp({ family, bits: free.addressAt(position) }))
+function allocateAddresses(from: Pool, family: IpFamily, count: number): string[] {
+  const free = new FreeAddressRanges(from, family)
+  const assigned: string[] = []
+  while (assigned.length < count) {
+    const position = free.findFirstFree()
+    if (position === null) return assigned
+    free.markUsed(position)
+    assigned.push(formatIp({ family, bits: free.toAddress(position) }))
   }
-  return given
+  return assigned
 }
 
-const ORDERS: [name: string, from: Pool, family: Family, given: string[]][] = [
+const ORDERS: [name: string, from: Pool, family: IpFamily, given: string[]][] = [
   [
     'assigns network and broadcast addresses',
-    pool('a', '192.0.2.0/30'),
+    buildPool('a', '192.0.2.0/30'),
     'ipv4',
     ['192.0.2.0', '192.0.2.1', '192.0.2.2', '192.0.2.3'],
   ],
   [
     'assigns ranges in spec order',
-    pool('a', '192.0.2.8/31 192.0.2.0/31'),
+    buildPool('a', '192.0.2.8/31 192.0.2.0/31'),
     'ipv4',
     ['192.0.2.8', '192.0.2.9', '192.0.2.0', '192.0.2.1'],
   ],
   [
     'assigns only the requested IP family',
-    pool('a', '2001:db8::/127 192.0.2.0/32'),
+    buildPool('a', '2001:db8::/127 192.0.2.0/32'),
     'ipv6',
     ['2001:db8::', '2001:db8::1'],
   ],
   [
     'skips .255 and .0 with avoidBuggyIPs',
-    pool('a', '192.0.2.254-192.0.3.1', { avoidBuggyIps: true }),
+    buildPool('a', '192.0.2.254-192.0.3.1', { avoidBuggyIps: true }),
     'ipv4',
     ['192.0.2.254', '192.0.3.1'],
   ],
   [
     'skips no IPv6 address with avoidBuggyIPs',
-    pool('a', '2001:db8::/127', { avoidBuggyIps: true }),
+    buildPool('a', '2001:db8::/127', { avoidBuggyIps: true }),
     'ipv6',
     ['2001:db8::', '2001:db8::1'],
   ],
   [
     'assigns nothing from a pool of only buggy IPs',
-    pool('a', '192.0.2.255-192.0.3.0', { avoidBuggyIps: true }),
+    buildPool('a', '192.0.2.255-192.0.3.0', { avoidBuggyIps: true }),
     'ipv4',
     [],
   ],
-  ['assigns nothing from a pool without the IP family', pool('a', '192.0.2.0/24'), 'ipv6', []],
+  ['assigns nothing from a pool without the IP family', buildPool('a', '192.0.2.0/24'), 'ipv6', []],
 ]
-for (const [name, from, family, given] of ORDERS) {
-  test(`FreeAddressRanges ${name}`, () => assert.deepEqual(handOut(from, family, 4), given))
+for (const [name, from, family, assigned] of ORDERS) {
+  test(`FreeAddressRanges ${name}`, () => assert.deepEqual(allocateAddresses(from, family, 4), assigned))
 }
 
 test('FreeAddressRanges allocates from an IPv6 /0 without enumerating it', () => {
-  assert.deepEqual(handOut(pool('a', '::/0'), 'ipv6', 3), ['::', '::1', '::2'])
+  assert.deepEqual(allocateAddresses(buildPool('a', '::/0'), 'ipv6', 3), ['::', '::1', '::2'])
 })
 
 test('FreeAddressRanges offers all addresses in order after they were used and freed out of order', () => {
-  const free = new FreeRanges(pool('a', '10.0.0.0/22'), 'ipv4')
+  const free = new FreeAddressRanges(buildPool('a', '10.0.0.0/22'), 'ipv4')
   const positions = Array.from({ length: 1024 }, (_, i) => BigInt((i * 389) % 1024))
-  for (const position of positions) free.take(position)
-  assert.equal(free.firstFree(), null)
-  for (const position of positions) free.giveBack(position)
+  for (const position of positions) free.markUsed(position)
+  assert.equal(free.findFirstFree(), null)
+  for (const position of positions) free.markFree(position)
   for (let position = 0n; position < 1024n; position++) {
-    assert.equal(free.firstFree(), position)
-    free.take(position)
+    assert.equal(free.findFirstFree(), position)
+    free.markUsed(position)
   }
 })
 
 test('FreeAddressRanges throws on a double allocation, a double free or an address outside the pool', () => {
-  const free = new FreeRanges(pool('a', '192.0.2.0/30'), 'ipv4')
-  free.take(1n)
-  assert.throws(() => free.take(1n), /only a free position/)
-  free.giveBack(1n)
-  assert.throws(() => free.giveBack(1n), /only a taken position/)
-  assert.throws(() => free.positionOf(0n), /the address is in the pool/)
+  const free = new FreeAddressRanges(buildPool('a', '192.0.2.0/30'), 'ipv4')
+  free.markUsed(1n)
+  assert.throws(() => free.markUsed(1n), /only a free position/)
+  free.markFree(1n)
+  assert.throws(() => free.markFree(1n), /only a taken position/)
+  assert.throws(() => free.toPosition(0n), /the address is in the pool/)
 })
 
 test('property: FreeAddressRanges finds the same first free address as a linear scan after any churn', () => {
-  const avoided = pool('a', '192.0.2.250-192.0.3.5 192.0.1.250-192.0.2.1', { avoidBuggyIps: true })
-  const scan = [...ascending('192.0.2.250', 12), ...ascending('192.0.1.250', 8)]
-  const usable = scan.filter((bits) => !isBuggy({ family: 'ipv4', bits }))
+  const avoided = buildPool('a', '192.0.2.250-192.0.3.5 192.0.1.250-192.0.2.1', { avoidBuggyIps: true })
+  const scan = [...listAscending('192.0.2.250', 12), ...listAscending('192.0.1.250', 8)]
+  const usable = scan.filter((bits) => !isBuggyIp({ family: 'ipv4', bits }))
   fc.assert(
     fc.property(fc.array(fc.nat(usable.length), { maxLength: 120 }), (picks) => {
-      const free = new FreeRanges(avoided, 'ipv4')
-      const taken = new Set<bigint>()
+      const free = new FreeAddressRanges(avoided, 'ipv4')
+      const used = new Set<bigint>()
       for (const pick of picks) {
-        const bits = usable[pick] ?? usable.find((candidate) => !taken.has(candidate))
+        const bits = usable[pick] ?? usable.find((candidate) => !used.has(candidate))
         if (bits === undefined) continue
-        if (taken.delete(bits)) free.giveBack(free.positionOf(bits))
+        if (used.delete(bits)) free.markFree(free.toPosition(bits))
         else {
-          free.take(free.positionOf(bits))
-          taken.add(bits)
+          free.markUsed(free.toPosition(bits))
+          used.add(bits)
         }
-        const position = free.firstFree()
-        const expected = usable.find((candidate) => !taken.has(candidate))
-        assert.equal(position === null ? undefined : free.addressAt(position), expected)
+        const position = free.findFirstFree()
+        const expected = usable.find((candidate) => !used.has(candidate))
+        assert.equal(position === null ? undefined : free.toAddress(position), expected)
       }
     }),
   )
 })
 
-function ascending(from: string, count: number): bigint[] {
+function listAscending(from: string, count: number): bigint[] {
   const first = parseIp(from)?.bits ?? 0n
   return Array.from({ length: count }, (_, i) => first + BigInt(i))
 }

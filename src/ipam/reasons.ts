@@ -13,79 +13,106 @@
  *
  * Rule 3 applies to the errors that rules 1 and 2 leave, so a change that the Service itself needs takes precedence.
  */
-import { type Family, formatIp, type Ip, otherFamily } from '../lib/ip.ts'
+import { formatIp, getOtherFamily, type Ip, type IpFamily } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
-import { namesOf } from '../model/wording.ts'
-import { admit, type Found, no } from './admit.ts'
-import { familiesOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
-import { mismatchOf } from './pools.ts'
+import { getNames } from '../model/wording.ts'
+import { type AllocateResult, checkAddressConflicts, createAllocateFailure } from './admit.ts'
+import { listFamilies } from './family.ts'
+import type { AllocationTable, CandidateAllocation } from './ledger.ts'
+import { checkServiceAllocation } from './pools.ts'
 import {
-  autoAssignOff,
-  type Fill,
-  noAvailablePool,
-  POOL_REFUSALS,
-  poolExhausted,
-  poolHeldBack,
-  poolLacksFamily,
-  type RefusalCode,
-  unknownFamily,
+  type AllocationErrorCode,
+  createAutoAssignOffError,
+  createNoAvailablePoolError,
+  createPoolConfigStaleError,
+  createPoolExhaustedError,
+  createPoolLacksFamilyError,
+  createUnknownFamilyError,
+  POOL_ERROR_CODES,
+  type PoolFamilyUsage,
 } from './refusal.ts'
-import type { Request } from './request-types.ts'
+import type { AllocationRequest } from './request-types.ts'
 
 /** Returns the allocation failure for a Service that may use `pools` when none of them offered an address. */
-export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly Pool[]): Found {
-  const { service, pool: asked, stack } = request
-  if (stack === null) return no(unknownFamily(service.headless))
-  const suitable = pools.filter((pool) => suits(ledger, request, pool))
-  if (suitable.length === 0) return no(poolLacksFamily(namesOf(pools), stack))
-  const unshared = whyNotShared(ledger, request, suitable)
+export function explainNoFreeAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  pools: readonly Pool[],
+): AllocateResult {
+  const { service, pool: requestedPool, familySet } = request
+  if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
+  const suitable = pools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  if (suitable.length === 0) return createAllocateFailure(createPoolLacksFamilyError(getNames(pools), familySet))
+  const unshared = explainSharingFailure(table, request, suitable)
   if (unshared) return unshared
-  const fills: Fill[] = suitable.flatMap((pool) =>
-    familiesOf(stack).map((family) => measureFill(ledger, pool.name, family)),
+  const usages: PoolFamilyUsage[] = suitable.flatMap((pool) =>
+    listFamilies(familySet).map((family) => getFamilyUsage(table, pool.name, family)),
   )
-  const full = fills.filter(({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity)
-  return no(poolExhausted(asked, full), namesOf(suitable))
+  const full = usages.filter(
+    ({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity,
+  )
+  return createAllocateFailure(createPoolExhaustedError(requestedPool, full), getNames(suitable))
 }
 
 /**
  * Returns the allocation failure for a Service that would get the candidate if a speaker did not report its address
  * `ip` as infrastructure, such as a gateway.
  */
-export function whyWithheld(ledger: Ledger, request: Request, { pool, ips, ip }: Bid & Readonly<{ ip: Ip }>): Found {
-  const fill = measureFill(ledger, pool, ip.family)
-  const { code, message } = poolExhausted(request.pool, [
-    { ...fill, withheld: fill.withheld || 1n, firstWithheld: ledger.takenAt(ip) },
+export function explainWithheldAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { pool, ips, ip }: CandidateAllocation & Readonly<{ ip: Ip }>,
+): AllocateResult {
+  const usage = getFamilyUsage(table, pool, ip.family)
+  const { code, message } = createPoolExhaustedError(request.pool, [
+    { ...usage, withheld: usage.withheld || 1n, firstWithheld: table.getExcluded(ip) },
   ])
-  const advice = 'add addresses to the pool, or remove the taken addresses from it so that another pool can be used'
-  const permitted = ledger.pools.filter((one) => mismatchOf(one, request.service) === null)
-  return no({ code, message: `${message}; ${advice}`, awaited: ips.map(formatIp) }, namesOf(permitted))
+  const remediation =
+    'add addresses to the pool, or remove the taken addresses from it so that another pool can be used'
+  const permitted = table.pools.filter((item) => checkServiceAllocation(item, request.service) === null)
+  return createAllocateFailure(
+    { code, message: `${message}; ${remediation}`, withheldAddresses: ips.map(formatIp) },
+    getNames(permitted),
+  )
 }
 
-function measureFill(ledger: Ledger, pool: string, family: Family): Fill {
-  const { assigned, capacity, withheld, firstWithheld } = ledger.fill(pool, family)
-  const only = ledger.fill(pool, otherFamily(family)).capacity === 0n
-  return { pool, family, only, assigned, capacity, withheld, firstWithheld }
+function getFamilyUsage(table: AllocationTable, pool: string, family: IpFamily): PoolFamilyUsage {
+  const { assigned, capacity, withheld, firstWithheld } = table.getUsage(pool, family)
+  const isOnlyFamily = table.getUsage(pool, getOtherFamily(family)).capacity === 0n
+  return { pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }
 }
 
 /** Returns the allocation failure for a Service that no autoAssign pool can serve. */
-export function whyNoneAutomatic(ledger: Ledger, request: Request, candidates: readonly Pool[]): Found {
-  const byName = ledger.pools.filter((pool) => !pool.autoAssign && mismatchOf(pool, request.service) === null)
-  const helpful = byName.filter((pool) => suits(ledger, request, pool))
-  if (helpful.length > 0) return no(autoAssignOff(namesOf(helpful)))
-  const lacking = [...candidates, ...byName]
-  if (lacking.length > 0) return whyNothingFree(ledger, request, lacking)
+export function explainNoAutoAssignPool(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidates: readonly Pool[],
+): AllocateResult {
+  const manualPools = table.pools.filter(
+    (pool) => !pool.autoAssign && checkServiceAllocation(pool, request.service) === null,
+  )
+  const suitable = manualPools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  if (suitable.length > 0) return createAllocateFailure(createAutoAssignOffError(getNames(suitable)))
+  const unsuitable = [...candidates, ...manualPools]
+  if (unsuitable.length > 0) return explainNoFreeAddress(table, request, unsuitable)
   // An autoAssign pool that allows this Service but is not a candidate has a serviceAllocation that selects nothing.
-  const why = (pool: Pool) => mismatchOf(pool, request.service) ?? 'has a serviceAllocation that selects nothing'
-  return no(noAvailablePool(ledger.pools.map((pool) => `pool ${pool.name} ${why(pool)}`)))
+  const describeMismatch = (pool: Pool) =>
+    checkServiceAllocation(pool, request.service) ?? 'has a serviceAllocation that selects nothing'
+  return createAllocateFailure(
+    createNoAvailablePoolError(table.pools.map((pool) => `pool ${pool.name} ${describeMismatch(pool)}`)),
+  )
 }
 
 /**
  * Returns whether the pool contains addresses of the IP families that the Service needs, whether or not they are free.
  */
-export function suits(ledger: Ledger, { service, stack }: Request, { name }: Pool): boolean {
-  const families = stack === null ? [] : familiesOf(stack)
-  const has = (family: Family) => ledger.fill(name, family).capacity > 0n
+export function poolHasRequiredFamilies(
+  table: AllocationTable,
+  { service, familySet }: AllocationRequest,
+  { name }: Pool,
+): boolean {
+  const families = familySet === null ? [] : listFamilies(familySet)
+  const has = (family: IpFamily) => table.getUsage(name, family).capacity > 0n
   return service.ipFamilyPolicy === 'PreferDualStack' ? families.some(has) : families.every(has)
 }
 
@@ -93,42 +120,59 @@ export function suits(ledger: Ledger, { service, stack }: Request, { name }: Poo
  * Returns why the Service cannot share an address that other Services use with its sharing key (rule 1), or null if
  * there is no such address.
  */
-function whyNotShared(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
-  const { terms, stack } = request
+function explainSharingFailure(
+  table: AllocationTable,
+  request: AllocationRequest,
+  pools: readonly Pool[],
+): AllocateResult | null {
+  const { sharing, familySet } = request
   for (const { name: pool } of pools) {
-    for (const family of stack === null ? [] : familiesOf(stack)) {
-      const ip = ledger.firstUnderKey(pool, family, terms)
-      const found = ip && admit(ledger, request, { pool, ips: [ip], terms })
-      if (found && !found.ok) return { ...found, waitsFor: namesOf(pools) }
+    for (const family of familySet === null ? [] : listFamilies(familySet)) {
+      const ip = table.findFirstWithSharingKey(pool, family, sharing)
+      const found = ip && checkAddressConflicts(table, request, { pool, ips: [ip], sharing })
+      if (found && !found.ok) return { ...found, waitsFor: getNames(pools) }
     }
   }
   return null
 }
 
-const ABOUT_POOLS: ReadonlySet<RefusalCode> = new Set(POOL_REFUSALS)
+const POOL_ERROR_CODE_SET: ReadonlySet<AllocationErrorCode> = new Set(POOL_ERROR_CODES)
 
-type Refused = Found & { ok: false }
+type AllocateFailure = AllocateResult & { ok: false }
 
 /**
  * Replaces the failure `now` with a poolConfigStale error if the pool changes that a configuration error blocks would
  * resolve it (rule 3). `pending` is the result of the same search in those pools.
  */
-export function unlessHeldBack(ledger: Ledger, { pool: asked }: Request, found: { now: Refused; later: Found }): Found {
-  const { now, later } = found
-  const { heldBack } = ledger
-  if (!heldBack || !ABOUT_POOLS.has(now.refusal.code)) return now
+export function preferStaleConfigError(
+  table: AllocationTable,
+  { pool: requestedPool }: AllocationRequest,
+  found: { now: AllocateFailure; pending: AllocateResult },
+): AllocateResult {
+  const { now, pending } = found
+  const { staleConfig } = table
+  if (!staleConfig || !POOL_ERROR_CODE_SET.has(now.error.code)) return now
   // A requested pool that is not applied yet is the cause even if it cannot serve the Service, because its
   // configuration error may be about exactly that.
-  const isOnlyThere = !ledger.pool(asked) && heldBack.later.pool(asked) !== undefined
-  const pool = later.ok && hasMore(ledger, heldBack.later, later) ? later.bid.pool : isOnlyThere ? asked : null
-  return pool === null ? now : { ...now, refusal: poolHeldBack(pool, heldBack.error) }
+  const isOnlyPending = !table.pool(requestedPool) && staleConfig.pending.pool(requestedPool) !== undefined
+  const pool =
+    pending.ok && addsCapacity(table, staleConfig.pending, pending)
+      ? pending.candidate.pool
+      : isOnlyPending
+        ? requestedPool
+        : null
+  return pool === null ? now : { ...now, error: createPoolConfigStaleError(pool, staleConfig.error) }
 }
 
 /**
  * Returns whether the blocked change would provide more addresses than are in use now. The comparison is needed because
  * the `pending` table has no allocations.
  */
-function hasMore(ledger: Ledger, later: Ledger, { bid: { pool, ips } }: Found & { ok: true }): boolean {
-  if (!ledger.pool(pool)) return true
-  return ips.every(({ family }) => later.fill(pool, family).capacity > ledger.fill(pool, family).assigned)
+function addsCapacity(
+  table: AllocationTable,
+  pending: AllocationTable,
+  { candidate: { pool, ips } }: AllocateResult & { ok: true },
+): boolean {
+  if (!table.pool(pool)) return true
+  return ips.every(({ family }) => pending.getUsage(pool, family).capacity > table.getUsage(pool, family).assigned)
 }

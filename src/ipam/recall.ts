@@ -4,25 +4,25 @@
  * the allocation table.
  */
 import { formatIp, type Ip } from '../lib/ip.ts'
-import { allocateExactly, type Found, no } from './admit.ts'
-import { familiesOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
-import { automaticGroups } from './pools.ts'
-import { ipsOf } from './promised.ts'
-import { autoAssignOff } from './refusal.ts'
-import { isOpen } from './request.ts'
-import type { Request } from './request-types.ts'
-import { type ServiceEvent, warning } from './review.ts'
-import { isServedBy, isUnauthenticated, sentenceAbout } from './taken.ts'
+import { type AllocateResult, allocateRequested, createAllocateFailure } from './admit.ts'
+import { listFamilies } from './family.ts'
+import type { AllocationTable, CandidateAllocation } from './ledger.ts'
+import { listAutoAssignGroups } from './pools.ts'
+import { parseRecordedIps } from './promised.ts'
+import { createAutoAssignOffError } from './refusal.ts'
+import { isAutomaticRequest } from './request.ts'
+import type { AllocationRequest } from './request-types.ts'
+import { createWarningEvent, type ServiceEvent } from './review.ts'
+import { describeExcludedAddress, isProvidedByService, isUnauthenticated } from './taken.ts'
 
 /**
  * Returns the previous addresses that the Service can reuse, without those that an in-use hint rules out. Returns null
  * if there are none.
  */
-export function recalled(ledger: Ledger, request: Request): Bid | null {
-  const bid = findLastAddresses(ledger, request)
-  const ips = bid?.ips.filter((ip) => !isAvoided(ledger, request, ip)) ?? []
-  return bid && ips.length > 0 ? { ...bid, ips } : null
+export function findReusableAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const candidate = findPreviousAddresses(table, request)
+  const ips = candidate?.ips.filter((ip) => !isAvoided(table, request, ip)) ?? []
+  return candidate && ips.length > 0 ? { ...candidate, ips } : null
 }
 
 /**
@@ -30,78 +30,88 @@ export function recalled(ledger: Ledger, request: Request): Bid | null {
  * null if that does not satisfy the Service. A previous address with an in-use hint is replaced from the same pool, so
  * that the hint does not decide which pool the Service gets.
  */
-export function recall(ledger: Ledger, request: Request): Bid | null {
-  const { service, stack, terms } = request
-  const bid = findLastAddresses(ledger, request)
-  if (!bid || stack === null) return null
-  const families = familiesOf(stack)
+export function reusePreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const { service, familySet, sharing } = request
+  const candidate = findPreviousAddresses(table, request)
+  if (!candidate || familySet === null) return null
+  const families = listFamilies(familySet)
   const ips = families.flatMap((family) => {
-    const last = bid.ips.find((ip) => ip.family === family)
-    if (!last) return ledger.findCandidate(bid.pool, family, terms) ?? []
-    return isAvoided(ledger, request, last) ? (ledger.findUnclaimed(bid.pool, family) ?? last) : last
+    const previous = candidate.ips.find((ip) => ip.family === family)
+    if (!previous) return table.findCandidate(candidate.pool, family, sharing) ?? []
+    return isAvoided(table, request, previous) ? (table.findUnclaimed(candidate.pool, family) ?? previous) : previous
   })
-  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
+  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
 }
 
 /**
  * Returns the previous addresses that the Service could reuse if in-use hints were ignored, or null if there are none.
  */
-export function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
-  const bids = lastOf(ledger, request).flatMap((ip) => {
-    const found = again(ledger, request, ip)
-    return found.ok ? found.bid : []
+export function findPreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const candidates = listPreviousIps(table, request).flatMap((ip) => {
+    const found = validatePreviousAddress(table, request, ip)
+    return found.ok ? found.candidate : []
   })
-  const [first] = bids
-  return first ? { ...first, ips: bids.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
+  const [first] = candidates
+  return first ? { ...first, ips: candidates.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
 }
 
 /**
  * Returns whether an in-use hint rules out a previous address. A hint is not proof, so it rules out neither a retained
  * address nor one that the Service would share with another Service.
  */
-function isAvoided(ledger: Ledger, request: Request, ip: Ip): boolean {
-  const taken = ledger.takenAt(ip)
-  if (!taken || !isUnauthenticated(taken)) return false
-  return !isOwnDespiteHint(ledger, request, ip) && !ledger.isLeased(formatIp(ip))
+function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
+  const excluded = table.getExcluded(ip)
+  if (!excluded || !isUnauthenticated(excluded)) return false
+  return !isEntitledDespiteHint(table, request, ip) && !table.isAllocated(formatIp(ip))
 }
 
 /**
  * Returns whether the address is retained for the Service, or is its previous address and the Service is the name
  * server that speakers report there.
  */
-export function isOwnDespiteHint(ledger: Ledger, { service }: Request, ip: Ip): boolean {
-  const [note, taken] = [ledger.promises.noteOf(service.key), ledger.takenAt(ip)]
-  if (!note?.addresses.includes(formatIp(ip))) return false
-  return note.state === 'Kept' || (taken !== undefined && isServedBy(taken, service))
+export function isEntitledDespiteHint(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
+  const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]
+  if (!record?.addresses.includes(formatIp(ip))) return false
+  return record.state === 'Kept' || (excluded !== undefined && isProvidedByService(excluded, service))
 }
 
 /** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
-export function notTakenBack(ledger: Ledger, request: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
-  if (ledger.promises.noteOf(request.service.key)?.state !== 'Kept') return []
-  const lost = lastOf(ledger, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
+export function buildRetainedLostEvents(
+  table: AllocationTable,
+  request: AllocationRequest,
+  ips: readonly Ip[],
+): readonly ServiceEvent[] {
+  if (table.reservations.getRecord(request.service.key)?.state !== 'Kept') return []
+  const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
-  const found = again(ledger, request, lost)
-  const why = found.ok ? 'its pool has no address of the other family' : found.refusal.message
-  return [warning('keptAddressLost', `${formatIp(lost)} was kept for this Service, and is not taken back: ${why}`)]
+  const found = validatePreviousAddress(table, request, lost)
+  const reason = found.ok ? 'its pool has no address of the other family' : found.error.message
+  return [
+    createWarningEvent(
+      'keptAddressLost',
+      `${formatIp(lost)} was kept for this Service, and is not taken back: ${reason}`,
+    ),
+  ]
 }
 
-function lastOf(ledger: Ledger, { service, wanted, stack }: Request): readonly Ip[] {
-  const note = ledger.promises.noteOf(service.key)
-  if (!note || !isOpen(wanted) || stack === null) return []
-  return ipsOf(note).filter(({ family }) => familiesOf(stack).includes(family))
+function listPreviousIps(table: AllocationTable, { service, requested, familySet }: AllocationRequest): readonly Ip[] {
+  const record = table.reservations.getRecord(service.key)
+  if (!record || !isAutomaticRequest(requested) || familySet === null) return []
+  return parseRecordedIps(record).filter(({ family }) => listFamilies(familySet).includes(family))
 }
 
-function again(ledger: Ledger, request: Request, ip: Ip): Found {
-  const { service, terms } = request
-  const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
-  const taken = ledger.takenAt(ip)
-  if (taken && !isServedBy(taken, service) && !isUnauthenticated(taken))
-    return no({ code: 'addressInUse', message: sentenceAbout(taken) })
+function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
+  const { service, sharing } = request
+  const isRetained = table.reservations.getRecord(service.key)?.state === 'Kept'
+  const excluded = table.getExcluded(ip)
+  if (excluded && !isProvidedByService(excluded, service) && !isUnauthenticated(excluded))
+    return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
-  const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))
-  if (promised && terms.key === '') return no({ code: 'addressKept', message: `${formatIp(ip)} is ${promised.what}` })
-  const pool = ledger.poolAt(ip)
-  const isOffered = request.pool !== '' || (pool && automaticGroups([pool], service).flat().length > 0)
-  if (!isKept && !isOffered) return no(autoAssignOff(pool ? [pool.name] : []))
-  return allocateExactly(ledger, { ...request, stack: ip.family }, [ip])
+  const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
+  if (reserved && sharing.key === '')
+    return createAllocateFailure({ code: 'addressKept', message: `${formatIp(ip)} is ${reserved.description}` })
+  const pool = table.findPool(ip)
+  const isOffered = request.pool !== '' || (pool && listAutoAssignGroups([pool], service).flat().length > 0)
+  if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
+  return allocateRequested(table, { ...request, familySet: ip.family }, [ip])
 }

@@ -3,27 +3,27 @@
 import type { Ip } from '../lib/ip.ts'
 import type { Reservation } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
-import type { Stack } from './family.ts'
-import type { Bid } from './ledger.ts'
-import type { Refusal } from './refusal.ts'
-import type { Terms } from './sharing.ts'
+import type { FamilySet } from './family.ts'
+import type { CandidateAllocation } from './ledger.ts'
+import type { AllocationError } from './refusal.ts'
+import type { SharingParams } from './sharing.ts'
 
 /**
  * The requested addresses in order, or the error that makes the request invalid. An empty list requests any address.
  */
-export type Wanted = Readonly<{ ok: true; ips: readonly Ip[] }> | Readonly<{ ok: false; refusal: Refusal }>
+export type RequestedIps = Readonly<{ ok: true; ips: readonly Ip[] }> | Readonly<{ ok: false; error: AllocationError }>
 
 /** The allocation request of a Service, parsed once from its spec and annotations. */
-export type Request = Readonly<{
+export type AllocationRequest = Readonly<{
   service: Service
   /** The pool named by the annotation metallb.io/address-pool; '' for any pool. */
   pool: string
-  wanted: Wanted
-  terms: Terms
+  requested: RequestedIps
+  sharing: SharingParams
   /** The IP families of the cluster IPs, which the allocated addresses must match; null if they are invalid. */
-  stack: Stack | null
+  familySet: FamilySet | null
   /** The AddressReservation that supplies the requested addresses, if any. */
   reservation?: Reservation
   /** The candidate addresses that were selected for the Service earlier in the same reconcile pass. */
-  chosen?: Bid
+  chosen?: CandidateAllocation
 }>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { isNote, type ObjectEvent, refOf } from '../lib/object.ts'
-import { parseNote, parseReservation, serviceOfNote } from '../model/reservation.ts'
-import { AddressLists } from './address-lists.ts'
-import { isEntitled } from './promised.ts'
-import { Promises } from './promises.ts'
+import { isRetentionRecord, type ObjectEvent, toObjectRef } from '../lib/object.ts'
+import { parseReservation, parseRetentionRecord, parseRetentionRecordName } from '../model/reservation.ts'
+import { AddressIndex } from './address-lists.ts'
+import { mayUseReservedAddress } from './promised.ts'
+import { ReservationIndex } from './promises.ts'
 
 /**
  * Tracks for which Services addresses are reserved or retained, so that they are not announced for another tenant's
@@ -12,14 +12,14 @@ import { Promises } from './promises.ts'
  * be unprotected from the deletion of the Service until a controller has recorded the deletion.
  */
 export class ReservationCache {
-  readonly #reservations = new Promises(() => [])
+  readonly #reservations = new ReservationIndex(() => [])
   /** The retained addresses of each Service. */
   readonly #retained = new Map<string, readonly string[]>()
   /**
    * Indexes only the retained addresses that `#isListed` accepts. In most clusters no pool sets spec.announceClasses,
    * and the index stays empty.
    */
-  readonly #retainedFor = new AddressLists()
+  readonly #retainedFor = new AddressIndex()
   readonly #isListed: (address: string) => boolean
 
   /**
@@ -38,29 +38,36 @@ export class ReservationCache {
   /** Applies a watch event for an AddressReservation. Returns the addresses whose owner may have changed. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const { name } = object.metadata
-    if (isNote(refOf(object))) {
-      const note = type === 'applied' ? parseNote(name, object['status']) : null
-      return this.#setRetained(serviceOfNote(name), note && note.state !== 'Remembered' ? note.addresses : [])
+    if (isRetentionRecord(toObjectRef(object))) {
+      const record = type === 'applied' ? parseRetentionRecord(name, object['status']) : null
+      return this.#setRetained(
+        parseRetentionRecordName(name),
+        record && record.state !== 'Remembered' ? record.addresses : [],
+      )
     }
-    const before = this.#reservations.reservation(name)
+    const previous = this.#reservations.getReservation(name)
     const reservation = type === 'applied' ? parseReservation(object) : null
     this.#reservations.setReservation(name, reservation)
-    return [...(before?.addresses ?? []), ...(reservation?.addresses ?? [])]
+    return [...(previous?.addresses ?? []), ...(reservation?.addresses ?? [])]
   }
 
   /**
    * Returns whether a Service (`namespace/name`) of another loadBalancerClass may use the address, given in canonical
    * text form.
    */
-  permits(service: string, address: string): boolean {
-    return isEntitled(service, this.#reservations.reservationsOf(address)[0], this.#retainedFor.all(address))
+  isAllowed(service: string, address: string): boolean {
+    return mayUseReservedAddress(
+      service,
+      this.#reservations.findReservations(address)[0],
+      this.#retainedFor.listServices(address),
+    )
   }
 
   #setRetained(service: string, addresses: readonly string[]): readonly string[] {
-    const before = this.#retained.get(service) ?? []
+    const previous = this.#retained.get(service) ?? []
     if (addresses.length === 0) this.#retained.delete(service)
     else this.#retained.set(service, addresses)
     this.#retainedFor.set(service, addresses.filter(this.#isListed))
-    return [...before, ...addresses]
+    return [...previous, ...addresses]
   }
 }

@@ -7,50 +7,56 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
-import { BINDS, type Reservation, type ReservationHistory } from '../model/reservation.ts'
+import { RESERVATION_ANNOTATION, type Reservation, type ReservationHistory } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
-import { isVisibleTo } from '../model/tenancy.ts'
-import { list } from '../model/wording.ts'
-import { AddressLists, addressesOf } from './address-lists.ts'
-import { allocateExactly } from './admit.ts'
-import type { Lease, Ledger } from './ledger.ts'
-import { displacedBy, findMoveSource, isWithOwner, reservationFor, whyUnusable } from './promised.ts'
-import { requestOf } from './request.ts'
+import { isInSameNamespace } from '../model/tenancy.ts'
+import { formatList } from '../model/wording.ts'
+import { AddressIndex, getStatusAddresses } from './address-lists.ts'
+import { allocateRequested } from './admit.ts'
+import type { Allocation, AllocationTable } from './ledger.ts'
+import {
+  checkReservationUsable,
+  findMoveSource,
+  findReservation,
+  getDisplacedService,
+  isReservationBoundToOwner,
+} from './promised.ts'
+import { parseAllocationRequest } from './request.ts'
 
 /** Status of an AddressReservation. `service` is the key of the Service that has the addresses, or '' if none does. */
-export type ReservationState = Readonly<{
+export type ReservationStatus = Readonly<{
   addresses: readonly string[]
   state: 'InUse' | 'Reserved' | 'Refused'
   service: string
   message: string
 }>
 
-type Hooks = Readonly<{
-  serviceOf(key: string): Service | undefined
+type ReservationHooks = Readonly<{
+  getService(key: string): Service | undefined
   /** Marks the Service for reconciliation. */
-  touch(key: string): void
-  free(pools: readonly string[]): void
+  requeue(key: string): void
+  onFreed(pools: readonly string[]): void
   /** Called when a reservation of the address is created, changed or deleted. */
   onOwnerChange(address: string): void
 }>
 
 /** Applies AddressReservation changes to the allocation table and computes the status of each reservation. */
-export class Reservations {
+export class ReservationTracker {
   /**
    * Names of the reservations whose status may have changed. The component that writes the statuses clears this set.
    */
   readonly changed = new Set<string>()
-  readonly #ledger: Ledger
-  readonly #hooks: Hooks
+  readonly #table: AllocationTable
+  readonly #hooks: ReservationHooks
   /** The reservation name in the binding annotation of each Service that has one. */
-  readonly #binders = new AddressLists()
+  readonly #binders = new AddressIndex()
   /** The spec.takeFrom of each reservation that sets it. */
-  readonly #sources = new AddressLists()
+  readonly #moveSources = new AddressIndex()
   /** Names of the reservations that only name a pool and have no address yet. */
-  readonly #open = new Set<string>()
+  readonly #unassigned = new Set<string>()
 
-  constructor(ledger: Ledger, hooks: Hooks) {
-    this.#ledger = ledger
+  constructor(table: AllocationTable, hooks: ReservationHooks) {
+    this.#table = table
     this.#hooks = hooks
   }
 
@@ -58,39 +64,41 @@ export class Reservations {
    * Adds, updates or (with null) deletes a reservation. Addresses that were already chosen for it are preserved, even
    * if they are not stored in its status yet.
    */
-  set(name: string, given: Reservation | null): void {
-    const { promises } = this.#ledger
-    const before = promises.reservation(name) ?? null
-    const isChosen = given?.addresses.length === 0 && given.pool === before?.pool
-    const now = given && before && isChosen ? { ...given, addresses: before.addresses } : given
+  set(name: string, updated: Reservation | null): void {
+    const { reservations } = this.#table
+    const before = reservations.getReservation(name) ?? null
+    const isChosen = updated?.addresses.length === 0 && updated.pool === before?.pool
+    const now = updated && before && isChosen ? { ...updated, addresses: before.addresses } : updated
     this.changed.add(name)
     if (isDeepStrictEqual(before, now)) return
-    this.#hooks.free(promises.setReservation(name, now))
-    this.#sources.set(name, now?.takeFrom ? [now.takeFrom] : [])
-    if (now?.addresses.length === 0 && !now.flaw) this.#open.add(name)
-    else this.#open.delete(name)
-    for (const one of [before, now].filter((version) => version !== null)) {
-      for (const address of one.addresses) this.#hooks.onOwnerChange(address)
-      const rivals = [...one.addresses, one.service].flatMap((what) => promises.reservationsOf(what))
-      for (const concerned of [one, ...rivals]) this.#wake(concerned)
+    this.#hooks.onFreed(reservations.setReservation(name, now))
+    this.#moveSources.set(name, now?.takeFrom ? [now.takeFrom] : [])
+    if (now?.addresses.length === 0 && !now.error) this.#unassigned.add(name)
+    else this.#unassigned.delete(name)
+    for (const item of [before, now].filter((version) => version !== null)) {
+      for (const address of item.addresses) this.#hooks.onOwnerChange(address)
+      const conflicting = [...item.addresses, item.service].flatMap((addressOrService) =>
+        reservations.findReservations(addressOrService),
+      )
+      for (const affected of [item, ...conflicting]) this.#wake(affected)
     }
   }
 
   /** Marks the status of all reservations as changed after a pool change. */
-  configured(): void {
-    for (const { name } of this.#ledger.promises.reservations()) this.changed.add(name)
+  onPoolsChanged(): void {
+    for (const { name } of this.#table.reservations.listReservations()) this.changed.add(name)
   }
 
   /** Records which reservation a Service binds. Call it before the Service is converged. */
-  seen({ key, annotations }: Service): void {
-    const name = annotations[BINDS]
+  observeService({ key, annotations }: Service): void {
+    const name = annotations[RESERVATION_ANNOTATION]
     this.#bind(key, name === undefined ? [] : [name])
   }
 
   /** Handles the deletion of a Service that had these addresses. */
-  gone(key: string, addresses: readonly string[]): void {
+  onServiceDeleted(key: string, addresses: readonly string[]): void {
     this.#bind(key, [])
-    this.#note([key, ...addresses])
+    this.#markChanged([key, ...addresses])
   }
 
   /**
@@ -106,32 +114,33 @@ export class Reservations {
    * Updates reservations after a Service was converged, and requeues the affected Services. `service` still has its
    * previous addresses.
    */
-  settled(service: Service, lease: Lease | null): void {
-    const had = addressesOf(service)
-    if (!this.#note([service.key, ...had, ...(lease?.ips ?? [])])) return
-    const request = requestOf(service, this.#ledger)
+  onServiceConverged(service: Service, allocation: Allocation | null): void {
+    const previous = getStatusAddresses(service)
+    if (!this.#markChanged([service.key, ...previous, ...(allocation?.ips ?? [])])) return
+    const request = parseAllocationRequest(service, this.#table)
     const { reservation } = request
-    if (reservation?.service !== service.key || !isWithOwner(this.#ledger, reservation)) return
-    const from = this.#hooks.serviceOf(displacedBy(request))
-    if (from && addressesOf(from).some((address) => lease?.ips.includes(address))) this.#hooks.touch(from.key)
-    if (!lease || lease.ips.join() === had.join()) return
+    if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
+    const from = this.#hooks.getService(getDisplacedService(request))
+    if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address)))
+      this.#hooks.requeue(from.key)
+    if (!allocation || allocation.ips.join() === previous.join()) return
     // Services that share the reserved addresses with the owner can get them now.
-    this.#hooks.free([lease.pool])
-    for (const key of this.#binders.all(reservation.name)) if (key !== service.key) this.#hooks.touch(key)
+    this.#hooks.onFreed([allocation.pool])
+    for (const key of this.#binders.listServices(reservation.name)) if (key !== service.key) this.#hooks.requeue(key)
   }
 
   /**
    * Chooses addresses for the reservations that have none. Call it once all addresses that Services keep are in the
    * allocation table.
    */
-  choose(): void {
-    for (const name of this.#open) {
-      const reservation = this.#ledger.promises.reservation(name)
-      if (!reservation || !this.#ledger.pool(reservation.pool)) continue
-      if (this.#ledger.probingPools.has(reservation.pool)) continue
-      const held = this.#heldByBinder(reservation)
+  assignAddresses(): void {
+    for (const name of this.#unassigned) {
+      const reservation = this.#table.reservations.getReservation(name)
+      if (!reservation || !this.#table.pool(reservation.pool)) continue
+      if (this.#table.probingPools.has(reservation.pool)) continue
+      const held = this.#listBinderAddresses(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
-        const free = this.#ledger.findUnclaimed(reservation.pool, family)
+        const free = this.#table.findUnclaimed(reservation.pool, family)
         return held.find((address) => address.includes(':') === (family === 'ipv6')) ?? (free ? formatIp(free) : [])
       })
       if (addresses.length > 0) this.set(name, { ...reservation, addresses })
@@ -139,13 +148,14 @@ export class Reservations {
   }
 
   /** Returns the desired status of a reservation, or null if the reservation does not exist. */
-  stateOf(name: string): ReservationState | null {
-    const reservation = this.#ledger.promises.reservation(name)
+  getStatus(name: string): ReservationStatus | null {
+    const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
     const { addresses } = reservation
-    const [first = ''] = addresses.flatMap((address) => [...this.#ledger.holdersOf(address)]).toSorted()
-    const service = isWithOwner(this.#ledger, reservation) ? reservation.service : first
-    const message = whyUnusable(this.#ledger, reservation) ?? this.#whyNotWithOwner(reservation, service) ?? ''
+    const [first = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
+    const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
+    const message =
+      checkReservationUsable(this.#table, reservation) ?? this.#checkOwnerHasAddresses(reservation, service) ?? ''
     return { addresses, service, message, state: message !== '' ? 'Refused' : service === '' ? 'Reserved' : 'InUse' }
   }
 
@@ -155,16 +165,16 @@ export class Reservations {
    * have to complete them.
    */
   buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationHistory | null {
-    const reservation = this.#ledger.promises.reservation(name)
+    const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
     const { addresses, service, takeFrom } = reservation
     const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
     const isBound = (key: string) => {
-      const one = this.#hooks.serviceOf(key)
-      if (!one || reservationFor(this.#ledger, one)?.name !== name) return false
+      const item = this.#hooks.getService(key)
+      if (!item || findReservation(this.#table, item)?.name !== name) return false
       return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
     }
-    const boundServices = [...new Set([service, ...this.#binders.all(name)])].filter(isBound).toSorted()
+    const boundServices = [...new Set([service, ...this.#binders.listServices(name)])].filter(isBound).toSorted()
     const isCompleted = findMoveSource(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
     const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
     return { movedFrom, movedTo, boundServices }
@@ -175,58 +185,64 @@ export class Reservations {
    * may have changed.
    */
   onServiceStored(key: string): void {
-    for (const name of [...this.#binders.get(key), ...this.#sources.all(key)]) this.changed.add(name)
-    this.#note([key])
+    for (const name of [...this.#binders.get(key), ...this.#moveSources.listServices(key)]) this.changed.add(name)
+    this.#markChanged([key])
   }
 
   /**
    * Returns why the Service in spec.service does not have the reserved addresses, or null if it has them. Also returns
    * null while that Service does not exist and no other Service has the addresses.
    */
-  #whyNotWithOwner({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
+  #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
     if (key === '' || key === holder) return null
-    const service = this.#hooks.serviceOf(key)
-    const cannot = `${key} cannot have the address`
+    const service = this.#hooks.getService(key)
+    const prefix = `${key} cannot have the address`
     if (service?.type !== 'LoadBalancer')
       return service || holder !== ''
-        ? `${cannot}: it is no Service of type LoadBalancer that this controller handles; name one that is`
+        ? `${prefix}: it is no Service of type LoadBalancer that this controller handles; name one that is`
         : null
-    const request = requestOf(service, this.#ledger)
-    const found = request.wanted.ok ? allocateExactly(this.#ledger, request, request.wanted.ips) : request.wanted
-    if (found.ok) return `${cannot}: its events say why`
+    const request = parseAllocationRequest(service, this.#table)
+    const found = request.requested.ok
+      ? allocateRequested(this.#table, request, request.requested.ips)
+      : request.requested
+    if (found.ok) return `${prefix}: its events say why`
     // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [
-        ...this.#ledger.holdersOf(address),
-        ...this.#ledger.promises.keptAt(address).map((note) => note.service),
+        ...this.#table.listHolders(address),
+        ...this.#table.reservations.listRetainedRecords(address).map((record) => record.service),
       ])
-      .filter((other) => other !== takeFrom && !isVisibleTo(key, other))
-    const others = hidden.length === 0 ? '' : ` (used or kept by ${list([...new Set(hidden)].toSorted())})`
-    return `${cannot}${others}: ${found.refusal.message}`
+      .filter((other) => other !== takeFrom && !isInSameNamespace(key, other))
+    const others = hidden.length === 0 ? '' : ` (used or kept by ${formatList([...new Set(hidden)].toSorted())})`
+    return `${prefix}${others}: ${found.error.message}`
   }
 
   /**
    * Returns the addresses that a Service bound to the reservation already has in its pool, so that the reservation
    * adopts them. The previous leader may have chosen them and crashed before storing them.
    */
-  #heldByBinder({ name, pool, namespaces, service }: Reservation): readonly string[] {
-    const permitted = this.#binders.all(name).filter((key) => namespaces.some((one) => key.startsWith(`${one}/`)))
-    const leases = [service, ...permitted.toSorted()].flatMap((key) => this.#ledger.leaseOf(key) ?? [])
-    const { ips = [] } = leases.find((lease) => this.#ledger.means(pool, lease.pool)) ?? {}
-    return ips.filter((address) => this.#ledger.promises.reservationsOf(address).length === 0)
+  #listBinderAddresses({ name, pool, namespaces, service }: Reservation): readonly string[] {
+    const permitted = this.#binders
+      .listServices(name)
+      .filter((key) => namespaces.some((item) => key.startsWith(`${item}/`)))
+    const allocations = [service, ...permitted.toSorted()].flatMap((key) => this.#table.getAllocation(key) ?? [])
+    const { ips = [] } = allocations.find((allocation) => this.#table.poolNameMatches(pool, allocation.pool)) ?? {}
+    return ips.filter((address) => this.#table.reservations.findReservations(address).length === 0)
   }
 
   /** Marks the reservations of these addresses or Services as changed. Returns whether there are any. */
-  #note(addressesAndServices: readonly string[]): boolean {
-    const concerned = addressesAndServices.flatMap((what) => this.#ledger.promises.reservationsOf(what))
-    for (const { name } of concerned) this.changed.add(name)
-    return concerned.length > 0
+  #markChanged(addressesAndServices: readonly string[]): boolean {
+    const affected = addressesAndServices.flatMap((addressOrService) =>
+      this.#table.reservations.findReservations(addressOrService),
+    )
+    for (const { name } of affected) this.changed.add(name)
+    return affected.length > 0
   }
 
   #wake({ name, addresses, service, takeFrom }: Reservation): void {
     this.changed.add(name)
-    const holders = addresses.flatMap((address) => [...this.#ledger.holdersOf(address)])
-    for (const key of [service, takeFrom, ...holders, ...this.#binders.all(name)])
-      if (this.#hooks.serviceOf(key)) this.#hooks.touch(key)
+    const holders = addresses.flatMap((address) => [...this.#table.listHolders(address)])
+    for (const key of [service, takeFrom, ...holders, ...this.#binders.listServices(name)])
+      if (this.#hooks.getService(key)) this.#hooks.requeue(key)
   }
 }

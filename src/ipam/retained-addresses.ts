@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { first, insert, remove, sizeOf, type Tree } from './sorted-tree.ts'
+import { countEntries, findMinEntry, insertEntry, removeEntry, type SortedMap } from './sorted-tree.ts'
 
 /**
  * Upper bound on the width of a rank in bits. A rank is a timestamp of at most 48 bits followed by a position of 130
@@ -13,12 +13,12 @@ const RANK_BITS = 192n
  * several namespaces retain an address, its `namespace` is a comma-separated list, which is treated as one more
  * namespace.
  */
-export class RetainedAddresses {
-  readonly #ranksByNamespace = new Map<string, Tree<null>>()
+export class RetainedAddressQueue {
+  readonly #ranksByNamespace = new Map<string, SortedMap<null>>()
   /** The lowest rank of each namespace, ordered so that the namespace that retains most addresses comes first. */
-  #oldestOfEach: Tree<bigint> = null
+  #oldestByNamespace: SortedMap<bigint> = null
   /** For each namespace, the addresses that it retains together with other namespaces. */
-  readonly #sharedRanks = new Map<string, Tree<null>>()
+  readonly #sharedRanks = new Map<string, SortedMap<null>>()
   #size = 0
 
   get size(): number {
@@ -26,16 +26,16 @@ export class RetainedAddresses {
   }
 
   add(namespace: string, rank: bigint): void {
-    this.#update(namespace, (ranks) => insert(ranks, rank, null))
+    this.#update(namespace, (ranks) => insertEntry(ranks, rank, null))
   }
 
   delete(namespace: string, rank: bigint): void {
-    this.#update(namespace, (ranks) => remove(ranks, rank))
+    this.#update(namespace, (ranks) => removeEntry(ranks, rank))
   }
 
   /** Returns how many addresses the namespace retains. */
   count(namespace: string): number {
-    return sizeOf(this.#ranksByNamespace.get(namespace) ?? null)
+    return countEntries(this.#ranksByNamespace.get(namespace) ?? null)
   }
 
   /**
@@ -45,25 +45,26 @@ export class RetainedAddresses {
    * namespaces could take all retained addresses one by one.
    */
   findNext(namespace: string): bigint | undefined {
-    const own = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null
-    return first(own)?.key ?? first(this.#oldestOfEach)?.value
+    const ranks = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null
+    return findMinEntry(ranks)?.key ?? findMinEntry(this.#oldestByNamespace)?.value
   }
 
-  #update(namespace: string, change: (ranks: Tree<null>) => Tree<null>): void {
+  #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
     for (const member of namespace.includes(',') ? namespace.split(',') : []) {
       const ranks = change(this.#sharedRanks.get(member) ?? null)
       if (ranks === null) this.#sharedRanks.delete(member)
       else this.#sharedRanks.set(member, ranks)
     }
     const before = this.#ranksByNamespace.get(namespace) ?? null
-    const [oldCount, oldRank] = [sizeOf(before), first(before)?.key]
-    if (oldRank !== undefined) this.#oldestOfEach = remove(this.#oldestOfEach, buildKey(oldCount, oldRank))
+    const [oldCount, oldRank] = [countEntries(before), findMinEntry(before)?.key]
+    if (oldRank !== undefined)
+      this.#oldestByNamespace = removeEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
     const after = change(before)
-    const [count, rank] = [sizeOf(after), first(after)?.key]
+    const [count, rank] = [countEntries(after), findMinEntry(after)?.key]
     this.#size += count - oldCount
     if (rank === undefined) return void this.#ranksByNamespace.delete(namespace)
     this.#ranksByNamespace.set(namespace, after)
-    this.#oldestOfEach = insert(this.#oldestOfEach, buildKey(count, rank), rank)
+    this.#oldestByNamespace = insertEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
   }
 }
 

@@ -6,18 +6,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { Cluster } from '../../test/ipam/cluster.ts'
-import { asks, holds, pool, ports, service } from '../../test/ipam/objects.ts'
-import { Allocator, type Applicant } from './allocator.ts'
+import { AllocatorFixture } from '../../test/ipam/cluster.ts'
+import { buildPool, buildService, withIngressIps, withMetallbAnnotations, withPorts } from '../../test/ipam/objects.ts'
+import { Allocator, type ServiceEntry } from './allocator.ts'
 
 const ADDRESS = '192.0.2.1'
-const POOLS = [pool('p', '192.0.2.1-192.0.2.20', { keepMs: 3_600_000 })]
+const POOLS = [buildPool('p', '192.0.2.1-192.0.2.20', { retainMs: 3_600_000 })]
 /** More ports than a retention record stores. */
 const MANY_PORTS = Array.from({ length: 200 }, (_, at) => `TCP/${10_000 + at}`)
-const OWNER = service('bank/web', { ...asks({ 'allow-shared-ip': 'k' }), ...ports('TCP/443') })
+const OWNER = buildService('bank/web', {
+  ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+  ...withPorts('TCP/443'),
+})
 
 const createSharer = (key: string, portList: readonly string[], sharingKey = 'k') =>
-  service(key, { ...asks({ 'allow-shared-ip': sharingKey, loadBalancerIPs: ADDRESS }), ...ports(...portList) })
+  buildService(key, {
+    ...withMetallbAnnotations({ 'allow-shared-ip': sharingKey, loadBalancerIPs: ADDRESS }),
+    ...withPorts(...portList),
+  })
 
 const tenantSteps = fc.record({
   key: fc.constantFrom('tenant/x', 'tenant/x', 'tenant/y'),
@@ -29,20 +35,20 @@ const tenantSteps = fc.record({
 test('Allocator returns a retained address to a recreated Service regardless of what a sharer in another namespace does', () => {
   const joins = fc.constantFrom(['TCP/8080'], MANY_PORTS)
   const property = fc.property(joins, fc.array(tenantSteps, { maxLength: 6 }), (firstPorts, steps) => {
-    const cluster = new Cluster(POOLS, [OWNER])
+    const cluster = new AllocatorFixture(POOLS, [OWNER])
     cluster.apply(createSharer('tenant/x', firstPorts))
     cluster.delete(OWNER.key)
-    assert.deepEqual([...cluster.ledger.holdersOf(ADDRESS)], ['tenant/x'])
+    assert.deepEqual([...cluster.table.listHolders(ADDRESS)], ['tenant/x'])
     for (const { key, action, portList, sharingKey } of steps) {
       const sharer = createSharer(key, portList, sharingKey)
       if (action === 'delete') cluster.delete(key)
       if (action === 'apply') cluster.apply(sharer)
       if (action === 'local') cluster.apply({ ...sharer, externalTrafficPolicy: 'Local', podSelector: { app: 'x' } })
-      if (action === 'open') cluster.apply({ ...sharer, ...asks({ 'allow-shared-ip': sharingKey }) })
+      if (action === 'open') cluster.apply({ ...sharer, ...withMetallbAnnotations({ 'allow-shared-ip': sharingKey }) })
       if (action === 'clusterIP') cluster.apply({ ...sharer, type: 'ClusterIP' })
     }
     cluster.apply(OWNER)
-    assert.deepEqual(cluster.ledger.leaseOf(OWNER.key)?.ips, [ADDRESS])
+    assert.deepEqual(cluster.table.getAllocation(OWNER.key)?.ips, [ADDRESS])
   })
   fc.assert(property, { numRuns: 60 })
 })
@@ -53,24 +59,24 @@ const AFTER_FAILOVER = [
   ['lets a Service keep an address despite a stale retention record when its own record was never written', null, true],
 ] as const
 
-for (const [title, notedPorts, keeps] of AFTER_FAILOVER) {
+for (const [title, recordedPorts, keeps] of AFTER_FAILOVER) {
   test(`after a failover, Allocator ${title}`, () => {
-    const holder = { ...createSharer('tenant/x', ['TCP/443']), ...holds(ADDRESS) }
+    const holder = { ...createSharer('tenant/x', ['TCP/443']), ...withIngressIps(ADDRESS) }
     const allocator = new Allocator(
-      new Map<string, Applicant>([[holder.key, { service: holder, readable: true, said: null }]]),
+      new Map<string, ServiceEntry>([[holder.key, { service: holder, readable: true, lastEvents: null }]]),
     )
-    const note = {
+    const record = {
       addresses: [ADDRESS],
       state: 'InUse',
       sinceMs: 0,
-      keepMs: 3_600_000,
+      retainMs: 3_600_000,
       sharingKey: 'k',
       backendKey: '',
     } as const
-    const own = notedPorts ? [{ ...note, service: holder.key, ports: notedPorts }] : []
-    allocator.notes.load([{ ...note, state: 'Kept', service: OWNER.key, ports: ['TCP/443'] }, ...own])
+    const holderRecords = recordedPorts ? [{ ...record, service: holder.key, ports: recordedPorts }] : []
+    allocator.retention.load([{ ...record, state: 'Kept', service: OWNER.key, ports: ['TCP/443'] }, ...holderRecords])
     allocator.configure({ pools: POOLS, heldPools: [] }, '')
-    Array.from(allocator.work())
-    assert.equal(allocator.ledger.isLeased(ADDRESS), keeps)
+    Array.from(allocator.reconcile())
+    assert.equal(allocator.table.isAllocated(ADDRESS), keeps)
   })
 }

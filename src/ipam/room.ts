@@ -1,19 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from 'node:assert/strict'
-import type { Family, Ip } from '../lib/ip.ts'
+import type { Ip, IpFamily } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
-import type { Promised } from './promises.ts'
-import { capacityOf, FreeRanges } from './ranges.ts'
-import { RetainedAddresses } from './retained-addresses.ts'
-import { type SharingConflict, type Terms, Usage } from './sharing.ts'
-import { entryAt, first, firstIndex, insert, rankOf, remove, sizeOf, type Tree } from './sorted-tree.ts'
-import type { Taken } from './taken.ts'
+import type { ReservedAddressState } from './promises.ts'
+import { FreeAddressRanges, getPoolCapacity } from './ranges.ts'
+import { RetainedAddressQueue } from './retained-addresses.ts'
+import { AddressUsers, type SharingConflict, type SharingParams } from './sharing.ts'
+import {
+  binarySearchIndex,
+  countEntries,
+  countKeysBelow,
+  findMinEntry,
+  getEntryByIndex,
+  insertEntry,
+  removeEntry,
+  type SortedMap,
+} from './sorted-tree.ts'
+import type { ExcludedAddress } from './taken.ts'
 
-type Left = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
+type VacatedAddress = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
 
 /** Reason why an address is not freely assignable: it is excluded, reserved or retained. */
-export type Mark = Taken | (Promised & Pick<Taken, 'ip'>)
+export type AddressState = ExcludedAddress | (ReservedAddressState & Pick<ExcludedAddress, 'ip'>)
 
 /**
  * Number of low bits of a rank that hold the address position. The high bits order retained addresses by time and
@@ -22,32 +31,32 @@ export type Mark = Taken | (Promised & Pick<Taken, 'ip'>)
 const POSITION_BITS = 130n
 
 /** Tracks one IP family of one pool: which Services use which address, and which address is allocated next. */
-export class Room {
-  readonly family: Family
+export class PoolUsage {
+  readonly family: IpFamily
   /** Total number of addresses that the pool can assign in this IP family. */
   readonly capacity: bigint
-  readonly #free: FreeRanges
-  readonly #usages = new Map<bigint, Usage>()
+  readonly #free: FreeAddressRanges
+  readonly #users = new Map<bigint, AddressUsers>()
   /** Addresses that are not free although they may have no allocation (see `AllocationTable.setUnmanagedAddresses`). */
-  readonly #reserved = new Set<bigint>()
+  readonly #unmanaged = new Set<bigint>()
   /** Addresses that are excluded (taken.ts), reserved or retained. They are never in `#free`. */
-  readonly #taken = new Map<bigint, Mark>()
+  readonly #states = new Map<bigint, AddressState>()
   /** Unassigned addresses with an in-use hint, ordered by `#getRank` so that weak hints come first. */
   #hinted: Positions = null
   /** Unassigned addresses that are retained, ordered by `#getRank`. */
-  readonly #kept = new RetainedAddresses()
+  readonly #retained = new RetainedAddressQueue()
   /** Positions of the remaining unassigned addresses in `#states`, which are never allocated automatically. */
   #withheld: Positions = null
   /** The subset of `#withheld` that is excluded only because of a speaker's report. */
   #reported: Positions = null
   #assigned = 0n
-  /** Shared addresses, indexed both by the combined `key` and by the sharing key alone (`anyTerms`). */
-  readonly #shared = new Map<string, SharedAddresses>()
+  /** Shared addresses, indexed both by the combined `key` and by the sharing key alone (`toSharingKeyOnly`). */
+  readonly #shared = new Map<string, SharedAddressIndex>()
 
-  constructor(pool: Pool, family: Family) {
+  constructor(pool: Pool, family: IpFamily) {
     this.family = family
-    this.capacity = capacityOf(pool, family)
-    this.#free = new FreeRanges(pool, family)
+    this.capacity = getPoolCapacity(pool, family)
+    this.#free = new FreeAddressRanges(pool, family)
   }
 
   /** Number of distinct addresses that are allocated or unmanaged. A shared address is counted once. */
@@ -57,18 +66,18 @@ export class Room {
 
   /** Number of unassigned addresses that a Service gets only on explicit request. */
   get withheld(): bigint {
-    return BigInt(sizeOf(this.#withheld))
+    return BigInt(countEntries(this.#withheld))
   }
 
   /** Number of addresses that are retained for deleted Services and are not in use. */
-  get kept(): number {
-    return this.#kept.size
+  get retained(): number {
+    return this.#retained.size
   }
 
   /** State of the first withheld address, which error messages give as an example. */
-  get firstWithheld(): Mark | undefined {
-    const entry = first(this.#withheld)
-    return entry ? this.#taken.get(this.#free.addressAt(entry.key)) : undefined
+  get firstWithheld(): AddressState | undefined {
+    const entry = findMinEntry(this.#withheld)
+    return entry ? this.#states.get(this.#free.toAddress(entry.key)) : undefined
   }
 
   /**
@@ -77,14 +86,16 @@ export class Room {
    * then to a retained address (retained-addresses.ts), because a forged hint or report must not cause a retained
    * address to be reassigned.
    */
-  firstUsable(terms: Terms): Ip | null {
-    const free = this.#free.firstFree()
-    const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
-    const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
-    const last =
-      findFirstPosition(this.#hinted) ?? first(this.#reported)?.key ?? toPosition(this.#kept.findNext(terms.namespace))
-    const position = isOpen && (free === null || shared < free) ? shared : (free ?? last)
-    return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
+  findFirstUsable(sharing: SharingParams): Ip | null {
+    const free = this.#free.findFirstFree()
+    const shared = this.#shared.get(sharing.key)?.findFirstWithFreePorts(sharing.ports) ?? null
+    const isShareable = shared !== null && this.#isShareable(this.#free.toAddress(shared))
+    const fallback =
+      findFirstPosition(this.#hinted) ??
+      findMinEntry(this.#reported)?.key ??
+      toPosition(this.#retained.findNext(sharing.namespace))
+    const position = isShareable && (free === null || shared < free) ? shared : (free ?? fallback)
+    return position === undefined ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
   /**
@@ -92,8 +103,8 @@ export class Room {
    * in-use hint. Returns null if there is none.
    */
   findUnclaimed(): Ip | null {
-    const position = this.#free.firstFree() ?? findFirstPosition(this.#hinted)
-    return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
+    const position = this.#free.findFirstFree() ?? findFirstPosition(this.#hinted)
+    return position === undefined ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
   /**
@@ -101,16 +112,18 @@ export class Room {
    * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is above 2, and
    * decreases with the number of addresses that the owner retains in this pool.
    */
-  measureReassignment(bits: bigint, namespace: string): number {
-    const mark = this.#taken.get(bits)
-    if (mark?.by !== 'kept') return 0
-    if (mark.namespace === namespace) return 1
-    return mark.namespace.split(',').includes(namespace) ? 2 : 2 + 1 / Math.max(1, this.#kept.count(mark.namespace))
+  getReassignmentCost(bits: bigint, namespace: string): number {
+    const state = this.#states.get(bits)
+    if (state?.kind !== 'kept') return 0
+    if (state.namespace === namespace) return 1
+    return state.namespace.split(',').includes(namespace)
+      ? 2
+      : 2 + 1 / Math.max(1, this.#retained.count(state.namespace))
   }
 
   /** Yields the free addresses in allocation order. */
-  *free(): Generator<Ip> {
-    for (const bits of this.#free.addresses()) yield { family: this.family, bits }
+  *listFree(): Generator<Ip> {
+    for (const bits of this.#free.listFree()) yield { family: this.family, bits }
   }
 
   /**
@@ -118,129 +131,133 @@ export class Room {
    * separate Services that share an address, such as the TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
-    const by = this.#taken.get(bits)?.by
-    return !this.#reserved.has(bits) && (by === undefined || by === 'hint' || this.#isReported(bits))
+    const kind = this.#states.get(bits)?.kind
+    return !this.#unmanaged.has(bits) && (kind === undefined || kind === 'hint' || this.#isReported(bits))
   }
 
   #isReported(bits: bigint): boolean {
-    const mark = this.#taken.get(bits)
-    return mark !== undefined && 'isReported' in mark && mark.isReported
+    const state = this.#states.get(bits)
+    return state !== undefined && 'isReported' in state && state.isReported
   }
 
   /**
    * Marks an address as excluded, reserved or retained, or clears the mark if `state` is undefined. A Service that uses
    * the address keeps it.
    */
-  mark(bits: bigint, taken: Mark | undefined): void {
-    const isUnused = !this.#usages.has(bits) && !this.#reserved.has(bits)
-    if (isUnused) this.#take(bits)
-    if (taken) this.#taken.set(bits, taken)
-    else this.#taken.delete(bits)
-    if (isUnused) this.#giveBack(bits)
+  setState(bits: bigint, state: AddressState | undefined): void {
+    const isUnused = !this.#users.has(bits) && !this.#unmanaged.has(bits)
+    if (isUnused) this.#markAssigned(bits)
+    if (state) this.#states.set(bits, state)
+    else this.#states.delete(bits)
+    if (isUnused) this.#markUnassigned(bits)
   }
 
   /**
    * Returns the first address in use with the same sharing key, preferring one with the same backend key. Returns null
    * if there is none.
    */
-  firstUnderKey(terms: Terms): Ip | null {
-    const shared = this.#shared.get(terms.key) ?? this.#shared.get(anyTerms(terms))
-    const position = shared?.firstWithout([]) ?? null
-    return position === null ? null : { family: this.family, bits: this.#free.addressAt(position) }
+  findFirstWithSharingKey(sharing: SharingParams): Ip | null {
+    const shared = this.#shared.get(sharing.key) ?? this.#shared.get(toSharingKeyOnly(sharing))
+    const position = shared?.findFirstWithFreePorts([]) ?? null
+    return position === null ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
-  conflict(bits: bigint, [service, leaving]: readonly [string, string], terms: Terms): SharingConflict | null {
-    return this.#usages.get(bits)?.conflict(service, terms, leaving) ?? null
+  findConflict(
+    bits: bigint,
+    [service, leaving]: readonly [string, string],
+    sharing: SharingParams,
+  ): SharingConflict | null {
+    return this.#users.get(bits)?.findConflict(service, sharing, leaving) ?? null
   }
 
-  usersOf(bits: bigint): Iterable<string> {
-    return this.#usages.get(bits)?.keys() ?? []
+  listUsers(bits: bigint): Iterable<string> {
+    return this.#users.get(bits)?.keys() ?? []
   }
 
   /** Marks an address as unmanaged, so that it is not offered. The address must not be marked already. */
-  reserve(bits: bigint): void {
-    if (!this.#usages.has(bits)) this.#take(bits)
-    this.#reserved.add(bits)
+  addUnmanaged(bits: bigint): void {
+    if (!this.#users.has(bits)) this.#markAssigned(bits)
+    this.#unmanaged.add(bits)
   }
 
   /** Clears the unmanaged mark of an address, which frees it unless it is allocated. */
-  unreserve(bits: bigint): void {
-    this.#reserved.delete(bits)
-    if (!this.#usages.has(bits)) this.#giveBack(bits)
+  removeUnmanaged(bits: bigint): void {
+    this.#unmanaged.delete(bits)
+    if (!this.#users.has(bits)) this.#markUnassigned(bits)
   }
 
   /** Adds `service` as a user of the address. The Service must not already use it. */
-  add(bits: bigint, service: string, terms: Terms): void {
-    const position = this.#free.positionOf(bits)
-    let usage = this.#usages.get(bits)
-    if (!usage) {
-      if (!this.#reserved.has(bits)) this.#take(bits)
-      usage = new Usage()
-      this.#usages.set(bits, usage)
+  add(bits: bigint, service: string, sharing: SharingParams): void {
+    const position = this.#free.toPosition(bits)
+    let users = this.#users.get(bits)
+    if (!users) {
+      if (!this.#unmanaged.has(bits)) this.#markAssigned(bits)
+      users = new AddressUsers()
+      this.#users.set(bits, users)
     }
-    assert(usage.conflict(service, terms) === null, 'the sharing check comes first')
-    usage.add(service, terms)
-    if (terms.key === '') return
-    this.#sharedBy(terms.key).occupy(position, terms.ports)
-    this.#sharedBy(anyTerms(terms)).occupy(position, [])
+    assert(users.findConflict(service, sharing) === null, 'the sharing check comes first')
+    users.add(service, sharing)
+    if (sharing.key === '') return
+    this.#getSharedIndex(sharing.key).occupy(position, sharing.ports)
+    this.#getSharedIndex(toSharingKeyOnly(sharing)).occupy(position, [])
   }
 
   /** Removes `service` as a user of the address. `sharing` must be the parameters with which it was added. */
-  remove(bits: bigint, service: string, terms: Terms): void {
-    const usage = this.#usages.get(bits)
-    assert(usage, 'the address is in use')
-    const position = this.#free.positionOf(bits)
-    usage.remove(service)
-    const isLast = usage.users === 0
+  remove(bits: bigint, service: string, sharing: SharingParams): void {
+    const users = this.#users.get(bits)
+    assert(users, 'the address is in use')
+    const position = this.#free.toPosition(bits)
+    users.remove(service)
+    const isLast = users.users === 0
     if (isLast) {
-      this.#usages.delete(bits)
-      if (!this.#reserved.has(bits)) this.#giveBack(bits)
+      this.#users.delete(bits)
+      if (!this.#unmanaged.has(bits)) this.#markUnassigned(bits)
     }
-    if (terms.key === '') return
-    this.#vacate(terms.key, { position, ports: terms.ports, isLast })
-    this.#vacate(anyTerms(terms), { position, ports: [], isLast })
+    if (sharing.key === '') return
+    this.#vacate(sharing.key, { position, ports: sharing.ports, isLast })
+    this.#vacate(toSharingKeyOnly(sharing), { position, ports: [], isLast })
   }
 
-  #take(bits: bigint): void {
-    const position = this.#free.positionOf(bits)
-    const mark = this.#taken.get(bits)
-    const by = mark?.by
-    if (by === undefined) this.#free.take(position)
-    else if (by === 'hint') this.#hinted = remove(this.#hinted, this.#rankOf(bits))
-    else if (mark?.by === 'kept') this.#kept.delete(mark.namespace, this.#rankOf(bits))
-    else this.#withheld = remove(this.#withheld, position)
-    if (this.#isReported(bits)) this.#reported = remove(this.#reported, position)
+  #markAssigned(bits: bigint): void {
+    const position = this.#free.toPosition(bits)
+    const state = this.#states.get(bits)
+    const kind = state?.kind
+    if (kind === undefined) this.#free.markUsed(position)
+    else if (kind === 'hint') this.#hinted = removeEntry(this.#hinted, this.#getRank(bits))
+    else if (state?.kind === 'kept') this.#retained.delete(state.namespace, this.#getRank(bits))
+    else this.#withheld = removeEntry(this.#withheld, position)
+    if (this.#isReported(bits)) this.#reported = removeEntry(this.#reported, position)
     this.#assigned++
   }
 
-  #giveBack(bits: bigint): void {
-    const position = this.#free.positionOf(bits)
-    const mark = this.#taken.get(bits)
-    const by = mark?.by
-    if (by === undefined) this.#free.giveBack(position)
-    else if (by === 'hint') this.#hinted = insert(this.#hinted, this.#rankOf(bits), null)
-    else if (mark?.by === 'kept') this.#kept.add(mark.namespace, this.#rankOf(bits))
-    else this.#withheld = insert(this.#withheld, position, null)
-    if (this.#isReported(bits)) this.#reported = insert(this.#reported, position, null)
+  #markUnassigned(bits: bigint): void {
+    const position = this.#free.toPosition(bits)
+    const state = this.#states.get(bits)
+    const kind = state?.kind
+    if (kind === undefined) this.#free.markFree(position)
+    else if (kind === 'hint') this.#hinted = insertEntry(this.#hinted, this.#getRank(bits), null)
+    else if (state?.kind === 'kept') this.#retained.add(state.namespace, this.#getRank(bits))
+    else this.#withheld = insertEntry(this.#withheld, position, null)
+    if (this.#isReported(bits)) this.#reported = insertEntry(this.#reported, position, null)
     this.#assigned--
   }
 
-  #rankOf(bits: bigint): bigint {
-    const mark = this.#taken.get(bits)
-    const rank = mark?.by === 'kept' ? Math.floor(mark.sinceMs) : Number(mark?.by === 'hint' && !mark.isWeak)
-    return (BigInt(rank) << POSITION_BITS) | this.#free.positionOf(bits)
+  #getRank(bits: bigint): bigint {
+    const state = this.#states.get(bits)
+    const rank = state?.kind === 'kept' ? Math.floor(state.sinceMs) : Number(state?.kind === 'hint' && !state.isWeak)
+    return (BigInt(rank) << POSITION_BITS) | this.#free.toPosition(bits)
   }
 
-  #vacate(key: string, { position, ports, isLast }: Left): void {
-    const shared = this.#sharedBy(key)
+  #vacate(key: string, { position, ports, isLast }: VacatedAddress): void {
+    const shared = this.#getSharedIndex(key)
     shared.vacate(position, ports, isLast)
     if (shared.isEmpty) this.#shared.delete(key)
   }
 
-  #sharedBy(key: string): SharedAddresses {
+  #getSharedIndex(key: string): SharedAddressIndex {
     let shared = this.#shared.get(key)
     if (!shared) {
-      shared = new SharedAddresses()
+      shared = new SharedAddressIndex()
       this.#shared.set(key, shared)
     }
     return shared
@@ -249,7 +266,7 @@ export class Room {
 
 /** Returns the position of the first address in a tree that is keyed by rank. */
 function findFirstPosition(ranked: Positions): bigint | undefined {
-  return toPosition(first(ranked)?.key)
+  return toPosition(findMinEntry(ranked)?.key)
 }
 
 function toPosition(rank: bigint | undefined): bigint | undefined {
@@ -257,17 +274,17 @@ function toPosition(rank: bigint | undefined): bigint | undefined {
 }
 
 /** Returns an index key that is equal for all Services with the same sharing key, and never equals a combined `key`. */
-function anyTerms({ sharingKey }: Terms): string {
+function toSharingKeyOnly({ sharingKey }: SharingParams): string {
   return JSON.stringify([sharingKey])
 }
 
-type Positions = Tree<null>
+type Positions = SortedMap<null>
 
 /**
  * Indexes the addresses of one pool and IP family whose users have the same sharing key. Finds the first address on
  * which given ports are free without scanning all addresses.
  */
-export class SharedAddresses {
+export class SharedAddressIndex {
   #all: Positions = null
   /** Positions at which each port is in use. Always a subset of `#all`. */
   readonly #byPort = new Map<string, Positions>()
@@ -278,17 +295,17 @@ export class SharedAddresses {
 
   /** Records that a Service uses `ports` on the address at `position`. */
   occupy(position: bigint, ports: readonly string[]): void {
-    this.#all = insert(this.#all, position, null)
-    for (const port of ports) this.#byPort.set(port, insert(this.#byPort.get(port) ?? null, position, null))
+    this.#all = insertEntry(this.#all, position, null)
+    for (const port of ports) this.#byPort.set(port, insertEntry(this.#byPort.get(port) ?? null, position, null))
   }
 
   /** Frees `ports` on the address at `position`. `isLast` is true if the Service was the only user of the address. */
   vacate(position: bigint, ports: readonly string[], isLast: boolean): void {
-    if (isLast) this.#all = remove(this.#all, position)
+    if (isLast) this.#all = removeEntry(this.#all, position)
     for (const port of ports) {
-      const left = remove(this.#byPort.get(port) ?? null, position)
-      if (left === null) this.#byPort.delete(port)
-      else this.#byPort.set(port, left)
+      const remaining = removeEntry(this.#byPort.get(port) ?? null, position)
+      if (remaining === null) this.#byPort.delete(port)
+      else this.#byPort.set(port, remaining)
     }
   }
 
@@ -296,11 +313,11 @@ export class SharedAddresses {
    * Returns the first position at which none of `ports` is in use, or null. Each port advances the search to the next
    * position where it is free, until all ports agree. Each advance costs O(log² n), and first-fit allocation needs few.
    */
-  firstWithout(ports: readonly string[]): bigint | null {
-    const taken = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)
-    let position = first(this.#all)?.key ?? null
-    for (let agreed = 0, i = 0; agreed < taken.length && position !== null; i++) {
-      const next = firstOutside(this.#all, taken[i % taken.length] ?? null, position)
+  findFirstWithFreePorts(ports: readonly string[]): bigint | null {
+    const usedPositions = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)
+    let position = findMinEntry(this.#all)?.key ?? null
+    for (let agreed = 0, i = 0; agreed < usedPositions.length && position !== null; i++) {
+      const next = findFirstNotInSubset(this.#all, usedPositions[i % usedPositions.length] ?? null, position)
       agreed = next === position ? agreed + 1 : 1
       position = next
     }
@@ -312,10 +329,10 @@ export class SharedAddresses {
  * Returns the first element of `all`, starting at `from`, that is not in `subset`. Both sets have the same elements up
  * to that one, so a binary search by index finds it.
  */
-function firstOutside(all: Positions, some: Positions, from: bigint): bigint | null {
-  const [offset, someOffset] = [rankOf(all, from), rankOf(some, from)]
-  const common = firstIndex(sizeOf(some) - someOffset, (index) => {
-    return entryAt(all, offset + index)?.key !== entryAt(some, someOffset + index)?.key
+function findFirstNotInSubset(all: Positions, subset: Positions, from: bigint): bigint | null {
+  const [offset, subsetOffset] = [countKeysBelow(all, from), countKeysBelow(subset, from)]
+  const common = binarySearchIndex(countEntries(subset) - subsetOffset, (index) => {
+    return getEntryByIndex(all, offset + index)?.key !== getEntryByIndex(subset, subsetOffset + index)?.key
   })
-  return entryAt(all, offset + common)?.key ?? null
+  return getEntryByIndex(all, offset + common)?.key ?? null
 }

@@ -2,51 +2,55 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { SharedAddresses } from './room.ts'
+import { SharedAddressIndex } from './room.ts'
 
 test('SharedAddressIndex finds no address when it is empty', () => {
-  const shared = new SharedAddresses()
+  const shared = new SharedAddressIndex()
   assert.ok(shared.isEmpty)
-  assert.equal(shared.firstWithout(['TCP/80']), null)
+  assert.equal(shared.findFirstWithFreePorts(['TCP/80']), null)
 })
 
 test('SharedAddressIndex returns the first address for a Service without ports', () => {
-  const shared = new SharedAddresses()
+  const shared = new SharedAddressIndex()
   shared.occupy(7n, ['TCP/80'])
   shared.occupy(3n, ['TCP/80'])
-  assert.equal(shared.firstWithout([]), 3n)
+  assert.equal(shared.findFirstWithFreePorts([]), 3n)
 })
 
 test('SharedAddressIndex skips addresses on which any requested port is in use', () => {
-  const shared = new SharedAddresses()
+  const shared = new SharedAddressIndex()
   shared.occupy(1n, ['TCP/80'])
   shared.occupy(2n, ['TCP/443'])
   shared.occupy(3n, ['TCP/80', 'TCP/443'])
   shared.occupy(4n, ['UDP/80'])
-  assert.equal(shared.firstWithout(['TCP/443']), 1n)
-  assert.equal(shared.firstWithout(['TCP/80']), 2n)
-  assert.equal(shared.firstWithout(['TCP/80', 'TCP/443']), 4n)
-  assert.equal(shared.firstWithout(['TCP/80', 'TCP/443', 'UDP/80']), null)
+  assert.equal(shared.findFirstWithFreePorts(['TCP/443']), 1n)
+  assert.equal(shared.findFirstWithFreePorts(['TCP/80']), 2n)
+  assert.equal(shared.findFirstWithFreePorts(['TCP/80', 'TCP/443']), 4n)
+  assert.equal(shared.findFirstWithFreePorts(['TCP/80', 'TCP/443', 'UDP/80']), null)
 })
 
 /** Reference model: maps each position to the ports of each of its users. */
 type Naive = Map<bigint, Set<string>[]>
 
 const PORTS = ['TCP/80', 'TCP/443', 'UDP/53', 'TCP/22']
-const somePorts = fc.subarray(PORTS)
-const aStep = fc.record({ position: fc.bigInt({ min: 0n, max: 9n }), ports: somePorts, leave: fc.boolean() })
+const portsArbitrary = fc.subarray(PORTS)
+const stepArbitrary = fc.record({
+  position: fc.bigInt({ min: 0n, max: 9n }),
+  ports: portsArbitrary,
+  leave: fc.boolean(),
+})
 
 test('property: SharedAddressIndex finds the same address as a linear scan', () => {
   fc.assert(
-    fc.property(fc.array(aStep, { maxLength: 80 }), somePorts, (steps, wanted) => {
-      const shared = new SharedAddresses()
+    fc.property(fc.array(stepArbitrary, { maxLength: 80 }), portsArbitrary, (steps, requested) => {
+      const shared = new SharedAddressIndex()
       const naive: Naive = new Map()
       for (const step of steps) apply(shared, naive, step)
       const fitting = [...naive]
-        .filter(([, users]) => users.every((used) => wanted.every((port) => !used.has(port))))
+        .filter(([, users]) => users.every((used) => requested.every((port) => !used.has(port))))
         .map(([position]) => position)
         .toSorted((a, b) => (a < b ? -1 : 1))
-      assert.equal(shared.firstWithout(wanted), fitting[0] ?? null)
+      assert.equal(shared.findFirstWithFreePorts(requested), fitting[0] ?? null)
       assert.equal(shared.isEmpty, naive.size === 0)
     }),
     { numRuns: 500 },
@@ -55,7 +59,7 @@ test('property: SharedAddressIndex finds the same address as a linear scan', () 
 
 /** Applies one step to both implementations: removes a user, or adds a user whose ports are free. */
 function apply(
-  shared: SharedAddresses,
+  shared: SharedAddressIndex,
   naive: Naive,
   step: { position: bigint; ports: string[]; leave: boolean },
 ): void {

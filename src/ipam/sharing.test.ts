@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Terms, Usage } from './sharing.ts'
+import { AddressUsers, type SharingParams } from './sharing.ts'
 
-const terms = (key: string, port: number): Terms => ({
+const buildSharingParams = (key: string, port: number): SharingParams => ({
   namespace: 'default',
   sharingKey: key,
   backendKey: '',
@@ -18,9 +18,9 @@ const ARRIVALS: readonly (readonly string[])[] = [
 ]
 for (const arrivals of ARRIVALS) {
   test(`AddressUsers names conflicting users in key order when they were added as ${arrivals.join(', ')}`, () => {
-    const usage = new Usage()
-    for (const [index, user] of arrivals.entries()) usage.add(user, terms('k', index))
-    const conflict = usage.conflict('b', terms('', 80))
+    const usage = new AddressUsers()
+    for (const [index, user] of arrivals.entries()) usage.add(user, buildSharingParams('k', index))
+    const conflict = usage.findConflict('b', buildSharingParams('', 80))
     assert.deepEqual(conflict?.type === 'key' && conflict.users, ['a', 'c', 'd'])
   })
 }

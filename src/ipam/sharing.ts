@@ -5,12 +5,12 @@
  * Cluster, and no port is used twice.
  */
 
-import { findTruncated, type LimitedField } from '../lib/object-limits.ts'
-import { annotation, hasAnnotation } from '../model/annotations.ts'
+import { findTruncatedField, type LimitedField } from '../lib/object-limits.ts'
+import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
 
 /** Properties of a Service that decide whether it may share an address with another Service. */
-export type Terms = Readonly<{
+export type SharingParams = Readonly<{
   /**
    * Namespace of the Service. It does not affect sharing, but decides which retained address an exhausted pool
    * reassigns to the Service.
@@ -33,11 +33,11 @@ export type Terms = Readonly<{
  * Returns the sharing parameters of a Service. If a relevant field is truncated, the Service shares with no other
  * Service.
  */
-export function termsOf(service: Service): Terms {
+export function getSharingParams(service: Service): SharingParams {
   if (findUnknownSharingField(service))
     return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
-  const sharingKey = annotation(service, 'allow-shared-ip') ?? ''
-  const backendKey = service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''
+  const sharingKey = getAnnotation(service, 'allow-shared-ip') ?? ''
+  const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''
   return {
     namespace: service.namespace,
     sharingKey,
@@ -47,7 +47,7 @@ export function termsOf(service: Service): Terms {
   }
 }
 
-function canonical(selector: Readonly<Record<string, string>>): string {
+function formatSelector(selector: Readonly<Record<string, string>>): string {
   return Object.keys(selector)
     .toSorted()
     .map((key) => `${key}=${selector[key]}`)
@@ -55,18 +55,18 @@ function canonical(selector: Readonly<Record<string, string>>): string {
 }
 
 /** Maximum number of users of an address that an allocation error names. */
-const NAMED = 3
+const MAX_NAMED_USERS = 3
 
 /**
  * Reason why a Service cannot share an address: its key differs from that of the current users, or a port is in use.
  */
 export type SharingConflict =
-  | Readonly<{ type: 'key'; users: readonly string[]; theirs: Terms }> // `users` lists the first `NAMED` users by key.
+  | Readonly<{ type: 'key'; users: readonly string[]; existing: SharingParams }> // `users` lists the first `NAMED` users by key.
   | Readonly<{ type: 'port'; port: string; user: string }>
 
 /** Tracks the Services that use one address. All of them have the same combined key, and no two use the same port. */
-export class Usage {
-  readonly #users = new Map<string, Terms>()
+export class AddressUsers {
+  readonly #users = new Map<string, SharingParams>()
   readonly #portOwners = new Map<string, string>()
 
   get users(): number {
@@ -82,12 +82,13 @@ export class Usage {
    * Returns why `service` may not share this address with its current users, or null if it may. A Service never
    * conflicts with itself or with the Service `leaving`.
    */
-  conflict(service: string, terms: Terms, leaving = ''): SharingConflict | null {
+  findConflict(service: string, sharing: SharingParams, leaving = ''): SharingConflict | null {
     const ignored = [service, leaving]
-    const theirs = this.#termsOfOthers(ignored)
-    if (theirs === undefined) return null
-    if (terms.key === '' || terms.key !== theirs.key) return { type: 'key', users: this.#others(ignored), theirs }
-    for (const port of terms.ports) {
+    const existing = this.#findOtherUserParams(ignored)
+    if (existing === undefined) return null
+    if (sharing.key === '' || sharing.key !== existing.key)
+      return { type: 'key', users: this.#listOtherUsers(ignored), existing }
+    for (const port of sharing.ports) {
       const user = this.#portOwners.get(port)
       if (user !== undefined && !ignored.includes(user)) return { type: 'port', port, user }
     }
@@ -98,26 +99,26 @@ export class Usage {
    * Returns the first few other users, sorted by key. In arrival order, the same error would have a different message
    * after a restart.
    */
-  #others(ignored: readonly string[]): string[] {
+  #listOtherUsers(ignored: readonly string[]): string[] {
     const others: string[] = []
     for (const user of this.#users.keys()) {
       if (ignored.includes(user)) continue
       const rank = others.findIndex((other) => user < other)
       others.splice(rank < 0 ? others.length : rank, 0, user)
-      if (others.length > NAMED) others.pop()
+      if (others.length > MAX_NAMED_USERS) others.pop()
     }
     return others
   }
 
   /** Returns the sharing parameters of any user that is not in `ignored`. */
-  #termsOfOthers(ignored: readonly string[]): Terms | undefined {
-    for (const [user, terms] of this.#users) if (!ignored.includes(user)) return terms
+  #findOtherUserParams(ignored: readonly string[]): SharingParams | undefined {
+    for (const [user, sharing] of this.#users) if (!ignored.includes(user)) return sharing
     return undefined
   }
 
-  add(service: string, terms: Terms): void {
-    this.#users.set(service, terms)
-    for (const port of terms.ports) this.#portOwners.set(port, service)
+  add(service: string, sharing: SharingParams): void {
+    this.#users.set(service, sharing)
+    for (const port of sharing.ports) this.#portOwners.set(port, service)
   }
 
   remove(service: string): void {
@@ -131,5 +132,5 @@ export function findUnknownSharingField(service: Service): LimitedField | undefi
   if (!service.truncated) return undefined
   const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
   const compared = hasAnnotation(service, 'allow-shared-ip') ? (['spec.ports', ...selector] as const) : []
-  return findTruncated(service, 'metadata.annotations', ...compared)
+  return findTruncatedField(service, 'metadata.annotations', ...compared)
 }

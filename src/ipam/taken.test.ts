@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asks, holds, pool, ports, service } from '../../test/ipam/objects.ts'
+import { buildPool, buildService, withIngressIps, withMetallbAnnotations, withPorts } from '../../test/ipam/objects.ts'
 import { parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { Allocator, type Applicant } from './allocator.ts'
-import { takenAddresses, unfitForPools, wronglyHeld } from './taken.ts'
+import { Allocator, type ServiceEntry } from './allocator.ts'
+import { buildExcludedAddresses, findMisassignedAddress, listInfrastructureAddresses } from './taken.ts'
 
 const NODE = { name: 'n', addresses: [parseIp('192.0.2.3') ?? assert.fail()] }
 const NETWORKS = [
@@ -14,36 +14,36 @@ const NETWORKS = [
   { prefix: '192.0.2.8/31', isSubnet: true },
   { prefix: '2001:db8::/64', gateways: ['2001:db8::1'] },
 ]
-const TAKEN = takenAddresses({ nodes: new Map([['n', NODE]]), peers: [] }, NETWORKS, {
-  answers: [{ address: '192.0.2.4', mac: '02:00:00:00:00:04' }],
+const EXCLUDED = buildExcludedAddresses({ nodes: new Map([['n', NODE]]), peers: [] }, NETWORKS, {
+  replies: [{ address: '192.0.2.4', mac: '02:00:00:00:00:04' }],
 })
-const WHOLE = pool('a', '192.0.2.0/29')
-const some = (count: number) => Array.from({ length: count }, (_, at) => service(`s${at}`))
-const having = (address: string) => service('s', holds(address))
-const dns = (one: Service): Service => ({ ...one, ...ports('UDP/53') })
+const WHOLE_SUBNET_POOL = buildPool('a', '192.0.2.0/29')
+const buildServices = (count: number) => Array.from({ length: count }, (_, at) => buildService(`s${at}`))
+const buildServiceWithAddress = (address: string) => buildService('s', withIngressIps(address))
+const withDnsPort = (item: Service): Service => ({ ...item, ...withPorts('UDP/53') })
 
-function rig(pools: readonly Pool[], services: readonly Service[]) {
-  const applicants = new Map<string, Applicant>(
-    services.map((one) => [one.key, { service: one, readable: true, said: null }]),
+function createFixture(pools: readonly Pool[], services: readonly Service[]) {
+  const entries = new Map<string, ServiceEntry>(
+    services.map((item) => [item.key, { service: item, readable: true, lastEvents: null }]),
   )
-  const allocator = new Allocator(applicants)
-  allocator.avoid(TAKEN)
+  const allocator = new Allocator(entries)
+  allocator.setExcludedAddresses(EXCLUDED)
   allocator.configure({ pools, heldPools: [] }, '')
-  const decide = () =>
-    Array.from(allocator.work()).flatMap((decision) => {
+  const reconcile = () =>
+    Array.from(allocator.reconcile()).flatMap((decision) => {
       if (!decision) return []
-      const { lease, refusal, events } = decision.verdict
+      const { allocation, error, events } = decision.result
       const isWarned = events.some(({ reason }) => reason === 'addressTaken')
-      return `${lease?.ips.join() ?? refusal?.message}${isWarned ? ' with a warning' : ''}`
+      return `${allocation?.ips.join() ?? error?.message}${isWarned ? ' with a warning' : ''}`
     })
-  return { allocator, decide }
+  return { allocator, reconcile }
 }
 
 const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], readonly string[]])[] = [
   [
     "Allocator assigns free addresses of the node subnet, then an external host's address, and then none",
-    [WHOLE],
-    some(4),
+    [WHOLE_SUBNET_POOL],
+    buildServices(4),
     [
       '192.0.2.5',
       '192.0.2.6',
@@ -53,55 +53,76 @@ const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], re
   ],
   [
     'Allocator starts at .0 in a pool outside the node networks',
-    [pool('a', '198.51.100.0/24')],
-    some(1),
+    [buildPool('a', '198.51.100.0/24')],
+    buildServices(1),
     ['198.51.100.0'],
   ],
-  ['Allocator assigns both addresses of a /31', [pool('a', '192.0.2.8/31')], some(2), ['192.0.2.8', '192.0.2.9']],
+  [
+    'Allocator assigns both addresses of a /31',
+    [buildPool('a', '192.0.2.8/31')],
+    buildServices(2),
+    ['192.0.2.8', '192.0.2.9'],
+  ],
   [
     'Allocator does not move a Service to another pool because of a probe reply',
-    [pool('a', '192.0.2.4/32'), pool('b', '198.51.100.7/32')],
-    some(2),
+    [buildPool('a', '192.0.2.4/32'), buildPool('b', '198.51.100.7/32')],
+    buildServices(2),
     ['192.0.2.4 with a warning', '198.51.100.7'],
   ],
   [
     "Allocator assigns the gateway's address on request, with a warning",
-    [WHOLE],
-    [service('s', asks({ loadBalancerIPs: '192.0.2.1' }))],
+    [WHOLE_SUBNET_POOL],
+    [buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }))],
     ['192.0.2.1 with a warning'],
   ],
   [
     "Allocator assigns the name server's address to a DNS Service without a warning",
-    [WHOLE],
-    [dns(service('s', asks({ loadBalancerIPs: '192.0.2.2' })))],
+    [WHOLE_SUBNET_POOL],
+    [withDnsPort(buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.2' })))],
     ['192.0.2.2'],
   ],
-  ["Allocator lets a Service keep the gateway's address", [WHOLE], [service('s', holds('192.0.2.1'))], ['192.0.2.1']],
+  [
+    "Allocator lets a Service keep the gateway's address",
+    [WHOLE_SUBNET_POOL],
+    [buildService('s', withIngressIps('192.0.2.1'))],
+    ['192.0.2.1'],
+  ],
 ]
 for (const [name, pools, services, expected] of CASES) {
-  test(name, () => assert.deepEqual(rig(pools, services).decide(), expected))
+  test(name, () => assert.deepEqual(createFixture(pools, services).reconcile(), expected))
 }
 
 test('Allocator withholds an excluded address after its Service is deleted, until the exclusion ends', () => {
-  const { allocator, decide } = rig([pool('a', '192.0.2.1/32')], [service('old', holds('192.0.2.1')), service('new')])
-  decide()
-  allocator.gone('default/old')
-  assert.match(decide().join(), /0 of 1 in use, and 1 taken/)
-  assert.equal(allocator.ledger.counters()[0]?.availableIPv4, 0n)
-  allocator.avoid(new Map())
-  assert.deepEqual(decide(), ['192.0.2.1'])
+  const { allocator, reconcile } = createFixture(
+    [buildPool('a', '192.0.2.1/32')],
+    [buildService('old', withIngressIps('192.0.2.1')), buildService('new')],
+  )
+  reconcile()
+  allocator.onServiceDeleted('default/old')
+  assert.match(reconcile().join(), /0 of 1 in use, and 1 taken/)
+  assert.equal(allocator.table.getCounters()[0]?.availableIPv4, 0n)
+  allocator.setExcludedAddresses(new Map())
+  assert.deepEqual(reconcile(), ['192.0.2.1'])
 })
 
 test('Allocator skips the IPv6 network address and the gateway', () => {
-  const { allocator } = rig([pool('a', '2001:db8::/64')], [])
-  assert.deepEqual(allocator.ledger.freeIn('a', 'ipv6').next().value, parseIp('2001:db8::2'))
+  const { allocator } = createFixture([buildPool('a', '2001:db8::/64')], [])
+  assert.deepEqual(allocator.table.listFree('a', 'ipv6').next().value, parseIp('2001:db8::2'))
 })
 
 test("findMisassignedAddress reports gateway and name server addresses, but not hints or a DNS Service on the name server's address", () => {
-  const services = [having('192.0.2.1'), having('192.0.2.2'), dns(having('192.0.2.2')), having('192.0.2.4')]
+  const services = [
+    buildServiceWithAddress('192.0.2.1'),
+    buildServiceWithAddress('192.0.2.2'),
+    withDnsPort(buildServiceWithAddress('192.0.2.2')),
+    buildServiceWithAddress('192.0.2.4'),
+  ]
   assert.deepEqual(
-    services.map((one) => wronglyHeld(one, TAKEN)?.by),
+    services.map((item) => findMisassignedAddress(item, EXCLUDED)?.kind),
     ['gateway', 'nameServer', undefined, undefined],
   )
-  assert.deepEqual(new Set(unfitForPools(TAKEN, services).map(({ by }) => by)), new Set(['node', 'gateway', 'network']))
+  assert.deepEqual(
+    new Set(listInfrastructureAddresses(EXCLUDED, services).map(({ kind }) => kind)),
+    new Set(['node', 'gateway', 'network']),
+  )
 })

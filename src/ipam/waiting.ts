@@ -8,21 +8,21 @@
  * woken: if the first Service in a queue cannot use the capacity, the others cannot either.
  */
 import { formatIp } from '../lib/ip.ts'
-import { compareTexts } from '../lib/order.ts'
+import { compareStrings } from '../lib/order.ts'
 import type { Service } from '../model/service.ts'
-import type { Ledger } from './ledger.ts'
-import { isOpen, requestOf } from './request.ts'
-import { firstIndex } from './sorted-tree.ts'
+import type { AllocationTable } from './ledger.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './request.ts'
+import { binarySearchIndex } from './sorted-tree.ts'
 
 /** Maximum number of Services in a queue that one release of capacity can serve. */
-const SERVED = 2
+const WAKEUPS_PER_RELEASE = 2
 
 type Waiter = Readonly<{ key: string; createdMs: number }>
-type Place = Readonly<{ waiter: Waiter; queue: string; pools: readonly string[] }>
+type QueueEntry = Readonly<{ waiter: Waiter; queue: string; pools: readonly string[] }>
 
 /** Queues Services whose allocation failed by the pools that they wait for, and wakes them when capacity is freed. */
-export class Waiting {
-  readonly #places = new Map<string, Place>()
+export class PendingServiceQueue {
+  readonly #entries = new Map<string, QueueEntry>()
   /** Pending Services in order, by pool and then by queue key. */
   readonly #queues = new Map<string, Map<string, Waiter[]>>()
   /** Number of times that capacity was freed in each pool since the last `wake`. */
@@ -32,35 +32,35 @@ export class Waiting {
    * Replaces the pools that a Service waits for; an empty list dequeues it. Set `needsDedicatedQueue` if the Service
    * has a reservation or a shared previous address.
    */
-  set(service: Service, pools: readonly string[], isSpecial = false): void {
+  set(service: Service, pools: readonly string[], needsDedicatedQueue = false): void {
     this.remove(service.key)
     if (pools.length === 0) return
     const waiter = { key: service.key, createdMs: service.createdMs }
-    const queue = isSpecial ? service.key : queueOf(service, pools)
-    this.#places.set(service.key, { waiter, queue, pools })
+    const queue = needsDedicatedQueue ? service.key : getQueueKey(service, pools)
+    this.#entries.set(service.key, { waiter, queue, pools })
     for (const pool of pools) {
       const queues = this.#queues.get(pool) ?? new Map<string, Waiter[]>()
       this.#queues.set(pool, queues)
       const waiters = queues.get(queue) ?? []
       queues.set(queue, waiters)
-      waiters.splice(rankIn(waiters, waiter), 0, waiter)
+      waiters.splice(findQueueIndex(waiters, waiter), 0, waiter)
     }
   }
 
   /** Removes a Service that was deleted or is no longer pending from its queues. */
   remove(key: string): void {
-    const place = this.#places.get(key)
-    if (!place) return
-    this.#places.delete(key)
-    for (const pool of place.pools) {
-      const waiters = this.#queues.get(pool)?.get(place.queue)
-      waiters?.splice(rankIn(waiters, place.waiter), 1)
-      if (waiters?.length === 0) this.#queues.get(pool)?.delete(place.queue)
+    const entry = this.#entries.get(key)
+    if (!entry) return
+    this.#entries.delete(key)
+    for (const pool of entry.pools) {
+      const waiters = this.#queues.get(pool)?.get(entry.queue)
+      waiters?.splice(findQueueIndex(waiters, entry.waiter), 1)
+      if (waiters?.length === 0) this.#queues.get(pool)?.delete(entry.queue)
     }
   }
 
-  /** Records one release of capacity in each of these pools, as reported by `Ledger`. */
-  free(pools: ReturnType<Ledger['release']>): void {
+  /** Records one release of capacity in each of these pools, as reported by `AllocationTable`. */
+  onFreed(pools: ReturnType<AllocationTable['release']>): void {
     for (const pool of pools) this.#freed.set(pool, (this.#freed.get(pool) ?? 0) + 1)
   }
 
@@ -74,7 +74,9 @@ export class Waiting {
       }
     }
     this.#freed.clear()
-    return [...freed.values()].flatMap(({ times, waiters }) => waiters.slice(0, times * SERVED).map(({ key }) => key))
+    return [...freed.values()].flatMap(({ times, waiters }) =>
+      waiters.slice(0, times * WAKEUPS_PER_RELEASE).map(({ key }) => key),
+    )
   }
 }
 
@@ -82,27 +84,27 @@ export class Waiting {
  * Returns the queue key of a Service. Services with equal keys succeed or fail on the same addresses in any allocation
  * table.
  */
-function queueOf(service: Service, pools: readonly string[]): string {
-  const { wanted, stack, pool, terms } = requestOf(service)
+function getQueueKey(service: Service, pools: readonly string[]): string {
+  const { requested, familySet, pool, sharing } = parseAllocationRequest(service)
   return JSON.stringify([
     pools,
     pool,
-    stack,
+    familySet,
     service.ipFamilyPolicy,
     service.ipFamilies[0] ?? '',
-    wanted.ok ? wanted.ips.map(formatIp) : [],
+    requested.ok ? requested.ips.map(formatIp) : [],
     service.externalIps,
-    isOpen(wanted) && service.externalIps.length === 0 ? '' : service.namespace,
+    isAutomaticRequest(requested) && service.externalIps.length === 0 ? '' : service.namespace,
     service.ingress.map(({ ip }) => ip),
-    terms.key,
-    terms.key === '' ? [] : terms.ports,
+    sharing.key,
+    sharing.key === '' ? [] : sharing.ports,
   ])
 }
 
 /** Returns the index of a waiter in a queue that is sorted by age, oldest first, and then by key. */
-function rankIn(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
-  return firstIndex(waiters.length, (index) => {
+function findQueueIndex(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
+  return binarySearchIndex(waiters.length, (index) => {
     const other = waiters[index]
-    return !other || (other.createdMs - createdMs || compareTexts(other.key, key)) >= 0
+    return !other || (other.createdMs - createdMs || compareStrings(other.key, key)) >= 0
   })
 }

@@ -1,97 +1,106 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { admissionAnswer, conversionAnswer, readAdmission, readConversion } from './admission-review.ts'
+import {
+  buildAdmissionResponse,
+  buildConversionResponse,
+  parseAdmissionReview,
+  parseConversionReview,
+} from './admission-review.ts'
 
 const OBJECT = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: { name: 'lan' } }
-const admission = (request: unknown, envelope: object = {}) =>
+const buildAdmissionBody = (request: unknown, envelope: object = {}) =>
   JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request, ...envelope })
-const conversion = (request: unknown, envelope: object = {}) =>
+const buildConversionBody = (request: unknown, envelope: object = {}) =>
   JSON.stringify({ apiVersion: 'apiextensions.k8s.io/v1', kind: 'ConversionReview', request, ...envelope })
 
 /** Each case is [name, AdmissionReview body, expected error message]. */
-const REFUSED: readonly (readonly [string, string, string])[] = [
+const INVALID_ADMISSION_CASES: readonly (readonly [string, string, string])[] = [
   ['nothing', '', 'the body is not JSON'],
-  ['cut', admission({ uid: 'u', operation: 'CREATE' }).slice(0, -1), 'the body is not JSON'],
+  ['cut', buildAdmissionBody({ uid: 'u', operation: 'CREATE' }).slice(0, -1), 'the body is not JSON'],
   ['null', 'null', 'this is no AdmissionReview of admission.k8s.io/v1'],
   ['a JSON array', '[]', 'this is no AdmissionReview of admission.k8s.io/v1'],
-  ['a ConversionReview', conversion({}), 'this is no AdmissionReview of admission.k8s.io/v1'],
+  ['a ConversionReview', buildConversionBody({}), 'this is no AdmissionReview of admission.k8s.io/v1'],
   [
     'v1beta1',
-    admission({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
+    buildAdmissionBody({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
     'this is no AdmissionReview of admission.k8s.io/v1',
   ],
-  ['a missing request', admission(undefined), 'the review has no request'],
-  ['a request that is an array', admission([]), 'the review has no request'],
-  ['a missing uid', admission({ operation: 'CREATE' }), 'request.uid is not text'],
+  ['a missing request', buildAdmissionBody(undefined), 'the review has no request'],
+  ['a request that is an array', buildAdmissionBody([]), 'the review has no request'],
+  ['a missing uid', buildAdmissionBody({ operation: 'CREATE' }), 'request.uid is not text'],
   [
     'an unknown operation',
-    admission({ uid: 'u', operation: 'create' }),
+    buildAdmissionBody({ uid: 'u', operation: 'create' }),
     'request.operation is none of CREATE, UPDATE, DELETE and CONNECT',
   ],
   [
     'a CREATE without an object',
-    admission({ uid: 'u', operation: 'CREATE', object: null }),
+    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: null }),
     'request.object is missing',
   ],
   [
     'an object that is a string',
-    admission({ uid: 'u', operation: 'CREATE', object: 'x' }),
+    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: 'x' }),
     'request.object is not a Kubernetes object',
   ],
   [
     'an object without metadata',
-    admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: null } }),
+    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: null } }),
     'request.object is not a Kubernetes object',
   ],
   [
     'an object whose kind is not a string',
-    admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, kind: 1 } }),
+    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, kind: 1 } }),
     'request.object is not a Kubernetes object',
   ],
   [
     'an annotation with a numeric value',
-    admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: { annotations: { a: 1 } } } }),
+    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: { annotations: { a: 1 } } } }),
     'request.object is not a Kubernetes object',
   ],
   [
     'an oldObject that is an array',
-    admission({ uid: 'u', operation: 'DELETE', oldObject: [] }),
+    buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: [] }),
     'request.oldObject is not a Kubernetes object',
   ],
   ['201 levels of nesting', '['.repeat(201), 'the body is nested deeper than 200 levels'],
   ['3 million levels of nesting', '['.repeat(3_000_000), 'the body is nested deeper than 200 levels'],
   [
     'a name longer than 253 characters',
-    admission({ uid: 'u', operation: 'DELETE', oldObject: { ...OBJECT, metadata: { name: 'x'.repeat(254) } } }),
+    buildAdmissionBody({
+      uid: 'u',
+      operation: 'DELETE',
+      oldObject: { ...OBJECT, metadata: { name: 'x'.repeat(254) } },
+    }),
     'request.oldObject is not a Kubernetes object',
   ],
   [
     'more than 25,000 values',
-    admission({ uid: 'u', operation: 'DELETE', oldObject: Array<number>(25_000).fill(0) }),
+    buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: Array<number>(25_000).fill(0) }),
     'the review has more than 25000 values: use several smaller objects',
   ],
 ]
-for (const [name, body, message] of REFUSED) {
+for (const [name, body, message] of INVALID_ADMISSION_CASES) {
   test(`parseAdmissionReview rejects an invalid body: ${name}`, () =>
-    assert.deepEqual(readAdmission(body), { ok: false, message }))
+    assert.deepEqual(parseAdmissionReview(body), { ok: false, message }))
 }
 
 test('parseAdmissionReview does not count brackets and commas inside strings, even after escapes', () => {
-  const reading = readAdmission(
-    admission({ uid: `\\"${'['.repeat(500)}${','.repeat(30_000)}\\\\`, operation: 'DELETE' }),
+  const parsed = parseAdmissionReview(
+    buildAdmissionBody({ uid: `\\"${'['.repeat(500)}${','.repeat(30_000)}\\\\`, operation: 'DELETE' }),
   )
-  assert.equal(reading.ok, true)
+  assert.equal(parsed.ok, true)
 })
 
 test('parseAdmissionReview rejects an unterminated string in linear time', () => {
   const started = performance.now()
-  assert.equal(readAdmission(`"${'\\"'.repeat(1_500_000)}`).ok, false)
+  assert.equal(parseAdmissionReview(`"${'\\"'.repeat(1_500_000)}`).ok, false)
   assert.ok(performance.now() - started < 2000)
 })
 
 test('parseAdmissionReview returns the operation and both objects with normalized metadata', () => {
-  const body = admission({
+  const body = buildAdmissionBody({
     uid: 'u',
     operation: 'UPDATE',
     namespace: 'metallb-system',
@@ -99,7 +108,7 @@ test('parseAdmissionReview returns the operation and both objects with normalize
     oldObject: OBJECT,
   })
   const meta = { name: 'lan', namespace: 'metallb-system', annotations: {} }
-  assert.deepEqual(readAdmission(body), {
+  assert.deepEqual(parseAdmissionReview(body), {
     ok: true,
     request: {
       uid: 'u',
@@ -111,36 +120,41 @@ test('parseAdmissionReview returns the operation and both objects with normalize
 })
 
 /** Each case is [name, ConversionReview body, expected error message]. */
-const UNCONVERTED: readonly (readonly [string, string, string])[] = [
+const INVALID_CONVERSION_CASES: readonly (readonly [string, string, string])[] = [
   [
     'an AdmissionReview',
-    admission({}),
+    buildAdmissionBody({}),
     'this is no ConversionReview of apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
   ],
-  ['a missing desiredAPIVersion', conversion({ uid: 'u', objects: [] }), 'request.desiredAPIVersion is not text'],
+  [
+    'a missing desiredAPIVersion',
+    buildConversionBody({ uid: 'u', objects: [] }),
+    'request.desiredAPIVersion is not text',
+  ],
   [
     'a missing objects list',
-    conversion({ uid: 'u', desiredAPIVersion: 'v' }),
+    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v' }),
     'request.objects is no list of up to 5000 objects',
   ],
   [
     'more than 5000 objects',
-    conversion({ uid: 'u', desiredAPIVersion: 'v', objects: Array.from({ length: 5001 }, () => OBJECT) }),
+    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: Array.from({ length: 5001 }, () => OBJECT) }),
     'request.objects is no list of up to 5000 objects',
   ],
   [
     'an element that is not an object',
-    conversion({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
+    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
     'request.objects holds something other than Kubernetes objects',
   ],
 ]
-for (const [name, body, message] of UNCONVERTED) {
-  test(`parseConversionReview rejects ${name}`, () => assert.deepEqual(readConversion(body), { ok: false, message }))
+for (const [name, body, message] of INVALID_CONVERSION_CASES) {
+  test(`parseConversionReview rejects ${name}`, () =>
+    assert.deepEqual(parseConversionReview(body), { ok: false, message }))
 }
 
 test('parseConversionReview returns the objects unchanged', () => {
   const request = { uid: 'u', desiredAPIVersion: 'metallb.io/v1beta2', objects: [OBJECT] }
-  assert.deepEqual(readConversion(conversion(request)), {
+  assert.deepEqual(parseConversionReview(buildConversionBody(request)), {
     ok: true,
     request: {
       uid: 'u',
@@ -152,13 +166,13 @@ test('parseConversionReview returns the objects unchanged', () => {
 })
 
 test('admission and conversion responses have the format that the API server expects', () => {
-  const refusal = { message: 'no', causes: [] }
-  assert.deepEqual(admissionAnswer('u', { refusal: null, warnings: [] }), {
+  const denial = { message: 'no', causes: [] }
+  assert.deepEqual(buildAdmissionResponse('u', { denial: null, warnings: [] }), {
     apiVersion: 'admission.k8s.io/v1',
     kind: 'AdmissionReview',
     response: { uid: 'u', allowed: true },
   })
-  assert.deepEqual(admissionAnswer('u', { refusal, warnings: ['hm'] }), {
+  assert.deepEqual(buildAdmissionResponse('u', { denial, warnings: ['hm'] }), {
     apiVersion: 'admission.k8s.io/v1',
     kind: 'AdmissionReview',
     response: {
@@ -168,9 +182,9 @@ test('admission and conversion responses have the format that the API server exp
       warnings: ['hm'],
     },
   })
-  const asked = { uid: 'u', apiVersion: 'apiextensions.k8s.io/v1beta1', desiredApiVersion: 'v', objects: [] }
+  const request = { uid: 'u', apiVersion: 'apiextensions.k8s.io/v1beta1', desiredApiVersion: 'v', objects: [] }
   const failed = { uid: 'u', convertedObjects: [], result: { status: 'Failure', message: 'no' } }
-  assert.deepEqual(conversionAnswer(asked, { ok: false, message: 'no' }), {
+  assert.deepEqual(buildConversionResponse(request, { ok: false, message: 'no' }), {
     apiVersion: 'apiextensions.k8s.io/v1beta1',
     kind: 'ConversionReview',
     response: failed,

@@ -11,30 +11,30 @@
  * The webhook port is unauthenticated, so the input is untrusted. An invalid request yields an error message.
  */
 import type { KubeObject } from '../lib/object.ts'
-import { type Fields, isRecord, parsedJson, textAt, textsOf } from '../lib/unchecked.ts'
+import { getNestedString, isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unchecked.ts'
 
-type Sort = Readonly<{
+type ReviewSpec = Readonly<{
   kind: string
   apiVersions: readonly string[]
   /**
    * Maximum number of JSON fields and array elements in the review. Each costs parse time and more memory than its
    * text.
    */
-  mostValues: number
+  maxValues: number
 }>
 /**
  * Accepted versions and size limit of an AdmissionReview. The limit fits the old and new object of a pool with 10,000
  * ranges.
  */
-const ADMISSION: Sort = { kind: 'AdmissionReview', apiVersions: ['admission.k8s.io/v1'], mostValues: 25_000 }
+const ADMISSION: ReviewSpec = { kind: 'AdmissionReview', apiVersions: ['admission.k8s.io/v1'], maxValues: 25_000 }
 /**
  * Accepted versions and size limit of a ConversionReview. The limit fits 2,000 BGPPeers, because the API server
  * converts a whole list in one request.
  */
-const CONVERSION: Sort = {
+const CONVERSION: ReviewSpec = {
   kind: 'ConversionReview',
   apiVersions: ['apiextensions.k8s.io/v1', 'apiextensions.k8s.io/v1beta1'],
-  mostValues: 150_000,
+  maxValues: 150_000,
 }
 const OPERATIONS = ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'] as const
 
@@ -47,7 +47,7 @@ const MAX_DEPTH = 200
  * Maximum length of an object name or namespace. The API server enforces it too; it is checked again because names are
  * copied into messages and logs.
  */
-const MAX_NAME = 253
+const MAX_NAME_LENGTH = 253
 
 export type AdmissionRequest = Readonly<{
   uid: string
@@ -62,19 +62,19 @@ export type AdmissionRequest = Readonly<{
  * Reason for denying an admission request, returned to the client as a Status: a human-readable message and
  * machine-readable causes.
  */
-export type AdmissionRefusal = Readonly<{
+export type AdmissionDenial = Readonly<{
   message: string
   causes: readonly Readonly<{ reason: string; field: string; message: string }>[]
 }>
 
-export type AdmissionVerdict = Readonly<{
+export type AdmissionDecision = Readonly<{
   /** The reason for denying the request, or null if it is allowed. */
-  refusal: AdmissionRefusal | null
+  denial: AdmissionDenial | null
   /** Admission warnings shown to the API client. The API server truncates warnings longer than 256 characters. */
   warnings: readonly string[]
 }>
 
-export type RawObject = Readonly<{
+export type UnconvertedObject = Readonly<{
   apiVersion: string
   metadata: Readonly<{ annotations?: Readonly<Record<string, string>> }>
   [section: string]: unknown
@@ -84,28 +84,30 @@ export type ConversionRequest = Readonly<{
   /** The apiVersion of the ConversionReview, which the response must echo. */
   apiVersion: string
   desiredApiVersion: string
-  objects: readonly RawObject[]
+  objects: readonly UnconvertedObject[]
 }>
-export type Conversion = Readonly<{ ok: true; objects: readonly unknown[] }> | Readonly<{ ok: false; message: string }>
+export type ConversionResult =
+  | Readonly<{ ok: true; objects: readonly unknown[] }>
+  | Readonly<{ ok: false; message: string }>
 
 /** Result of parsing a webhook review: the request, or a message that explains why it is invalid. */
-export type AdmissionReading<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>
+export type ReviewParseResult<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>
 
 /**
  * Parses the JSON body of an admission.k8s.io/v1 AdmissionReview. Returns the request, or an error message if it is
  * invalid.
  */
-export function readAdmission(body: string): AdmissionReading<AdmissionRequest> {
-  const reading = readReview(body, ADMISSION)
-  if (!reading.ok) return reading
-  const { uid, operation, object = null, oldObject = null, namespace } = reading.request
+export function parseAdmissionReview(body: string): ReviewParseResult<AdmissionRequest> {
+  const parsed = parseReview(body, ADMISSION)
+  if (!parsed.ok) return parsed
+  const { uid, operation, object = null, oldObject = null, namespace } = parsed.request
   const known = OPERATIONS.find((word) => word === operation)
-  if (known === undefined) return no('request.operation is none of CREATE, UPDATE, DELETE and CONNECT')
+  if (known === undefined) return parseFailure('request.operation is none of CREATE, UPDATE, DELETE and CONNECT')
   const scope = typeof namespace === 'string' ? namespace : ''
-  const [after, before] = [readObject(object, scope), readObject(oldObject, scope)]
-  if (after === undefined) return no('request.object is not a Kubernetes object')
-  if (before === undefined) return no('request.oldObject is not a Kubernetes object')
-  if (known !== 'DELETE' && known !== 'CONNECT' && after === null) return no('request.object is missing')
+  const [after, before] = [parseObject(object, scope), parseObject(oldObject, scope)]
+  if (after === undefined) return parseFailure('request.object is not a Kubernetes object')
+  if (before === undefined) return parseFailure('request.oldObject is not a Kubernetes object')
+  if (known !== 'DELETE' && known !== 'CONNECT' && after === null) return parseFailure('request.object is missing')
   return { ok: true, request: { uid, operation: known, object: after, oldObject: before } }
 }
 
@@ -113,63 +115,64 @@ export function readAdmission(body: string): AdmissionReading<AdmissionRequest> 
  * Parses the JSON body of a ConversionReview (v1 or v1beta1). Returns the request, or an error message if it is
  * invalid.
  */
-export function readConversion(body: string): AdmissionReading<ConversionRequest> {
-  const reading = readReview(body, CONVERSION)
-  if (!reading.ok) return reading
-  const { uid, desiredAPIVersion, objects } = reading.request
-  if (typeof desiredAPIVersion !== 'string') return no('request.desiredAPIVersion is not text')
-  if (!Array.isArray(objects) || objects.length > 5000) return no('request.objects is no list of up to 5000 objects')
-  const raw = objects.filter(isRawObject)
-  if (raw.length < objects.length) return no('request.objects holds something other than Kubernetes objects')
-  const { apiVersion } = reading
+export function parseConversionReview(body: string): ReviewParseResult<ConversionRequest> {
+  const parsed = parseReview(body, CONVERSION)
+  if (!parsed.ok) return parsed
+  const { uid, desiredAPIVersion, objects } = parsed.request
+  if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion is not text')
+  if (!Array.isArray(objects) || objects.length > 5000)
+    return parseFailure('request.objects is no list of up to 5000 objects')
+  const raw = objects.filter(isUnconvertedObject)
+  if (raw.length < objects.length) return parseFailure('request.objects holds something other than Kubernetes objects')
+  const { apiVersion } = parsed
   return { ok: true, request: { uid, apiVersion, desiredApiVersion: desiredAPIVersion, objects: raw } }
 }
 
 /** Builds the AdmissionReview response for the request `uid`. A denial becomes a Status with code 403. */
-export function admissionAnswer(uid: string, { refusal, warnings }: AdmissionVerdict): unknown {
-  const said = warnings.length > 0 ? { warnings } : {}
+export function buildAdmissionResponse(uid: string, { denial, warnings }: AdmissionDecision): unknown {
+  const warningFields = warnings.length > 0 ? { warnings } : {}
   const envelope = { apiVersion: 'admission.k8s.io/v1', kind: ADMISSION.kind }
-  if (refusal === null) return { ...envelope, response: { uid, allowed: true, ...said } }
-  const { message, causes } = refusal
+  if (denial === null) return { ...envelope, response: { uid, allowed: true, ...warningFields } }
+  const { message, causes } = denial
   const status = { status: 'Failure', message, reason: 'Forbidden', code: 403, details: { causes } }
-  return { ...envelope, response: { uid, allowed: false, status, ...said } }
+  return { ...envelope, response: { uid, allowed: false, status, ...warningFields } }
 }
 
 /** Builds the ConversionReview response, which carries either the converted objects or the failure message. */
-export function conversionAnswer({ uid, apiVersion }: ConversionRequest, conversion: Conversion): unknown {
+export function buildConversionResponse({ uid, apiVersion }: ConversionRequest, conversion: ConversionResult): unknown {
   const response = conversion.ok
     ? { uid, convertedObjects: conversion.objects, result: { status: 'Success' } }
     : { uid, convertedObjects: [], result: { status: 'Failure', message: conversion.message } }
   return { apiVersion, kind: CONVERSION.kind, response }
 }
 
-type Review = Readonly<{ ok: true; apiVersion: string; request: Fields & { uid: string } }>
+type ParsedReview = Readonly<{ ok: true; apiVersion: string; request: UnstructuredObject & { uid: string } }>
 
-function readReview(
+function parseReview(
   body: string,
-  { kind, apiVersions, mostValues }: Sort,
-): Review | Readonly<{ ok: false; message: string }> {
-  const flaw = shapeFlawOf(body, mostValues)
-  if (flaw !== null) return no(flaw)
-  const review = parsedJson(body)
-  if (review === undefined) return no('the body is not JSON')
+  { kind, apiVersions, maxValues }: ReviewSpec,
+): ParsedReview | Readonly<{ ok: false; message: string }> {
+  const limitError = checkJsonLimits(body, maxValues)
+  if (limitError !== null) return parseFailure(limitError)
+  const review = tryParseJson(body)
+  if (review === undefined) return parseFailure('the body is not JSON')
   const fields = isRecord(review) ? review : {}
   const apiVersion = apiVersions.find((known) => known === fields['apiVersion'])
   if (fields['kind'] !== kind || apiVersion === undefined)
-    return no(`this is no ${kind} of ${apiVersions.join(' or ')}`)
+    return parseFailure(`this is no ${kind} of ${apiVersions.join(' or ')}`)
   const { request } = fields
-  if (!isRecord(request)) return no('the review has no request')
+  if (!isRecord(request)) return parseFailure('the review has no request')
   const { uid } = request
   return typeof uid === 'string'
     ? { ok: true, apiVersion, request: { ...request, uid } }
-    : no('request.uid is not text')
+    : parseFailure('request.uid is not text')
 }
 
 /**
  * Checks the nesting depth and value count of a JSON body by counting brackets and commas outside strings. Returns an
  * error message or null. It runs before JSON.parse, which has no limits and would block the event loop.
  */
-function shapeFlawOf(body: string, mostValues: number): string | null {
+function checkJsonLimits(body: string, maxValues: number): string | null {
   let depth = 0
   let values = 1
   let inString = false
@@ -182,7 +185,7 @@ function shapeFlawOf(body: string, mostValues: number): string | null {
     else if (character === ']' || character === '}') depth--
     else if (character === ',') values++
     if (depth > MAX_DEPTH) return `the body is nested deeper than ${MAX_DEPTH} levels`
-    if (values > mostValues) return `the review has more than ${mostValues} values: use several smaller objects`
+    if (values > maxValues) return `the review has more than ${maxValues} values: use several smaller objects`
   }
   return null
 }
@@ -191,22 +194,25 @@ function shapeFlawOf(body: string, mostValues: number): string | null {
  * Parses `object` or `oldObject` of an admission request. Returns null for null, and undefined if the value is not a
  * valid Kubernetes object. The name is '' if it has not been generated yet (generateName).
  */
-function readObject(value: unknown, namespace: string): KubeObject | null | undefined {
+function parseObject(value: unknown, namespace: string): KubeObject | null | undefined {
   if (value === null) return null
-  if (!isRawObject(value) || typeof value['kind'] !== 'string') return undefined
-  const given: Fields = value.metadata
-  const names = { name: textAt(given, 'name'), namespace: textAt(given, 'namespace') || namespace }
-  if (Math.max(names.name.length, names.namespace.length) > MAX_NAME) return undefined
+  if (!isUnconvertedObject(value) || typeof value['kind'] !== 'string') return undefined
+  const rawMetadata: UnstructuredObject = value.metadata
+  const names = {
+    name: getNestedString(rawMetadata, 'name'),
+    namespace: getNestedString(rawMetadata, 'namespace') || namespace,
+  }
+  if (Math.max(names.name.length, names.namespace.length) > MAX_NAME_LENGTH) return undefined
   const metadata = {
-    ...given,
+    ...rawMetadata,
     ...names,
-    labels: textsOf(given['labels']),
-    annotations: textsOf(given['annotations']),
+    labels: toStringMap(rawMetadata['labels']),
+    annotations: toStringMap(rawMetadata['annotations']),
   }
   return { ...value, kind: value['kind'], metadata }
 }
 
-function isRawObject(value: unknown): value is RawObject {
+function isUnconvertedObject(value: unknown): value is UnconvertedObject {
   if (!isRecord(value) || typeof value['apiVersion'] !== 'string' || !isRecord(value['metadata'])) return false
   const { annotations } = value['metadata']
   return (
@@ -215,6 +221,6 @@ function isRawObject(value: unknown): value is RawObject {
   )
 }
 
-function no(message: string): Readonly<{ ok: false; message: string }> {
+function parseFailure(message: string): Readonly<{ ok: false; message: string }> {
   return { ok: false, message }
 }

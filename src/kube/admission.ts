@@ -9,20 +9,20 @@
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
-import { Fault, reasonOf } from '../lib/fault.ts'
-import { HttpRoom } from '../lib/http-room.ts'
-import { supervise } from '../lib/supervise.ts'
-import { type Compute, Turns } from '../lib/turns.ts'
+import { getErrorMessage, OperationalError } from '../lib/fault.ts'
+import { HttpConnectionLimiter } from '../lib/http-room.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import { FairScheduler, type ScheduleWork } from '../lib/turns.ts'
 import {
-  type AdmissionReading,
+  type AdmissionDecision,
   type AdmissionRequest,
-  type AdmissionVerdict,
-  admissionAnswer,
-  type Conversion,
+  buildAdmissionResponse,
+  buildConversionResponse,
   type ConversionRequest,
-  conversionAnswer,
-  readAdmission,
-  readConversion,
+  type ConversionResult,
+  parseAdmissionReview,
+  parseConversionReview,
+  type ReviewParseResult,
 } from './admission-review.ts'
 
 /** Maximum size of a webhook request body in bytes. It equals the API server's request size limit. */
@@ -31,34 +31,37 @@ export const MAX_BODY_BYTES = 3 * 2 ** 20
  * Memory budget for all webhook connections: 256 idle connections or 8 maximum-size bodies. The controller has 128 MiB
  * in total.
  */
-const ROOM_BYTES = 8 * MAX_BODY_BYTES
+const MEMORY_BUDGET_BYTES = 8 * MAX_BODY_BYTES
 /** Estimated memory use of one TLS connection. */
 const CONNECTION_BYTES = 96 * 2 ** 10
 /** Timeout for receiving a complete request. The API server's default webhook timeout is also 10 s. */
-const REQUEST_MS = 10_000
-const HEADERS_MS = 5_000
+const REQUEST_TIMEOUT_MS = 10_000
+const HEADERS_TIMEOUT_MS = 5_000
 /**
  * Keep-alive timeout. It exceeds the API server's 90 s idle timeout, so that the API server closes the connection
  * first.
  */
-const IDLE_MS = 120_000
+const IDLE_TIMEOUT_MS = 120_000
 /** Grace period for in-flight requests when the server shuts down. */
-const CLOSING_MS = 2_000
+const SHUTDOWN_GRACE_MS = 2_000
 
 /**
  * Handler for one webhook path. `decide` may throw OperationalError if it cannot reach a decision; the API server then
  * gets a 503 and applies its failurePolicy. Any other error is a bug. CPU-intensive work must go through `compute`.
  */
 export type WebhookRoute =
-  | Readonly<{ review: 'admission'; decide(request: AdmissionRequest, compute: Compute): Promise<AdmissionVerdict> }>
-  | Readonly<{ review: 'conversion'; decide(request: ConversionRequest): Conversion }>
+  | Readonly<{
+      review: 'admission'
+      decide(request: AdmissionRequest, compute: ScheduleWork): Promise<AdmissionDecision>
+    }>
+  | Readonly<{ review: 'conversion'; decide(request: ConversionRequest): ConversionResult }>
 
-type Identity = Readonly<{ cert: string; key: string }>
+type TlsKeyPair = Readonly<{ cert: string; key: string }>
 
-export type AdmissionOptions = Readonly<{
-  routeOf(path: string): WebhookRoute
+export type WebhookServerOptions = Readonly<{
+  getRoute(path: string): WebhookRoute
   /** Serving certificate and key in PEM. If null, handshakes fail until `setCertificate` is called. */
-  identity: Identity | null
+  identity: TlsKeyPair | null
   tls: Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
   /** TCP port to listen on; 0 picks a free port. */
   port: number
@@ -71,22 +74,26 @@ export type AdmissionOptions = Readonly<{
 }>
 
 /** Serves the admission and conversion webhooks over HTTPS, with limits on memory and request time. */
-export class AdmissionServer {
-  readonly #options: AdmissionOptions
+export class WebhookServer {
+  readonly #options: WebhookServerOptions
   readonly #server: Server
-  readonly #room = new HttpRoom({ limit: ROOM_BYTES, connection: CONNECTION_BYTES })
-  readonly #turns = new Turns()
+  readonly #limiter = new HttpConnectionLimiter({ limit: MEMORY_BUDGET_BYTES, costPerConnection: CONNECTION_BYTES })
+  readonly #scheduler = new FairScheduler()
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: WebhookServerOptions) {
     this.#options = options
-    const limits = { requestTimeout: REQUEST_MS, headersTimeout: HEADERS_MS, keepAliveTimeout: IDLE_MS }
-    const handshake = { ALPNProtocols: ['http/1.1'], handshakeTimeout: HEADERS_MS }
+    const limits = {
+      requestTimeout: REQUEST_TIMEOUT_MS,
+      headersTimeout: HEADERS_TIMEOUT_MS,
+      keepAliveTimeout: IDLE_TIMEOUT_MS,
+    }
+    const handshake = { ALPNProtocols: ['http/1.1'], handshakeTimeout: HEADERS_TIMEOUT_MS }
     const contexts = { ...options.tls, ...options.identity, ...handshake }
     this.#server = createServer({ ...contexts, ...limits, connectionsCheckingInterval: 1000 })
-    this.#room.guard(this.#server)
+    this.#limiter.attach(this.#server)
     options.prepare?.(this.#server)
     this.#server.on('request', (request, response) => {
-      supervise('a webhook call', this.#serve(request, response))
+      runInBackground('a webhook call', this.#serve(request, response))
     })
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
@@ -98,9 +105,9 @@ export class AdmissionServer {
     try {
       await once(this.#server, 'listening')
     } catch (thrown) {
-      throw new Fault(
+      throw new OperationalError(
         { code: 'cannotListen' },
-        `webhooks cannot be served on port ${port}: ${reasonOf(thrown)}`,
+        `webhooks cannot be served on port ${port}: ${getErrorMessage(thrown)}`,
         thrown,
       )
     }
@@ -109,7 +116,7 @@ export class AdmissionServer {
   }
 
   /** Sets the serving certificate for new connections. Established connections are not affected. */
-  useIdentity(identity: Identity): void {
+  setCertificate(identity: TlsKeyPair): void {
     this.#server.setSecureContext({ ...this.#options.tls, ...identity })
   }
 
@@ -118,33 +125,33 @@ export class AdmissionServer {
     const closed = once(this.#server, 'close')
     this.#server.close()
     this.#server.closeIdleConnections()
-    const cut = setTimeout(() => this.#server.closeAllConnections(), CLOSING_MS)
+    const forceClose = setTimeout(() => this.#server.closeAllConnections(), SHUTDOWN_GRACE_MS)
     await closed
-    clearTimeout(cut)
+    clearTimeout(forceClose)
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = ''] = (request.url ?? '').split('?', 1) // The API server appends its timeout as a query parameter.
-    const route = this.#options.routeOf(path)
+    const route = this.#options.getRoute(path)
     if (request.method !== 'POST') return this.#fail(response, 405, 'a review is sent by POST')
     try {
-      const body = await this.#read(request)
+      const body = await this.#readBody(request)
       if (body === 'gone') return
       if (body === 'tooLong') {
         return this.#fail(response, 413, `a review is at most ${MAX_BODY_BYTES} bytes long`)
       }
-      const answer = await answerTo(route, body, this.#turns.of(request.socket))
-      if (!answer.ok) return this.#fail(response, 400, answer.message)
-      response.writeHead(200, { 'Content-Type': 'application/json' }).end(answer.request)
+      const result = await handleReview(route, body, this.#scheduler.forConnection(request.socket))
+      if (!result.ok) return this.#fail(response, 400, result.message)
+      response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.request)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      this.#fail(response, 503, `this cannot be checked now: ${reasonOf(thrown)}`)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#fail(response, 503, `this cannot be checked now: ${getErrorMessage(thrown)}`)
     } finally {
-      this.#room.keep(request, 0)
+      this.#limiter.setRequestCost(request, 0)
     }
   }
 
-  async #read(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'gone'> {
+  async #readBody(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'gone'> {
     if (Number(request.headers['content-length'] ?? 0) > MAX_BODY_BYTES) return 'tooLong'
     const chunks: Buffer[] = []
     let bytes = 0
@@ -153,7 +160,7 @@ export class AdmissionServer {
       for await (const chunk of request.iterator({ destroyOnReturn: false })) {
         bytes += chunk.length
         if (bytes > MAX_BODY_BYTES) return 'tooLong'
-        this.#room.keep(request, bytes)
+        this.#limiter.setRequestCost(request, bytes)
         chunks.push(chunk)
       }
       return Buffer.concat(chunks)
@@ -171,16 +178,23 @@ export class AdmissionServer {
 }
 
 /** Parses a review, runs the route's handler and returns the serialized response. */
-async function answerTo(route: WebhookRoute, body: Buffer, compute: Compute): Promise<AdmissionReading<string>> {
+async function handleReview(
+  route: WebhookRoute,
+  body: Buffer,
+  compute: ScheduleWork,
+): Promise<ReviewParseResult<string>> {
   if (route.review === 'conversion') {
     return await compute(() => {
-      const reading = readConversion(body.toString())
-      if (!reading.ok) return reading
-      return { ok: true, request: JSON.stringify(conversionAnswer(reading.request, route.decide(reading.request))) }
+      const parsed = parseConversionReview(body.toString())
+      if (!parsed.ok) return parsed
+      return {
+        ok: true,
+        request: JSON.stringify(buildConversionResponse(parsed.request, route.decide(parsed.request))),
+      }
     })
   }
-  const reading = await compute(() => readAdmission(body.toString()))
-  if (!reading.ok) return reading
-  const verdict = await route.decide(reading.request, compute)
-  return { ok: true, request: JSON.stringify(admissionAnswer(reading.request.uid, verdict)) }
+  const parsed = await compute(() => parseAdmissionReview(body.toString()))
+  if (!parsed.ok) return parsed
+  const decision = await route.decide(parsed.request, compute)
+  return { ok: true, request: JSON.stringify(buildAdmissionResponse(parsed.request.uid, decision)) }
 }

@@ -2,14 +2,14 @@
 /** Converts API server error responses and connection failures into KubeError. */
 
 import type { IncomingHttpHeaders } from 'node:http'
-import { errnoOf, reasonOf } from '../lib/fault.ts'
-import { fieldAt, parsedJson, textAt } from '../lib/unchecked.ts'
-import { KubeFault, type KubeFaultCode, type KubeRequest } from './api.ts'
+import { getErrorCode, getErrorMessage } from '../lib/fault.ts'
+import { getNestedField, getNestedString, tryParseJson } from '../lib/unchecked.ts'
+import { KubeError, type KubeErrorCode, type KubeRequest } from './api.ts'
 
 /** Maximum length of a response excerpt in an error message. */
-const MAX_QUOTE_CHARS = 300
+const MAX_EXCERPT_CHARS = 300
 
-const CODES: Readonly<Record<number, KubeFaultCode>> = {
+const CODE_BY_HTTP_STATUS: Readonly<Record<number, KubeErrorCode>> = {
   401: 'unauthorized',
   403: 'forbidden',
   404: 'notFound',
@@ -19,7 +19,7 @@ const CODES: Readonly<Record<number, KubeFaultCode>> = {
 }
 
 /** Formats an API request as "METHOD path" for use in error messages. */
-export function nameOf({ method, path }: KubeRequest): string {
+export function formatRequest({ method, path }: KubeRequest): string {
   return `${method} ${path}`
 }
 
@@ -27,31 +27,31 @@ export function nameOf({ method, path }: KubeRequest): string {
  * Converts a non-2xx API response into a KubeError. `body` is a Kubernetes Status, or arbitrary text from an
  * intermediate proxy.
  */
-export function refusalOf(
+export function parseErrorResponse(
   request: KubeRequest,
   { status, headers, body }: Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>,
-): KubeFault {
-  const answer = parsedJson(body)
-  const said = textAt(answer, 'kind') === 'Status' ? answer : null
-  const words = quote(textAt(said, 'message')) || quote(body) || 'no reason given'
+): KubeError {
+  const parsedBody = tryParseJson(body)
+  const apiStatus = getNestedString(parsedBody, 'kind') === 'Status' ? parsedBody : null
+  const message = toExcerpt(getNestedString(apiStatus, 'message')) || toExcerpt(body) || 'no reason given'
   const code =
-    textAt(said, 'reason') === 'AlreadyExists'
+    getNestedString(apiStatus, 'reason') === 'AlreadyExists'
       ? 'alreadyExists'
-      : (CODES[status] ?? (status >= 500 ? 'unavailable' : 'invalid'))
-  const seconds = fieldAt(said, 'details', 'retryAfterSeconds')
+      : (CODE_BY_HTTP_STATUS[status] ?? (status >= 500 ? 'unavailable' : 'invalid'))
+  const seconds = getNestedField(apiStatus, 'details', 'retryAfterSeconds')
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
   const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
-  return new KubeFault(kind, `${nameOf(request)}: ${words} (status ${status})`)
+  return new KubeError(kind, `${formatRequest(request)}: ${message} (status ${status})`)
 }
 
 /** Converts the Status object of a watch event of type ERROR into a KubeError. */
-export function errorEventOf(request: KubeRequest, status: unknown): KubeFault {
-  const number = fieldAt(status, 'code')
+export function parseWatchErrorEvent(request: KubeRequest, status: unknown): KubeError {
+  const number = getNestedField(status, 'code')
   const code = typeof number === 'number' && number >= 400 ? number : 500
-  return refusalOf(request, { status: code, headers: {}, body: JSON.stringify(status) ?? '' })
+  return parseErrorResponse(request, { status: code, headers: {}, body: JSON.stringify(status) ?? '' })
 }
 
-const WORDS: Readonly<Record<string, string>> = {
+const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'the connection is refused',
   ECONNRESET: 'the connection was cut',
   EPIPE: 'the connection was cut',
@@ -69,23 +69,23 @@ const WORDS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'its certificate has expired',
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
 }
-const CERTIFICATE = /CERT|SIGNATURE/
+const CERTIFICATE_ERROR_PATTERN = /CERT|SIGNATURE/
 
 /**
  * Wraps a failed or lost connection to the API server in a KubeError with code `unavailable`. `server` is "host:port".
  */
-export function failureOf(request: KubeRequest, server: string, thrown: unknown): KubeFault {
-  if (thrown instanceof KubeFault) return thrown
-  const why = WORDS[errnoOf(thrown)] ?? reasonOf(thrown)
+export function wrapConnectionError(request: KubeRequest, server: string, thrown: unknown): KubeError {
+  if (thrown instanceof KubeError) return thrown
+  const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
   const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
-  return new KubeFault(kind, `${nameOf(request)}: no answer from ${server}: ${why}`, thrown)
+  return new KubeError(kind, `${formatRequest(request)}: no answer from ${server}: ${reason}`, thrown)
 }
 
 /**
  * Reports whether an error is a TLS certificate verification failure, in which case reloading the credentials may help.
  */
-export function isDistrust(thrown: unknown): boolean {
-  return CERTIFICATE.test(errnoOf(thrown))
+export function isCertificateError(thrown: unknown): boolean {
+  return CERTIFICATE_ERROR_PATTERN.test(getErrorCode(thrown))
 }
 
 /**
@@ -100,8 +100,8 @@ export function parseRetryAfter(text: string | undefined, nowMs: number = Date.n
   return Number.isNaN(atMs) ? null : Math.max(0, atMs - nowMs)
 }
 
-function quote(text: string): string {
+function toExcerpt(text: string): string {
   // oxlint-disable-next-line no-control-regex
   const line = text.replace(/[\u0000-\u0020\u007f-\u009f]+/g, ' ').trim()
-  return line.length > MAX_QUOTE_CHARS ? `${line.slice(0, MAX_QUOTE_CHARS)}…` : line
+  return line.length > MAX_EXCERPT_CHARS ? `${line.slice(0, MAX_EXCERPT_CHARS)}…` : line
 }

@@ -2,9 +2,9 @@
 /**
  * Interface of the Kubernetes API client: requests, patch content types and errors. client.ts implements it over HTTPS.
  */
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 
-export const JSON_TYPE = 'application/json'
+export const JSON_CONTENT_TYPE = 'application/json'
 export const MERGE_PATCH = 'application/merge-patch+json'
 /**
  * Content type of a JSON Patch (RFC 6902). If a `test` operation fails, nothing changes and the API server responds
@@ -15,7 +15,7 @@ export const JSON_PATCH = 'application/json-patch+json'
  * Content type of a strategic merge patch, which merges lists such as `webhooks` by name. Custom resources do not
  * support it.
  */
-export const STRATEGIC_PATCH = 'application/strategic-merge-patch+json'
+export const STRATEGIC_MERGE_PATCH = 'application/strategic-merge-patch+json'
 /**
  * Content type of server-side apply, which accepts the query parameters `fieldManager` and `force`. The body may be
  * JSON, which is valid YAML.
@@ -50,7 +50,7 @@ export type KubeRequest = Readonly<{
  * - `invalid`: any other 4xx status
  * - `aborted`: cancelled by the caller's signal or by `close`
  */
-export type KubeFaultCode =
+export type KubeErrorCode =
   | 'unavailable'
   | 'timeout'
   | 'aborted'
@@ -63,8 +63,8 @@ export type KubeFaultCode =
   | 'throttled'
   | 'invalid'
 
-export type KubeFaultKind = Readonly<{
-  code: KubeFaultCode
+export type KubeErrorDetails = Readonly<{
+  code: KubeErrorCode
   /** HTTP status code, or 0 if there was no response. */
   status: number
   /** Delay requested by the Retry-After header, or null if there is none. */
@@ -75,7 +75,7 @@ export type KubeFaultKind = Readonly<{
  * Error thrown by every failed API request. The message contains the method, the path and the API server's error
  * message.
  */
-export class KubeFault extends Fault<KubeFaultKind> {}
+export class KubeError extends OperationalError<KubeErrorDetails> {}
 
 export interface KubeApi {
   /** Maximum size in bytes of one object in a list or watch. Defaults to MAX_OBJECT_BYTES. */
@@ -93,23 +93,23 @@ export interface KubeApi {
 }
 
 /** Reports whether a thrown value is a KubeError with one of the given codes. */
-export function hasCode(thrown: unknown, ...codes: readonly KubeFaultCode[]): thrown is KubeFault {
-  return thrown instanceof KubeFault && codes.includes(thrown.kind.code)
+export function hasKubeErrorCode(thrown: unknown, ...codes: readonly KubeErrorCode[]): thrown is KubeError {
+  return thrown instanceof KubeError && codes.includes(thrown.kind.code)
 }
 
 /**
  * Awaits an API request and returns its result, or null if the object does not exist (404). Rethrows any other error.
  */
-export async function orNull<T>(request: Promise<T>): Promise<T | null> {
+export async function ignoreNotFound<T>(request: Promise<T>): Promise<T | null> {
   try {
     return await request
   } catch (thrown) {
-    if (hasCode(thrown, 'notFound')) return null
+    if (hasKubeErrorCode(thrown, 'notFound')) return null
     throw thrown
   }
 }
 
 /** Awaits an API request and reports whether the requested object exists. Rethrows any error other than 404. */
-export async function isThere(request: Promise<unknown>): Promise<boolean> {
-  return (await orNull(request.then(() => true))) ?? false
+export async function checkObjectExists(request: Promise<unknown>): Promise<boolean> {
+  return (await ignoreNotFound(request.then(() => true))) ?? false
 }

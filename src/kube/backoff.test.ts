@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pauseMs } from './backoff.ts'
 
-const PAUSES: [string, number, number | null, number, number][] = [
+const BACKOFF_CASES: [string, number, number | null, number, number][] = [
   ['backoff is zero after the first failure', 1, null, 0.5, 0],
   ['backoff is at least 250 ms after the second failure', 2, null, 0, 250],
   ['backoff is at most 500 ms after the second failure', 2, null, 1, 500],
@@ -15,6 +15,6 @@ const PAUSES: [string, number, number | null, number, number][] = [
   ['backoff ignores a Retry-After that is shorter than the exponential delay', 6, 1000, 1, 8000],
   ['backoff caps Retry-After at two minutes', 1, 3_600_000, 0, 120_000],
 ]
-for (const [name, failures, retryAfterMs, random, expected] of PAUSES) {
+for (const [name, failures, retryAfterMs, random, expected] of BACKOFF_CASES) {
   test(name, () => assert.equal(pauseMs(failures, retryAfterMs, random), expected))
 }

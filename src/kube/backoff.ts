@@ -2,14 +2,14 @@
 import { applyJitter, computeBackoffMs } from '../lib/backoff.ts'
 
 /** Backoff after the second consecutive failure. It doubles with each further failure. */
-const FIRST_PAUSE_MS = 500
+const INITIAL_BACKOFF_MS = 500
 /**
  * Upper limit of the backoff: long enough to protect a restarted API server from its clients, and short enough for a
  * waiting user.
  */
-const LONGEST_PAUSE_MS = 30_000
+const MAX_BACKOFF_MS = 30_000
 /** Upper limit of the delay that a server can request with Retry-After. */
-const LONGEST_ASKED_MS = 120_000
+const MAX_RETRY_AFTER_MS = 120_000
 
 /**
  * Returns the exponential backoff with jitter, in milliseconds, after `failures` consecutive failures. The first
@@ -17,10 +17,10 @@ const LONGEST_ASKED_MS = 120_000
  * 1] and scales the delay to between 50 and 100 %.
  */
 export function pauseMs(failures: number, retryAfterMs: number | null, random: number): number {
-  const full =
-    failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: FIRST_PAUSE_MS, maxMs: LONGEST_PAUSE_MS })
-  const own = applyJitter(full, random)
+  const baseMs =
+    failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
+  const jitteredMs = applyJitter(baseMs, random)
   // Retry-After is a lower bound. The added jitter keeps clients from retrying at the same time.
-  const asked = Math.min(retryAfterMs ?? 0, LONGEST_ASKED_MS) * (1 + random / 4)
-  return Math.max(own, asked)
+  const requestedMs = Math.min(retryAfterMs ?? 0, MAX_RETRY_AFTER_MS) * (1 + random / 4)
+  return Math.max(jitteredMs, requestedMs)
 }

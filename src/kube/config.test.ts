@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
-import { makeCertificate } from '../lib/certificate.ts'
-import { Fault } from '../lib/fault.ts'
-import { inClusterConfig } from './config.ts'
+import { createSelfSignedCertificate } from '../lib/certificate.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { loadInClusterConfig } from './config.ts'
 import { Credentials } from './credentials.ts'
 import { parseKubeconfig, readKubeconfig } from './kubeconfig.ts'
 
@@ -15,7 +15,7 @@ after(() => rmSync(directory, { recursive: true }))
 let count = 0
 
 /** Creates a temporary directory with the given files and returns its path. */
-function place(files: Readonly<Record<string, string>>): string {
+function writeTempFiles(files: Readonly<Record<string, string>>): string {
   const root = join(directory, `${count++}`)
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, name)), { recursive: true })
@@ -24,46 +24,55 @@ function place(files: Readonly<Record<string, string>>): string {
   return root
 }
 
-const ACCOUNT = 'var/run/secrets/kubernetes.io/serviceaccount'
-const POD = { [`${ACCOUNT}/token`]: 't1\n', [`${ACCOUNT}/ca.crt`]: 'CA', [`${ACCOUNT}/namespace`]: 'metallb-system\n' }
+const SERVICE_ACCOUNT_DIR = 'var/run/secrets/kubernetes.io/serviceaccount'
+const POD_FILES = {
+  [`${SERVICE_ACCOUNT_DIR}/token`]: 't1\n',
+  [`${SERVICE_ACCOUNT_DIR}/ca.crt`]: 'CA',
+  [`${SERVICE_ACCOUNT_DIR}/namespace`]: 'metallb-system\n',
+}
 const ENV = { KUBERNETES_SERVICE_HOST: '10.96.0.1', KUBERNETES_SERVICE_PORT: '443' }
 
 test('loadInClusterConfig finds the API server, token, CA and namespace', () => {
-  const root = place(POD)
-  const config = inClusterConfig({ root, env: ENV })
+  const root = writeTempFiles(POD_FILES)
+  const config = loadInClusterConfig({ root, env: ENV })
   assert.equal(config.server.href, 'https://10.96.0.1/')
   assert.equal(config.namespace, 'metallb-system')
-  assert.deepEqual(config.token, { file: join(root, ACCOUNT, 'token') })
-  assert.deepEqual(config.authority, { file: join(root, ACCOUNT, 'ca.crt') })
+  assert.deepEqual(config.token, { file: join(root, SERVICE_ACCOUNT_DIR, 'token') })
+  assert.deepEqual(config.ca, { file: join(root, SERVICE_ACCOUNT_DIR, 'ca.crt') })
 })
 
 test('loadInClusterConfig puts an IPv6 API server address in brackets', () => {
   const env = { KUBERNETES_SERVICE_HOST: 'fd00:96::1', KUBERNETES_SERVICE_PORT: '6443' }
-  assert.equal(inClusterConfig({ root: place(POD), env }).server.href, 'https://[fd00:96::1]:6443/')
+  assert.equal(loadInClusterConfig({ root: writeTempFiles(POD_FILES), env }).server.href, 'https://[fd00:96::1]:6443/')
 })
 
-const NO_POD: [string, Record<string, string>, Record<string, string>, RegExp][] = [
-  ['a process outside a Pod', POD, {}, /KUBERNETES_SERVICE_HOST is not set, so this is no Pod.*name a kubeconfig/],
+const IN_CLUSTER_ERROR_CASES: [string, Record<string, string>, Record<string, string>, RegExp][] = [
+  [
+    'a process outside a Pod',
+    POD_FILES,
+    {},
+    /KUBERNETES_SERVICE_HOST is not set, so this is no Pod.*name a kubeconfig/,
+  ],
   [
     'a missing token',
-    { [`${ACCOUNT}/ca.crt`]: 'CA' },
+    { [`${SERVICE_ACCOUNT_DIR}/ca.crt`]: 'CA' },
     ENV,
     /cannot read .*token: it does not exist.*automountServiceAccountToken/,
   ],
-  ['an empty token', { ...POD, [`${ACCOUNT}/token`]: '' }, ENV, /cannot read .*token: it is empty/],
-  ['an invalid port', POD, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is no address of an API server/],
+  ['an empty token', { ...POD_FILES, [`${SERVICE_ACCOUNT_DIR}/token`]: '' }, ENV, /cannot read .*token: it is empty/],
+  ['an invalid port', POD_FILES, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is no address of an API server/],
 ]
-for (const [name, files, env, message] of NO_POD) {
+for (const [name, files, env, message] of IN_CLUSTER_ERROR_CASES) {
   test(`loadInClusterConfig throws a descriptive error for ${name}`, () => {
-    assert.throws(() => inClusterConfig({ root: place(files), env }), { name: 'Fault', message })
+    assert.throws(() => loadInClusterConfig({ root: writeTempFiles(files), env }), { name: 'Fault', message })
   })
 }
 
 const CLUSTER = { server: 'https://192.0.2.1:6443', 'certificate-authority': 'pki/ca.pem' }
-const WITHOUT_AUTHORITY = { server: CLUSTER.server }
-const base64 = (text: string) => Buffer.from(text).toString('base64')
+const CLUSTER_WITHOUT_CA = { server: CLUSTER.server }
+const encodeBase64 = (text: string) => Buffer.from(text).toString('base64')
 
-function kubeconfig(user: object, cluster: object = CLUSTER, context: object = {}) {
+function buildKubeconfig(user: object, cluster: object = CLUSTER, context: object = {}) {
   return {
     'current-context': 'here',
     contexts: [{ name: 'here', context: { cluster: 'c', user: 'u', ...context } }],
@@ -72,13 +81,13 @@ function kubeconfig(user: object, cluster: object = CLUSTER, context: object = {
   }
 }
 
-async function read(value: unknown) {
-  const root = place({ config: typeof value === 'string' ? value : JSON.stringify(value) })
+async function writeAndLoad(value: unknown) {
+  const root = writeTempFiles({ config: typeof value === 'string' ? value : JSON.stringify(value) })
   return { root, config: await readKubeconfig(join(root, 'config')) }
 }
 
 test('readKubeconfig loads the current context of a YAML kubeconfig', async () => {
-  const { root, config } = await read(`
+  const { root, config } = await writeAndLoad(`
 apiVersion: v1
 kind: Config
 current-context: b
@@ -87,14 +96,14 @@ contexts:
 - {name: b, context: {cluster: c, user: u, namespace: lb}}
 clusters:
 - name: c
-  cluster: {server: "https://lb.example.com/k8s/c-1", certificate-authority-data: ${base64('PEM')}, tls-server-name: kubernetes}
+  cluster: {server: "https://lb.example.com/k8s/c-1", certificate-authority-data: ${encodeBase64('PEM')}, tls-server-name: kubernetes}
 users:
 - name: u
-  user: {client-certificate: me.crt, client-key-data: ${base64('KEY')}}
+  user: {client-certificate: me.crt, client-key-data: ${encodeBase64('KEY')}}
 `)
   assert.deepEqual(config, {
     server: new URL('https://lb.example.com/k8s/c-1'),
-    authority: { text: 'PEM' },
+    ca: { text: 'PEM' },
     insecure: false,
     serverName: 'kubernetes',
     token: null,
@@ -104,92 +113,103 @@ users:
 })
 
 test('readKubeconfig loads a JSON kubeconfig with a token', async () => {
-  const { root, config } = await read(kubeconfig({ token: 'x' }))
+  const { root, config } = await writeAndLoad(buildKubeconfig({ token: 'x' }))
   assert.deepEqual(
-    [config.token, config.namespace, config.authority],
+    [config.token, config.namespace, config.ca],
     [{ text: 'x' }, 'default', { file: join(root, 'pki/ca.pem') }],
   )
 })
 
 test('readKubeconfig prefers tokenFile to token, like kubectl, and honors insecure-skip-tls-verify', async () => {
   const cluster = { server: 'https://192.0.2.1', 'insecure-skip-tls-verify': true }
-  const { root, config } = await read(kubeconfig({ token: 'x', tokenFile: 't' }, cluster))
-  assert.deepEqual([config.token, config.insecure, config.authority], [{ file: join(root, 't') }, true, null])
+  const { root, config } = await writeAndLoad(buildKubeconfig({ token: 'x', tokenFile: 't' }, cluster))
+  assert.deepEqual([config.token, config.insecure, config.ca], [{ file: join(root, 't') }, true, null])
 })
 
 test('readKubeconfig merges colon-separated files: the first entry wins, paths are relative to their file, missing files are skipped', async () => {
-  const { 'current-context': _, ...mine } = kubeconfig({ tokenFile: 'mine' })
-  const theirs = { ...kubeconfig({ token: 'theirs' }, { server: 'https://192.0.2.2' }), 'current-context': 'there' }
-  const there = { name: 'there', context: { cluster: 'd', user: 'u' } }
+  const { 'current-context': _, ...firstConfig } = buildKubeconfig({ tokenFile: 'mine' })
+  const base = { ...buildKubeconfig({ token: 'theirs' }, { server: 'https://192.0.2.2' }), 'current-context': 'there' }
+  const otherContext = { name: 'there', context: { cluster: 'd', user: 'u' } }
   const cluster = { name: 'd', cluster: CLUSTER }
-  const other = { ...theirs, contexts: [there], clusters: [...theirs.clusters, cluster] }
-  const root = place({ 'a/config': JSON.stringify(mine), 'b/config': JSON.stringify(other) })
+  const other = { ...base, contexts: [otherContext], clusters: [...base.clusters, cluster] }
+  const root = writeTempFiles({ 'a/config': JSON.stringify(firstConfig), 'b/config': JSON.stringify(other) })
   const paths = ['a/config', 'none', 'b/config'].map((path) => join(root, path))
-  const { token, authority, server } = await readKubeconfig(paths.join(':'))
+  const { token, ca, server } = await readKubeconfig(paths.join(':'))
   assert.deepEqual(token, { file: join(root, 'a/mine') })
-  assert.deepEqual([authority, server.href], [{ file: join(root, 'b/pki/ca.pem') }, `${CLUSTER.server}/`])
+  assert.deepEqual([ca, server.href], [{ file: join(root, 'b/pki/ca.pem') }, `${CLUSTER.server}/`])
 })
 
-const TOKENS: [string, object, Readonly<Record<string, string>>][] = [
+const TOKEN_CASES: [string, object, Readonly<Record<string, string>>][] = [
   ['given inline in a kubeconfig', { token: 'x\n' }, {}],
   ['read from tokenFile', { tokenFile: 't' }, { t: 'x\r\n' }],
 ]
-for (const [name, user, files] of TOKENS) {
+for (const [name, user, files] of TOKEN_CASES) {
   test(`Credentials strips the trailing newline from a token ${name}`, async () => {
-    const root = place({ ...files, config: JSON.stringify(kubeconfig(user, WITHOUT_AUTHORITY)) })
+    const root = writeTempFiles({ ...files, config: JSON.stringify(buildKubeconfig(user, CLUSTER_WITHOUT_CA)) })
     const credentials = new Credentials(await readKubeconfig(join(root, 'config')), 0)
     assert.equal(credentials.authorization, 'Bearer x')
   })
 }
 
-const REFUSED: [string, unknown, RegExp][] = [
+const INVALID_KUBECONFIG_CASES: [string, unknown, RegExp][] = [
   ['invalid YAML', 'a: [', /config: .*; expected a kubeconfig in YAML or JSON/],
   ['invalid JSON', '{"a"', /config: .*; expected a kubeconfig in YAML or JSON/],
   ['content that is not a map', 'hello', /expected a kubeconfig: a map/],
   ['no current-context', { contexts: [] }, /no current-context; choose one by `kubectl config use-context`/],
   ['an undefined context', { 'current-context': 'x' }, /contexts has no entry "x" with a context/],
-  ['an undefined cluster', { ...kubeconfig({}), clusters: null }, /clusters has no entry "c"/],
-  ['no server', kubeconfig({}, {}), /server of the cluster: "" is no address of an API server/],
-  ['a numeric server', kubeconfig({}, { server: 7 }), /server of the cluster is no text/],
+  ['an undefined cluster', { ...buildKubeconfig({}), clusters: null }, /clusters has no entry "c"/],
+  ['no server', buildKubeconfig({}, {}), /server of the cluster: "" is no address of an API server/],
+  ['a numeric server', buildKubeconfig({}, { server: 7 }), /server of the cluster is no text/],
   [
     'an exec credential plugin',
-    kubeconfig({ exec: { command: 'aws' } }),
+    buildKubeconfig({ exec: { command: 'aws' } }),
     /logs in by exec, which starts a program, and a daemon does not/,
   ],
-  ['an auth provider', kubeconfig({ 'auth-provider': { name: 'gcp' } }), /logs in by auth-provider/],
-  ['basic authentication', kubeconfig({ username: 'me', password: 'x' }), /takes? none since Kubernetes 1\.19/],
-  ['a client certificate without a key', kubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
-  ['a proxy-url', kubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
+  ['an auth provider', buildKubeconfig({ 'auth-provider': { name: 'gcp' } }), /logs in by auth-provider/],
+  ['basic authentication', buildKubeconfig({ username: 'me', password: 'x' }), /takes? none since Kubernetes 1\.19/],
+  ['a client certificate without a key', buildKubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
+  ['a proxy-url', buildKubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
 ]
-for (const [name, value, message] of REFUSED) {
+for (const [name, value, message] of INVALID_KUBECONFIG_CASES) {
   test(`readKubeconfig rejects a kubeconfig with ${name}`, async () => {
-    await assert.rejects(read(value), (thrown) => thrown instanceof Fault && message.test(thrown.message))
+    await assert.rejects(
+      writeAndLoad(value),
+      (thrown) => thrown instanceof OperationalError && message.test(thrown.message),
+    )
   })
 }
 
-const WHOLE = { server: 'https://192.0.2.1', 'certificate-authority-data': base64('PEM') }
+const CLUSTER_WITH_INLINE_CA = { server: 'https://192.0.2.1', 'certificate-authority-data': encodeBase64('PEM') }
 /** Each case is [name, kubeconfig, pattern of the expected error or null if it is valid]. */
-const IN_A_SECRET: readonly (readonly [string, unknown, RegExp | null])[] = [
-  ['inline credentials', kubeconfig({ token: 'hidden' }, WHOLE), null],
+const SECRET_CASES: readonly (readonly [string, unknown, RegExp | null])[] = [
+  ['inline credentials', buildKubeconfig({ token: 'hidden' }, CLUSTER_WITH_INLINE_CA), null],
   ['YAML that lacks the current context', 'current-context: a # hidden', /^Secret b: contexts has no entry "a"/],
-  ['a CA file reference', kubeconfig({ token: 'hidden' }), /^Secret b: it names files, which are not here/],
-  ['a token file reference', kubeconfig({ tokenFile: '/var/run/secrets/token' }, WHOLE), /it names files/],
+  ['a CA file reference', buildKubeconfig({ token: 'hidden' }), /^Secret b: it names files, which are not here/],
   [
-    'a key file reference',
-    kubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, WHOLE),
+    'a token file reference',
+    buildKubeconfig({ tokenFile: '/var/run/secrets/token' }, CLUSTER_WITH_INLINE_CA),
     /it names files/,
   ],
-  ['an exec credential plugin', kubeconfig({ exec: { command: 'hidden' } }, WHOLE), /logs in by exec/],
+  [
+    'a key file reference',
+    buildKubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, CLUSTER_WITH_INLINE_CA),
+    /it names files/,
+  ],
+  [
+    'an exec credential plugin',
+    buildKubeconfig({ exec: { command: 'hidden' } }, CLUSTER_WITH_INLINE_CA),
+    /logs in by exec/,
+  ],
   ['truncated JSON', '{"token": "hidden', /^Secret b: this is no kubeconfig/],
   ['truncated YAML', 'token: [hidden', /^Secret b: this is no kubeconfig/],
   ['nothing', '', /^Secret b: this is no kubeconfig/],
 ]
-for (const [name, value, message] of IN_A_SECRET) {
+for (const [name, value, message] of SECRET_CASES) {
   test(`parseKubeconfig accepts only a self-contained kubeconfig and keeps secrets out of errors: ${name}`, async () => {
     const parsed = parseKubeconfig(typeof value === 'string' ? value : JSON.stringify(value), 'Secret b')
     if (!message) return assert.deepEqual((await parsed).token, { text: 'hidden' })
-    const isSo = (thrown: unknown) => thrown instanceof Fault && message.test(thrown.message)
-    await assert.rejects(parsed, (thrown) => isSo(thrown) && !String(thrown).includes('hidden'))
+    const isExpectedError = (thrown: unknown) => thrown instanceof OperationalError && message.test(thrown.message)
+    await assert.rejects(parsed, (thrown) => isExpectedError(thrown) && !String(thrown).includes('hidden'))
   })
 }
 
@@ -200,33 +220,35 @@ test('readKubeconfig reports a missing file', async () => {
 })
 
 test('Credentials reloads the token and CA after one minute or on demand', () => {
-  const root = place(POD)
-  const credentials = new Credentials(inClusterConfig({ root, env: ENV }), 0)
-  const write = (name: string, text: string) => writeFileSync(join(root, ACCOUNT, name), text)
+  const root = writeTempFiles(POD_FILES)
+  const credentials = new Credentials(loadInClusterConfig({ root, env: ENV }), 0)
+  const write = (name: string, text: string) => writeFileSync(join(root, SERVICE_ACCOUNT_DIR, name), text)
   write('token', 't2')
   write('ca.crt', 'CA2')
-  const { secureContext } = credentials.tls()
+  const { secureContext } = credentials.getTlsOptions()
   credentials.refresh(59_999)
   assert.deepEqual([credentials.authorization, credentials.tlsEpoch], ['Bearer t1', 0])
-  assert.equal(credentials.tls().secureContext, secureContext, 'all connections share one TLS context')
+  assert.equal(credentials.getTlsOptions().secureContext, secureContext, 'all connections share one TLS context')
   credentials.refresh(60_000)
   assert.deepEqual([credentials.authorization, credentials.tlsEpoch], ['Bearer t2', 1])
-  assert.notEqual(credentials.tls().secureContext, secureContext, 'a new CA needs a new TLS context')
-  assert.equal(credentials.reread(60_001), false, 'the token is unchanged')
+  assert.notEqual(credentials.getTlsOptions().secureContext, secureContext, 'a new CA needs a new TLS context')
+  assert.equal(credentials.reload(60_001), false, 'the token is unchanged')
   write('token', 't3')
-  assert.equal(credentials.reread(60_002), true)
+  assert.equal(credentials.reload(60_002), true)
   write('token', '')
-  assert.equal(credentials.reread(60_003), false, 'an empty token file is ignored during rotation')
+  assert.equal(credentials.reload(60_003), false, 'an empty token file is ignored during rotation')
   assert.equal(credentials.authorization, 'Bearer t3')
 })
 
 test('Credentials uses a rotated client certificate only once the matching key is present', async () => {
   const name = { commonName: 'speaker', dnsNames: [] }
-  const pairs = [1, 2].map(() => makeCertificate(name, { notBeforeMs: Date.now(), notAfterMs: Date.now() + 60_000 }))
+  const pairs = [1, 2].map(() =>
+    createSelfSignedCertificate(name, { notBeforeMs: Date.now(), notAfterMs: Date.now() + 60_000 }),
+  )
   const [old, fresh] = [await pairs[0], await pairs[1]]
   assert.ok(old && fresh)
-  const { root, config } = await read(
-    kubeconfig({ 'client-certificate': 'crt', 'client-key': 'key' }, WITHOUT_AUTHORITY),
+  const { root, config } = await writeAndLoad(
+    buildKubeconfig({ 'client-certificate': 'crt', 'client-key': 'key' }, CLUSTER_WITHOUT_CA),
   )
   const write = ({ cert, key }: { cert: string; key: string }) => {
     writeFileSync(join(root, 'crt'), cert)
@@ -234,13 +256,13 @@ test('Credentials uses a rotated client certificate only once the matching key i
   }
   write(old)
   const credentials = new Credentials(config, 0)
-  const { secureContext } = credentials.tls()
+  const { secureContext } = credentials.getTlsOptions()
   write({ cert: fresh.cert, key: old.key })
-  credentials.reread(1)
-  assert.equal(credentials.tls().secureContext, secureContext, 'the old key pair stays in use')
+  credentials.reload(1)
+  assert.equal(credentials.getTlsOptions().secureContext, secureContext, 'the old key pair stays in use')
   assert.equal(credentials.tlsEpoch, 0)
   write(fresh)
-  credentials.reread(2)
-  assert.notEqual(credentials.tls().secureContext, secureContext)
+  credentials.reload(2)
+  assert.notEqual(credentials.getTlsOptions().secureContext, secureContext)
   assert.equal(credentials.tlsEpoch, 1)
 })

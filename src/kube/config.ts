@@ -5,80 +5,86 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { errnoOf, Fault, reasonOf } from '../lib/fault.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../lib/fault.ts'
 
 /**
  * Error codes of loading the client configuration. `noCluster` means that the process is not in a Pod and no kubeconfig
  * was given.
  */
-export type KubeConfigFault = Readonly<{ code: 'badKubeConfig' | 'noCluster' }>
+export type KubeConfigErrorDetails = Readonly<{ code: 'badKubeConfig' | 'noCluster' }>
 
 /** A credential given either as inline text or as the path of a file whose content may change. */
-export type Material = Readonly<{ text: string }> | Readonly<{ file: string }>
+export type DataOrFile = Readonly<{ text: string }> | Readonly<{ file: string }>
 
 export type KubeConfig = Readonly<{
   /** URL of the API server: https, or http for a server without authentication. */
   server: URL
   /** CA bundle in PEM for verifying the server certificate, or null to use the system roots. */
-  authority: Material | null
+  ca: DataOrFile | null
   /** Whether to skip verification of the server certificate (insecure-skip-tls-verify in a kubeconfig). */
   insecure: boolean
   /** Name expected in the server certificate, or null to use the host of `server`. */
   serverName: string | null
-  token: Material | null
+  token: DataOrFile | null
   /** Client certificate and key in PEM. */
-  certificate: Readonly<{ certificate: Material; key: Material }> | null
+  certificate: Readonly<{ certificate: DataOrFile; key: DataOrFile }> | null
   /** Namespace of this Pod, or the default namespace of the kubeconfig context. */
   namespace: string
 }>
 
-const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
+const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 /**
  * Loads the client configuration from the Pod's service account and environment. Tests override `root` and `env`.
  * Throws OperationalError outside a Pod.
  */
-export function inClusterConfig({ root = '/', env = process.env }: InClusterPlace = {}): KubeConfig {
+export function loadInClusterConfig({ root = '/', env = process.env }: InClusterOptions = {}): KubeConfig {
   const host = env['KUBERNETES_SERVICE_HOST'] ?? ''
   const port = env['KUBERNETES_SERVICE_PORT'] || '443'
   if (host === '') {
     const message =
       'KUBERNETES_SERVICE_HOST is not set, so this is no Pod of a cluster; expected to run in one. ' +
       'Outside, name a kubeconfig, or a directory of manifests'
-    throw new Fault<KubeConfigFault>({ code: 'noCluster' }, message)
+    throw new OperationalError<KubeConfigErrorDetails>({ code: 'noCluster' }, message)
   }
-  const place = (name: string) => join(root, SERVICE_ACCOUNT, name)
+  const resolvePath = (name: string) => join(root, SERVICE_ACCOUNT_DIR, name)
   for (const name of ['token', 'ca.crt']) {
-    readMaterial({ file: place(name) }, 'the service account; does the Pod set automountServiceAccountToken: false?')
+    readDataOrFile(
+      { file: resolvePath(name) },
+      'the service account; does the Pod set automountServiceAccountToken: false?',
+    )
   }
   return {
-    server: serverUrl(
+    server: parseServerUrl(
       `https://${host.includes(':') ? `[${host}]` : host}:${port}`,
       'KUBERNETES_SERVICE_HOST and _PORT',
     ),
-    authority: { file: place('ca.crt') },
+    ca: { file: resolvePath('ca.crt') },
     insecure: false,
     serverName: null,
-    token: { file: place('token') },
+    token: { file: resolvePath('token') },
     certificate: null,
-    namespace: readMaterial({ file: place('namespace') }, 'the namespace of the service account').trim(),
+    namespace: readDataOrFile({ file: resolvePath('namespace') }, 'the namespace of the service account').trim(),
   }
 }
 
-type InClusterPlace = Readonly<{ root?: string; env?: Readonly<Record<string, string | undefined>> }>
+type InClusterOptions = Readonly<{ root?: string; env?: Readonly<Record<string, string | undefined>> }>
 
 /**
  * Returns the inline text or the current content of the file. Throws OperationalError if the file is unreadable or
  * empty; `what` describes the expected content in the message.
  */
-export function readMaterial(material: Material, what: string): string {
-  if ('text' in material) return material.text
+export function readDataOrFile(source: DataOrFile, what: string): string {
+  if ('text' in source) return source.text
   try {
-    const text = readFileSync(material.file, 'utf8')
+    const text = readFileSync(source.file, 'utf8')
     if (text.trim() === '') throw new Error('it is empty')
     return text
   } catch (thrown) {
-    throw bad(`cannot read ${material.file}: ${WORDS[errnoOf(thrown)] ?? reasonOf(thrown)}; expected ${what}`, thrown)
+    throw createKubeConfigError(
+      `cannot read ${source.file}: ${MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)}; expected ${what}`,
+      thrown,
+    )
   }
 }
 
@@ -86,20 +92,22 @@ export function readMaterial(material: Material, what: string): string {
  * Parses the http or https URL of an API server. Throws OperationalError; `where` names the origin of the value in the
  * message.
  */
-export function serverUrl(text: string, where: string): URL {
+export function parseServerUrl(text: string, where: string): URL {
   const url = URL.parse(text)
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
-    throw bad(`${where}: "${text}" is no address of an API server; expected one such as https://192.0.2.1:6443`)
+    throw createKubeConfigError(
+      `${where}: "${text}" is no address of an API server; expected one such as https://192.0.2.1:6443`,
+    )
   }
   return url
 }
 
 /** Creates an OperationalError with code `badKubeConfig` for an invalid client configuration. */
-export function bad(message: string, cause?: unknown): Fault<KubeConfigFault> {
-  return new Fault({ code: 'badKubeConfig' }, message, cause)
+export function createKubeConfigError(message: string, cause?: unknown): OperationalError<KubeConfigErrorDetails> {
+  return new OperationalError({ code: 'badKubeConfig' }, message, cause)
 }
 
-const WORDS: Readonly<Record<string, string>> = {
+const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',
   EACCES: 'permission denied',
   EISDIR: 'it is a directory',

@@ -4,39 +4,39 @@
  * request.
  */
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { Fault, reasonOf } from '../lib/fault.ts'
-import { bad, type KubeConfig, type Material, readMaterial } from './config.ts'
+import { getErrorMessage, OperationalError } from '../lib/fault.ts'
+import { createKubeConfigError, type DataOrFile, type KubeConfig, readDataOrFile } from './config.ts'
 
 /**
  * Interval at which credential files are reloaded. Tokens are valid for about an hour and are rotated well before they
  * expire.
  */
-const REREAD_MS = 60_000
+const RELOAD_INTERVAL_MS = 60_000
 
 /** Options for tls.connect. */
-export type TlsMaterial = Readonly<{
+export type TlsConnectOptions = Readonly<{
   secureContext: SecureContext
   servername?: string
   rejectUnauthorized: boolean
 }>
 
-type Read = (material: Material, what: string) => string
+type CredentialReader = (source: DataOrFile, what: string) => string
 
 /**
  * Caches the last successfully read content of a credential. It stays in use while the file is unreadable, for example
  * during a rotation.
  */
-class Cached {
-  readonly #material: Material
+class CachedCredential {
+  readonly #source: DataOrFile
   readonly #what: string
-  readonly #read: Read
+  readonly #read: CredentialReader
   #text: string
 
-  constructor(material: Material, what: string, read: Read = readMaterial) {
-    this.#material = material
+  constructor(source: DataOrFile, what: string, read: CredentialReader = readDataOrFile) {
+    this.#source = source
     this.#what = what
     this.#read = read
-    this.#text = read(material, what)
+    this.#text = read(source, what)
   }
 
   get text(): string {
@@ -44,12 +44,12 @@ class Cached {
   }
 
   /** Reloads the credential and reports whether it has changed. */
-  reread(): boolean {
+  reload(): boolean {
     const before = this.#text
     try {
-      this.#text = this.#read(this.#material, this.#what)
+      this.#text = this.#read(this.#source, this.#what)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
       return false
     }
     return this.#text !== before
@@ -60,18 +60,18 @@ class Cached {
  * Reads a bearer token. Rejects characters that are invalid in an HTTP header, because sending them would crash the
  * process.
  */
-function readToken(material: Material, what: string): string {
-  const text = readMaterial(material, what).trim()
+function readToken(source: DataOrFile, what: string): string {
+  const text = readDataOrFile(source, what).trim()
   if (/^[!-~]+$/.test(text)) return text
-  const where = 'file' in material ? material.file : 'the token of the kubeconfig'
-  throw bad(`cannot read ${where}: it holds more than one line or what is no text; expected ${what}`)
+  const where = 'file' in source ? source.file : 'the token of the kubeconfig'
+  throw createKubeConfigError(`cannot read ${where}: it holds more than one line or what is no text; expected ${what}`)
 }
 
 /** Holds the bearer token and TLS credentials of the API client, and reloads them when their files are rotated. */
 export class Credentials {
   readonly #config: KubeConfig
-  readonly #token: Cached | null
-  readonly #tls: Readonly<Record<'ca' | 'cert' | 'key', Cached | null>>
+  readonly #token: CachedCredential | null
+  readonly #tls: Readonly<Record<'ca' | 'cert' | 'key', CachedCredential | null>>
   #readAtMs: number
   /**
    * TLS context shared by all connections. Without it, tls.connect creates one per attempt, parses the CA bundle again
@@ -80,37 +80,40 @@ export class Credentials {
   #context: SecureContext
   #tlsEpoch = 0
   /** Whether the TLS files have changed but do not match each other yet. */
-  #halfway = false
+  #isRotationIncomplete = false
 
   /** Reads all credential files. Throws an OperationalError that names the file if one is unusable. */
   constructor(config: KubeConfig, nowMs: number) {
-    const { authority, certificate, token } = config
+    const { ca, certificate, token } = config
     this.#config = config
     this.#readAtMs = nowMs
-    this.#token = token && new Cached(token, 'a token', readToken)
+    this.#token = token && new CachedCredential(token, 'a token', readToken)
     this.#tls = {
-      ca: authority && new Cached(authority, 'certificates of authorities in PEM'),
-      cert: certificate && new Cached(certificate.certificate, 'a client certificate in PEM'),
-      key: certificate && new Cached(certificate.key, 'the key of the client certificate in PEM'),
+      ca: ca && new CachedCredential(ca, 'certificates of authorities in PEM'),
+      cert: certificate && new CachedCredential(certificate.certificate, 'a client certificate in PEM'),
+      key: certificate && new CachedCredential(certificate.key, 'the key of the client certificate in PEM'),
     }
     try {
       this.#context = this.#makeContext()
     } catch (thrown) {
-      throw bad(`the certificates of the API server's credentials cannot be used: ${reasonOf(thrown)}`, thrown)
+      throw createKubeConfigError(
+        `the certificates of the API server's credentials cannot be used: ${getErrorMessage(thrown)}`,
+        thrown,
+      )
     }
   }
 
   /** Reloads the credential files if RELOAD_INTERVAL_MS has elapsed. */
   refresh(nowMs: number): void {
-    if (nowMs - this.#readAtMs >= REREAD_MS) this.reread(nowMs)
+    if (nowMs - this.#readAtMs >= RELOAD_INTERVAL_MS) this.reload(nowMs)
   }
 
   /** Reloads the credential files immediately and reports whether the token has changed. */
-  reread(nowMs: number): boolean {
+  reload(nowMs: number): boolean {
     this.#readAtMs = nowMs
-    const changed = Object.values(this.#tls).filter((cached) => cached?.reread())
-    if (changed.length > 0 || this.#halfway) this.#renew()
-    return this.#token?.reread() ?? false
+    const changed = Object.values(this.#tls).filter((cached) => cached?.reload())
+    if (changed.length > 0 || this.#isRotationIncomplete) this.#rebuildContext()
+    return this.#token?.reload() ?? false
   }
 
   /** Value of the Authorization header, or null if there is no token. */
@@ -123,7 +126,7 @@ export class Credentials {
     return this.#tlsEpoch
   }
 
-  tls(): TlsMaterial {
+  getTlsOptions(): TlsConnectOptions {
     const { insecure, serverName } = this.#config
     return {
       secureContext: this.#context,
@@ -133,13 +136,13 @@ export class Credentials {
   }
 
   /** Rebuilds the TLS context. If a new certificate arrives before its key, the old key pair stays in use. */
-  #renew(): void {
+  #rebuildContext(): void {
     try {
       this.#context = this.#makeContext()
       this.#tlsEpoch++
-      this.#halfway = false
+      this.#isRotationIncomplete = false
     } catch {
-      this.#halfway = true
+      this.#isRotationIncomplete = true
     }
   }
 

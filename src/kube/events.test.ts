@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { refused, ScriptedApi } from '../../test/sim/scripted-api.ts'
+import { createApiError, ScriptedKubeApi } from '../../test/sim/scripted-api.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { EventWrite } from '../lib/object.ts'
 import { EventRecorder } from './events.ts'
@@ -9,8 +9,8 @@ import { EventRecorder } from './events.ts'
 const object = { kind: 'Service', namespace: 'default', name: 'web' }
 const event: EventWrite = { object, type: 'Warning', reason: 'AllocationFailed', message: 'no room', uid: 'u' }
 
-function rig() {
-  const api = new ScriptedApi()
+function createFixture() {
+  const api = new ScriptedKubeApi()
   const time = { nowMs: 0 }
   const recorder = new EventRecorder({
     clock: { ...systemClock, monotonicMs: () => time.nowMs, wallMs: () => Date.UTC(2026, 0, 1) },
@@ -18,19 +18,19 @@ function rig() {
     host: 'n1',
     send: (request) => api.request(request),
   })
-  const sent = () => api.requests.map(({ method }) => method).join(' ')
-  return { api, recorder, time, sent }
+  const getSentMethods = () => api.requests.map(({ method }) => method).join(' ')
+  return { api, recorder, time, sent: getSentMethods }
 }
 
-const field = (value: unknown, key: string): unknown => Reflect.get(Object(value), key)
+const getField = (value: unknown, key: string): unknown => Reflect.get(Object(value), key)
 
 test('EventRecorder creates a core/v1 Event with the fields that kubectl describe shows', async () => {
-  const { api, recorder } = rig()
+  const { api, recorder } = createFixture()
   await recorder.write(event)
   const [request] = api.requests
   assert.equal(request?.path, '/api/v1/namespaces/default/events')
   const { metadata, ...rest } = Object(request.body)
-  assert.match(String(field(metadata, 'name')), /^web\.[0-9a-f]{16}$/)
+  assert.match(String(getField(metadata, 'name')), /^web\.[0-9a-f]{16}$/)
   assert.deepEqual(rest, {
     apiVersion: 'v1',
     kind: 'Event',
@@ -48,41 +48,41 @@ test('EventRecorder creates a core/v1 Event with the fields that kubectl describ
 })
 
 test('EventRecorder refers to a BGPPeer by apiVersion metallb.io/v1beta2', async () => {
-  const { api, recorder } = rig()
+  const { api, recorder } = createFixture()
   const peer = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   await recorder.write({ object: peer, type: 'Normal', reason: 'BGPSessionUp', message: 'up' })
   const [request] = api.requests
   assert.equal(request?.path, '/api/v1/namespaces/metallb-system/events')
-  assert.deepEqual(field(request.body, 'involvedObject'), { apiVersion: 'metallb.io/v1beta2', ...peer })
+  assert.deepEqual(getField(request.body, 'involvedObject'), { apiVersion: 'metallb.io/v1beta2', ...peer })
 })
 
 test('EventRecorder increments the count of the existing Event for a repeated message', async () => {
-  const { api, recorder, sent } = rig()
+  const { api, recorder, sent: getSentMethods } = createFixture()
   for (let times = 0; times < 3; times++) await recorder.write(event)
-  assert.equal(sent(), 'POST PATCH PATCH')
+  assert.equal(getSentMethods(), 'POST PATCH PATCH')
   assert.deepEqual(api.requests.at(-1)?.body, { count: 3, lastTimestamp: '2026-01-01T00:00:00Z' })
 })
 
 test('EventRecorder creates a new Event for a different message, object or object UID', async () => {
-  const { recorder, sent } = rig()
+  const { recorder, sent: getSentMethods } = createFixture()
   await recorder.write(event)
   await recorder.write({ ...event, message: 'still no room' })
   await recorder.write({ ...event, object: { ...object, name: 'db' } })
   await recorder.write({ ...event, uid: 'v' })
-  assert.equal(sent(), 'POST POST POST POST')
+  assert.equal(getSentMethods(), 'POST POST POST POST')
 })
 
 test('EventRecorder recreates an Event that has expired', async () => {
-  const { api, recorder, sent } = rig()
+  const { api, recorder, sent: getSentMethods } = createFixture()
   await recorder.write(event)
-  api.answers.push(refused('notFound'))
+  api.responses.push(createApiError('notFound'))
   await recorder.write(event)
-  assert.equal(sent(), 'POST PATCH POST')
-  assert.equal(field(api.requests.at(-1)?.body, 'count'), 1)
+  assert.equal(getSentMethods(), 'POST PATCH POST')
+  assert.equal(getField(api.requests.at(-1)?.body, 'count'), 1)
 })
 
 test('EventRecorder allows a burst of 25 Events per object, then one every five minutes', async () => {
-  const { api, recorder, time } = rig()
+  const { api, recorder, time } = createFixture()
   for (let times = 0; times < 40; times++) await recorder.write({ ...event, message: `m${times}` })
   assert.equal(api.requests.length, 25)
   await recorder.write({ ...event, object: { ...object, name: 'db' } })
@@ -93,30 +93,30 @@ test('EventRecorder allows a burst of 25 Events per object, then one every five 
 })
 
 test('EventRecorder drops an Event on a permanent error, and throws a transient error without consuming a token', async () => {
-  const { api, recorder, sent } = rig()
-  api.answers.push(refused('forbidden'), ...Array.from({ length: 30 }, () => refused('unavailable')))
+  const { api, recorder, sent: getSentMethods } = createFixture()
+  api.responses.push(createApiError('forbidden'), ...Array.from({ length: 30 }, () => createApiError('unavailable')))
   await recorder.write(event)
   for (let times = 0; times < 30; times++) await assert.rejects(recorder.write(event))
   await recorder.write(event)
-  assert.equal(sent().split(' ').length, 32)
+  assert.equal(getSentMethods().split(' ').length, 32)
 })
 
 test("EventRecorder truncates long names and messages to the API server's limits", async () => {
-  const { api, recorder } = rig()
+  const { api, recorder } = createFixture()
   const name = `${'a'.repeat(199)}-${'b'.repeat(53)}`
   await recorder.write({ ...event, object: { ...object, name }, message: 'ü'.repeat(600) })
   const body = api.requests[0]?.body
-  assert.match(String(field(field(body, 'metadata'), 'name')), /^a{199}\.[0-9a-f]{16}$/)
-  const message = String(field(body, 'message'))
+  assert.match(String(getField(getField(body, 'metadata'), 'name')), /^a{199}\.[0-9a-f]{16}$/)
+  const message = String(getField(body, 'message'))
   assert.ok(Buffer.byteLength(message) <= 1024 && message.endsWith('ü…'), message)
 })
 
 test('EventRecorder evicts the oldest entry when more than 1,000 Events are cached', async () => {
-  const { recorder, sent } = rig()
+  const { recorder, sent: getSentMethods } = createFixture()
   for (let index = 0; index <= 1000; index++) {
     await recorder.write({ ...event, object: { ...object, name: `s${index}` } })
   }
   await recorder.write({ ...event, object: { ...object, name: 's0' } })
   await recorder.write({ ...event, object: { ...object, name: 's1000' } })
-  assert.ok(sent().endsWith('POST POST PATCH'))
+  assert.ok(getSentMethods().endsWith('POST POST PATCH'))
 })

@@ -6,16 +6,16 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../lib/clock.ts'
-import { type EventWrite, keyOfRef } from '../lib/object.ts'
+import { type EventWrite, getRefKey } from '../lib/object.ts'
 import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
-import { remember } from '../lib/remember.ts'
-import { hasCode, type KubeRequest, MERGE_PATCH } from './api.ts'
-import { EVENTS, pathOf } from './resource.ts'
+import { setBounded } from '../lib/remember.ts'
+import { hasKubeErrorCode, type KubeRequest, MERGE_PATCH } from './api.ts'
+import { buildResourcePath, EVENTS } from './resource.ts'
 
 /** Maximum number of Events cached for deduplication. Repeating an evicted Event creates a new one. */
-const REMEMBERED = 1000
+const MAX_CACHED_EVENTS = 1000
 /** Maximum number of objects for which the Event rate limit is tracked. An evicted object starts with a full bucket. */
-const WATCHED = 1000
+const MAX_TOKEN_BUCKETS = 1000
 /** Burst size and refill interval of the per-object token bucket for Events. Both match client-go. */
 const BURST = 25
 const REFILL_MS = 300_000
@@ -35,7 +35,7 @@ const API_VERSIONS: Readonly<Record<string, string>> = {
   BGPPeer: 'metallb.io/v1beta2',
 }
 
-export type RecorderOptions = Readonly<{
+export type EventRecorderOptions = Readonly<{
   clock: Clock
   /** Reporting component: `metallb-controller` or `metallb-speaker`. */
   component: string
@@ -45,30 +45,30 @@ export type RecorderOptions = Readonly<{
   send(request: KubeRequest): Promise<unknown>
 }>
 
-type Told = Readonly<{ name: string; namespace: string; count: number }>
+type RecordedEvent = Readonly<{ name: string; namespace: string; count: number }>
 
 /** Writes Kubernetes Events with deduplication and a per-object rate limit. */
 export class EventRecorder {
-  readonly #options: RecorderOptions
-  readonly #told = new Map<string, Told>()
-  readonly #allowances = new Map<string, TokenBucket>()
+  readonly #options: EventRecorderOptions
+  readonly #recorded = new Map<string, RecordedEvent>()
+  readonly #buckets = new Map<string, TokenBucket>()
 
-  constructor(options: RecorderOptions) {
+  constructor(options: EventRecorderOptions) {
     this.#options = options
   }
 
   /** Records an Event unless the object's rate limit is exceeded. Throws KubeError only for retriable errors. */
   async write(event: EventWrite): Promise<void> {
-    const left = this.#allowanceOf(event)
-    if (left < 1) return
-    const key = fingerprint(event)
-    const known = this.#told.get(key)
+    const tokens = this.#getAvailableTokens(event)
+    if (tokens < 1) return
+    const key = buildEventKey(event)
+    const existing = this.#recorded.get(key)
     try {
-      if (!known || !(await this.#repeat(key, known))) await this.#create(key, event)
-      this.#spend(event, left)
+      if (!existing || !(await this.#incrementCount(key, existing))) await this.#create(key, event)
+      this.#consumeToken(event, tokens)
     } catch (thrown) {
       // These errors are permanent, so the Event is dropped.
-      if (hasCode(thrown, 'invalid', 'forbidden', 'notFound', 'conflict', 'alreadyExists')) return
+      if (hasKubeErrorCode(thrown, 'invalid', 'forbidden', 'notFound', 'conflict', 'alreadyExists')) return
       throw thrown
     }
   }
@@ -77,30 +77,30 @@ export class EventRecorder {
    * Increments the count of an existing Event. Returns false if the Event no longer exists (Events expire after an
    * hour).
    */
-  async #repeat(key: string, { name, namespace, count }: Told): Promise<boolean> {
-    const told = { name, namespace, count: count + 1 }
-    const body = { count: told.count, lastTimestamp: this.#now() }
+  async #incrementCount(key: string, { name, namespace, count }: RecordedEvent): Promise<boolean> {
+    const updated = { name, namespace, count: count + 1 }
+    const body = { count: updated.count, lastTimestamp: this.#formatNow() }
     try {
       await this.#options.send({
         method: 'PATCH',
-        path: pathOf(EVENTS, { namespace, name }),
+        path: buildResourcePath(EVENTS, { namespace, name }),
         contentType: MERGE_PATCH,
         body,
       })
     } catch (thrown) {
-      if (!hasCode(thrown, 'notFound')) throw thrown
-      this.#told.delete(key)
+      if (!hasKubeErrorCode(thrown, 'notFound')) throw thrown
+      this.#recorded.delete(key)
       return false
     }
-    remember(this.#told, { key, value: told, most: REMEMBERED })
+    setBounded(this.#recorded, { key, value: updated, maxSize: MAX_CACHED_EVENTS })
     return true
   }
 
   async #create(key: string, event: EventWrite): Promise<void> {
     const { component, host } = this.#options
     const namespace = event.object.namespace || 'default'
-    const name = nameFor(event)
-    const now = this.#now()
+    const name = generateEventName(event)
+    const now = this.#formatNow()
     const body = {
       apiVersion: 'v1',
       kind: 'Event',
@@ -112,7 +112,7 @@ export class EventRecorder {
       },
       type: event.type,
       reason: event.reason.slice(0, MAX_REASON_LENGTH),
-      message: shortened(event.message),
+      message: truncateMessage(event.message),
       count: 1,
       firstTimestamp: now,
       lastTimestamp: now,
@@ -120,37 +120,37 @@ export class EventRecorder {
       reportingComponent: component,
       reportingInstance: host,
     }
-    await this.#options.send({ method: 'POST', path: pathOf(EVENTS, { namespace }), body })
-    remember(this.#told, { key, value: { name, namespace, count: 1 }, most: REMEMBERED })
+    await this.#options.send({ method: 'POST', path: buildResourcePath(EVENTS, { namespace }), body })
+    setBounded(this.#recorded, { key, value: { name, namespace, count: 1 }, maxSize: MAX_CACHED_EVENTS })
   }
 
   /** Returns the number of Events that the rate limit currently allows for the event's object. */
-  #allowanceOf({ object }: EventWrite): number {
-    const before = this.#allowances.get(keyOfRef(object))
+  #getAvailableTokens({ object }: EventWrite): number {
+    const before = this.#buckets.get(getRefKey(object))
     return countTokens(before, { burst: BURST, refillMs: REFILL_MS }, this.#options.clock.monotonicMs())
   }
 
-  #spend({ object }: EventWrite, left: number): void {
-    const value = { tokens: left - 1, atMs: this.#options.clock.monotonicMs() }
-    remember(this.#allowances, { key: keyOfRef(object), value, most: WATCHED })
+  #consumeToken({ object }: EventWrite, tokens: number): void {
+    const value = { tokens: tokens - 1, atMs: this.#options.clock.monotonicMs() }
+    setBounded(this.#buckets, { key: getRefKey(object), value, maxSize: MAX_TOKEN_BUCKETS })
   }
 
-  #now(): string {
+  #formatNow(): string {
     return `${new Date(this.#options.clock.wallMs()).toISOString().slice(0, 19)}Z`
   }
 }
 
-function fingerprint({ object, uid = '', type, reason, message }: EventWrite): string {
+function buildEventKey({ object, uid = '', type, reason, message }: EventWrite): string {
   return JSON.stringify([object.kind, object.namespace, object.name, uid, type, reason, message])
 }
 
 /** Returns a unique Event name: the name of the involved object plus a random suffix. */
-function nameFor({ object }: EventWrite): string {
+function generateEventName({ object }: EventWrite): string {
   const name = object.name.slice(0, MAX_NAME_LENGTH).replace(/[^a-z0-9]+$/, '')
   return `${name}.${randomBytes(SUFFIX_BYTES).toString('hex')}`
 }
 
-function shortened(message: string): string {
+function truncateMessage(message: string): string {
   const bytes = Buffer.from(message)
   if (bytes.length <= MAX_MESSAGE_BYTES) return message
   return `${bytes

@@ -2,53 +2,57 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { Fault } from '../lib/fault.ts'
-import { textAt } from '../lib/unchecked.ts'
-import { LineScanner, ListScanner, MAX_OBJECT_BYTES, parseItem } from './json-items.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { getNestedString } from '../lib/unchecked.ts'
+import { JsonLineScanner, JsonListScanner, MAX_OBJECT_BYTES, parseJsonItem } from './json-items.ts'
 
-type Reading = Readonly<{ items: unknown[]; resourceVersion: string; continueToken: string }>
+type ScanResult = Readonly<{ items: unknown[]; resourceVersion: string; continueToken: string }>
 
 /** Scans a list response that is split into chunks at the given offsets. */
-function readList(text: string | Buffer, cuts: readonly number[]): Reading {
-  const scanner = new ListScanner()
-  const items = pieces(Buffer.from(text), cuts).flatMap((piece) => scanner.feed(piece).map(parseItem))
+function scanList(text: string | Buffer, cuts: readonly number[]): ScanResult {
+  const scanner = new JsonListScanner()
+  const items = splitAt(Buffer.from(text), cuts).flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
   return { items, ...scanner.end() }
 }
 
-function pieces(bytes: Buffer, cuts: readonly number[]): Buffer[] {
-  const places = [0, ...cuts.toSorted((a, b) => a - b), bytes.length]
-  return places.slice(1).map((end, index) => Buffer.from(bytes.subarray(places[index], end)))
+function splitAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
+  const offsets = [0, ...cuts.toSorted((a, b) => a - b), bytes.length]
+  return offsets.slice(1).map((end, index) => Buffer.from(bytes.subarray(offsets[index], end)))
 }
 
 const ITEMS = [{ metadata: { name: 'a' } }, { metadata: { name: 'ä€👍"\\\n' } }]
 const META = { resourceVersion: '7', continue: 'next' }
-const READ: Reading = { items: ITEMS, resourceVersion: '7', continueToken: 'next' }
-const bare = (items: unknown[]): Reading => ({ items, resourceVersion: '', continueToken: '' })
+const EXPECTED: ScanResult = { items: ITEMS, resourceVersion: '7', continueToken: 'next' }
+const buildResult = (items: unknown[]): ScanResult => ({ items, resourceVersion: '', continueToken: '' })
 
-const GOOD: [string, string, Reading][] = [
-  ['metadata before the items', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), READ],
-  ['metadata after the items', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), READ],
-  ['pretty-printed JSON', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), READ],
-  ['an empty items array', '{"metadata":{},"items":[]}', bare([])],
-  ['an items array with only whitespace', '{"items":[ \n ]}', bare([])],
-  ['null items, which is how Go encodes a nil slice', '{"items":null,"metadata":{}}', bare([])],
-  ['nested "items" keys that must be ignored', '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}', bare([3])],
-  ['"items" as a string value', '{"kind":"items","a":["items",[1]],"items":[3]}', bare([3])],
-  ['an "items" key written with Unicode escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', bare([1])],
-  ['brackets inside strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', bare([']}', { b: '\\' }, '"]'])],
-  ['items that are not objects', '{"items":[1,null,[[]],"x"]}', bare([1, null, [[]], 'x'])],
-  ['a __proto__ key', '{"items":[{"__proto__":{"x":1}}]}', bare([JSON.parse('{"__proto__":{"x":1}}')])],
+const VALID_LIST_CASES: [string, string, ScanResult][] = [
+  ['metadata before the items', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), EXPECTED],
+  ['metadata after the items', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), EXPECTED],
+  ['pretty-printed JSON', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), EXPECTED],
+  ['an empty items array', '{"metadata":{},"items":[]}', buildResult([])],
+  ['an items array with only whitespace', '{"items":[ \n ]}', buildResult([])],
+  ['null items, which is how Go encodes a nil slice', '{"items":null,"metadata":{}}', buildResult([])],
+  [
+    'nested "items" keys that must be ignored',
+    '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}',
+    buildResult([3]),
+  ],
+  ['"items" as a string value', '{"kind":"items","a":["items",[1]],"items":[3]}', buildResult([3])],
+  ['an "items" key written with Unicode escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', buildResult([1])],
+  ['brackets inside strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', buildResult([']}', { b: '\\' }, '"]'])],
+  ['items that are not objects', '{"items":[1,null,[[]],"x"]}', buildResult([1, null, [[]], 'x'])],
+  ['a __proto__ key', '{"items":[{"__proto__":{"x":1}}]}', buildResult([JSON.parse('{"__proto__":{"x":1}}')])],
 ]
-for (const [name, text, expected] of GOOD) {
+for (const [name, text, expected] of VALID_LIST_CASES) {
   test(`JsonListScanner parses a list with ${name}, split at every byte`, () => {
     const length = Buffer.byteLength(text)
-    for (let cut = 0; cut <= length; cut++) assert.deepEqual(readList(text, [cut]), expected)
+    for (let cut = 0; cut <= length; cut++) assert.deepEqual(scanList(text, [cut]), expected)
     const all = Array.from({ length }, (_, index) => index)
-    assert.deepEqual(readList(text, all), expected)
+    assert.deepEqual(scanList(text, all), expected)
   })
 }
 
-const BAD: [string, string, string][] = [
+const INVALID_LIST_CASES: [string, string, string][] = [
   ['nothing', '', 'malformed'],
   ['an object without items', '{"kind":"Status","metadata":{}}', 'malformed'],
   ['input truncated inside an item', '{"items":[{"a":1},{"b"', 'cut'],
@@ -71,19 +75,19 @@ const BAD: [string, string, string][] = [
   ['an oversized item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
   ['an oversized unterminated envelope', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
 ]
-for (const [name, text, code] of BAD) {
+for (const [name, text, code] of INVALID_LIST_CASES) {
   test(`JsonListScanner rejects ${name} with code ${code}`, () => {
     for (const cuts of [[], [1], [text.length >> 1]]) {
       assert.throws(
-        () => readList(text, cuts),
-        (thrown) => thrown instanceof Fault && 'code' in thrown.kind && thrown.kind.code === code,
+        () => scanList(text, cuts),
+        (thrown) => thrown instanceof OperationalError && 'code' in thrown.kind && thrown.kind.code === code,
       )
     }
   })
 }
 
 /** Returns the reference result from JSON.parse, or null if it rejects the text. */
-function byJsonParse(text: string): Reading | null {
+function tryJsonParse(text: string): ScanResult | null {
   try {
     const { items, metadata } = JSON.parse(text)
     return {
@@ -97,11 +101,11 @@ function byJsonParse(text: string): Reading | null {
   }
 }
 
-function byScanner(bytes: Buffer, cuts: readonly number[]): Reading | null {
+function tryScanList(bytes: Buffer, cuts: readonly number[]): ScanResult | null {
   try {
-    return readList(bytes, cuts)
+    return scanList(bytes, cuts)
   } catch (thrown) {
-    assert(thrown instanceof Fault)
+    assert(thrown instanceof OperationalError)
     return null
   }
 }
@@ -115,12 +119,12 @@ const list = fc
 
 test('JsonListScanner agrees with JSON.parse for any list, key order and chunk boundaries', () => {
   fc.assert(
-    fc.property(list, spaces, cuts, (value, space, places) => {
+    fc.property(list, spaces, cuts, (value, space, offsets) => {
       const text = JSON.stringify(value, null, space)
       const bytes = Buffer.from(text)
-      const within = places.map((place) => place % (bytes.length + 1))
+      const cutOffsets = offsets.map((offset) => offset % (bytes.length + 1))
       // Compare with the decoded bytes, because the JSON and UTF-8 round trip loses -0 and lone surrogates.
-      assert.deepEqual(byScanner(bytes, within), byJsonParse(bytes.toString()))
+      assert.deepEqual(tryScanList(bytes, cutOffsets), tryJsonParse(bytes.toString()))
     }),
     { numRuns: 2000 },
   )
@@ -133,15 +137,15 @@ test('JsonListScanner rejects a list with one mutated byte exactly when JSON.par
     items: [{ a: [1, 'x\\"'] }, {}],
     z: { items: [] },
   })
-  const pieceOf = fc.constantFrom('{', '}', '[', ']', ',', ':', '"', ' ', '1', '\\')
+  const tokenArbitrary = fc.constantFrom('{', '}', '[', ']', ',', ':', '"', ' ', '1', '\\')
   fc.assert(
-    fc.property(fc.nat(text.length - 1), pieceOf, fc.boolean(), cuts, (at, piece, replaces, places) => {
+    fc.property(fc.nat(text.length - 1), tokenArbitrary, fc.boolean(), cuts, (at, piece, replaces, offsets) => {
       const changed = text.slice(0, at) + piece + text.slice(at + Number(replaces))
-      const expected = byJsonParse(changed)
+      const expected = tryJsonParse(changed)
       // Valid JSON that is not a list is rejected for other reasons, which the invalid-list cases cover.
       if (expected && (typeof expected.resourceVersion !== 'string' || !Array.isArray(expected.items))) return
-      const within = places.map((place) => place % (changed.length + 1))
-      const found = byScanner(Buffer.from(changed), within)
+      const cutOffsets = offsets.map((offset) => offset % (changed.length + 1))
+      const found = tryScanList(Buffer.from(changed), cutOffsets)
       if (expected === null) assert.equal(found, null, changed)
       else assert.deepEqual(found?.items, expected.items, changed)
     }),
@@ -153,27 +157,27 @@ test('JsonLineScanner returns complete lines for any chunk boundaries', () => {
   const events = [{ type: 'ADDED', object: ITEMS[1] }, { type: 'BOOKMARK' }, { type: 'MODIFIED', object: ITEMS[0] }]
   const bytes = Buffer.from(`\n${events.map((event) => `${JSON.stringify(event)}\n`).join('\r\n')}{"type":"half`)
   fc.assert(
-    fc.property(fc.array(fc.nat(bytes.length)), (places) => {
-      const scanner = new LineScanner()
-      const read = pieces(bytes, places).flatMap((piece) => scanner.feed(piece).map(parseItem))
+    fc.property(fc.array(fc.nat(bytes.length)), (offsets) => {
+      const scanner = new JsonLineScanner()
+      const read = splitAt(bytes, offsets).flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
       assert.deepEqual(read, events)
     }),
   )
 })
 
 test('JsonLineScanner throws when an unterminated line exceeds the size limit', () => {
-  const scanner = new LineScanner()
+  const scanner = new JsonLineScanner()
   const chunk = Buffer.alloc(2 ** 20, 'x')
   assert.throws(() => {
     for (let fed = 0; fed <= MAX_OBJECT_BYTES; fed += chunk.length) scanner.feed(chunk)
-  }, Fault)
+  }, OperationalError)
 })
 
 /** Scans the same objects as a list and as a watch stream, each split at the given offsets. */
-function readBothWays(objects: readonly string[], places: readonly number[]): readonly unknown[][] {
-  const scanner = new LineScanner()
-  const lines = pieces(Buffer.from(`${objects.join('\n')}\n`), places).flatMap((piece) => scanner.feed(piece))
-  return [readList(`{"items":[${objects.join(',')}]}`, places).items, lines.map(parseItem)]
+function scanAsListAndWatch(objects: readonly string[], offsets: readonly number[]): readonly unknown[][] {
+  const scanner = new JsonLineScanner()
+  const lines = splitAt(Buffer.from(`${objects.join('\n')}\n`), offsets).flatMap((piece) => scanner.feed(piece))
+  return [scanList(`{"items":[${objects.join(',')}]}`, offsets).items, lines.map(parseJsonItem)]
 }
 
 function measureDepth(value: unknown): number {
@@ -183,11 +187,11 @@ function measureDepth(value: unknown): number {
 test('JSON scanners drop only the excessively deep levels of an object, which a tenant can put into managedFields', () => {
   const level = fc.constantFrom(['{"f:a":', '}'], ['[', ']'], ['{"]\\"}":[],"b":', ',"c":{}}'])
   fc.assert(
-    fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, places) => {
+    fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, offsets) => {
       const deep = `${open.repeat(depth)}1${close.repeat(depth)}`
       const hostile = `{"first":${deep},"name":"hostile","second":${deep}}`
-      for (const [read, next] of readBothWays([hostile, '{"name":"next"}'], places)) {
-        assert.equal(textAt(read, 'name'), 'hostile')
+      for (const [read, next] of scanAsListAndWatch([hostile, '{"name":"next"}'], offsets)) {
+        assert.equal(getNestedString(read, 'name'), 'hostile')
         assert.ok(measureDepth(read) <= 201)
         assert.deepEqual(next, { name: 'next' })
       }
@@ -199,13 +203,13 @@ test('JSON scanners drop only the excessively deep levels of an object, which a 
 test('JSON scanners preserve brackets inside strings and many non-nested brackets', () => {
   const objects = [`"\\"${'['.repeat(5000)}${']'.repeat(5000)}"`, `[${'[{}],'.repeat(5000)}[]]`]
   const expected = objects.map((text): unknown => JSON.parse(text))
-  assert.deepEqual(readBothWays(objects, []), [expected, expected])
+  assert.deepEqual(scanAsListAndWatch(objects, []), [expected, expected])
 })
 
 test('JSON scanners accept the largest object that etcd stores, even with every character escaped', () => {
   const chars = 1.5 * 2 ** 20
-  for (const [read, next] of readBothWays([`{"name":"${'\\u003c'.repeat(chars)}"}`, '{}'], [])) {
-    assert.equal(textAt(read, 'name').length, chars)
+  for (const [read, next] of scanAsListAndWatch([`{"name":"${'\\u003c'.repeat(chars)}"}`, '{}'], [])) {
+    assert.equal(getNestedString(read, 'name').length, chars)
     assert.deepEqual(next, {})
   }
 })

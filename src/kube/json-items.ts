@@ -12,8 +12,8 @@
  * An error aborts the list or watch for all namespaces, so no object that the API server accepts from a tenant may
  * cause one.
  */
-import { Fault } from '../lib/fault.ts'
-import { fieldAt, textAt } from '../lib/unchecked.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { getNestedField, getNestedString } from '../lib/unchecked.ts'
 
 /**
  * Maximum size in bytes of one Kubernetes object as JSON. The API server stores up to 1.5 MiB of protobuf (2 MiB if
@@ -28,7 +28,7 @@ const MAX_ENVELOPE_BYTES = 2 ** 20
  */
 const MAX_DEPTH = 200
 
-export type JsonFaultKind = Readonly<{ code: 'malformed' | 'tooLarge' | 'cut' }>
+export type JsonStreamErrorDetails = Readonly<{ code: 'malformed' | 'tooLarge' | 'cut' }>
 
 /** Metadata of a list response. A field is '' if the server omits it. */
 export type ListEnvelope = Readonly<{ resourceVersion: string; continueToken: string }>
@@ -46,15 +46,15 @@ const CLOSE_BRACE = 0x7d
  */
 const MAX_KEY_LENGTH = 64
 /** Matches a key such as `"items" :` at the end of the envelope. Escapes in the key are unusual but valid. */
-const KEY_BEFORE = /("(?:[^"\\]|\\.)*")\s*:\s*$/
+const TRAILING_KEY_PATTERN = /("(?:[^"\\]|\\.)*")\s*:\s*$/
 
 /** Parses the bytes of one list item or watch event. Throws OperationalError if they are not valid JSON. */
-export function parseItem(bytes: Buffer): unknown {
+export function parseJsonItem(bytes: Buffer): unknown {
   return parse(bytes.toString())
 }
 
 /** Extracts the elements of the top-level `items` array from a streamed list response. */
-export class ListScanner {
+export class JsonListScanner {
   #depth = 0
   #inString = false
   #escaped = false
@@ -67,10 +67,10 @@ export class ListScanner {
   #envelope = ''
   /** Index in #envelope of the last string that started directly in the top-level object. */
   #stringAt = 0
-  readonly #item: Parts
+  readonly #item: ChunkBuffer
 
   constructor(maxObjectBytes?: number) {
-    this.#item = new Parts(maxObjectBytes)
+    this.#item = new ChunkBuffer(maxObjectBytes)
   }
 
   /**
@@ -82,7 +82,7 @@ export class ListScanner {
     let from = 0
     for (let at = 0; at < chunk.length; at++) {
       if (this.#inString) {
-        at = this.#passString(chunk, at)
+        at = this.#skipString(chunk, at)
         continue
       }
       const byte = chunk[at]
@@ -90,11 +90,11 @@ export class ListScanner {
         this.#inString = true
         if (this.#depth === 1) this.#stringAt = this.#envelope.length + at - from
       } else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
-        if (byte === OPEN_BRACKET && this.#depth === 1) from = this.#maybeEnter(chunk, from, at)
-        this.#deepen()
+        if (byte === OPEN_BRACKET && this.#depth === 1) from = this.#maybeEnterItems(chunk, from, at)
+        this.#increaseDepth()
       } else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) {
         this.#depth--
-        if (this.#depth === 1 && this.#inItems) from = this.#leave(chunk, { from, at }, items)
+        if (this.#depth === 1 && this.#inItems) from = this.#leaveItems(chunk, { from, at }, items)
       } else if (byte === COMMA && this.#inItems && this.#depth === 2) {
         items.push(this.#takeItem(chunk.subarray(from, at)))
         this.#count++
@@ -102,26 +102,29 @@ export class ListScanner {
       }
     }
     if (this.#inItems) this.#item.add(chunk.subarray(from))
-    else this.#grow(chunk, from, chunk.length)
+    else this.#appendToEnvelope(chunk, from, chunk.length)
     return items
   }
 
   /** Finishes scanning and returns the list metadata. Throws OperationalError if the input was not a complete list. */
   end(): ListEnvelope {
     if (this.#depth > 0 || this.#inString)
-      throw new Fault<JsonFaultKind>({ code: 'cut' }, 'the list ends in its middle')
+      throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list ends in its middle')
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
-    const items = fieldAt(envelope, 'items')
+    const items = getNestedField(envelope, 'items')
     // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
-    if (!isList) throw malformed('it is no list of objects')
-    const metadata = fieldAt(envelope, 'metadata')
-    return { resourceVersion: textAt(metadata, 'resourceVersion'), continueToken: textAt(metadata, 'continue') }
+    if (!isList) throw createMalformedError('it is no list of objects')
+    const metadata = getNestedField(envelope, 'metadata')
+    return {
+      resourceVersion: getNestedString(metadata, 'resourceVersion'),
+      continueToken: getNestedString(metadata, 'continue'),
+    }
   }
 
   /** Returns the index of the closing quote of the current string, or the chunk length if the string continues. */
-  #passString(chunk: Buffer, from: number): number {
-    const at = endOfString(chunk, this.#escaped ? from + 1 : from)
+  #skipString(chunk: Buffer, from: number): number {
+    const at = findStringEnd(chunk, this.#escaped ? from + 1 : from)
     this.#inString = at >= chunk.length
     this.#escaped = at > chunk.length
     return Math.min(at, chunk.length)
@@ -131,12 +134,12 @@ export class ListScanner {
    * Handles a `[` directly in the top-level object. Returns the index of the first item if it opens `items`, and `at`
    * otherwise.
    */
-  #maybeEnter(chunk: Buffer, from: number, at: number): number {
-    this.#grow(chunk, from, at)
+  #maybeEnterItems(chunk: Buffer, from: number, at: number): number {
+    this.#appendToEnvelope(chunk, from, at)
     if (this.#envelope.length - this.#stringAt > MAX_KEY_LENGTH) return at
-    const key = KEY_BEFORE.exec(this.#envelope.slice(this.#stringAt))?.[1]
+    const key = TRAILING_KEY_PATTERN.exec(this.#envelope.slice(this.#stringAt))?.[1]
     if (key === undefined || parse(key) !== 'items') return at
-    if (this.#hadItems) throw malformed('it has "items" twice')
+    if (this.#hadItems) throw createMalformedError('it has "items" twice')
     this.#hadItems = true
     this.#inItems = true
     this.#envelope += '['
@@ -147,17 +150,17 @@ export class ListScanner {
    * Handles the bracket that closes `items`. Trailing whitespace is not an item, except after a comma, where it is an
    * invalid one.
    */
-  #leave(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
+  #leaveItems(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
     const last = this.#takeItem(chunk.subarray(from, at))
     if (this.#count > 0 || !isBlank(last)) items.push(last)
     this.#inItems = false
     return at
   }
 
-  #deepen(): void {
+  #increaseDepth(): void {
     this.#depth++
     if (this.#depth <= MAX_DEPTH) return
-    if (!this.#inItems) throw malformed(`it is nested more than ${MAX_DEPTH} deep`)
+    if (!this.#inItems) throw createMalformedError(`it is nested more than ${MAX_DEPTH} deep`)
     this.#isDeep = true
   }
 
@@ -168,18 +171,19 @@ export class ListScanner {
     return dropDeepLevels(item)
   }
 
-  #grow(chunk: Buffer, from: number, to: number): void {
+  #appendToEnvelope(chunk: Buffer, from: number, to: number): void {
     this.#envelope += chunk.toString('latin1', from, to)
-    if (this.#envelope.length > MAX_ENVELOPE_BYTES) throw tooLarge('what stands beside the items', MAX_ENVELOPE_BYTES)
+    if (this.#envelope.length > MAX_ENVELOPE_BYTES)
+      throw createTooLargeError('what stands beside the items', MAX_ENVELOPE_BYTES)
   }
 }
 
 /** Splits a watch response into events, which are newline-delimited JSON. */
-export class LineScanner {
-  readonly #line: Parts
+export class JsonLineScanner {
+  readonly #line: ChunkBuffer
 
   constructor(maxObjectBytes?: number) {
-    this.#line = new Parts(maxObjectBytes)
+    this.#line = new ChunkBuffer(maxObjectBytes)
   }
 
   /**
@@ -199,7 +203,7 @@ export class LineScanner {
 }
 
 /** Accumulates an object that spans several chunks, up to a size limit. */
-class Parts {
+class ChunkBuffer {
   readonly #maxBytes: number
   #parts: Buffer[] = []
   #bytes = 0
@@ -211,7 +215,7 @@ class Parts {
   add(part: Buffer): void {
     if (part.length === 0) return
     this.#bytes += part.length
-    if (this.#bytes > this.#maxBytes) throw tooLarge('one object', this.#maxBytes)
+    if (this.#bytes > this.#maxBytes) throw createTooLargeError('one object', this.#maxBytes)
     this.#parts.push(part)
   }
 
@@ -230,7 +234,7 @@ class Parts {
  * Returns the index of the closing quote of a JSON string. If there is none, returns the buffer length, plus one if the
  * buffer ends in an escaping backslash.
  */
-function endOfString(bytes: Buffer, from: number): number {
+function findStringEnd(bytes: Buffer, from: number): number {
   let at = from
   while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1
   return at
@@ -248,14 +252,14 @@ function dropDeepLevels(text: Buffer): Buffer {
   let contentAt = 0
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]
-    if (byte === QUOTE) at = endOfString(text, at + 1)
+    if (byte === QUOTE) at = findStringEnd(text, at + 1)
     else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
       if (depth++ === MAX_DEPTH) contentAt = at + 1
     } else if ((byte === CLOSE_BRACE || byte === CLOSE_BRACKET) && --depth === MAX_DEPTH) {
       shallow = (shallow ?? Buffer.from(text)).fill(' ', contentAt, at)
     }
   }
-  if (depth > 0) throw malformed('it is not valid JSON')
+  if (depth > 0) throw createMalformedError('it is not valid JSON')
   return shallow ?? text
 }
 
@@ -264,16 +268,16 @@ function parse(text: string): unknown {
     return JSON.parse(text)
   } catch (thrown) {
     if (!(thrown instanceof SyntaxError)) throw thrown
-    throw new Fault<JsonFaultKind>({ code: 'malformed' }, 'it is not valid JSON', thrown)
+    throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'it is not valid JSON', thrown)
   }
 }
 
-function malformed(why: string): Fault<JsonFaultKind> {
-  return new Fault({ code: 'malformed' }, why)
+function createMalformedError(reason: string): OperationalError<JsonStreamErrorDetails> {
+  return new OperationalError({ code: 'malformed' }, reason)
 }
 
-function tooLarge(what: string, limitBytes: number): Fault<JsonFaultKind> {
-  return new Fault({ code: 'tooLarge' }, `${what} is larger than ${limitBytes / 2 ** 20} MiB`)
+function createTooLargeError(what: string, limitBytes: number): OperationalError<JsonStreamErrorDetails> {
+  return new OperationalError({ code: 'tooLarge' }, `${what} is larger than ${limitBytes / 2 ** 20} MiB`)
 }
 
 function isBlank(bytes: Buffer): boolean {

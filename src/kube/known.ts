@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import { compareVersions, type KubeObject, keyOfObject, type ObjectEvent } from '../lib/object.ts'
-import type { Trimmer } from './trim.ts'
-import type { Versions } from './versions.ts'
+import { compareResourceVersions, getObjectKey, type KubeObject, type ObjectEvent } from '../lib/object.ts'
+import type { ObjectTrimmer } from './trim.ts'
+import type { ResourceVersionTracker } from './versions.ts'
 
 /** Store in which a reflector tracks the objects of its resource, so that it emits only changes. */
-export interface Knowledge {
+export interface ObjectStore {
   /** Returns the fields of a raw API object that are cached, or null if the value is not a Kubernetes object. */
   trim(object: unknown): KubeObject | null
   /**
@@ -22,30 +22,30 @@ export interface Knowledge {
   /**
    * Resets the recorded resourceVersions after an etcd restore, which makes the server's versions restart below them.
    */
-  rewind(): void
+  resetVersions(): void
 }
 
 /**
  * Tracks the last delivered resourceVersion of each object, in order to reduce a relist to its changes and to drop
  * duplicate watch events. The objects themselves are cached by the listener.
  */
-export class ObjectCache implements Knowledge {
+export class ObjectVersionStore implements ObjectStore {
   /** Maps an object key to its last delivered resourceVersion. */
-  readonly #told = new Map<string, string>()
-  readonly #versions: Versions
-  readonly #trimmer: Trimmer
-  readonly #most: number
+  readonly #deliveredVersions = new Map<string, string>()
+  readonly #versions: ResourceVersionTracker
+  readonly #trimmer: ObjectTrimmer
+  readonly #maxObjects: number
 
   /** Creates a store that tracks at most `maxObjects` objects and ignores any further ones. */
-  constructor(versions: Versions, trimmer: Trimmer, most = Number.POSITIVE_INFINITY) {
+  constructor(versions: ResourceVersionTracker, trimmer: ObjectTrimmer, maxObjects = Number.POSITIVE_INFINITY) {
     this.#versions = versions
     this.#trimmer = trimmer
-    this.#most = most
+    this.#maxObjects = maxObjects
   }
 
   /** Reports whether the object with this key has been delivered and not deleted since. */
   has(key: string): boolean {
-    return this.#told.has(key)
+    return this.#deliveredVersions.has(key)
   }
 
   trim(object: unknown): KubeObject | null {
@@ -59,15 +59,15 @@ export class ObjectCache implements Knowledge {
   *replace(objects: readonly KubeObject[]): Generator<ObjectEvent | null> {
     const present = new Set<string>()
     for (const object of objects) {
-      present.add(keyOfObject(object))
+      present.add(getObjectKey(object))
       yield null
     }
-    for (const key of this.#told.keys()) yield present.has(key) ? null : this.#lose(key)
+    for (const key of this.#deliveredVersions.keys()) yield present.has(key) ? null : this.#evict(key)
     for (const object of objects) yield this.#applyListed(object)
   }
 
-  rewind(): void {
-    for (const key of this.#told.keys()) this.#rewind(key)
+  resetVersions(): void {
+    for (const key of this.#deliveredVersions.keys()) this.#resetVersion(key)
   }
 
   /**
@@ -75,19 +75,24 @@ export class ObjectCache implements Knowledge {
    * full.
    */
   apply(object: KubeObject): ObjectEvent | null {
-    const key = keyOfObject(object)
+    const key = getObjectKey(object)
     const version = object.metadata.resourceVersion ?? ''
-    const told = this.#told.get(key)
-    if (told === undefined ? this.#told.size >= this.#most : compareVersions(version, told) <= 0) return null
-    if (!this.#versions.saw(key, version)) return null
-    this.#told.set(key, version)
+    const delivered = this.#deliveredVersions.get(key)
+    if (
+      delivered === undefined
+        ? this.#deliveredVersions.size >= this.#maxObjects
+        : compareResourceVersions(version, delivered) <= 0
+    )
+      return null
+    if (!this.#versions.observe(key, version)) return null
+    this.#deliveredVersions.set(key, version)
     return { type: 'applied', object }
   }
 
   /** Removes an object that was deleted or no longer matches the selector. Returns null if it was never delivered. */
   delete(object: KubeObject): ObjectEvent | null {
-    const key = keyOfObject(object)
-    if (!this.#told.has(key)) return null
+    const key = getObjectKey(object)
+    if (!this.#deliveredVersions.has(key)) return null
     this.#forget(key)
     return { type: 'deleted', object }
   }
@@ -97,13 +102,14 @@ export class ObjectCache implements Knowledge {
    * that etcd was restored.
    */
   #applyListed(object: KubeObject): ObjectEvent | null {
-    const key = keyOfObject(object)
-    if (compareVersions(object.metadata.resourceVersion ?? '', this.#told.get(key) ?? '') < 0) this.#rewind(key)
+    const key = getObjectKey(object)
+    if (compareResourceVersions(object.metadata.resourceVersion ?? '', this.#deliveredVersions.get(key) ?? '') < 0)
+      this.#resetVersion(key)
     return this.apply(object)
   }
 
-  #rewind(key: string): void {
-    this.#told.set(key, '')
+  #resetVersion(key: string): void {
+    this.#deliveredVersions.set(key, '')
     this.#versions.forget(key)
   }
 
@@ -111,14 +117,14 @@ export class ObjectCache implements Knowledge {
    * Removes an object that is missing from a list and returns its deletion event. Keys have the form
    * kind/namespace/name, and names contain no slash.
    */
-  #lose(key: string): ObjectEvent {
+  #evict(key: string): ObjectEvent {
     const [, namespace = '', name = ''] = key.split('/')
     this.#forget(key)
-    return { type: 'deleted', object: this.#trimmer.ghost(namespace, name) }
+    return { type: 'deleted', object: this.#trimmer.createTombstone(namespace, name) }
   }
 
   #forget(key: string): void {
-    this.#told.delete(key)
+    this.#deliveredVersions.delete(key)
     this.#versions.forget(key)
   }
 }

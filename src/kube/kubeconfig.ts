@@ -2,17 +2,22 @@
 
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
-import { type Fields, isRecord } from '../lib/unchecked.ts'
-import { bad, type KubeConfig, type Material, readMaterial, serverUrl } from './config.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unchecked.ts'
+import { createKubeConfigError, type DataOrFile, type KubeConfig, parseServerUrl, readDataOrFile } from './config.ts'
 
 /** Maximum size of a kubeconfig file. */
 const MAX_FILE_BYTES = 2 ** 20
 /** Fields that hold a file path, which is relative to the directory of the kubeconfig. */
-const PATHS: ReadonlySet<string> = new Set(['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'])
+const PATH_FIELDS: ReadonlySet<string> = new Set([
+  'certificate-authority',
+  'client-certificate',
+  'client-key',
+  'tokenFile',
+])
 /** User fields that configure a credential plugin. */
-const PLUGINS = ['exec', 'auth-provider']
+const CREDENTIAL_PLUGIN_FIELDS = ['exec', 'auth-provider']
 /** Unsupported user fields that must be rejected rather than silently ignored, each with a description. */
-const UNSUPPORTED: readonly (readonly [string, string])[] = [
+const UNSUPPORTED_USER_FIELDS: readonly (readonly [string, string])[] = [
   ['username', 'a name and password; API servers take none since Kubernetes 1.19'],
   ['as', 'impersonation'],
 ]
@@ -25,10 +30,10 @@ const UNSUPPORTED: readonly (readonly [string, string])[] = [
 export async function readKubeconfig(path: string): Promise<KubeConfig> {
   const paths = path.split(delimiter)
   const present = paths.filter((one) => existsSync(one))
-  return new Kubeconfig(
+  return new KubeconfigResolver(
     path,
     await Promise.all((present.length > 0 ? present : paths.slice(0, 1)).map(readFile)),
-  ).access()
+  ).resolve()
 }
 
 /**
@@ -38,33 +43,36 @@ export async function readKubeconfig(path: string): Promise<KubeConfig> {
  */
 export async function parseKubeconfig(text: string, name: string): Promise<KubeConfig> {
   const root = await parse(text).catch(() => undefined)
-  if (!isRecord(root)) throw bad(`${name}: this is no kubeconfig; expected a map with contexts, clusters and users`)
-  const access = new Kubeconfig(name, [{ directory: '', root }]).access()
-  const { authority, token, certificate } = access
-  if ([authority, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
-    throw bad(
+  if (!isRecord(root))
+    throw createKubeConfigError(`${name}: this is no kubeconfig; expected a map with contexts, clusters and users`)
+  const config = new KubeconfigResolver(name, [{ directory: '', root }]).resolve()
+  const { ca, token, certificate } = config
+  if ([ca, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
+    throw createKubeConfigError(
       `${name}: it names files, which are not here; make one that contains them: kubectl config view --raw --flatten`,
     )
   }
-  return access
+  return config
 }
 
-type File = Readonly<{ directory: string; root: Fields }>
+type KubeconfigFile = Readonly<{ directory: string; root: UnstructuredObject }>
 
-async function readFile(path: string): Promise<File> {
+async function readFile(path: string): Promise<KubeconfigFile> {
   const root = await parseFile(path)
-  if (!isRecord(root)) throw bad(`${path}: expected a kubeconfig: a map with contexts, clusters and users`)
+  if (!isRecord(root))
+    throw createKubeConfigError(`${path}: expected a kubeconfig: a map with contexts, clusters and users`)
   return { directory: dirname(path), root }
 }
 
 async function parseFile(path: string): Promise<unknown> {
-  const text = readMaterial({ file: path }, 'a kubeconfig')
-  if (text.length > MAX_FILE_BYTES) throw bad(`${path}: it is larger than 1 MiB; expected a kubeconfig`)
+  const text = readDataOrFile({ file: path }, 'a kubeconfig')
+  if (text.length > MAX_FILE_BYTES)
+    throw createKubeConfigError(`${path}: it is larger than 1 MiB; expected a kubeconfig`)
   try {
     return await parse(text)
   } catch (thrown) {
     const [reason] = thrown instanceof Error ? thrown.message.split('\n') : ['']
-    throw bad(`${path}: ${reason}; expected a kubeconfig in YAML or JSON`, thrown)
+    throw createKubeConfigError(`${path}: ${reason}; expected a kubeconfig in YAML or JSON`, thrown)
   }
 }
 
@@ -75,28 +83,29 @@ async function parse(text: string): Promise<unknown> {
   return parseYaml(text)
 }
 
-class Kubeconfig {
+class KubeconfigResolver {
   readonly #path: string
-  readonly #files: readonly File[]
+  readonly #files: readonly KubeconfigFile[]
 
-  constructor(path: string, files: readonly File[]) {
+  constructor(path: string, files: readonly KubeconfigFile[]) {
     this.#path = path
     this.#files = files
   }
 
   /** Returns the client configuration of the current context. */
-  access(): KubeConfig {
-    const contextName = this.currentContext()
-    if (contextName === '') throw this.bad('it has no current-context; choose one by `kubectl config use-context`')
-    const context = this.entry('contexts', 'context', contextName)
-    const cluster = this.entry('clusters', 'cluster', this.text(context, 'cluster', 'the context'))
+  resolve(): KubeConfig {
+    const contextName = this.getCurrentContext()
+    if (contextName === '')
+      throw this.createError('it has no current-context; choose one by `kubectl config use-context`')
+    const context = this.getEntry('contexts', 'context', contextName)
+    const cluster = this.getEntry('clusters', 'cluster', this.text(context, 'cluster', 'the context'))
     const userName = this.text(context, 'user', 'the context')
-    const user = userName === '' ? {} : this.entry('users', 'user', userName)
-    this.refuseForeign(cluster, user, userName)
+    const user = userName === '' ? {} : this.getEntry('users', 'user', userName)
+    this.rejectUnsupported(cluster, user, userName)
     const server = this.text(cluster, 'server', 'the cluster')
     return {
-      server: serverUrl(server, `${this.#path}, server of the cluster`),
-      authority: this.material(cluster, 'certificate-authority'),
+      server: parseServerUrl(server, `${this.#path}, server of the cluster`),
+      ca: this.getDataOrFile(cluster, 'certificate-authority'),
       insecure: cluster['insecure-skip-tls-verify'] === true,
       serverName: this.text(cluster, 'tls-server-name', 'the cluster') || null,
       token: this.token(user),
@@ -105,81 +114,84 @@ class Kubeconfig {
     }
   }
 
-  bad(why: string) {
-    return bad(`${this.#path}: ${why}`)
+  createError(reason: string) {
+    return createKubeConfigError(`${this.#path}: ${reason}`)
   }
 
   /** Returns the first current-context among the files, or '' if there is none. */
-  currentContext(): string {
+  getCurrentContext(): string {
     const names = this.#files.map(({ root }) => this.text(root, 'current-context', 'the current-context'))
     return names.find((name) => name !== '') ?? ''
   }
 
   /** Returns the `inner` map of the named entry in `list` (contexts, clusters or users). Throws if there is none. */
-  entry(list: string, inner: string, name: string): Fields {
+  getEntry(list: string, inner: string, name: string): UnstructuredObject {
     for (const { directory, root } of this.#files) {
       const entries = root[list]
       const named = (Array.isArray(entries) ? entries : []).find(
         (entry: unknown) => isRecord(entry) && entry['name'] === name,
       )
       const fields: unknown = isRecord(named) ? named[inner] : undefined
-      if (isRecord(fields)) return withWholePaths(fields, directory)
+      if (isRecord(fields)) return resolvePaths(fields, directory)
     }
-    throw this.bad(`${list} has no entry "${name}" with a ${inner}; expected one, as the current context names it`)
+    throw this.createError(
+      `${list} has no entry "${name}" with a ${inner}; expected one, as the current context names it`,
+    )
   }
 
   /** Returns a string field, or '' if it is missing. Throws if it has another type. */
-  text(fields: Fields, key: string, where: string): string {
+  text(fields: UnstructuredObject, key: string, where: string): string {
     const value = fields[key] ?? ''
-    if (typeof value !== 'string') throw this.bad(`${key} of ${where} is no text`)
+    if (typeof value !== 'string') throw this.createError(`${key} of ${where} is no text`)
     return value
   }
 
   /** Returns the base64-decoded `<key>-data` field if it is set, and otherwise the file that `key` refers to. */
-  material(fields: Fields, key: string): Material | null {
+  getDataOrFile(fields: UnstructuredObject, key: string): DataOrFile | null {
     const data = this.text(fields, `${key}-data`, 'its entry')
     if (data !== '') return { text: Buffer.from(data, 'base64').toString() }
-    return fileAt(this.text(fields, key, 'its entry'))
+    return toFileSource(this.text(fields, key, 'its entry'))
   }
 
-  token(user: Fields): Material | null {
+  token(user: UnstructuredObject): DataOrFile | null {
     // As in kubectl, tokenFile takes precedence over token.
-    const file = fileAt(this.text(user, 'tokenFile', 'the user'))
+    const file = toFileSource(this.text(user, 'tokenFile', 'the user'))
     const text = this.text(user, 'token', 'the user')
     return file ?? (text === '' ? null : { text })
   }
 
-  certificate(user: Fields, name: string): KubeConfig['certificate'] {
-    const certificate = this.material(user, 'client-certificate')
-    const key = this.material(user, 'client-key')
+  certificate(user: UnstructuredObject, name: string): KubeConfig['certificate'] {
+    const certificate = this.getDataOrFile(user, 'client-certificate')
+    const key = this.getDataOrFile(user, 'client-key')
     if (!certificate && !key) return null
     if (certificate && key) return { certificate, key }
     const missing = certificate ? 'client-key' : 'client-certificate'
-    throw this.bad(`user "${name}" has no ${missing}; a certificate and its key go together`)
+    throw this.createError(`user "${name}" has no ${missing}; a certificate and its key go together`)
   }
 
-  refuseForeign(cluster: Fields, user: Fields, name: string): void {
-    const plugin = PLUGINS.find((key) => user[key] !== undefined)
+  rejectUnsupported(cluster: UnstructuredObject, user: UnstructuredObject, name: string): void {
+    const plugin = CREDENTIAL_PLUGIN_FIELDS.find((key) => user[key] !== undefined)
     if (plugin !== undefined) {
-      throw this.bad(
+      throw this.createError(
         `user "${name}" logs in by ${plugin}, which starts a program, and a daemon does not; ` +
           'give it a token, a tokenFile or a client certificate',
       )
     }
-    for (const [key, what] of UNSUPPORTED) {
-      if (user[key] !== undefined) throw this.bad(`user "${name}" asks for ${what}, which is not supported`)
+    for (const [key, what] of UNSUPPORTED_USER_FIELDS) {
+      if (user[key] !== undefined) throw this.createError(`user "${name}" asks for ${what}, which is not supported`)
     }
-    if (cluster['proxy-url'] !== undefined) throw this.bad('its cluster has a proxy-url, which is not supported')
+    if (cluster['proxy-url'] !== undefined)
+      throw this.createError('its cluster has a proxy-url, which is not supported')
   }
 }
 
-function withWholePaths(fields: Fields, directory: string): Fields {
+function resolvePaths(fields: UnstructuredObject, directory: string): UnstructuredObject {
   const entries = Object.entries(fields).map(([key, value]) => {
-    return [key, PATHS.has(key) && typeof value === 'string' && value !== '' ? resolve(directory, value) : value]
+    return [key, PATH_FIELDS.has(key) && typeof value === 'string' && value !== '' ? resolve(directory, value) : value]
   })
   return Object.fromEntries(entries)
 }
 
-function fileAt(path: string): Material | null {
+function toFileSource(path: string): DataOrFile | null {
   return path === '' ? null : { file: path }
 }

@@ -1,86 +1,106 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DURATION_MS, initialState, isSure, type LeaseEvent, type LeaseState, SURE_MS, step } from './lease-state.ts'
+import {
+  createLeaseState,
+  holdsLease,
+  LEASE_DURATION_MS,
+  type LeaseEvent,
+  type LeaseState,
+  RENEW_DEADLINE_MS,
+  stepLeaderElection,
+} from './lease-state.ts'
 
-const lease = (holder: string, resourceVersion: string) => ({
+const buildLease = (holder: string, resourceVersion: string) => ({
   holder,
-  durationMs: DURATION_MS,
+  durationMs: LEASE_DURATION_MS,
   transitions: 0,
   acquireTime: '',
   resourceVersion,
 })
-const fresh = initialState({ identity: 'me', pod: '' })
-const restarted = initialState({ identity: 'pod-1_second', pod: 'pod-1_' })
-const waiting: LeaseState = { ...fresh, record: lease('you', '5'), attemptAtMs: 4000 }
-const taking: LeaseState = { ...waiting, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
+const fresh = createLeaseState({ identity: 'me', pod: '' })
+const restarted = createLeaseState({ identity: 'pod-1_second', pod: 'pod-1_' })
+const waiting: LeaseState = { ...fresh, record: buildLease('you', '5'), attemptAtMs: 4000 }
+const acquiring: LeaseState = { ...waiting, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
 const leading: LeaseState = {
   ...fresh,
   role: 'leader',
-  record: lease('me', '7'),
+  record: buildLease('me', '7'),
   attemptAtMs: 1000,
-  sureUntilMs: SURE_MS,
+  renewDeadlineMs: RENEW_DEADLINE_MS,
 }
 const renewing: LeaseState = { ...leading, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
-const written = (resourceVersion: string, sentMs: number, atMs: number): LeaseEvent => {
-  return { type: 'written', record: lease('me', resourceVersion), sentMs, atMs }
+const buildWrittenEvent = (resourceVersion: string, sentMs: number, atMs: number): LeaseEvent => {
+  return { type: 'written', record: buildLease('me', resourceVersion), sentMs, atMs }
 }
 
 /**
  * A test case: `actions` lists the expected actions other than `wake`, and `wakeMs` is the expected time of the timer.
  */
-type Row = [name: string, before: LeaseState, event: LeaseEvent, actions: string, wakeMs: number | null]
+type TransitionCase = [name: string, before: LeaseState, event: LeaseEvent, actions: string, wakeMs: number | null]
 const NEVER = Number.POSITIVE_INFINITY
-const ROWS: readonly Row[] = [
+const TRANSITION_CASES: readonly TransitionCase[] = [
   ['a follower acquires a Lease that does not exist', fresh, { type: 'seen', record: null, atMs: 3 }, 'take', NEVER],
-  ['a follower acquires a released Lease', fresh, { type: 'seen', record: lease('', '5'), atMs: 3 }, 'take', NEVER],
+  [
+    'a follower acquires a released Lease',
+    fresh,
+    { type: 'seen', record: buildLease('', '5'), atMs: 3 },
+    'take',
+    NEVER,
+  ],
   [
     'a follower waits one lease duration after observing a held Lease',
     fresh,
-    { type: 'seen', record: lease('you', '5'), atMs: 3 },
+    { type: 'seen', record: buildLease('you', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     'a restarted process immediately acquires the Lease of its predecessor in the same Pod',
     restarted,
-    { type: 'seen', record: lease('pod-1_first', '5'), atMs: 3 },
+    { type: 'seen', record: buildLease('pod-1_first', '5'), atMs: 3 },
     'take',
     NEVER,
   ],
   [
     'a follower waits for a holder whose Pod name merely starts with its own',
     restarted,
-    { type: 'seen', record: lease('pod-12_first', '5'), atMs: 3 },
+    { type: 'seen', record: buildLease('pod-12_first', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     'a follower that does not know its Pod waits for a similarly named holder',
     fresh,
-    { type: 'seen', record: lease('me-before', '5'), atMs: 3 },
+    { type: 'seen', record: buildLease('me-before', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     "an observed renewal restarts the follower's wait",
     waiting,
-    { type: 'seen', record: lease('you', '6'), atMs: 2500 },
+    { type: 'seen', record: buildLease('you', '6'), atMs: 2500 },
     '',
     6500,
   ],
   [
     'a duplicate observation does not restart the wait',
     waiting,
-    { type: 'seen', record: lease('you', '5'), atMs: 2500 },
+    { type: 'seen', record: buildLease('you', '5'), atMs: 2500 },
     '',
     4000,
   ],
-  ['an older resourceVersion is ignored', waiting, { type: 'seen', record: lease('them', '4'), atMs: 2500 }, '', 4000],
+  [
+    'an older resourceVersion is ignored',
+    waiting,
+    { type: 'seen', record: buildLease('them', '4'), atMs: 2500 },
+    '',
+    4000,
+  ],
   [
     'a waiting follower acquires the Lease when it is released',
     waiting,
-    { type: 'seen', record: lease('', '6'), atMs: 2500 },
+    { type: 'seen', record: buildLease('', '6'), atMs: 2500 },
     'take',
     NEVER,
   ],
@@ -93,20 +113,20 @@ const ROWS: readonly Row[] = [
   ],
   ['a follower does not acquire the Lease before it expires', waiting, { type: 'due', atMs: 3999 }, '', 4000],
   ['a follower acquires the Lease when it expires', waiting, { type: 'due', atMs: 4000 }, 'take', NEVER],
-  ['taken', taking, written('8', 4000, 4005), 'lead', 5000],
+  ['taken', acquiring, buildWrittenEvent('8', 4000, 4005), 'lead', 5000],
   [
     'a follower does not lead if the response arrives after the renew deadline',
-    taking,
-    written('8', 4000, 7000),
+    acquiring,
+    buildWrittenEvent('8', 4000, 7000),
     '',
     7000,
   ],
-  ['a follower re-reads the Lease after a write conflict', taking, { type: 'outrun', atMs: 4005 }, 'read', NEVER],
-  ['a follower retries after a failed write', taking, { type: 'failed', atMs: 5500 }, '', 6500],
+  ['a follower re-reads the Lease after a write conflict', acquiring, { type: 'outrun', atMs: 4005 }, 'read', NEVER],
+  ['a follower retries after a failed write', acquiring, { type: 'failed', atMs: 5500 }, '', 6500],
   [
     'a follower renews a Lease that names it because of an unacknowledged write',
     fresh,
-    { type: 'seen', record: lease('me', '9'), atMs: 3 },
+    { type: 'seen', record: buildLease('me', '9'), atMs: 3 },
     'take',
     NEVER,
   ],
@@ -118,27 +138,33 @@ const ROWS: readonly Row[] = [
     'read',
     2003,
   ],
-  ['the leader renews when the renew interval has elapsed', leading, { type: 'due', atMs: 1000 }, 'take', SURE_MS],
-  ['renewed', renewing, written('8', 1000, 1010), '', 2000],
+  [
+    'the leader renews when the renew interval has elapsed',
+    leading,
+    { type: 'due', atMs: 1000 },
+    'take',
+    RENEW_DEADLINE_MS,
+  ],
+  ['renewed', renewing, buildWrittenEvent('8', 1000, 1010), '', 2000],
   ['the leader retries a failed renewal after 200 ms', renewing, { type: 'failed', atMs: 2500 }, '', 2700],
   [
     'the leader honors Retry-After on a failed renewal',
     renewing,
-    { type: 'failed', atMs: 1100, restMs: 1000 },
+    { type: 'failed', atMs: 1100, retryAfterMs: 1000 },
     '',
     2100,
   ],
   [
     'the leader steps down when a renewal fails at the renew deadline',
     renewing,
-    { type: 'failed', atMs: SURE_MS },
+    { type: 'failed', atMs: RENEW_DEADLINE_MS },
     'follow',
     4000,
   ],
   [
     'the leader steps down at the renew deadline while a renewal is in flight',
     renewing,
-    { type: 'due', atMs: SURE_MS },
+    { type: 'due', atMs: RENEW_DEADLINE_MS },
     'follow',
     NEVER,
   ],
@@ -147,9 +173,15 @@ const ROWS: readonly Row[] = [
     renewing,
     { type: 'outrun', atMs: 2700 },
     'read',
-    SURE_MS,
+    RENEW_DEADLINE_MS,
   ],
-  ['then', { ...leading, record: undefined }, { type: 'seen', record: lease('me', '8'), atMs: 2710 }, 'take', SURE_MS],
+  [
+    'then',
+    { ...leading, record: undefined },
+    { type: 'seen', record: buildLease('me', '8'), atMs: 2710 },
+    'take',
+    RENEW_DEADLINE_MS,
+  ],
   ['or', { ...leading, record: undefined }, { type: 'unread', atMs: 2710 }, '', 2910],
   [
     'the leader steps down and re-reads the Lease after a long suspension',
@@ -161,7 +193,7 @@ const ROWS: readonly Row[] = [
   [
     'the leader steps down when another replica holds the Lease',
     { ...renewing, writing: false },
-    { type: 'seen', record: lease('you', '9'), atMs: 2500 },
+    { type: 'seen', record: buildLease('you', '9'), atMs: 2500 },
     'follow',
     6500,
   ],
@@ -175,17 +207,17 @@ const ROWS: readonly Row[] = [
   [
     'the leader ignores the watch event for its own renewal',
     leading,
-    { type: 'seen', record: lease('me', '7'), atMs: 900 },
+    { type: 'seen', record: buildLease('me', '7'), atMs: 900 },
     '',
     1000,
   ],
   ['a stopping leader releases the Lease', leading, { type: 'stop', atMs: 900 }, 'follow release stopped', null],
   ['a stopping follower does not write', waiting, { type: 'stop', atMs: 900 }, 'stopped', null],
-  ['a stopping leader waits for an in-flight renewal', renewing, { type: 'stop', atMs: 1001 }, '', SURE_MS],
+  ['a stopping leader waits for an in-flight renewal', renewing, { type: 'stop', atMs: 1001 }, '', RENEW_DEADLINE_MS],
   [
     'a stopping leader releases the Lease after the in-flight renewal succeeds',
     { ...renewing, stopping: true },
-    written('8', 1000, 1010),
+    buildWrittenEvent('8', 1000, 1010),
     'follow release stopped',
     null,
   ],
@@ -198,11 +230,11 @@ const ROWS: readonly Row[] = [
   ],
   ['a stopped replica ignores events', { ...leading, role: 'stopped' }, { type: 'due', atMs: 3 }, '', null],
 ]
-for (const [name, before, event, expected, wakeMs] of ROWS) {
+for (const [name, before, event, expected, wakeMs] of TRANSITION_CASES) {
   test(`leader election state machine: ${name}`, () => {
-    const [, actions] = step(before, event)
-    const words = actions.flatMap(({ type }) => (type === 'wake' ? [] : [type]))
-    assert.equal(words.join(' '), expected)
+    const [, actions] = stepLeaderElection(before, event)
+    const actionTypes = actions.flatMap(({ type }) => (type === 'wake' ? [] : [type]))
+    assert.equal(actionTypes.join(' '), expected)
     const wake = actions.find((action) => action.type === 'wake')
     assert.equal(wake?.atMs ?? null, wakeMs)
   })
@@ -210,16 +242,19 @@ for (const [name, before, event, expected, wakeMs] of ROWS) {
 
 test('holdsLease is true only for a leader strictly before the renew deadline', () => {
   assert.deepEqual(
-    [SURE_MS - 1, SURE_MS].map((atMs) => isSure(leading, atMs)),
+    [RENEW_DEADLINE_MS - 1, RENEW_DEADLINE_MS].map((atMs) => holdsLease(leading, atMs)),
     [true, false],
   )
-  assert.equal(isSure({ ...leading, role: 'follower' }, 0), false)
+  assert.equal(holdsLease({ ...leading, role: 'follower' }, 0), false)
 })
 
 test("heldUntilMs follows the holder's last observed renewal or release and is not extended by failed acquisitions", () => {
-  const [held] = step(fresh, { type: 'seen', record: lease('you', '5'), atMs: 3 })
-  const [failed] = step(step(held, { type: 'due', atMs: 4003 })[0], { type: 'failed', atMs: 5500 })
-  const [released] = step(held, { type: 'seen', record: lease('', '6'), atMs: 10 })
+  const [held] = stepLeaderElection(fresh, { type: 'seen', record: buildLease('you', '5'), atMs: 3 })
+  const [failed] = stepLeaderElection(stepLeaderElection(held, { type: 'due', atMs: 4003 })[0], {
+    type: 'failed',
+    atMs: 5500,
+  })
+  const [released] = stepLeaderElection(held, { type: 'seen', record: buildLease('', '6'), atMs: 10 })
   assert.deepEqual(
     [held, failed, released].map(({ heldUntilMs }) => heldUntilMs),
     [4003, 4003, 10],

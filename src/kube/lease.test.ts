@@ -2,26 +2,26 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
-import { refused, ScriptedApi } from '../../test/sim/scripted-api.ts'
+import { createApiError, ScriptedKubeApi } from '../../test/sim/scripted-api.ts'
 import { systemClock } from '../lib/clock.ts'
-import { supervise } from '../lib/supervise.ts'
-import { type KubeApi, KubeFault, type KubeRequest } from './api.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import { type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import { LeaderElection } from './lease.ts'
 
-const ME = { identity: 'me', pod: '' }
+const CANDIDATE = { identity: 'me', pod: '' }
 const MAX_INT32 = 2_147_483_647
 
 /** Lease specs that a manual edit can produce and that the API server accepts. */
-const SPECS: readonly (readonly [name: string, spec: unknown, transitions: number])[] = [
+const EDITED_SPEC_CASES: readonly (readonly [name: string, spec: unknown, transitions: number])[] = [
   ['an empty spec', {}, 1],
   ['no spec', undefined, 1],
   ['a maximal duration but no holder', { leaseDurationSeconds: MAX_INT32, leaseTransitions: 3 }, 4],
   ['the maximum leaseTransitions', { leaseTransitions: MAX_INT32 }, MAX_INT32],
 ]
-for (const [name, spec, transitions] of SPECS) {
+for (const [name, spec, transitions] of EDITED_SPEC_CASES) {
   test(`LeaderElection acquires a manually edited Lease with ${name}`, async () => {
     const sent: KubeRequest[] = []
-    const led = Promise.withResolvers<void>()
+    const leading = Promise.withResolvers<void>()
     const api: KubeApi = {
       request: async (request) => {
         sent.push(request)
@@ -30,7 +30,7 @@ for (const [name, spec, transitions] of SPECS) {
       },
       // oxlint-disable-next-line require-yield
       async *stream() {
-        throw new KubeFault({ code: 'unavailable', status: 0, retryAfterMs: null }, 'no watch')
+        throw new KubeError({ code: 'unavailable', status: 0, retryAfterMs: null }, 'no watch')
       },
       close: () => {},
     }
@@ -42,8 +42,8 @@ for (const [name, spec, transitions] of SPECS) {
       bootMs: () => systemClock.monotonicMs(),
       random: () => 0,
     })
-    await lease.start(ME, { onLead: led.resolve, onFollow: () => {}, onFault: () => {} })
-    await led.promise
+    await lease.start(CANDIDATE, { onStartedLeading: leading.resolve, onStoppedLeading: () => {}, onError: () => {} })
+    await leading.promise
     assert.ok(lease.mayWrite())
     const written = sent.find(({ method }) => method === 'PUT')
     const { leaseTransitions, holderIdentity } = Object(Object(written?.body).spec)
@@ -55,8 +55,8 @@ for (const [name, spec, transitions] of SPECS) {
 test('LeaderElection sends at most one request per second to an unavailable API server', async () => {
   for (const random of [0, 0.2, 0.5, 0.8, 0.999]) {
     const clock = new SimClock()
-    const api = new ScriptedApi()
-    api.answers.push(...Array.from({ length: 1000 }, () => refused('unavailable')))
+    const api = new ScriptedKubeApi()
+    api.responses.push(...Array.from({ length: 1000 }, () => createApiError('unavailable')))
     const lease = new LeaderElection({
       api,
       namespace: 'metallb-system',
@@ -65,14 +65,17 @@ test('LeaderElection sends at most one request per second to an unavailable API 
       bootMs: () => clock.monotonicMs(),
       random: () => random,
     })
-    const silent = { onFollow: () => {}, onFault: () => {} }
-    supervise(
+    const noopCallbacks = { onStoppedLeading: () => {}, onError: () => {} }
+    runInBackground(
       'seeking',
-      lease.start(ME, { ...silent, onLead: () => assert.fail('became leader without acquiring the Lease') }),
+      lease.start(CANDIDATE, {
+        ...noopCallbacks,
+        onStartedLeading: () => assert.fail('became leader without acquiring the Lease'),
+      }),
     )
     await clock.advance(300_000)
-    const asked = api.requests.length
-    assert.ok(asked <= 301 && asked >= 140, `${asked} requests in 300 s with jitter ${random}`)
+    const requestCount = api.requests.length
+    assert.ok(requestCount <= 301 && requestCount >= 140, `${requestCount} requests in 300 s with jitter ${random}`)
     await lease.stop()
   }
 })

@@ -8,24 +8,24 @@
  * is based on (see status-writer.ts).
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import { Fault } from '../lib/fault.ts'
-import { supervise } from '../lib/supervise.ts'
-import { fieldAt, fieldsOf, textAt } from '../lib/unchecked.ts'
-import { hasCode, type KubeApi, KubeFault, type KubeRequest, orNull } from './api.ts'
-import { LineScanner, parseItem } from './json-items.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { runInBackground } from '../lib/supervise.ts'
+import { asRecord, getNestedField, getNestedString } from '../lib/unchecked.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { JsonLineScanner, parseJsonItem } from './json-items.ts'
 import {
-  type Candidate,
-  DURATION_MS,
-  initialState,
-  isSure,
+  createLeaseState,
+  holdsLease,
+  LEASE_DURATION_MS,
   type LeaseAction,
+  type LeaseCandidate,
   type LeaseEvent,
   type LeaseRecord,
   type LeaseState,
-  RETRY_MS,
-  step,
+  RETRY_PERIOD_MS,
+  stepLeaderElection,
 } from './lease-state.ts'
-import { LEASES, pathOf } from './resource.ts'
+import { buildResourcePath, LEASES } from './resource.ts'
 
 /**
  * Timeout of a Lease request. It leaves time for two attempts per renewal, and the second may reach another API server.
@@ -34,10 +34,10 @@ const REQUEST_TIMEOUT_MS = 1500
 /** Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. */
 const JITTER_MS = 200
 /** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
-const WATCH_SECONDS = 300
-const WATCH_SILENCE_MS = (WATCH_SECONDS + 30) * 1000
+const WATCH_TIMEOUT_SECONDS = 300
+const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
 
-export type LeaseOptions = Readonly<{
+export type LeaderElectionOptions = Readonly<{
   api: KubeApi
   namespace: string
   name: string
@@ -48,29 +48,29 @@ export type LeaseOptions = Readonly<{
   random(): number
 }>
 
-export type LeaseListener = Readonly<{
-  onLead(): void
+export type LeaderCallbacks = Readonly<{
+  onStartedLeading(): void
   /**
    * Called when leadership is lost: no later than when `mayWrite` becomes false, or as soon as a paused process
    * resumes.
    */
-  onFollow(): void
+  onStoppedLeading(): void
   /** Called when another replica is observed to hold the Lease: at startup and whenever the holder changes. */
-  onHolder?(identity: string): void
+  onNewLeader?(identity: string): void
   /** Called for an error that will be retried. */
-  onFault(fault: Error): void
+  onError(error: Error): void
 }>
 
 /** Elects one leader among the replicas by acquiring and renewing a Kubernetes Lease. */
 export class LeaderElection {
-  readonly #options: LeaseOptions
+  readonly #options: LeaderElectionOptions
   #state: LeaseState
-  #listener: LeaseListener | null = null
+  #listener: LeaderCallbacks | null = null
   #timer: Timer | null = null
   #releasing = false
   /** The holder last reported to the listener. */
-  #named = ''
-  readonly #known = Promise.withResolvers<void>()
+  #reportedHolder = ''
+  readonly #leaderKnown = Promise.withResolvers<void>()
   readonly #stopped = Promise.withResolvers<void>()
   /** Aborts the Lease watch, which neither a leader nor a stopped replica needs. */
   #watching = new AbortController()
@@ -78,26 +78,26 @@ export class LeaderElection {
   #resume: () => void = () => {}
 
   /** Creates the elector. It sends no requests until `start` is called. */
-  constructor(options: LeaseOptions) {
+  constructor(options: LeaderElectionOptions) {
     this.#options = options
-    this.#state = initialState({ identity: '', pod: '' })
+    this.#state = createLeaseState({ identity: '', pod: '' })
   }
 
   /**
    * Starts campaigning for the Lease. Resolves when the leader is known, and waits indefinitely while the API server is
    * unavailable.
    */
-  async start(self: Candidate, listener: LeaseListener): Promise<void> {
+  async start(self: LeaseCandidate, listener: LeaderCallbacks): Promise<void> {
     if (this.#state.role === 'stopped') return
     this.#listener = listener
-    this.#state = initialState(self)
-    supervise('watch of the Lease', this.#follow())
-    await this.#known.promise
+    this.#state = createLeaseState(self)
+    runInBackground('watch of the Lease', this.#runWatchLoop())
+    await this.#leaderKnown.promise
   }
 
   /** Reports whether this replica holds the Lease and is within its renew deadline. */
   mayWrite(): boolean {
-    return isSure(this.#state, this.#options.bootMs())
+    return holdsLease(this.#state, this.#options.bootMs())
   }
 
   /**
@@ -133,37 +133,38 @@ export class LeaderElection {
   }
 
   #apply(event: LeaseEvent): void {
-    const [state, actions] = step(this.#state, event)
+    const [state, actions] = stepLeaderElection(this.#state, event)
     this.#state = state
-    for (const action of actions) this.#carryOut(action)
-    this.#nameHolder()
+    for (const action of actions) this.#execute(action)
+    this.#reportHolder()
     const { role, record, writing } = state
-    if (role !== 'follower' || (record && !writing)) this.#known.resolve()
+    if (role !== 'follower' || (record && !writing)) this.#leaderKnown.resolve()
   }
 
-  #nameHolder(): void {
+  #reportHolder(): void {
     const { record, self } = this.#state
-    if (!record || record.holder === this.#named) return // An unknown holder has probably not changed.
-    this.#named = record.holder
-    if (this.#named !== '' && this.#named !== self.identity) this.#listener?.onHolder?.(this.#named)
+    if (!record || record.holder === this.#reportedHolder) return // An unknown holder has probably not changed.
+    this.#reportedHolder = record.holder
+    if (this.#reportedHolder !== '' && this.#reportedHolder !== self.identity)
+      this.#listener?.onNewLeader?.(this.#reportedHolder)
   }
 
-  #carryOut(action: LeaseAction): void {
+  #execute(action: LeaseAction): void {
     switch (action.type) {
       case 'read':
-        return supervise('reading the Lease', this.#read())
+        return runInBackground('reading the Lease', this.#read())
       case 'take':
-        return supervise('taking the Lease', this.#take(action.over))
+        return runInBackground('taking the Lease', this.#acquireOrRenew(action.current))
       case 'release':
-        return supervise('releasing the Lease', this.#release(action.record))
+        return runInBackground('releasing the Lease', this.#release(action.record))
       case 'lead':
         this.#watching.abort()
-        return this.#listener?.onLead()
+        return this.#listener?.onStartedLeading()
       case 'follow':
         this.#resume()
-        return this.#listener?.onFollow()
+        return this.#listener?.onStoppedLeading()
       case 'wake':
-        return this.#wake(action.atMs)
+        return this.#setTimer(action.atMs)
       case 'stopped':
         this.#timer?.cancel()
         this.#watching.abort()
@@ -172,7 +173,7 @@ export class LeaderElection {
     }
   }
 
-  #wake(atMs: number): void {
+  #setTimer(atMs: number): void {
     this.#timer?.cancel()
     this.#timer = null
     if (atMs === Number.POSITIVE_INFINITY) return
@@ -190,34 +191,39 @@ export class LeaderElection {
   async #read(): Promise<LeaseRecord | null | undefined> {
     const { bootMs } = this.#options
     try {
-      const record = await orNull(this.#request({ method: 'GET', path: this.#path() }).then(recordOf))
+      const record = await ignoreNotFound(this.#request({ method: 'GET', path: this.#path() }).then(parseLeaseRecord))
       this.#apply({ type: 'seen', record, atMs: bootMs() })
       return record
     } catch (thrown) {
-      this.#fault(thrown)
+      this.#handleError(thrown)
       this.#apply({ type: 'unread', atMs: bootMs() })
       return undefined
     }
   }
 
-  async #take(over: LeaseRecord | null): Promise<void> {
+  async #acquireOrRenew(current: LeaseRecord | null): Promise<void> {
     const { bootMs } = this.#options
     const { identity } = this.#state.self
     const sentMs = bootMs()
-    const renews = over?.holder === identity
-    const transitions = over ? Math.min(over.transitions + (renews ? 0 : 1), MOST_TRANSITIONS) : 0
+    const renews = current?.holder === identity
+    const transitions = current ? Math.min(current.transitions + (renews ? 0 : 1), MAX_LEASE_TRANSITIONS) : 0
     try {
-      const acquireTime = (renews && this.#state.role === 'leader' && over.acquireTime) || this.#now()
-      const answer = await this.#write(over, { holder: identity, durationMs: DURATION_MS, transitions, acquireTime })
-      this.#apply({ type: 'written', record: recordOf(answer), sentMs, atMs: bootMs() })
+      const acquireTime = (renews && this.#state.role === 'leader' && current.acquireTime) || this.#formatMicroTime()
+      const response = await this.#write(current, {
+        holder: identity,
+        durationMs: LEASE_DURATION_MS,
+        transitions,
+        acquireTime,
+      })
+      this.#apply({ type: 'written', record: parseLeaseRecord(response), sentMs, atMs: bootMs() })
     } catch (thrown) {
       // Another client has updated, created or deleted the Lease in the meantime.
-      if (hasCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
+      if (hasKubeErrorCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
         return this.#apply({ type: 'outrun', atMs: bootMs() })
       }
-      this.#fault(thrown)
-      const restMs = (thrown instanceof KubeFault && thrown.kind.retryAfterMs) || 0
-      this.#apply({ type: 'failed', atMs: bootMs(), restMs })
+      this.#handleError(thrown)
+      const retryAfterMs = (thrown instanceof KubeError && thrown.kind.retryAfterMs) || 0
+      this.#apply({ type: 'failed', atMs: bootMs(), retryAfterMs })
     }
   }
 
@@ -226,14 +232,14 @@ export class LeaderElection {
     try {
       await this.#write(record, { ...record, holder: '', durationMs: 1000 })
     } catch (thrown) {
-      this.#fault(thrown) // The other replicas then wait for the Lease to expire.
+      this.#handleError(thrown) // The other replicas then wait for the Lease to expire.
     }
     this.#stopped.resolve()
   }
 
-  #write(over: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<unknown> {
+  #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<unknown> {
     const { name, namespace } = this.#options
-    const resourceVersion = over ? { resourceVersion: over.resourceVersion } : {}
+    const resourceVersion = current ? { resourceVersion: current.resourceVersion } : {}
     const body = {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
@@ -243,16 +249,16 @@ export class LeaderElection {
         leaseDurationSeconds: Math.round(record.durationMs / 1000),
         leaseTransitions: record.transitions,
         acquireTime: record.acquireTime,
-        renewTime: this.#now(),
+        renewTime: this.#formatMicroTime(),
       },
     }
-    return over
+    return current
       ? this.#request({ method: 'PUT', path: this.#path(), body })
-      : this.#request({ method: 'POST', path: pathOf(LEASES, { namespace }), body })
+      : this.#request({ method: 'POST', path: buildResourcePath(LEASES, { namespace }), body })
   }
 
   /** Reads and watches the Lease whenever this replica is a follower, until it stops. */
-  async #follow(): Promise<void> {
+  async #runWatchLoop(): Promise<void> {
     const { clock, random } = this.#options
     while (this.#state.role !== 'stopped') {
       if (this.#state.role === 'leader') {
@@ -263,10 +269,10 @@ export class LeaderElection {
         const record = await this.#read()
         if (record !== undefined && this.#isFollowing) await this.#watch(record)
       } catch (thrown) {
-        this.#fault(thrown)
+        this.#handleError(thrown)
       }
       if (!this.#isFollowing) continue
-      const pauseMs = (RETRY_MS / 2) * (1 + random())
+      const pauseMs = (RETRY_PERIOD_MS / 2) * (1 + random())
       await new Promise<void>((resolve) => {
         this.#resume = resolve
         clock.after(pauseMs, resolve)
@@ -280,18 +286,18 @@ export class LeaderElection {
     const query = {
       watch: 'true',
       fieldSelector: `metadata.name=${name}`,
-      timeoutSeconds: String(WATCH_SECONDS),
+      timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
       ...(from ? { resourceVersion: from.resourceVersion } : {}),
     }
-    const lines = new LineScanner()
-    const path = pathOf(LEASES, { namespace })
+    const lines = new JsonLineScanner()
+    const path = buildResourcePath(LEASES, { namespace })
     this.#watching = new AbortController()
     const { signal } = this.#watching
-    for await (const chunk of api.stream({ method: 'GET', path, query, timeoutMs: WATCH_SILENCE_MS, signal })) {
+    for await (const chunk of api.stream({ method: 'GET', path, query, timeoutMs: WATCH_IDLE_TIMEOUT_MS, signal })) {
       for (const line of lines.feed(chunk)) {
-        const event = fieldsOf(parseItem(line))
+        const event = asRecord(parseJsonItem(line))
         if (event['type'] === 'ERROR') return
-        const seen = event['type'] === 'DELETED' ? null : recordOf(event['object'])
+        const seen = event['type'] === 'DELETED' ? null : parseLeaseRecord(event['object'])
         this.#apply({ type: 'seen', record: seen, atMs: bootMs() })
       }
     }
@@ -307,19 +313,19 @@ export class LeaderElection {
 
   #path(): string {
     const { name, namespace } = this.#options
-    return pathOf(LEASES, { namespace, name })
+    return buildResourcePath(LEASES, { namespace, name })
   }
 
   /** Returns the current time as a Kubernetes MicroTime, which requires six fractional digits. */
-  #now(): string {
+  #formatMicroTime(): string {
     return new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z')
   }
 
-  #fault(thrown: unknown): void {
-    if (!(thrown instanceof Fault)) throw thrown
-    if (hasCode(thrown, 'aborted')) return
-    if (hasCode(thrown, 'unauthorized', 'forbidden', 'notFound', 'invalid')) this.#known.resolve()
-    this.#listener?.onFault(thrown)
+  #handleError(thrown: unknown): void {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    if (hasKubeErrorCode(thrown, 'aborted')) return
+    if (hasKubeErrorCode(thrown, 'unauthorized', 'forbidden', 'notFound', 'invalid')) this.#leaderKnown.resolve()
+    this.#listener?.onError(thrown)
   }
 }
 
@@ -327,18 +333,18 @@ export class LeaderElection {
  * Maximum value of leaseTransitions (int32). If it was edited to this value, an increment would be rejected and no
  * replica could take over.
  */
-const MOST_TRANSITIONS = 2 ** 31 - 1
+const MAX_LEASE_TRANSITIONS = 2 ** 31 - 1
 
 /** Parses a Lease object. It may have been edited by hand, so invalid fields are treated as missing. */
-function recordOf(lease: unknown): LeaseRecord {
-  const spec = fieldsOf(fieldAt(lease, 'spec'))
+function parseLeaseRecord(lease: unknown): LeaseRecord {
+  const spec = asRecord(getNestedField(lease, 'spec'))
   const seconds = spec['leaseDurationSeconds']
   const transitions = spec['leaseTransitions']
   return {
-    holder: textAt(spec, 'holderIdentity'),
-    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : DURATION_MS,
+    holder: getNestedString(spec, 'holderIdentity'),
+    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : LEASE_DURATION_MS,
     transitions: typeof transitions === 'number' ? transitions : 0,
-    acquireTime: textAt(spec, 'acquireTime'),
-    resourceVersion: textAt(lease, 'metadata', 'resourceVersion'),
+    acquireTime: getNestedString(spec, 'acquireTime'),
+    resourceVersion: getNestedString(lease, 'metadata', 'resourceVersion'),
   }
 }

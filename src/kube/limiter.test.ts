@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as fc from 'fast-check'
-import { LIMITS } from '../lib/object-limits.ts'
-import { fieldAt, isRecord, listAt } from '../lib/unchecked.ts'
-import { ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, type Resource, SERVICES } from './resource.ts'
-import { Trimmer } from './trim.ts'
+import { FIELD_LIMITS } from '../lib/object-limits.ts'
+import { getNestedField, getNestedList, isRecord } from '../lib/unchecked.ts'
+import { type ApiResource, ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, SERVICES } from './resource.ts'
+import { ObjectTrimmer } from './trim.ts'
 
 const METADATA = {
   labels: { app: 'web', 'kubernetes.io/service-name': 'web' },
@@ -48,7 +48,7 @@ const ENDPOINT = { addresses: ['10.0.0.1'], nodeName: 'a', conditions: { ready: 
 const GLOBAL_SPEC = { address: 'a', hostnames: ['a'], clusters: [{ name: 'a' }], healthCheck: { http: { path: '/' } } }
 
 /** Each kind that tenants can write, with a sample object and the maximum JSON length after trimming. */
-const KINDS: readonly (readonly [Resource, object, number])[] = [
+const TENANT_KIND_CASES: readonly (readonly [ApiResource, object, number])[] = [
   [SERVICES, SERVICE, 400_000],
   [ENDPOINT_SLICES, { metadata: METADATA, endpoints: [ENDPOINT], ports: [{ name: 'a' }] }, 400_000],
   [NAMESPACES, { metadata: METADATA, spec: { finalizers: ['a'] }, status: { conditions: CONDITIONS } }, 10_000],
@@ -77,14 +77,14 @@ function inflate(value: unknown, [key, ...rest]: readonly string[], inflation: I
 }
 
 /** Trims an object after restoring a valid name. The name is not inflated because the API server limits it. */
-function trim(resource: Resource, object: unknown) {
+function trim(resource: ApiResource, object: unknown) {
   const named = inflate(object, ['metadata'], (metadata) => ({ ...(isRecord(metadata) && metadata), name: 'a' }))
-  const trimmed = new Trimmer(resource).trim(named)
+  const trimmed = new ObjectTrimmer(resource).trim(named)
   assert.ok(trimmed)
   return trimmed
 }
 
-for (const [resource, sample, maxChars] of KINDS) {
+for (const [resource, sample, maxChars] of TENANT_KIND_CASES) {
   const paths = listPaths(sample)
   test(`ObjectTrimmer bounds the size of a ${resource.kind} whichever field is inflated`, () => {
     for (const path of paths) {
@@ -129,17 +129,17 @@ for (const [field, create] of [
         SERVICES,
         inflate(SERVICE, path, () => create(count)),
       )
-    const { items } = LIMITS[field]
-    assert.deepEqual(fieldAt(trimWith(items), ...path), create(items))
+    const { items } = FIELD_LIMITS[field]
+    assert.deepEqual(getNestedField(trimWith(items), ...path), create(items))
     assert.ok(!trimWith(items).metadata.truncated?.includes(field))
     assert.ok(trimWith(items + 1).metadata.truncated?.includes(field))
   })
 }
 
 test('ObjectTrimmer keeps MetalLB annotations among thousands of short third-party ones', () => {
-  const ours = { 'metallb.io/address-pool': 'gold', 'fleet.metallb.io/rank': 'withdrawn' }
-  const { metadata } = trim(SERVICES, { metadata: { annotations: { ...createMap(5000), ...ours } } })
-  assert.deepEqual({ ...metadata.annotations, ...ours }, metadata.annotations)
+  const metallbAnnotations = { 'metallb.io/address-pool': 'gold', 'fleet.metallb.io/rank': 'withdrawn' }
+  const { metadata } = trim(SERVICES, { metadata: { annotations: { ...createMap(5000), ...metallbAnnotations } } })
+  assert.deepEqual({ ...metadata.annotations, ...metallbAnnotations }, metadata.annotations)
   assert.equal(metadata.truncated, undefined)
 })
 
@@ -147,16 +147,19 @@ test('ObjectTrimmer does not truncate an invalid address to a valid one, and kee
   const padding = ' '.repeat(1000)
   const spec = { loadBalancerIP: `192.0.2.1${padding}x`, loadBalancerSourceRanges: [`${padding}10.0.0.0/8`] }
   const trimmed = trim(SERVICES, { metadata: {}, spec })
-  assert.match(String(fieldAt(trimmed, 'spec', 'loadBalancerIP')), /^192\.0\.2\.1 +…$/)
-  assert.deepEqual(listAt(trimmed, 'spec', 'loadBalancerSourceRanges'), ['10.0.0.0/8'])
+  assert.match(String(getNestedField(trimmed, 'spec', 'loadBalancerIP')), /^192\.0\.2\.1 +…$/)
+  assert.deepEqual(getNestedList(trimmed, 'spec', 'loadBalancerSourceRanges'), ['10.0.0.0/8'])
 })
 
 test('ObjectTrimmer drops nodeName from endpoints once the node names exceed the limit', () => {
   const endpoints = Array.from({ length: 1000 }, (_, at) => ({ nodeName: `${at}`.padEnd(250, 'n') }))
   const trimmed = trim(ENDPOINT_SLICES, { metadata: {}, endpoints })
-  const kept = listAt(trimmed, 'endpoints')
+  const kept = getNestedList(trimmed, 'endpoints')
   assert.equal(kept.length, 1000)
-  assert.equal(kept.filter((one) => fieldAt(one, 'nodeName')).length, Math.floor(LIMITS.endpoints.chars / 250))
+  assert.equal(
+    kept.filter((one) => getNestedField(one, 'nodeName')).length,
+    Math.floor(FIELD_LIMITS.endpoints.chars / 250),
+  )
   assert.deepEqual(trimmed.metadata.truncated, ['endpoints'])
 })
 

@@ -3,9 +3,9 @@
  * Applies the size limits of `lib/object-limits.ts` to the fields of one Kubernetes object, and records which fields
  * exceed them.
  */
-import { LIMITS, type LimitedField } from '../lib/object-limits.ts'
+import { FIELD_LIMITS, type LimitedField } from '../lib/object-limits.ts'
 import { isRecord } from '../lib/unchecked.ts'
-import type { Strings } from './strings.ts'
+import type { StringInterner } from './strings.ts'
 
 /**
  * Default length limit of a string field. It fits any IP address, prefix, label value, port name or enum value of the
@@ -17,23 +17,23 @@ const MAX_SCALAR_CHARS = 64
  * Enforces the per-field size limits on one Kubernetes object and records the truncated fields. Create a new instance
  * for each object.
  */
-export class Limiter {
+export class FieldLimiter {
   /** The fields that have exceeded their limits so far. */
   readonly truncated: LimitedField[] = []
-  readonly strings: Strings
+  readonly interner: StringInterner
 
-  constructor(strings: Strings) {
-    this.strings = strings
+  constructor(interner: StringInterner) {
+    this.interner = interner
   }
 
   /** Reports whether a field of the given size is within its limit. If not, the field is recorded as truncated. */
   fits(field: LimitedField, { items = 0, chars = 0 }): boolean {
-    const isWithin = items <= LIMITS[field].items && chars <= LIMITS[field].chars
-    if (!isWithin) this.mark(field)
+    const isWithin = items <= FIELD_LIMITS[field].items && chars <= FIELD_LIMITS[field].chars
+    if (!isWithin) this.markTruncated(field)
     return isWithin
   }
 
-  mark(field: LimitedField): void {
+  markTruncated(field: LimitedField): void {
     if (!this.truncated.includes(field)) this.truncated.push(field)
   }
 
@@ -42,32 +42,34 @@ export class Limiter {
    * that it cannot be mistaken for a valid value. An array or object is emptied but keeps its type, so that validation
    * can report it.
    */
-  scalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
+  limitScalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
     if (typeof value !== 'string') return Array.isArray(value) ? [] : isRecord(value) ? {} : value
-    return this.strings.share(value.length <= maxChars ? value : copyString(`${value.slice(0, maxChars)}…`))
+    return this.interner.intern(value.length <= maxChars ? value : copyString(`${value.slice(0, maxChars)}…`))
   }
 
   /**
    * Returns the first items of an array, each reduced by `trim`. `limit` is a field with a defined limit, or a plain
    * count if truncation need not be recorded.
    */
-  list(value: unknown, limit: LimitedField | number, trim = (item: unknown) => this.scalar(item)): unknown {
-    if (!Array.isArray(value)) return this.scalar(value)
+  limitList(value: unknown, limit: LimitedField | number, trim = (item: unknown) => this.limitScalar(item)): unknown {
+    if (!Array.isArray(value)) return this.limitScalar(value)
     if (typeof limit === 'string') this.fits(limit, { items: value.length })
-    return value.slice(0, typeof limit === 'string' ? LIMITS[limit].items : limit).map((item) => trim(item))
+    return value.slice(0, typeof limit === 'string' ? FIELD_LIMITS[limit].items : limit).map((item) => trim(item))
   }
 
   /** Returns the given keys of an object, each bounded as a scalar. */
-  record(value: unknown, keys: readonly string[]): unknown {
-    if (!isRecord(value)) return this.scalar(value)
-    return Object.fromEntries(keys.flatMap((key) => (value[key] === undefined ? [] : [[key, this.scalar(value[key])]])))
+  limitRecord(value: unknown, keys: readonly string[]): unknown {
+    if (!isRecord(value)) return this.limitScalar(value)
+    return Object.fromEntries(
+      keys.flatMap((key) => (value[key] === undefined ? [] : [[key, this.limitScalar(value[key])]])),
+    )
   }
 
   /**
    * Returns all entries of a map if they fit the limit, and otherwise none, because a subset of labels could match the
    * wrong selector.
    */
-  allOrNone<Entry extends MapEntry>(field: LimitedField, entries: readonly Entry[]): readonly Entry[] {
+  keepAllOrNone<Entry extends MapEntry>(field: LimitedField, entries: readonly Entry[]): readonly Entry[] {
     const chars = entries.reduce((sum, entry) => sum + measureEntry(entry), 0)
     return this.fits(field, { items: entries.length, chars }) ? entries : []
   }
@@ -76,11 +78,15 @@ export class Limiter {
    * Returns as many items as fit the field's limit, in their original order. Preferred (MetalLB's) items are selected
    * first, then the shortest. The caller decides whether dropping the rest is recorded as truncation.
    */
-  choose<Item>(field: LimitedField, items: readonly Item[], { measure, isOurs }: Ranking<Item>): readonly Item[] {
-    const limit = LIMITS[field]
+  selectWithinLimit<Item>(
+    field: LimitedField,
+    items: readonly Item[],
+    { measure, isPreferred }: ItemRanking<Item>,
+  ): readonly Item[] {
+    const limit = FIELD_LIMITS[field]
     if (items.length <= limit.items && items.reduce((sum, item) => sum + measure(item), 0) <= limit.chars) return items
     const ranked = items
-      .map((item, index) => ({ index, rank: isOurs(item) ? 0 : 1, chars: measure(item) }))
+      .map((item, index) => ({ index, rank: isPreferred(item) ? 0 : 1, chars: measure(item) }))
       .toSorted((a, b) => a.rank - b.rank || a.chars - b.chars)
     const chosen = new Set<number>()
     let charsLeft: number = limit.chars
@@ -94,7 +100,7 @@ export class Limiter {
 }
 
 type MapEntry = readonly [key: string, value: unknown]
-type Ranking<Item> = Readonly<{ measure: (item: Item) => number; isOurs: (item: Item) => boolean }>
+type ItemRanking<Item> = Readonly<{ measure: (item: Item) => number; isPreferred: (item: Item) => boolean }>
 
 /** Returns the combined length of a map entry's key and value, in characters. */
 export function measureEntry([key, value]: MapEntry): number {

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 import type { KubeObject } from '../lib/object.ts'
-import { listAt, textAt } from '../lib/unchecked.ts'
-import { nameOf } from './answer.ts'
-import { hasCode, type KubeApi, KubeFault, type KubeRequest } from './api.ts'
-import { type JsonFaultKind, ListScanner, parseItem } from './json-items.ts'
-import type { Slices } from './slices.ts'
+import { getNestedList, getNestedString } from '../lib/unchecked.ts'
+import { formatRequest } from './answer.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-items.ts'
+import type { TimeSlicer } from './slices.ts'
 
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
-const SILENCE_MS = 30_000
+const LIST_IDLE_TIMEOUT_MS = 30_000
 /**
  * Maximum number of times that a list is restarted because its continue token expired (it is valid for at least 5
  * minutes).
  */
 const MAX_RESTARTS = 3
 
-export type Listing = Readonly<{ objects: readonly KubeObject[]; resourceVersion: string }>
+export type ListResult = Readonly<{ objects: readonly KubeObject[]; resourceVersion: string }>
 
 export type ListOptions = Readonly<{
   api: KubeApi
-  slices: Slices
+  slicer: TimeSlicer
   signal: AbortSignal
   path: string
   /** Query parameters of the list: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
   /** Returns the form of a raw object to cache, or null to drop it. */
-  take(object: unknown): KubeObject | null
+  transform(object: unknown): KubeObject | null
 }>
 
 /**
@@ -34,23 +34,23 @@ export type ListOptions = Readonly<{
  * and can serve it from its watch cache (Kubernetes 1.31 and later); paginated responses are still handled. Throws
  * KubeError, or OperationalError for a malformed response.
  */
-export async function listAll(options: ListOptions): Promise<Listing> {
+export async function listAllObjects(options: ListOptions): Promise<ListResult> {
   for (let restarts = 0; ; restarts++) {
     try {
       return await listPages(options)
     } catch (thrown) {
-      if (!hasCode(thrown, 'expired') || restarts >= MAX_RESTARTS) throw thrown
+      if (!hasKubeErrorCode(thrown, 'expired') || restarts >= MAX_RESTARTS) throw thrown
     }
   }
 }
 
-/** Passes the first `limit` objects of a collection to `take`, one at a time. Returns whether these are all. Throws as `listAll`. */
+/** Passes the first `limit` objects of a collection to `take`, one at a time. Returns whether these are all. Throws as `listAllObjects`. */
 export async function listFirstPage(options: ListOptions, limit: number): Promise<boolean> {
   const { continueToken } = await listPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
   return continueToken === ''
 }
 
-async function listPages(options: ListOptions): Promise<Listing> {
+async function listPages(options: ListOptions): Promise<ListResult> {
   const objects: KubeObject[] = []
   let token = ''
   for (;;) {
@@ -61,44 +61,48 @@ async function listPages(options: ListOptions): Promise<Listing> {
 }
 
 async function listPage(options: ListOptions, token: string, into: KubeObject[]) {
-  const { api, slices, signal, path } = options
+  const { api, slicer, signal, path } = options
   const query = { ...options.query, ...(token !== '' && { continue: token }) }
-  const request: KubeRequest = { method: 'GET', path, query, timeoutMs: SILENCE_MS, signal }
-  const scanner = new ListScanner(api.maxObjectBytes)
+  const request: KubeRequest = { method: 'GET', path, query, timeoutMs: LIST_IDLE_TIMEOUT_MS, signal }
+  const scanner = new JsonListScanner(api.maxObjectBytes)
   try {
     for await (const chunk of api.stream(request)) {
       for (const bytes of scanner.feed(chunk)) {
-        const object = options.take(parseItem(bytes))
+        const object = options.transform(parseJsonItem(bytes))
         if (object) into.push(object)
-        if (slices.isOver) await slices.nextTurn()
+        if (slicer.isExhausted) await slicer.waitForNextSlice()
       }
     }
     const envelope = scanner.end()
     if (envelope.resourceVersion !== '') return envelope
-    throw new Fault<JsonFaultKind>({ code: 'malformed' }, 'it is a list without a version')
+    throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'it is a list without a version')
   } catch (thrown) {
-    throw named(thrown, request)
+    throw addRequestContext(thrown, request)
   }
 }
 
 /**
  * Prefixes the message of a JSON stream error with the request's method and path. Other errors are returned unchanged.
  */
-export function named(thrown: unknown, request: KubeRequest): unknown {
-  if (!(thrown instanceof Fault) || thrown instanceof KubeFault) return thrown
-  return new Fault(thrown.kind, `${nameOf(request)}: the answer cannot be read: ${thrown.message}`, thrown)
+export function addRequestContext(thrown: unknown, request: KubeRequest): unknown {
+  if (!(thrown instanceof OperationalError) || thrown instanceof KubeError) return thrown
+  return new OperationalError(
+    thrown.kind,
+    `${formatRequest(request)}: the answer cannot be read: ${thrown.message}`,
+    thrown,
+  )
 }
 
 /**
  * Yields the items of a small collection page by page, without streaming. `request` is called before each page. Throws
  * KubeError.
  */
-export async function* pagesOf(api: KubeApi, request: () => KubeRequest): AsyncGenerator<readonly unknown[]> {
+export async function* iterateListPages(api: KubeApi, request: () => KubeRequest): AsyncGenerator<readonly unknown[]> {
   let token = ''
   do {
     const { query, ...others } = request()
     const page = await api.request({ ...others, query: { ...query, ...(token !== '' && { continue: token }) } })
-    yield listAt(page, 'items')
-    token = textAt(page, 'metadata', 'continue')
+    yield getNestedList(page, 'items')
+    token = getNestedString(page, 'metadata', 'continue')
   } while (token !== '')
 }

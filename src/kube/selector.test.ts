@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fieldFilter } from './follower.ts'
+import { compileFieldSelector } from './follower.ts'
 
 const OBJECT = { metadata: { name: 'web' }, spec: { type: 'LoadBalancer', port: 80 } }
 
-const SELECTORS: [string, boolean][] = [
+const SELECTOR_CASES: [string, boolean][] = [
   ['spec.type=LoadBalancer', true],
   ['spec.type==LoadBalancer', true],
   ['spec.type!=LoadBalancer', false],
@@ -18,11 +18,11 @@ const SELECTORS: [string, boolean][] = [
   ['spec.port=80', false],
   ['spec.constructor=x', false],
 ]
-for (const [selector, expected] of SELECTORS) {
-  test(selector, () => assert.equal(fieldFilter(selector)(OBJECT), expected))
+for (const [selector, expected] of SELECTOR_CASES) {
+  test(selector, () => assert.equal(compileFieldSelector(selector)(OBJECT), expected))
 }
 for (const object of [null, 'x', [], { spec: null }]) {
   test(`compileFieldSelector does not match the malformed object ${JSON.stringify(object)}`, () => {
-    assert.equal(fieldFilter('spec.type=LoadBalancer')(object), false)
+    assert.equal(compileFieldSelector('spec.type=LoadBalancer')(object), false)
   })
 }

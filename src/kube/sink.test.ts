@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { refused, ScriptedApi } from '../../test/sim/scripted-api.ts'
+import { createApiError, ScriptedKubeApi } from '../../test/sim/scripted-api.ts'
 import type { StatusWrite } from '../lib/object.ts'
-import { fieldAt, fieldsOf, listAt } from '../lib/unchecked.ts'
-import { KubeFault } from './api.ts'
-import { openSink } from './sink.ts'
+import { asRecord, getNestedField, getNestedList } from '../lib/unchecked.ts'
+import { KubeError } from './api.ts'
+import { createStatusWriter } from './sink.ts'
 
-function rig(answers: readonly (object | ReturnType<typeof refused>)[] = []) {
-  const api = new ScriptedApi()
-  api.answers.push(...answers)
+function createFixture(responses: readonly (object | ReturnType<typeof createApiError>)[] = []) {
+  const api = new ScriptedKubeApi()
+  api.responses.push(...responses)
   const waits: number[] = []
   const wrote: string[] = []
   let nowMs = 0
@@ -25,15 +25,15 @@ function rig(answers: readonly (object | ReturnType<typeof refused>)[] = []) {
     },
   }
   const owner = { apiVersion: 'v1', kind: 'Pod', name: 'pod', uid: 'u' }
-  const sink = openSink({
+  const writer = createStatusWriter({
     api,
-    versions: { wrote: (key, version) => wrote.push(`${key} ${version}`) },
+    versions: { recordWrite: (key, version) => wrote.push(`${key} ${version}`) },
     mayWrite: () => state.mayWrite,
     clock,
     component: 'controller',
-    owner: () => owner,
+    getOwner: () => owner,
   })
-  return { api, sink, waits, wrote, state }
+  return { api, writer, waits, wrote, state }
 }
 
 const web: StatusWrite = {
@@ -50,15 +50,15 @@ const state: StatusWrite = {
 const EVENT = { object: web.object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP', uid: 'u' } as const
 
 test('KubeStatusWriter leaves the status untouched when writing only annotations', async () => {
-  const { api, sink } = rig([{}])
+  const { api, writer } = createFixture([{}])
   const annotations = { 'fleet.metallb.io/rank': null }
-  await sink.writeStatus({ object: web.object, status: {}, annotations })
+  await writer.writeStatus({ object: web.object, status: {}, annotations })
   assert.deepEqual(api.requests[0]?.body, { metadata: { annotations } })
 })
 
 test("KubeStatusWriter writes a Service's resourceVersion, annotation and status in one merge patch", async () => {
-  const { api, sink, wrote } = rig([{ metadata: { resourceVersion: '8' } }])
-  assert.deepEqual(await sink.writeStatus(web), { type: 'written', resourceVersion: '8' })
+  const { api, writer, wrote } = createFixture([{ metadata: { resourceVersion: '8' } }])
+  assert.deepEqual(await writer.writeStatus(web), { type: 'written', resourceVersion: '8' })
   assert.deepEqual(wrote, ['Service/default/web 8'])
   assert.deepEqual(api.requests, [
     {
@@ -71,52 +71,52 @@ test("KubeStatusWriter writes a Service's resourceVersion, annotation and status
 })
 
 test('KubeStatusWriter sets ingress and conditions to null when clearing a Service status', async () => {
-  const { api, sink } = rig()
-  await sink.writeStatus({ ...web, status: { loadBalancer: {}, conditions: [] } })
+  const { api, writer } = createFixture()
+  await writer.writeStatus({ ...web, status: { loadBalancer: {}, conditions: [] } })
   assert.deepEqual(Reflect.get(Object(api.requests[0]?.body), 'status'), {
     loadBalancer: { ingress: null },
     conditions: null,
   })
 })
 
-const OUTCOMES = [
+const OUTCOME_CASES = [
   ['notFound', 'gone'],
   ['conflict', 'outdated'],
 ] as const
-for (const [code, type] of OUTCOMES) {
+for (const [code, type] of OUTCOME_CASES) {
   test(`KubeStatusWriter maps the error ${code} to the outcome ${type}`, async () => {
-    const { sink } = rig([refused(code)])
-    assert.deepEqual(await sink.writeStatus(web), { type })
+    const { writer } = createFixture([createApiError(code)])
+    assert.deepEqual(await writer.writeStatus(web), { type })
   })
 }
 
 test('KubeStatusWriter rethrows other API errors for the caller to retry', async () => {
-  const { sink } = rig([refused('unavailable')])
-  await assert.rejects(sink.writeStatus(web), { kind: { code: 'unavailable', status: 503, retryAfterMs: null } })
+  const { writer } = createFixture([createApiError('unavailable')])
+  await assert.rejects(writer.writeStatus(web), { kind: { code: 'unavailable', status: 503, retryAfterMs: null } })
 })
 
 test('KubeStatusWriter sends nothing without the Lease', async () => {
-  const { api, sink, state: rights } = rig()
-  rights.mayWrite = false
-  await assert.rejects(sink.writeStatus(web), { kind: { code: 'notLeading' } })
-  await assert.rejects(sink.writeEvent(EVENT), { kind: { code: 'notLeading' } })
+  const { api, writer, state: leadership } = createFixture()
+  leadership.mayWrite = false
+  await assert.rejects(writer.writeStatus(web), { kind: { code: 'notLeading' } })
+  await assert.rejects(writer.writeEvent(EVENT), { kind: { code: 'notLeading' } })
   assert.deepEqual(api.requests, [])
 })
 
 test('KubeStatusWriter delays all writes of a kind after Retry-After and checks the Lease after the delay', async () => {
-  const { api, sink, waits, state: rights } = rig([refused('throttled', 3000)])
-  await assert.rejects(sink.writeStatus(web))
-  await sink.writeEvent(EVENT)
+  const { api, writer, waits, state: leadership } = createFixture([createApiError('throttled', 3000)])
+  await assert.rejects(writer.writeStatus(web))
+  await writer.writeEvent(EVENT)
   assert.deepEqual(waits, [], 'Events are a different kind and are not delayed')
-  const late = sink.writeStatus(web)
-  rights.mayWrite = false
+  const late = writer.writeStatus(web)
+  leadership.mayWrite = false
   await assert.rejects(late, { kind: { code: 'notLeading' } })
   assert.deepEqual([waits, api.requests.length], [[3000], 2])
 })
 
 test('KubeStatusWriter creates a missing ConfigurationState with labels and owner before applying its status', async () => {
-  const { api, sink } = rig([refused('notFound'), {}, { metadata: { resourceVersion: '3' } }])
-  assert.deepEqual(await sink.writeStatus(state), { type: 'written', resourceVersion: '3' })
+  const { api, writer } = createFixture([createApiError('notFound'), {}, { metadata: { resourceVersion: '3' } }])
+  assert.deepEqual(await writer.writeStatus(state), { type: 'written', resourceVersion: '3' })
   assert.deepEqual(
     api.requests.map(({ method, query }) => [method, query?.['fieldManager']]),
     [
@@ -134,17 +134,20 @@ test('KubeStatusWriter creates a missing ConfigurationState with labels and owne
 })
 
 test('a ConfigurationState whose CRD lacks a field is written without our fields, and marked as outdated', async () => {
-  const unknownField = new KubeFault(refused('invalid').kind, '.status.drain: field not declared in schema')
-  const { api, sink } = rig([unknownField, {}])
+  const unknownField = new KubeError(createApiError('invalid').kind, '.status.drain: field not declared in schema')
+  const { api, writer } = createFixture([unknownField, {}])
   const condition = { type: 'configReconcilerValid', lastTransitionTime: '2026-01-31T12:00:00Z' }
-  await sink.writeStatus({
+  await writer.writeStatus({
     ...state,
     status: { result: 'Valid', errorSummary: '', conditions: [condition], drain: {} },
   })
-  const status = fieldsOf(fieldAt(api.requests.at(-1)?.body, 'status'))
+  const status = asRecord(getNestedField(api.requests.at(-1)?.body, 'status'))
   assert.deepEqual(Object.keys(status), ['result', 'errorSummary', 'conditions'])
   assert.deepEqual(
-    listAt(status, 'conditions').map((one) => [fieldAt(one, 'type'), fieldAt(one, 'lastTransitionTime')]),
+    getNestedList(status, 'conditions').map((one) => [
+      getNestedField(one, 'type'),
+      getNestedField(one, 'lastTransitionTime'),
+    ]),
     [condition.type, 'metallb.io/CRDOutdated'].map((type) => [type, condition.lastTransitionTime]),
   )
 })

@@ -13,38 +13,46 @@
  *   Event               POST, then PATCH for repetitions       see event-recorder.ts
  */
 import { type Clock, sleep } from '../lib/clock.ts'
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 import {
+  buildObjectKey,
   CRD_OUTDATED_CONDITION,
   type EventWrite,
-  isNote,
-  keyOf,
+  isRetentionRecord,
   type ObjectSink,
-  RESERVATION,
+  RESERVATION_KIND,
   type StatusWrite,
   type WriteOutcome,
 } from '../lib/object.ts'
-import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
-import { APPLY_PATCH, hasCode, type KubeApi, KubeFault, type KubeRequest, MERGE_PATCH, STRATEGIC_PATCH } from './api.ts'
+import { getNestedField, getNestedList, getNestedString } from '../lib/unchecked.ts'
+import {
+  APPLY_PATCH,
+  hasKubeErrorCode,
+  type KubeApi,
+  KubeError,
+  type KubeRequest,
+  MERGE_PATCH,
+  STRATEGIC_MERGE_PATCH,
+} from './api.ts'
 import { EventRecorder } from './events.ts'
 import {
   ADDRESS_RESERVATIONS,
+  type ApiResource,
   BGP_PEERS,
+  buildResourcePath,
   CONFIGURATION_STATES,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
-  pathOf,
-  type Resource,
   SERVICES,
 } from './resource.ts'
 
 /** An entry of metadata.ownerReferences. Kubernetes garbage-collects the object when its owner is deleted. */
-export type Owner = Readonly<{ apiVersion: string; kind: string; name: string; uid: string }>
+export type OwnerReference = Readonly<{ apiVersion: string; kind: string; name: string; uid: string }>
 
-export type SinkOptions = Readonly<{
+export type StatusWriterOptions = Readonly<{
   api: KubeApi
   /** Receives the resourceVersion of each successful write, so that the informers can drop older events. */
-  versions: Readonly<{ wrote(key: string, resourceVersion: string): void }>
+  versions: Readonly<{ recordWrite(key: string, resourceVersion: string): void }>
   /**
    * Reports whether this replica may write. It is checked immediately before each request; if it returns false, nothing
    * is sent and the write throws OperationalError `notLeading`.
@@ -55,18 +63,18 @@ export type SinkOptions = Readonly<{
   /** Name of the node, for a speaker. */
   nodeName?: string
   /** Returns a reference to this process's Pod, or null while it is unknown. */
-  owner(): Owner | null
+  getOwner(): OwnerReference | null
 }>
 
 /**
  * Error details of a write that was not sent because this replica does not hold the Lease or is past its renew
  * deadline.
  */
-export type SinkFaultKind = Readonly<{ code: 'notLeading' }>
+export type NotLeaderErrorDetails = Readonly<{ code: 'notLeading' }>
 
 /** Upper limit of the delay that one Retry-After header can cause. */
 const MAX_RETRY_AFTER_MS = 60_000
-const RESOURCES: Readonly<Record<string, Resource>> = Object.fromEntries(
+const RESOURCE_BY_KIND: Readonly<Record<string, ApiResource>> = Object.fromEntries(
   [SERVICES, IP_ADDRESS_POOLS, BGP_PEERS, GLOBAL_SERVICES, CONFIGURATION_STATES].map((resource) => [
     resource.kind,
     resource,
@@ -79,20 +87,20 @@ const RESOURCES: Readonly<Record<string, Resource>> = Object.fromEntries(
 const FIELD_MANAGERS = { controller: 'poolReconciler', speaker: 'configReconciler', fleet: 'fleetController' }
 
 /** Creates the writer for statuses and Events. Failed writes throw KubeError, or OperationalError `notLeading`. */
-export function openSink(options: SinkOptions): KubeSink {
-  return new KubeSink(options)
+export function createStatusWriter(options: StatusWriterOptions): KubeStatusWriter {
+  return new KubeStatusWriter(options)
 }
 
 /** Writes statuses and Events to the API server, subject to leadership and Retry-After. */
-export class KubeSink implements ObjectSink {
-  readonly #options: SinkOptions
+export class KubeStatusWriter implements ObjectSink {
+  readonly #options: StatusWriterOptions
   readonly #events: EventRecorder
   /** Maps a kind to the monotonic time until which its writes are throttled by Retry-After. */
-  readonly #silentUntilMs = new Map<string, number>()
+  readonly #throttledUntilMs = new Map<string, number>()
   /** Status writes that are still awaiting a response. */
-  readonly #underWay = new Set<Promise<unknown>>()
+  readonly #inFlight = new Set<Promise<unknown>>()
 
-  constructor(options: SinkOptions) {
+  constructor(options: StatusWriterOptions) {
     this.#options = options
     this.#events = new EventRecorder({
       clock: options.clock,
@@ -105,14 +113,14 @@ export class KubeSink implements ObjectSink {
   async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     const { kind, namespace, name } = write.object
     try {
-      const answer = await this.#request(write)
-      const resourceVersion = textAt(answer, 'metadata', 'resourceVersion')
+      const response = await this.#request(write)
+      const resourceVersion = getNestedString(response, 'metadata', 'resourceVersion')
       if (resourceVersion === '') return { type: 'written' }
-      this.#options.versions.wrote(keyOf(kind, namespace, name), resourceVersion)
+      this.#options.versions.recordWrite(buildObjectKey(kind, namespace, name), resourceVersion)
       return { type: 'written', resourceVersion }
     } catch (thrown) {
-      if (hasCode(thrown, 'notFound')) return { type: 'gone' }
-      if (hasCode(thrown, 'conflict')) return { type: 'outdated' }
+      if (hasKubeErrorCode(thrown, 'notFound')) return { type: 'gone' }
+      if (hasKubeErrorCode(thrown, 'conflict')) return { type: 'outdated' }
       throw thrown
     }
   }
@@ -122,19 +130,19 @@ export class KubeSink implements ObjectSink {
   }
 
   /** Resolves when all status writes sent so far have succeeded or failed. */
-  async landed(): Promise<void> {
-    await Promise.allSettled(this.#underWay)
+  async waitForInFlightWrites(): Promise<void> {
+    await Promise.allSettled(this.#inFlight)
   }
 
   #request(write: StatusWrite): Promise<unknown> {
-    if (isNote(write.object)) return this.#writeNote(write)
-    return write.object.kind === 'ConfigurationState' ? this.#applyKnown(write) : this.#patchStatus(write)
+    if (isRetentionRecord(write.object)) return this.#writeRetentionRecord(write)
+    return write.object.kind === 'ConfigurationState' ? this.#applyWithSchemaFallback(write) : this.#patchStatus(write)
   }
 
-  #writeNote(write: StatusWrite): Promise<unknown> {
+  #writeRetentionRecord(write: StatusWrite): Promise<unknown> {
     const { object, status } = write
     const { kind, namespace, name } = object
-    const path = statusPath(write)
+    const path = buildStatusPath(write)
     if (Object.keys(status).length === 0) return this.#send(kind, { method: 'DELETE', path })
     const { group, version } = ADDRESS_RESERVATIONS
     return this.#send(kind, {
@@ -154,9 +162,9 @@ export class KubeSink implements ObjectSink {
     }
     return this.#send(object.kind, {
       method: 'PATCH',
-      path: statusPath(write),
-      contentType: write.ownedConditions ? STRATEGIC_PATCH : MERGE_PATCH,
-      body: { metadata, ...statusIn(write) },
+      path: buildStatusPath(write),
+      contentType: write.ownedConditions ? STRATEGIC_MERGE_PATCH : MERGE_PATCH,
+      body: { metadata, ...buildStatusPatch(write) },
     })
   }
 
@@ -164,20 +172,20 @@ export class KubeSink implements ObjectSink {
    * Applies a ConfigurationState status, falling back to MetalLB's fields. A CRD installed separately from the chart
    * may be older and reject fields that it does not declare.
    */
-  async #applyKnown(write: StatusWrite): Promise<unknown> {
+  async #applyWithSchemaFallback(write: StatusWrite): Promise<unknown> {
     try {
       return await this.#applyState(write)
     } catch (thrown) {
-      if (!(thrown instanceof KubeFault && thrown.message.includes('field not declared in schema'))) throw thrown
+      if (!(thrown instanceof KubeError && thrown.message.includes('field not declared in schema'))) throw thrown
       const { result, errorSummary } = write.status
-      const written = listAt(write.status, 'conditions')
+      const written = getNestedList(write.status, 'conditions')
       const outdated = {
         type: CRD_OUTDATED_CONDITION,
         status: 'True',
         reason: 'CRDOutdated',
         message: 'the ConfigurationState CRD lacks status fields that this version writes; update the CRDs',
         // The current time would change the object with each write, and each change causes another write.
-        lastTransitionTime: textAt(written[0], 'lastTransitionTime'),
+        lastTransitionTime: getNestedString(written[0], 'lastTransitionTime'),
       }
       const conditions = [...written, outdated]
       return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
@@ -192,7 +200,7 @@ export class KubeSink implements ObjectSink {
     const { name, namespace } = write.object
     const apply: KubeRequest = {
       method: 'PATCH',
-      path: statusPath(write),
+      path: buildStatusPath(write),
       query: { fieldManager: FIELD_MANAGERS[this.#options.component], force: 'true' },
       contentType: APPLY_PATCH,
       body: {
@@ -205,7 +213,7 @@ export class KubeSink implements ObjectSink {
     try {
       return await this.#send('ConfigurationState', apply)
     } catch (thrown) {
-      if (!hasCode(thrown, 'notFound')) throw thrown
+      if (!hasKubeErrorCode(thrown, 'notFound')) throw thrown
     }
     await this.#createState(write)
     return this.#send('ConfigurationState', apply)
@@ -217,65 +225,69 @@ export class KubeSink implements ObjectSink {
       'metallb.io/component-type': component,
       ...(nodeName === undefined ? {} : { 'metallb.io/node-name': nodeName }),
     }
-    const owner = this.#options.owner()
+    const owner = this.#options.getOwner()
     const metadata = { name, namespace, labels, ...(owner ? { ownerReferences: [owner] } : {}) }
-    const path = pathOf(CONFIGURATION_STATES, { namespace })
+    const path = buildResourcePath(CONFIGURATION_STATES, { namespace })
     const body = { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata }
     try {
       await this.#send('ConfigurationState', { method: 'POST', path, body })
     } catch (thrown) {
-      if (!hasCode(thrown, 'alreadyExists')) throw thrown
+      if (!hasKubeErrorCode(thrown, 'alreadyExists')) throw thrown
     }
   }
 
   /** Sends a write request. Waits out any Retry-After for the kind first, and checks leadership last. */
   async #send(kind: string, request: KubeRequest): Promise<unknown> {
     const { api, clock, mayWrite } = this.#options
-    for (let leftMs = this.#silentMs(kind); leftMs > 0; leftMs = this.#silentMs(kind)) {
+    for (let leftMs = this.#getThrottleMs(kind); leftMs > 0; leftMs = this.#getThrottleMs(kind)) {
       await sleep(clock, leftMs)
     }
     if (!mayWrite()) {
-      throw new Fault<SinkFaultKind>({ code: 'notLeading' }, `${request.method} ${request.path}: not leading any more`)
+      throw new OperationalError<NotLeaderErrorDetails>(
+        { code: 'notLeading' },
+        `${request.method} ${request.path}: not leading any more`,
+      )
     }
-    const answer = api.request(request)
-    if (kind !== 'Event') this.#underWay.add(answer)
+    const response = api.request(request)
+    if (kind !== 'Event') this.#inFlight.add(response)
     try {
-      return await answer
+      return await response
     } catch (thrown) {
-      if (thrown instanceof KubeFault && thrown.kind.retryAfterMs !== null) this.#heed(kind, thrown.kind.retryAfterMs)
+      if (thrown instanceof KubeError && thrown.kind.retryAfterMs !== null)
+        this.#recordRetryAfter(kind, thrown.kind.retryAfterMs)
       throw thrown
     } finally {
-      this.#underWay.delete(answer)
+      this.#inFlight.delete(response)
     }
   }
 
-  #silentMs(kind: string): number {
-    return (this.#silentUntilMs.get(kind) ?? 0) - this.#options.clock.monotonicMs()
+  #getThrottleMs(kind: string): number {
+    return (this.#throttledUntilMs.get(kind) ?? 0) - this.#options.clock.monotonicMs()
   }
 
   /**
    * Throttles all requests for a kind after a Retry-After, not only the one that received it. Other kinds are not
    * affected, because a single CRD whose storage is not ready also causes a 429.
    */
-  #heed(kind: string, retryAfterMs: number): void {
+  #recordRetryAfter(kind: string, retryAfterMs: number): void {
     const untilMs = this.#options.clock.monotonicMs() + Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
-    this.#silentUntilMs.set(kind, Math.max(this.#silentUntilMs.get(kind) ?? 0, untilMs))
+    this.#throttledUntilMs.set(kind, Math.max(this.#throttledUntilMs.get(kind) ?? 0, untilMs))
   }
 }
 
-function statusPath({ object: { kind, namespace, name } }: StatusWrite): string {
+function buildStatusPath({ object: { kind, namespace, name } }: StatusWrite): string {
   // This kind has no status subresource, so that one request can create a retention record with its status.
-  if (kind === RESERVATION) return pathOf(ADDRESS_RESERVATIONS, { namespace, name })
-  const resource = RESOURCES[kind]
+  if (kind === RESERVATION_KIND) return buildResourcePath(ADDRESS_RESERVATIONS, { namespace, name })
+  const resource = RESOURCE_BY_KIND[kind]
   if (!resource) throw new TypeError(`nobody writes the status of a ${kind} here`)
-  return pathOf(resource, { namespace, name, subresource: 'status' })
+  return buildResourcePath(resource, { namespace, name, subresource: 'status' })
 }
 
 /** Returns the `status` part of a patch. An empty status is omitted, so that only annotations are written. */
-function statusIn({ object, status, ownedConditions }: StatusWrite): Readonly<Record<string, unknown>> {
+function buildStatusPatch({ object, status, ownedConditions }: StatusWrite): Readonly<Record<string, unknown>> {
   if (Object.keys(status).length === 0) return {}
   if (ownedConditions) return { status: mergeConditions(status, ownedConditions) }
-  return { status: object.kind === 'Service' ? replacing(status) : status }
+  return { status: object.kind === 'Service' ? buildReplacingStatus(status) : status }
 }
 
 /**
@@ -284,18 +296,22 @@ function statusIn({ object, status, ownedConditions }: StatusWrite): Readonly<Re
  */
 function mergeConditions(status: StatusWrite['status'], owned: readonly string[]): Readonly<Record<string, unknown>> {
   const conditions = owned.map(
-    (type) => listAt(status, 'conditions').find((one) => textAt(one, 'type') === type) ?? { type, $patch: 'delete' },
+    (type) =>
+      getNestedList(status, 'conditions').find((one) => getNestedString(one, 'type') === type) ?? {
+        type,
+        $patch: 'delete',
+      },
   )
-  return { ...('loadBalancer' in status && replacing(status)), conditions }
+  return { ...('loadBalancer' in status && buildReplacingStatus(status)), conditions }
 }
 
 /**
  * Builds a Service status for a merge patch. Absent fields are set to null explicitly, because a merge patch keeps
  * fields that it omits.
  */
-function replacing(status: StatusWrite['status']): Readonly<Record<string, unknown>> {
+function buildReplacingStatus(status: StatusWrite['status']): Readonly<Record<string, unknown>> {
   const { loadBalancer, conditions, ...others } = status
-  const hasIngress = fieldAt(loadBalancer, 'ingress') !== undefined
+  const hasIngress = getNestedField(loadBalancer, 'ingress') !== undefined
   const hasConditions = Array.isArray(conditions) && conditions.length > 0
   return {
     ...others,

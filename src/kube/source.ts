@@ -8,44 +8,44 @@ import assert from 'node:assert/strict'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import {
+  getObjectKey,
+  getRefKey,
   type KubeObject,
-  keyOfObject,
-  keyOfRef,
   type ObjectEvent,
   type ObjectListener,
   type ObjectSource,
 } from '../lib/object.ts'
 import { describeLimit } from '../lib/object-limits.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { supervise } from '../lib/supervise.ts'
+import { runInBackground } from '../lib/supervise.ts'
 import type { KubeApi } from './api.ts'
-import { Backlog } from './backlog.ts'
-import { Follower, type WatchedResource } from './follower.ts'
-import { ObjectCache } from './known.ts'
-import { Slices } from './slices.ts'
-import { Trimmer } from './trim.ts'
-import type { Versions } from './versions.ts'
+import { EventBatcher } from './backlog.ts'
+import { Reflector, type WatchedResource } from './follower.ts'
+import { ObjectVersionStore } from './known.ts'
+import { TimeSlicer } from './slices.ts'
+import { ObjectTrimmer } from './trim.ts'
+import type { ResourceVersionTracker } from './versions.ts'
 
 export type { WatchedResource } from './follower.ts'
 
 /** Whether the API server is reachable and, if not, the wall-clock time at which the outage began. */
-type Connection = Readonly<{ up: true }> | Readonly<{ up: false; sinceMs: number }>
+type ApiConnectionState = Readonly<{ up: true }> | Readonly<{ up: false; sinceMs: number }>
 
-export type SourceOptions = Readonly<{
+export type InformerSetOptions = Readonly<{
   api: KubeApi
-  wanted: readonly WatchedResource[]
-  versions: Versions
+  resources: readonly WatchedResource[]
+  versions: ResourceVersionTracker
   log: Log
   clock: Clock
   /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
-export interface KubeSource extends ObjectSource {
+export interface KubeInformerSet extends ObjectSource {
   /** State of the API server connection. While it is down, the cached objects stay in use. */
-  readonly connection: Connection
+  readonly connection: ApiConnectionState
   /** Resolves as soon as the API server is reachable. Use it to defer requests that are not urgent. */
-  answers(): Promise<void>
+  waitForApiServer(): Promise<void>
 }
 
 /**
@@ -53,8 +53,8 @@ export interface KubeSource extends ObjectSource {
  * has been listed, and waits indefinitely while the API server is unavailable. So does `refresh`, which the initial
  * lists satisfy if it is called before `start`.
  */
-export function openSource(options: SourceOptions): KubeSource {
-  return new Source(options)
+export function createInformerSet(options: InformerSetOptions): KubeInformerSet {
+  return new InformerSet(options)
 }
 
 /**
@@ -62,71 +62,71 @@ export function openSource(options: SourceOptions): KubeSource {
  */
 const TRUNCATION_LOG_INTERVAL_MS = 10_000
 
-class Source implements KubeSource {
-  readonly #options: SourceOptions
-  readonly #followers: readonly Follower[]
-  readonly #up = new Set<number>()
-  readonly #told = Promise.withResolvers<void>()
-  #connection: Connection
+class InformerSet implements KubeInformerSet {
+  readonly #options: InformerSetOptions
+  readonly #reflectors: readonly Reflector[]
+  readonly #healthyReflectors = new Set<number>()
+  readonly #initialDelivery = Promise.withResolvers<void>()
+  #connection: ApiConnectionState
   #listener: ObjectListener | null = null
-  #initial: ObjectEvent[] | null = []
-  #saidAway = false
+  #initialEvents: ObjectEvent[] | null = []
+  #isOutageLogged = false
   #stopped = false
   #truncationLoggedMs = Number.NEGATIVE_INFINITY
   #waiting: (() => void)[] = []
 
-  constructor(options: SourceOptions) {
-    const { api, wanted, versions, log, clock, random } = options
-    const [slices, backlog] = [new Slices(), new Backlog(clock)]
-    const parts = wanted.map((each) => ({
-      each,
-      known: new ObjectCache(versions, new Trimmer(each.resource), each.most),
+  constructor(options: InformerSetOptions) {
+    const { api, resources, versions, log, clock, random } = options
+    const [slicer, batcher] = [new TimeSlicer(), new EventBatcher(clock)]
+    const parts = resources.map((watched) => ({
+      watched,
+      store: new ObjectVersionStore(versions, new ObjectTrimmer(watched.resource), watched.maxObjects),
     }))
     const isKnown = (object: ObjectRef): boolean =>
-      parts.some(({ each, known }) => each.resource.kind === object.kind && known.has(keyOfRef(object)))
+      parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getRefKey(object)))
     this.#options = options
     this.#connection = { up: false, sinceMs: clock.wallMs() }
-    this.#followers = parts.map(
-      ({ each, known }, index) =>
-        new Follower({
+    this.#reflectors = parts.map(
+      ({ watched, store }, index) =>
+        new Reflector({
           api,
-          wanted: each,
-          known,
-          slices,
-          backlog,
+          watched,
+          store,
+          slicer,
+          batcher,
           isKnown,
           log,
           clock,
           random,
-          told: this.#told.promise,
-          onEvents: (events) => this.#take(events),
-          onUp: () => this.#comesUp(index),
-          onDown: (reason) => this.#goesDown(index, reason),
+          initialDelivery: this.#initialDelivery.promise,
+          onEvents: (events) => this.#handleEvents(events),
+          onUp: () => this.#handleReflectorUp(index),
+          onDown: (reason) => this.#handleReflectorDown(index, reason),
         }),
     )
   }
 
-  get connection(): Connection {
+  get connection(): ApiConnectionState {
     return this.#connection
   }
 
-  answers(): Promise<void> {
+  waitForApiServer(): Promise<void> {
     return this.#connection.up ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
   }
 
   async start(listener: ObjectListener): Promise<void> {
     assert(!this.#listener, 'a source is started once')
     this.#listener = listener
-    for (const follower of this.#followers) supervise('following the API server', follower.run())
-    await Promise.all(this.#followers.map(({ ready }) => ready))
-    const events = this.#initial ?? []
-    this.#initial = null
+    for (const reflector of this.#reflectors) runInBackground('following the API server', reflector.run())
+    await Promise.all(this.#reflectors.map(({ ready }) => ready))
+    const events = this.#initialEvents ?? []
+    this.#initialEvents = null
     if (!this.#stopped) listener.onEvents(events)
-    this.#told.resolve()
+    this.#initialDelivery.resolve()
   }
 
   async refresh(): Promise<void> {
-    await Promise.all([...this.#followers.map((follower) => follower.refresh()), this.#told.promise])
+    await Promise.all([...this.#reflectors.map((reflector) => reflector.refresh()), this.#initialDelivery.promise])
   }
 
   /** Returns the problem unchanged, because objects from the API server have no file position. */
@@ -136,15 +136,15 @@ class Source implements KubeSource {
 
   stop(): Promise<void> {
     this.#stopped = true
-    for (const follower of this.#followers) follower.stop()
-    this.#told.resolve()
+    for (const reflector of this.#reflectors) reflector.stop()
+    this.#initialDelivery.resolve()
     return Promise.resolve()
   }
 
-  #take(events: readonly ObjectEvent[]): void {
+  #handleEvents(events: readonly ObjectEvent[]): void {
     if (this.#stopped) return
     for (const { type, object } of events) if (type === 'applied') this.#logTruncation(object)
-    if (this.#initial) for (const event of events) this.#initial.push(event)
+    if (this.#initialEvents) for (const event of events) this.#initialEvents.push(event)
     else this.#listener?.onEvents(events)
   }
 
@@ -154,30 +154,30 @@ class Source implements KubeSource {
     if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
     this.#truncationLoggedMs = clock.monotonicMs()
     const message = `an object is not read in full: ${truncated.map(describeLimit).join('; ')}`
-    log.warn(message, { code: 'objectTooLarge', object: keyOfObject(object) })
+    log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
   }
 
-  #comesUp(index: number): void {
-    this.#up.add(index)
+  #handleReflectorUp(index: number): void {
+    this.#healthyReflectors.add(index)
     if (this.#connection.up) return
     const { log, clock } = this.#options
     const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
     // The first connection at startup is not worth logging.
-    if (this.#saidAway) log.info('the API server answers', { details: { awaySeconds: seconds } })
-    this.#saidAway = false
+    if (this.#isOutageLogged) log.info('the API server answers', { details: { awaySeconds: seconds } })
+    this.#isOutageLogged = false
     this.#connection = { up: true }
-    for (const follower of this.#followers) follower.wake()
+    for (const reflector of this.#reflectors) reflector.resetBackoff()
     for (const resolve of this.#waiting.splice(0)) resolve()
   }
 
-  #goesDown(index: number, reason: string): void {
-    this.#up.delete(index)
-    if (this.#up.size > 0 || this.#stopped) return
+  #handleReflectorDown(index: number, reason: string): void {
+    this.#healthyReflectors.delete(index)
+    if (this.#healthyReflectors.size > 0 || this.#stopped) return
     const before = this.#connection
     const { log, clock } = this.#options
     const sinceMs = before.up ? clock.wallMs() : before.sinceMs
-    if (!this.#saidAway) log.warn('the API server does not answer; what is known stays in use', { error: reason })
-    this.#saidAway = true
+    if (!this.#isOutageLogged) log.warn('the API server does not answer; what is known stays in use', { error: reason })
+    this.#isOutageLogged = true
     this.#connection = { up: false, sinceMs }
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** Maximum number of interned strings. Beyond it, interning is not worth the memory, and the table is cleared. */
-const MAX_TEXTS = 4096
+const MAX_INTERNED_STRINGS = 4096
 /** Maximum length of an interned string. Longer strings rarely repeat. */
 const MAX_LENGTH = 128
 
@@ -9,17 +9,17 @@ const MAX_LENGTH = 128
  * Interns strings that occur in thousands of objects, because JSON.parse allocates a new copy of each string longer
  * than ten characters. Property names do not need this, because V8 interns them itself.
  */
-export class Strings {
-  readonly #known = new Map<string, string>()
+export class StringInterner {
+  readonly #interned = new Map<string, string>()
 
   /** Returns the interned copy of a string. Any other value is returned unchanged. */
-  share<T>(value: T): T
-  share(value: unknown): unknown {
+  intern<T>(value: T): T
+  intern(value: unknown): unknown {
     if (typeof value !== 'string' || value.length > MAX_LENGTH) return value
-    const known = this.#known.get(value)
-    if (known !== undefined) return known
-    if (this.#known.size >= MAX_TEXTS) this.#known.clear()
-    this.#known.set(value, value)
+    const existing = this.#interned.get(value)
+    if (existing !== undefined) return existing
+    if (this.#interned.size >= MAX_INTERNED_STRINGS) this.#interned.clear()
+    this.#interned.set(value, value)
     return value
   }
 }

@@ -2,11 +2,11 @@
 /**
  * Cache transforms for Services and EndpointSlices. Tenants write both kinds, so every cached field is bounded in size.
  */
-import { MOST_EXTERNAL_IPS } from '../lib/object.ts'
-import { type Fields, fieldAt, isRecord, textAt } from '../lib/unchecked.ts'
-import { copyString, type Limiter, measureJson } from './limiter.ts'
+import { MAX_EXTERNAL_IPS } from '../lib/object.ts'
+import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unchecked.ts'
+import { copyString, type FieldLimiter, measureJson } from './limiter.ts'
 
-type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: Limiter) => unknown>>
+type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldLimiter) => unknown>>
 
 /** Maximum length of a DNS subdomain (RFC 1123), such as a Node name. */
 const MAX_NAME_CHARS = 253
@@ -18,41 +18,43 @@ const MAX_CLASS_CHARS = 317
  */
 const MAX_FAMILIES = 3
 
-const scalar = (value: unknown, limiter: Limiter) => limiter.scalar(value)
-const perFamily = (value: unknown, limiter: Limiter) => limiter.list(value, MAX_FAMILIES)
+const trimScalar = (value: unknown, limiter: FieldLimiter) => limiter.limitScalar(value)
+const trimPerFamilyList = (value: unknown, limiter: FieldLimiter) => limiter.limitList(value, MAX_FAMILIES)
 
 /** The cached fields of a Service spec. All other fields are dropped, including those of future Kubernetes releases. */
-const SERVICE_SPEC: FieldTrimmers = {
-  type: scalar,
-  clusterIP: scalar,
-  clusterIPs: perFamily,
-  ipFamilies: perFamily,
-  ipFamilyPolicy: scalar,
-  externalTrafficPolicy: scalar,
-  healthCheckNodePort: scalar,
-  loadBalancerIP: scalar,
-  loadBalancerClass: (value, limiter) => limiter.scalar(value, MAX_CLASS_CHARS),
-  externalIPs: (value, limiter) => limiter.list(value, MOST_EXTERNAL_IPS),
+const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
+  type: trimScalar,
+  clusterIP: trimScalar,
+  clusterIPs: trimPerFamilyList,
+  ipFamilies: trimPerFamilyList,
+  ipFamilyPolicy: trimScalar,
+  externalTrafficPolicy: trimScalar,
+  healthCheckNodePort: trimScalar,
+  loadBalancerIP: trimScalar,
+  loadBalancerClass: (value, limiter) => limiter.limitScalar(value, MAX_CLASS_CHARS),
+  externalIPs: (value, limiter) => limiter.limitList(value, MAX_EXTERNAL_IPS),
   // The ranges are an allowlist, so truncating them can only admit fewer clients, never more.
   loadBalancerSourceRanges: (value, limiter) =>
-    limiter.list(value, 'spec.loadBalancerSourceRanges', (range) => limiter.scalar(stripPadding(range))),
+    limiter.limitList(value, 'spec.loadBalancerSourceRanges', (range) => limiter.limitScalar(stripPadding(range))),
   selector: trimSelector,
   ports: (value, limiter) =>
-    limiter.list(value, 'spec.ports', (port) => limiter.record(port, ['protocol', 'port', 'targetPort', 'nodePort'])),
+    limiter.limitList(value, 'spec.ports', (port) =>
+      limiter.limitRecord(port, ['protocol', 'port', 'targetPort', 'nodePort']),
+    ),
 }
 
-const SERVICE_STATUS: FieldTrimmers = { loadBalancer: trimLoadBalancer, conditions: trimConditions }
+const SERVICE_STATUS_TRIMMERS: FieldTrimmers = { loadBalancer: trimLoadBalancer, conditions: trimConditions }
 
 /** Returns the `spec` and `status` of a Service, reduced to the cached fields and bounded in size. */
-export function trimService({ spec, status }: Fields, limiter: Limiter): Fields {
+export function trimService({ spec, status }: UnstructuredObject, limiter: FieldLimiter): UnstructuredObject {
   return {
-    spec: trimFields(spec, SERVICE_SPEC, limiter),
-    ...(status !== undefined && { status: trimFields(status, SERVICE_STATUS, limiter) }),
+    spec: trimFields(spec, SERVICE_SPEC_TRIMMERS, limiter),
+    ...(status !== undefined && { status: trimFields(status, SERVICE_STATUS_TRIMMERS, limiter) }),
   }
 }
 
-function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: Limiter): unknown {
-  if (!isRecord(section)) return limiter.scalar(section)
+function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldLimiter): unknown {
+  if (!isRecord(section)) return limiter.limitScalar(section)
   const known = Object.keys(section).filter((key) => Object.hasOwn(trimmers, key))
   return Object.fromEntries(known.map((key) => [key, trimmers[key]?.(section[key], limiter)]))
 }
@@ -62,47 +64,55 @@ function stripPadding(range: unknown): unknown {
   return typeof range === 'string' && range.trim() !== range ? copyString(range.trim()) : range
 }
 
-function trimSelector(selector: unknown, limiter: Limiter): unknown {
-  if (!isRecord(selector)) return limiter.scalar(selector)
-  return shareValues(limiter.allOrNone('spec.selector', Object.entries(selector)), limiter)
+function trimSelector(selector: unknown, limiter: FieldLimiter): unknown {
+  if (!isRecord(selector)) return limiter.limitScalar(selector)
+  return internValues(limiter.keepAllOrNone('spec.selector', Object.entries(selector)), limiter)
 }
 
-function trimLoadBalancer(loadBalancer: unknown, limiter: Limiter): unknown {
+function trimLoadBalancer(loadBalancer: unknown, limiter: FieldLimiter): unknown {
   if (limiter.fits('status.loadBalancer', { chars: measureJson(loadBalancer) })) return loadBalancer
-  const ingress = fieldAt(loadBalancer, 'ingress')
-  return { ingress: limiter.list(ingress, 'status.loadBalancer.ingress', (entry) => limiter.record(entry, ['ip'])) }
+  const ingress = getNestedField(loadBalancer, 'ingress')
+  return {
+    ingress: limiter.limitList(ingress, 'status.loadBalancer.ingress', (entry) => limiter.limitRecord(entry, ['ip'])),
+  }
 }
 
-function isOurs(condition: unknown): boolean {
-  return textAt(condition, 'type').startsWith('metallb.io/')
+function isMetallbCondition(condition: unknown): boolean {
+  return getNestedString(condition, 'type').startsWith('metallb.io/')
 }
 
 /**
  * Bounds the conditions of a Service. Those of other controllers are kept, because they are written back together with
  * MetalLB's.
  */
-function trimConditions(conditions: unknown, limiter: Limiter): unknown {
-  if (!Array.isArray(conditions)) return limiter.scalar(conditions)
-  const chosen = limiter.choose<unknown>('status.conditions', conditions, { measure: measureJson, isOurs })
-  if (chosen.length < conditions.length) limiter.mark('status.conditions')
-  return chosen.map((one) => (isRecord(one) ? shareValues(Object.entries(one), limiter) : one))
+function trimConditions(conditions: unknown, limiter: FieldLimiter): unknown {
+  if (!Array.isArray(conditions)) return limiter.limitScalar(conditions)
+  const chosen = limiter.selectWithinLimit<unknown>('status.conditions', conditions, {
+    measure: measureJson,
+    isPreferred: isMetallbCondition,
+  })
+  if (chosen.length < conditions.length) limiter.markTruncated('status.conditions')
+  return chosen.map((one) => (isRecord(one) ? internValues(Object.entries(one), limiter) : one))
 }
 
-function shareValues(entries: readonly (readonly [string, unknown])[], { strings }: Limiter): Fields {
-  return Object.fromEntries(entries.map(([key, value]) => [key, strings.share(value)]))
+function internValues(
+  entries: readonly (readonly [string, unknown])[],
+  { interner }: FieldLimiter,
+): UnstructuredObject {
+  return Object.fromEntries(entries.map(([key, value]) => [key, interner.intern(value)]))
 }
 
-const SOME_ADDRESS: readonly string[] = Object.freeze([''])
+const PLACEHOLDER_ADDRESSES: readonly string[] = Object.freeze([''])
 
 /**
  * Reduces an EndpointSlice to the node name and conditions of each endpoint. Addresses are replaced by a placeholder,
  * because only their presence matters and the result then stays equal when Pods are replaced. An endpoint whose node
  * name exceeds the limit is kept without a node, so externalTrafficPolicy Local sends no traffic to it.
  */
-export function trimEndpointSlice({ endpoints }: Fields, limiter: Limiter): Fields {
+export function trimEndpointSlice({ endpoints }: UnstructuredObject, limiter: FieldLimiter): UnstructuredObject {
   const nodes = new Set<unknown>()
   let chars = 0
-  const admitNode = (name: unknown): boolean => {
+  const tryAddNode = (name: unknown): boolean => {
     if (typeof name !== 'string' || nodes.has(name)) return true
     if (!limiter.fits('endpoints', { chars: chars + name.length })) return false
     nodes.add(name)
@@ -110,32 +120,32 @@ export function trimEndpointSlice({ endpoints }: Fields, limiter: Limiter): Fiel
     return true
   }
   const trimEndpoint = (endpoint: unknown): unknown => {
-    if (!isRecord(endpoint)) return limiter.scalar(endpoint)
+    if (!isRecord(endpoint)) return limiter.limitScalar(endpoint)
     const { conditions, addresses } = endpoint
-    const nodeName = limiter.scalar(endpoint['nodeName'], MAX_NAME_CHARS)
+    const nodeName = limiter.limitScalar(endpoint['nodeName'], MAX_NAME_CHARS)
     return {
-      ...(nodeName !== undefined && admitNode(nodeName) && { nodeName }),
-      ...(conditions !== undefined && { conditions: shareConditions(conditions, limiter) }),
-      addresses: Array.isArray(addresses) && addresses.length > 0 ? SOME_ADDRESS : [],
+      ...(nodeName !== undefined && tryAddNode(nodeName) && { nodeName }),
+      ...(conditions !== undefined && { conditions: internConditions(conditions, limiter) }),
+      addresses: Array.isArray(addresses) && addresses.length > 0 ? PLACEHOLDER_ADDRESSES : [],
     }
   }
-  return { endpoints: limiter.list(endpoints, 'endpoints', trimEndpoint) }
+  return { endpoints: limiter.limitList(endpoints, 'endpoints', trimEndpoint) }
 }
 
 const ENDPOINT_CONDITIONS = ['ready', 'serving', 'terminating']
-const SHARED_CONDITIONS = new Map<string, unknown>()
+const INTERNED_CONDITIONS = new Map<string, unknown>()
 
 /**
  * Returns a shared object for the conditions of an endpoint. There are at most 27 valid combinations, and each is
  * stored once.
  */
-function shareConditions(conditions: unknown, limiter: Limiter): unknown {
-  if (!isRecord(conditions)) return limiter.scalar(conditions)
+function internConditions(conditions: unknown, limiter: FieldLimiter): unknown {
+  if (!isRecord(conditions)) return limiter.limitScalar(conditions)
   const values = ENDPOINT_CONDITIONS.map((name) => conditions[name])
   if (!values.every((value) => value === undefined || typeof value === 'boolean'))
-    return limiter.record(conditions, ENDPOINT_CONDITIONS)
+    return limiter.limitRecord(conditions, ENDPOINT_CONDITIONS)
   const key = values.join()
-  if (!SHARED_CONDITIONS.has(key))
-    SHARED_CONDITIONS.set(key, Object.freeze(limiter.record(conditions, ENDPOINT_CONDITIONS)))
-  return SHARED_CONDITIONS.get(key)
+  if (!INTERNED_CONDITIONS.has(key))
+    INTERNED_CONDITIONS.set(key, Object.freeze(limiter.limitRecord(conditions, ENDPOINT_CONDITIONS)))
+  return INTERNED_CONDITIONS.get(key)
 }

@@ -3,18 +3,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import {
+  type ApiResource,
   BGP_PEERS,
   ENDPOINT_SLICES,
   LEASES,
   NAMESPACES,
   NODES,
   PODS,
-  type Resource,
   SECRETS,
   SERVICE_L2_STATUSES,
   SERVICES,
 } from './resource.ts'
-import { Trimmer } from './trim.ts'
+import { ObjectTrimmer } from './trim.ts'
 
 const META = {
   name: 'x',
@@ -28,9 +28,16 @@ const META = {
   managedFields: [{ manager: 'kubectl' }],
 }
 const IDENTITY = { uid: 'u', creationTimestamp: '2026-01-01T00:00:00Z' }
-const KEPT = { name: 'x', namespace: 'ns', resourceVersion: '7', labels: { a: 'b' }, annotations: {}, ...IDENTITY }
+const TRIMMED_META = {
+  name: 'x',
+  namespace: 'ns',
+  resourceVersion: '7',
+  labels: { a: 'b' },
+  annotations: {},
+  ...IDENTITY,
+}
 
-const KINDS: [Resource, object, object][] = [
+const KIND_CASES: [ApiResource, object, object][] = [
   [
     SERVICES,
     {
@@ -48,7 +55,7 @@ const KINDS: [Resource, object, object][] = [
     {
       apiVersion: 'v1',
       kind: 'Service',
-      metadata: { ...KEPT, annotations: { mine: 'yes' } },
+      metadata: { ...TRIMMED_META, annotations: { mine: 'yes' } },
       spec: {
         type: 'LoadBalancer',
         clusterIP: '10.96.0.1',
@@ -111,7 +118,7 @@ const KINDS: [Resource, object, object][] = [
     {
       apiVersion: 'v1',
       kind: 'Node',
-      metadata: { ...KEPT, namespace: '' },
+      metadata: { ...TRIMMED_META, namespace: '' },
       spec: { podCIDRs: ['10.244.0.0/24'] },
       status: {
         addresses: [
@@ -140,7 +147,7 @@ const KINDS: [Resource, object, object][] = [
     {
       apiVersion: 'v1',
       kind: 'Secret',
-      metadata: { ...KEPT, annotations: { mine: 'yes' } },
+      metadata: { ...TRIMMED_META, annotations: { mine: 'yes' } },
       type: 'kubernetes.io/basic-auth',
       data: { password: 'eA==' },
     },
@@ -148,48 +155,51 @@ const KINDS: [Resource, object, object][] = [
   [
     PODS,
     { metadata: META, spec: { nodeName: 'n', containers: [{}] }, status: { podIP: '10.0.0.1', containerStatuses: [] } },
-    { apiVersion: 'v1', kind: 'Pod', metadata: KEPT, spec: { nodeName: 'n' }, status: { podIP: '10.0.0.1' } },
+    { apiVersion: 'v1', kind: 'Pod', metadata: TRIMMED_META, spec: { nodeName: 'n' }, status: { podIP: '10.0.0.1' } },
   ],
   [
     BGP_PEERS,
     { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: META, spec: { myASN: 1 }, status: { x: 1 } },
-    { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: KEPT, spec: { myASN: 1 }, status: { x: 1 } },
+    { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: TRIMMED_META, spec: { myASN: 1 }, status: { x: 1 } },
   ],
   [
     SERVICE_L2_STATUSES,
     { metadata: META, spec: {}, status: { node: 'n' } },
-    { apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status', metadata: KEPT, status: { node: 'n' } },
+    { apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status', metadata: TRIMMED_META, status: { node: 'n' } },
   ],
   [
     LEASES,
     { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: META, spec: { holderIdentity: 'a' } },
-    { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: KEPT, spec: { holderIdentity: 'a' } },
+    { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: TRIMMED_META, spec: { holderIdentity: 'a' } },
   ],
 ]
-for (const [resource, object, expected] of KINDS) {
+for (const [resource, object, expected] of KIND_CASES) {
   test(`ObjectTrimmer keeps only the needed fields of a ${resource.kind}`, () =>
-    assert.deepEqual(new Trimmer(resource).trim(object), expected))
+    assert.deepEqual(new ObjectTrimmer(resource).trim(object), expected))
 }
 
 test('ObjectTrimmer keeps the short and MetalLB annotations out of 250 kB of annotations', () => {
-  const ours = { 'metallb.io/address-pool': 'gold', 'external-dns.kubernetes.io/hostname': 'web.example.com' }
+  const importantAnnotations = {
+    'metallb.io/address-pool': 'gold',
+    'external-dns.kubernetes.io/hostname': 'web.example.com',
+  }
   const many = Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`a${at}`, 'x'.repeat(500)]))
-  const trimmed = new Trimmer(SERVICES).trim({
-    metadata: { ...META, annotations: { long: 'x'.repeat(125_000), ...many, ...ours } },
+  const trimmed = new ObjectTrimmer(SERVICES).trim({
+    metadata: { ...META, annotations: { long: 'x'.repeat(125_000), ...many, ...importantAnnotations } },
   })
   const { long, ...annotations } = trimmed?.metadata.annotations ?? {}
   assert.equal(long, undefined)
-  assert.deepEqual({ ...annotations, ...ours }, annotations)
+  assert.deepEqual({ ...annotations, ...importantAnnotations }, annotations)
   assert.ok(JSON.stringify(annotations).length < 10_000)
 })
 
 test('ObjectTrimmer keeps unschedulable and the drain annotation of a cordoned Node', () => {
   const annotations = { 'metallb.io/drain': 'new kernel', 'flannel.alpha.coreos.com/public-ip': '10.0.0.1' }
   const metadata = { ...META, namespace: undefined, annotations }
-  assert.deepEqual(new Trimmer(NODES).trim({ metadata, spec: { unschedulable: true }, status: {} }), {
+  assert.deepEqual(new ObjectTrimmer(NODES).trim({ metadata, spec: { unschedulable: true }, status: {} }), {
     apiVersion: 'v1',
     kind: 'Node',
-    metadata: { ...KEPT, namespace: '', annotations: { 'metallb.io/drain': 'new kernel' } },
+    metadata: { ...TRIMMED_META, namespace: '', annotations: { 'metallb.io/drain': 'new kernel' } },
     spec: { unschedulable: true },
     status: {},
   })
@@ -203,16 +213,16 @@ test('ObjectTrimmer keeps the deletionTimestamp, taint keys and not-ready reason
   }
   const unready = { type: 'Ready', status: 'False', reason: 'KubeletNotReady', message: 'node is shutting down' }
   const status = { conditions: [{ ...unready, lastHeartbeatTime: 'now' }] }
-  assert.deepEqual(new Trimmer(NODES).trim({ metadata, spec, status }), {
+  assert.deepEqual(new ObjectTrimmer(NODES).trim({ metadata, spec, status }), {
     apiVersion: 'v1',
     kind: 'Node',
-    metadata: { ...KEPT, namespace: '', deletionTimestamp: '2026-01-02T00:00:00Z' },
+    metadata: { ...TRIMMED_META, namespace: '', deletionTimestamp: '2026-01-02T00:00:00Z' },
     spec: { taints: [{ key: 'karpenter.sh/disrupted' }, 'odd'] },
     status: { conditions: [unready] },
   })
 })
 
-const NAMELESS = [
+const NAMELESS_VALUES = [
   null,
   7,
   'x',
@@ -223,14 +233,14 @@ const NAMELESS = [
   { metadata: { name: '' } },
   { metadata: { name: 7 } },
 ]
-for (const object of NAMELESS) {
+for (const object of NAMELESS_VALUES) {
   test(`ObjectTrimmer returns null for ${JSON.stringify(object)}, which has no valid name`, () =>
-    assert.equal(new Trimmer(SERVICES).trim(object), null))
+    assert.equal(new ObjectTrimmer(SERVICES).trim(object), null))
 }
 
 test('ObjectTrimmer preserves fields of the wrong type so that the parser can report them', () => {
   const object = { metadata: { name: 'x', labels: { a: 7, b: 'c' } }, spec: { ports: 'x', type: 7 }, status: 'y' }
-  const trimmed = new Trimmer(SERVICES).trim(object)
+  const trimmed = new ObjectTrimmer(SERVICES).trim(object)
   assert.deepEqual([trimmed?.['spec'], trimmed?.['status']], [{ type: 7, ports: 'x' }, 'y'])
   assert.deepEqual(trimmed?.metadata.labels, { b: 'c' })
 })
@@ -239,7 +249,7 @@ test('ObjectTrimmer treats __proto__ and constructor as ordinary label keys', ()
   const metadata = JSON.parse(
     '{"name":"x","labels":{"__proto__":"a","constructor":"b"},"annotations":{"__proto__":"c"}}',
   )
-  const trimmed = new Trimmer(SERVICES).trim({ metadata })
+  const trimmed = new ObjectTrimmer(SERVICES).trim({ metadata })
   assert.deepEqual(Object.entries(trimmed?.metadata.labels ?? {}), [
     ['__proto__', 'a'],
     ['constructor', 'b'],
@@ -262,7 +272,7 @@ test('ObjectTrimmer returns well-formed metadata for any input that has a name',
     fields: fc.dictionary(fc.constantFrom(...FIELD_NAMES), fc.oneof(anything, fc.array(anything))),
     metadata,
   })
-  const trimmers = KINDS.map(([resource]) => new Trimmer(resource))
+  const trimmers = KIND_CASES.map(([resource]) => new ObjectTrimmer(resource))
   fc.assert(
     fc.property(object, fc.constantFrom(...trimmers), (input, trimmer) => {
       const trimmed = trimmer.trim({ ...input.fields, metadata: { ...input.metadata, name: 'x' } })
@@ -277,6 +287,6 @@ test('ObjectTrimmer returns well-formed metadata for any input that has a name',
 
 test('ObjectTrimmer keeps the first 16 externalIPs of a Service', () => {
   const externalIPs = Array.from({ length: 200 }, (_, at) => `192.0.2.${at}`)
-  const kept = new Trimmer(SERVICES).trim({ metadata: META, spec: { externalIPs } })
-  assert.deepEqual(kept?.spec, { externalIPs: externalIPs.slice(0, 16) })
+  const trimmed = new ObjectTrimmer(SERVICES).trim({ metadata: META, spec: { externalIPs } })
+  assert.deepEqual(trimmed?.spec, { externalIPs: externalIPs.slice(0, 16) })
 })

@@ -2,66 +2,66 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { compareVersions } from '../lib/object.ts'
-import { Versions } from './versions.ts'
+import { compareResourceVersions } from '../lib/object.ts'
+import { ResourceVersionTracker } from './versions.ts'
 
 const KEY = 'Service/default/web'
 
-const STORIES: [string, (versions: Versions) => boolean, boolean][] = [
-  ['ResourceVersionTracker accepts the first version of an object', (versions) => versions.saw(KEY, '7'), true],
+const SCENARIOS: [string, (versions: ResourceVersionTracker) => boolean, boolean][] = [
+  ['ResourceVersionTracker accepts the first version of an object', (versions) => versions.observe(KEY, '7'), true],
   [
     'ResourceVersionTracker accepts the same version again',
-    (versions) => versions.saw(KEY, '7') && versions.saw(KEY, '7'),
+    (versions) => versions.observe(KEY, '7') && versions.observe(KEY, '7'),
     true,
   ],
   [
     'ResourceVersionTracker rejects an older version',
-    (versions) => versions.saw(KEY, '10') && versions.saw(KEY, '9'),
+    (versions) => versions.observe(KEY, '10') && versions.observe(KEY, '9'),
     false,
   ],
   [
     'ResourceVersionTracker tracks each object independently',
-    (versions) => versions.saw(KEY, '10') && versions.saw('Service/a/b', '9'),
+    (versions) => versions.observe(KEY, '10') && versions.observe('Service/a/b', '9'),
     true,
   ],
   [
     'ResourceVersionTracker rejects a version older than a local write',
     (versions) => {
-      versions.saw(KEY, '10')
-      versions.wrote(KEY, '12')
-      return versions.saw(KEY, '11')
+      versions.observe(KEY, '10')
+      versions.recordWrite(KEY, '12')
+      return versions.observe(KEY, '11')
     },
     false,
   ],
   [
     'ResourceVersionTracker is not rolled back by a late write response',
     (versions) => {
-      versions.saw(KEY, '10')
-      versions.wrote(KEY, '8')
-      return versions.saw(KEY, '9')
+      versions.observe(KEY, '10')
+      versions.recordWrite(KEY, '8')
+      return versions.observe(KEY, '9')
     },
     false,
   ],
   [
     'ResourceVersionTracker accepts any version of an object recreated after deletion',
     (versions) => {
-      versions.saw(KEY, '10')
+      versions.observe(KEY, '10')
       versions.forget(KEY)
-      return versions.saw(KEY, '9')
+      return versions.observe(KEY, '9')
     },
     true,
   ],
 ]
-for (const [name, play, expected] of STORIES) {
-  test(name, () => assert.equal(play(new Versions()), expected))
+for (const [name, run, expected] of SCENARIOS) {
+  test(name, () => assert.equal(run(new ResourceVersionTracker()), expected))
 }
 
 test('ResourceVersionTracker stores nothing for writes to objects that are deleted or not watched', () => {
-  const versions = new Versions()
-  versions.wrote('ServiceL2Status/metallb-system/l2-x', '3')
-  versions.saw(KEY, '10')
+  const versions = new ResourceVersionTracker()
+  versions.recordWrite('ServiceL2Status/metallb-system/l2-x', '3')
+  versions.observe(KEY, '10')
   versions.forget(KEY)
-  versions.wrote(KEY, '11')
+  versions.recordWrite(KEY, '11')
   assert.equal(versions.size, 0)
 })
 
@@ -69,7 +69,7 @@ test('compareResourceVersions orders resourceVersions as arbitrarily large integ
   const version = fc.bigInt({ min: 0n, max: 2n ** 70n })
   fc.assert(
     fc.property(version, version, (a, b) => {
-      assert.equal(Math.sign(compareVersions(`${a}`, `${b}`)), a < b ? -1 : a > b ? 1 : 0)
+      assert.equal(Math.sign(compareResourceVersions(`${a}`, `${b}`)), a < b ? -1 : a > b ? 1 : 0)
     }),
   )
 })

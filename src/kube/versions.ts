@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-import { compareVersions } from '../lib/object.ts'
+import { compareResourceVersions } from '../lib/object.ts'
 
 /**
  * Tracks the latest resourceVersion of each watched object, as seen in a watch event or in the response to a local
  * write. The informers drop older events, because they would overwrite newer state and the newer event is about to
  * arrive.
  */
-export class Versions {
+export class ResourceVersionTracker {
   readonly #newest = new Map<string, string>()
 
   /**
    * Records an object's resourceVersion; `key` is its kind/namespace/name key. Returns false if a newer version is
    * already known.
    */
-  saw(key: string, resourceVersion: string): boolean {
+  observe(key: string, resourceVersion: string): boolean {
     const newest = this.#newest.get(key)
-    if (newest !== undefined && compareVersions(resourceVersion, newest) < 0) return false
+    if (newest !== undefined && compareResourceVersions(resourceVersion, newest) < 0) return false
     this.#newest.set(key, resourceVersion)
     return true
   }
 
   /** Records the resourceVersion created by a local write. Objects that are deleted or not watched are ignored. */
-  wrote(key: string, resourceVersion: string): void {
-    if (this.#newest.has(key)) this.saw(key, resourceVersion)
+  recordWrite(key: string, resourceVersion: string): void {
+    if (this.#newest.has(key)) this.observe(key, resourceVersion)
   }
 
   /** Removes an object that was deleted or is no longer watched. */

@@ -3,29 +3,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
-import { textAt } from '../lib/unchecked.ts'
+import { getNestedString } from '../lib/unchecked.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import { Backlog } from './backlog.ts'
-import { ObjectCache } from './known.ts'
+import { EventBatcher } from './backlog.ts'
+import { ObjectVersionStore } from './known.ts'
 import { SERVICES } from './resource.ts'
-import { Slices } from './slices.ts'
-import { Trimmer } from './trim.ts'
-import { Versions } from './versions.ts'
-import { Watch } from './watch.ts'
+import { TimeSlicer } from './slices.ts'
+import { ObjectTrimmer } from './trim.ts'
+import { ResourceVersionTracker } from './versions.ts'
+import { ResourceWatch } from './watch.ts'
 
 /**
  * Runs a watch over the given chunks, where a number is a pause in milliseconds. Returns the request, the final
  * position, and the resourceVersion and delivery time of each event. Events for objects named `later` may be batched.
  */
-async function watch(chunks: string | readonly (string | number)[], options = { hasBookmarks: false, random: 0 }) {
+async function runWatch(chunks: string | readonly (string | number)[], options = { hasBookmarks: false, random: 0 }) {
   const clock = new SimClock()
   const startMs = clock.monotonicMs()
-  const asked: KubeRequest[] = []
-  const told: string[] = []
+  const requests: KubeRequest[] = []
+  const delivered: string[] = []
   const api: KubeApi = {
     request: () => Promise.reject(new Error('a watch only streams')),
     async *stream(request) {
-      asked.push(request)
+      requests.push(request)
       for (const chunk of [chunks].flat()) {
         if (typeof chunk === 'number') await clock.advance(chunk)
         else yield Buffer.from(chunk)
@@ -33,45 +33,45 @@ async function watch(chunks: string | readonly (string | number)[], options = { 
     },
     close: () => {},
   }
-  const trimmer = new Trimmer(SERVICES)
+  const trimmer = new ObjectTrimmer(SERVICES)
   const batches: number[] = []
-  const running = new Watch(
+  const running = new ResourceWatch(
     {
       ...options,
       api,
-      slices: new Slices(),
-      backlog: new Backlog(clock),
-      canWait: ({ object }) => textAt(object, 'metadata', 'name') === 'later',
+      slicer: new TimeSlicer(),
+      batcher: new EventBatcher(clock),
+      canBatch: ({ object }) => getNestedString(object, 'metadata', 'name') === 'later',
       signal: new AbortController().signal,
       path: '/api/v1/services',
       query: { labelSelector: 'a=b' },
-      known: new ObjectCache(new Versions(), trimmer),
-      take: (object) => trimmer.trim(object),
+      store: new ObjectVersionStore(new ResourceVersionTracker(), trimmer),
+      transform: (object) => trimmer.trim(object),
       onOpen: () => {},
       onEvents(events) {
         batches.push(events.length)
         for (const { object } of events)
-          told.push(`${object.metadata.resourceVersion}@${clock.monotonicMs() - startMs}`)
+          delivered.push(`${object.metadata.resourceVersion}@${clock.monotonicMs() - startMs}`)
       },
     },
     '7',
   )
   const failure: unknown = await running.run().catch((thrown: unknown) => thrown)
   const { position, sawBookmark } = running
-  return { request: asked[0], position, sawBookmark, batches, told, failure }
+  return { request: requests[0], position, sawBookmark, batches, delivered, failure }
 }
 
-const event = (type: string, name: string, resourceVersion: string) =>
+const buildEventLine = (type: string, name: string, resourceVersion: string) =>
   `${JSON.stringify({ type, object: { metadata: { name, resourceVersion } } })}\n`
 
-const LIMITS: [string, { hasBookmarks: boolean; random: number }, string, number][] = [
+const TIMEOUT_CASES: [string, { hasBookmarks: boolean; random: number }, string, number][] = [
   ['a timeout of at least five minutes', { hasBookmarks: false, random: 0 }, '300', 330_000],
   ['a timeout of at most ten minutes', { hasBookmarks: false, random: 0.9999 }, '600', 630_000],
   ['an idle timeout of 150 s if the server sends bookmarks', { hasBookmarks: true, random: 0 }, '300', 150_000],
 ]
-for (const [name, options, timeoutSeconds, timeoutMs] of LIMITS) {
+for (const [name, options, timeoutSeconds, timeoutMs] of TIMEOUT_CASES) {
   test(`ResourceWatch uses ${name}`, async () => {
-    const { request } = await watch('', options)
+    const { request } = await runWatch('', options)
     const query = {
       labelSelector: 'a=b',
       watch: '1',
@@ -83,59 +83,74 @@ for (const [name, options, timeoutSeconds, timeoutMs] of LIMITS) {
   })
 }
 
-const ANSWERS: [string, string, { position: string; sawBookmark: boolean; batches: number[] }][] = [
+const RESPONSE_CASES: [string, string, { position: string; sawBookmark: boolean; batches: number[] }][] = [
   ['nothing', '', { position: '7', sawBookmark: false, batches: [] }],
   [
     'several events delivered as one batch',
-    event('ADDED', 'a', '8') + event('MODIFIED', 'a', '9') + event('DELETED', 'a', '10'),
+    buildEventLine('ADDED', 'a', '8') + buildEventLine('MODIFIED', 'a', '9') + buildEventLine('DELETED', 'a', '10'),
     { position: '10', sawBookmark: false, batches: [3] },
   ],
-  ['a bookmark', event('BOOKMARK', '', '12'), { position: '12', sawBookmark: true, batches: [] }],
-  ['an unknown event type', event('NEW', 'a', '8'), { position: '8', sawBookmark: false, batches: [1] }],
+  ['a bookmark', buildEventLine('BOOKMARK', '', '12'), { position: '12', sawBookmark: true, batches: [] }],
+  ['an unknown event type', buildEventLine('NEW', 'a', '8'), { position: '8', sawBookmark: false, batches: [1] }],
   ['an object without a name', '{"type":"ADDED","object":{}}\n', { position: '7', sawBookmark: false, batches: [] }],
   [
     'an ERROR event, keeping the event before it',
-    `${event('ADDED', 'a', '8')}{"type":"ERROR","object":{"kind":"Status","code":410,"message":"too old"}}\n${event('ADDED', 'b', '9')}`,
+    `${buildEventLine('ADDED', 'a', '8')}{"type":"ERROR","object":{"kind":"Status","code":410,"message":"too old"}}\n${buildEventLine('ADDED', 'b', '9')}`,
     { position: '8', sawBookmark: false, batches: [1] },
   ],
   [
     'a line of invalid JSON after an event',
-    `${event('ADDED', 'a', '8')}oops\n`,
+    `${buildEventLine('ADDED', 'a', '8')}oops\n`,
     { position: '8', sawBookmark: false, batches: [1] },
   ],
 ]
-for (const [name, lines, expected] of ANSWERS) {
+for (const [name, lines, expected] of RESPONSE_CASES) {
   test(`ResourceWatch tracks its position when it receives ${name}`, async () => {
-    const { position, sawBookmark, batches, failure } = await watch(lines, { hasBookmarks: false, random: 0 })
+    const { position, sawBookmark, batches, failure } = await runWatch(lines, { hasBookmarks: false, random: 0 })
     assert.deepEqual({ position, sawBookmark, batches }, expected)
-    const refused = /oops|ERROR/.test(lines)
-    assert.equal(failure instanceof Error, refused)
+    const shouldFail = /oops|ERROR/.test(lines)
+    assert.equal(failure instanceof Error, shouldFail)
   })
 }
 
-const later = (version: number) => event('MODIFIED', 'later', String(version))
+const buildBatchableEvent = (version: number) => buildEventLine('MODIFIED', 'later', String(version))
 
-const WAITS: [string, (string | number)[], string[], string][] = [
-  ['together after one second', [later(8), 600, later(9), 5000], ['8@1000', '9@1000'], '9'],
-  ['before an urgent event', [later(8), 100, event('ADDED', 'a', '9'), 5000], ['8@100', '9@100'], '9'],
-  ['before a bookmark advances the position', [later(8), 100, event('BOOKMARK', '', '12'), 5000], ['8@100'], '12'],
-  ['when the watch ends', [later(8), 100], ['8@100'], '8'],
-  ['when the watch fails', [later(8), 100, 'oops\n', 5000], ['8@100'], '8'],
-  ['immediately if they arrive in one chunk', [later(8) + later(9), 5000], ['8@0', '9@0'], '9'],
+const BATCHING_CASES: [string, (string | number)[], string[], string][] = [
+  ['together after one second', [buildBatchableEvent(8), 600, buildBatchableEvent(9), 5000], ['8@1000', '9@1000'], '9'],
+  [
+    'before an urgent event',
+    [buildBatchableEvent(8), 100, buildEventLine('ADDED', 'a', '9'), 5000],
+    ['8@100', '9@100'],
+    '9',
+  ],
+  [
+    'before a bookmark advances the position',
+    [buildBatchableEvent(8), 100, buildEventLine('BOOKMARK', '', '12'), 5000],
+    ['8@100'],
+    '12',
+  ],
+  ['when the watch ends', [buildBatchableEvent(8), 100], ['8@100'], '8'],
+  ['when the watch fails', [buildBatchableEvent(8), 100, 'oops\n', 5000], ['8@100'], '8'],
+  [
+    'immediately if they arrive in one chunk',
+    [buildBatchableEvent(8) + buildBatchableEvent(9), 5000],
+    ['8@0', '9@0'],
+    '9',
+  ],
 ]
-for (const [name, chunks, expected, last] of WAITS) {
+for (const [name, chunks, expected, last] of BATCHING_CASES) {
   test(`ResourceWatch delivers batchable events ${name}`, async () => {
-    const { told, position } = await watch(chunks)
-    assert.deepEqual([told, position], [expected, last])
+    const { delivered, position } = await runWatch(chunks)
+    assert.deepEqual([delivered, position], [expected, last])
   })
 }
 
 test('ResourceWatch batches at most 128 events', async () => {
-  const { told } = await watch([...Array.from({ length: 130 }, (_, at) => later(8 + at)), 5000])
-  assert.deepEqual(told.slice(-2), ['136@0', '137@1000'])
+  const { delivered } = await runWatch([...Array.from({ length: 130 }, (_, at) => buildBatchableEvent(8 + at)), 5000])
+  assert.deepEqual(delivered.slice(-2), ['136@0', '137@1000'])
 })
 
 test('ResourceWatch does not batch a large object, because batched objects are not trimmed yet', async () => {
-  const { told } = await watch([later(8).replace('\n', `${' '.repeat(100_000)}\n`), 5000])
-  assert.deepEqual(told, ['8@0'])
+  const { delivered } = await runWatch([buildBatchableEvent(8).replace('\n', `${' '.repeat(100_000)}\n`), 5000])
+  assert.deepEqual(delivered, ['8@0'])
 })

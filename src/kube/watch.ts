@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject, ObjectEvent } from '../lib/object.ts'
-import { fieldAt, textAt } from '../lib/unchecked.ts'
-import { errorEventOf } from './answer.ts'
+import { getNestedField, getNestedString } from '../lib/unchecked.ts'
+import { parseWatchErrorEvent } from './answer.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import type { Backlog } from './backlog.ts'
-import { LineScanner, parseItem } from './json-items.ts'
-import type { Knowledge } from './known.ts'
-import { named } from './list.ts'
-import type { Slices } from './slices.ts'
+import type { EventBatcher } from './backlog.ts'
+import { JsonLineScanner, parseJsonItem } from './json-items.ts'
+import type { ObjectStore } from './known.ts'
+import { addRequestContext } from './list.ts'
+import type { TimeSlicer } from './slices.ts'
 
 /** Range of a watch's timeoutSeconds. The value is randomized so that watches do not all restart at the same time. */
 const MIN_WATCH_S = 300
@@ -18,25 +18,25 @@ const GRACE_MS = 30_000
  * Idle timeout of a watch on a server that sends bookmarks. They arrive every minute, but a server that has just
  * started skips the first one (observed with 1.34), so two may be missed.
  */
-const SILENCE_MS = 150_000
+const BOOKMARK_TIMEOUT_MS = 150_000
 /**
  * Maximum size of a watch event that may be batched. Batched objects are not trimmed yet, and a tenant can make them
  * large.
  */
-const MOST_WAITING_BYTES = 32_768
-const CHANGES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
+const MAX_BATCHED_EVENT_BYTES = 32_768
+const CHANGE_EVENT_TYPES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
 
 /** One unvalidated event of a watch stream. `type` is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
 export type WatchEvent = Readonly<{ type: string; object: unknown }>
 
 export type WatchOptions = Readonly<{
   api: KubeApi
-  slices: Slices
-  backlog: Backlog
+  slicer: TimeSlicer
+  batcher: EventBatcher
   signal: AbortSignal
   path: string
   query: Readonly<Record<string, string>>
-  known: Knowledge
+  store: ObjectStore
   /**
    * Whether the server is known to send bookmarks, in which case a long idle period means that the connection is dead.
    */
@@ -44,9 +44,9 @@ export type WatchOptions = Readonly<{
   /** Random number in [0, 1) that selects the watch timeout. */
   random: number
   /** Returns the form of a raw object to cache, or null if it does not match or no longer matches. */
-  take(object: unknown): KubeObject | null
+  transform(object: unknown): KubeObject | null
   /** Reports whether an event may be delayed in the event batcher. */
-  canWait(event: WatchEvent): boolean
+  canBatch(event: WatchEvent): boolean
   onOpen(): void
   onEvents(events: readonly ObjectEvent[]): void
 }>
@@ -55,11 +55,11 @@ export type WatchOptions = Readonly<{
  * A single Kubernetes watch request, from a resourceVersion until the server closes it. `run` throws KubeError if the
  * connection fails, the signal aborts or an ERROR event arrives.
  */
-export class Watch {
+export class ResourceWatch {
   readonly #options: WatchOptions
   readonly #request: KubeRequest
   #position: string
-  #bookmarks = false
+  #sawBookmark = false
 
   constructor(options: WatchOptions, position: string) {
     const { path, query, signal, hasBookmarks, random, onOpen } = options
@@ -76,7 +76,7 @@ export class Watch {
         resourceVersion: position,
         timeoutSeconds: String(seconds),
       },
-      timeoutMs: hasBookmarks ? SILENCE_MS : seconds * 1000 + GRACE_MS,
+      timeoutMs: hasBookmarks ? BOOKMARK_TIMEOUT_MS : seconds * 1000 + GRACE_MS,
       signal,
       onOpen,
     }
@@ -89,83 +89,83 @@ export class Watch {
 
   /** Whether a BOOKMARK event has been received. */
   get sawBookmark(): boolean {
-    return this.#bookmarks
+    return this.#sawBookmark
   }
 
   async run(): Promise<void> {
-    const { api, backlog } = this.#options
-    const scanner = new LineScanner(api.maxObjectBytes)
+    const { api, batcher } = this.#options
+    const scanner = new JsonLineScanner(api.maxObjectBytes)
     try {
       for await (const chunk of api.stream(this.#request)) {
         const lines = scanner.feed(chunk)
         // Events that arrive in one chunk are already cheap, so they skip the batcher.
-        const isMuch = lines.length > 1 || lines.some(({ length }) => length > MOST_WAITING_BYTES)
-        if (isMuch) await this.#takeAll(lines.values().map(parseLine))
-        else for (const event of lines.map(parseLine)) if (!this.#putOff(event)) await this.#takeAll([event])
+        const isLargeChunk = lines.length > 1 || lines.some(({ length }) => length > MAX_BATCHED_EVENT_BYTES)
+        if (isLargeChunk) await this.#deliverAll(lines.values().map(parseLine))
+        else for (const event of lines.map(parseLine)) if (!this.#tryBatch(event)) await this.#deliverAll([event])
       }
     } catch (thrown) {
-      throw named(thrown, this.#request)
+      throw addRequestContext(thrown, this.#request)
     } finally {
-      backlog.release()
+      batcher.flush()
     }
   }
 
   /** Adds an event to the batcher if it may be delayed, and reports whether it was added. */
-  #putOff(line: WatchEvent): boolean {
-    const { backlog, canWait, onEvents } = this.#options
+  #tryBatch(line: WatchEvent): boolean {
+    const { batcher, canBatch, onEvents } = this.#options
     const deliver = (): void => {
-      const { event, version } = this.#read(line)
+      const { event, version } = this.#processEvent(line)
       if (version !== '') this.#position = version
       if (event) onEvents([event])
     }
-    return CHANGES.has(line.type) && canWait(line) && backlog.add(deliver)
+    return CHANGE_EVENT_TYPES.has(line.type) && canBatch(line) && batcher.add(deliver)
   }
 
   /** Delivers watch events in one batch, or in several if processing exceeds a time slice. */
-  async #takeAll(lines: Iterable<WatchEvent>): Promise<void> {
-    const { slices, backlog, onEvents } = this.#options
-    backlog.release()
+  async #deliverAll(lines: Iterable<WatchEvent>): Promise<void> {
+    const { slicer, batcher, onEvents } = this.#options
+    batcher.flush()
     let batch: ObjectEvent[] = []
     let position = this.#position
     const flush = (): void => {
       this.#position = position
       if (batch.length === 0) return
-      backlog.release() // Other watches may have batched events in the meantime.
+      batcher.flush() // Other watches may have batched events in the meantime.
       onEvents(batch)
       batch = []
     }
     try {
       for (const line of lines) {
-        const { event, version } = this.#read(line)
+        const { event, version } = this.#processEvent(line)
         if (event) batch.push(event)
         if (version !== '') position = version
-        if (!slices.isOver) continue
+        if (!slicer.isExhausted) continue
         flush()
-        await slices.nextTurn()
+        await slicer.waitForNextSlice()
       }
     } finally {
       flush()
     }
   }
 
-  #read({ type, object }: WatchEvent): { event: ObjectEvent | null; version: string } {
-    if (type === 'ERROR') throw errorEventOf(this.#request, object)
-    const version = fieldAt(object, 'metadata', 'resourceVersion')
-    if (type === 'BOOKMARK') this.#bookmarks = true
-    const event = type === 'BOOKMARK' ? null : this.#eventOf(object, type === 'DELETED')
+  #processEvent({ type, object }: WatchEvent): { event: ObjectEvent | null; version: string } {
+    if (type === 'ERROR') throw parseWatchErrorEvent(this.#request, object)
+    const version = getNestedField(object, 'metadata', 'resourceVersion')
+    if (type === 'BOOKMARK') this.#sawBookmark = true
+    const event = type === 'BOOKMARK' ? null : this.#applyToStore(object, type === 'DELETED')
     return { event, version: typeof version === 'string' ? version : '' }
   }
 
-  #eventOf(object: unknown, isGone: boolean): ObjectEvent | null {
-    const { known, take } = this.#options
-    const ours = isGone ? null : take(object)
-    if (ours) return known.apply(ours)
-    const other = known.trim(object)
-    return other && known.delete(other)
+  #applyToStore(object: unknown, isDeleted: boolean): ObjectEvent | null {
+    const { store, transform } = this.#options
+    const matching = isDeleted ? null : transform(object)
+    if (matching) return store.apply(matching)
+    const trimmed = store.trim(object)
+    return trimmed && store.delete(trimmed)
   }
 }
 
 function parseLine(bytes: Buffer): WatchEvent {
-  const line = parseItem(bytes)
-  return { type: textAt(line, 'type'), object: fieldAt(line, 'object') }
+  const line = parseJsonItem(bytes)
+  return { type: getNestedString(line, 'type'), object: getNestedField(line, 'object') }
 }

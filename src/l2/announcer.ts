@@ -2,53 +2,53 @@
 /** Sends scheduled gratuitous ARP frames and unsolicited neighbour advertisements, and counts them. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import { protocolOf } from '../lib/neighbors.ts'
-import type { Port, Ports } from './ports.ts'
+import { getNeighborProtocol } from '../lib/neighbors.ts'
+import type { AttachedInterface, AttachedInterfaceSet } from './ports.ts'
 
 /**
  * Maximum number of rounds sent before yielding to the event loop, which takes about 2 ms. While thousands of Services
  * are being planned, the frames for the first ones must not delay the replies for the others.
  */
-const ROUNDS_PER_TURN = 64
+const MAX_ROUNDS_PER_TICK = 64
 
 /** Maximum number of addresses listed in a log line. For more, only their count is logged. */
-const MOST_NAMED = 4
+const MAX_LOGGED_ADDRESSES = 4
 
-export class Announcer {
-  readonly #ports: readonly Ports[]
+export class GratuitousAnnouncer {
+  readonly #interfaceSets: readonly AttachedInterfaceSet[]
   readonly #clock: Clock
   readonly #log: Log
   /** Addresses whose announcement starts with the next `run`. */
-  readonly #beginning = new Set<string>()
+  readonly #starting = new Set<string>()
   readonly #sent = new Map<string, number>()
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(ports: readonly Ports[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
-    this.#ports = ports
+  constructor(interfaces: readonly AttachedInterfaceSet[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
+    this.#interfaceSets = interfaces
     this.#clock = clock
     this.#log = log
   }
 
   /** Schedules the announcement rounds of an address on the given interfaces. The next `run` sends the first round. */
-  announce(ip: string, ports: Iterable<Port>): void {
-    for (const port of ports) {
-      port.burst.announce(ip, this.#clock.monotonicMs())
-      this.#beginning.add(ip)
+  announce(ip: string, interfaces: Iterable<AttachedInterface>): void {
+    for (const iface of interfaces) {
+      iface.schedule.announce(ip, this.#clock.monotonicMs())
+      this.#starting.add(ip)
     }
   }
 
   /** Schedules one additional round for an address on the given interfaces, unless rounds are still pending. */
-  repeat(ip: string, ports: Iterable<Port>): void {
-    for (const port of ports) port.burst.repeat(ip, this.#clock.monotonicMs())
+  repeat(ip: string, interfaces: Iterable<AttachedInterface>): void {
+    for (const iface of interfaces) iface.schedule.repeat(ip, this.#clock.monotonicMs())
   }
 
   /** Returns the number of gratuitous frames sent for an address since it was claimed. */
-  sent(ip: string): number {
+  getSentCount(ip: string): number {
     return this.#sent.get(ip) ?? 0
   }
 
-  forget(ip: string): void {
+  resetCount(ip: string): void {
     this.#sent.delete(ip)
   }
 
@@ -57,16 +57,16 @@ export class Announcer {
     if (this.#isStopped) return
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#say()
+    this.#logStarted()
     const nowMs = this.#clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
-    let left = ROUNDS_PER_TURN
-    for (const ports of this.#ports) {
-      for (const port of ports.all()) {
-        const due = port.burst.take(nowMs, left)
-        left -= due.length
-        for (const ip of due) this.#sent.set(ip, this.sent(ip) + ports.sendRound(port, ip))
-        nextMs = Math.min(nextMs, port.burst.nextMs() ?? nextMs)
+    let remaining = MAX_ROUNDS_PER_TICK
+    for (const interfaces of this.#interfaceSets) {
+      for (const iface of interfaces.all()) {
+        const due = iface.schedule.takeDue(nowMs, remaining)
+        remaining -= due.length
+        for (const ip of due) this.#sent.set(ip, this.getSentCount(ip) + interfaces.sendRound(iface, ip))
+        nextMs = Math.min(nextMs, iface.schedule.nextMs() ?? nextMs)
       }
     }
     if (nextMs === Number.POSITIVE_INFINITY) return
@@ -77,13 +77,13 @@ export class Announcer {
    * Logs one line for all addresses whose announcement starts together. Which node announces which Service is logged by
    * the election code.
    */
-  #say(): void {
-    if (this.#beginning.size === 0) return
-    const ips = [...this.#beginning]
-    this.#beginning.clear()
-    const what = ips.length > MOST_NAMED ? `${ips.length} addresses` : ips.join(', ')
-    const protocols = [...new Set(ips.map(protocolOf))].toSorted()
-    this.#log.debug?.(`announce ${what} by gratuitous ${protocols.join(', ')}`, { event: 'gratuitousBurst' })
+  #logStarted(): void {
+    if (this.#starting.size === 0) return
+    const ips = [...this.#starting]
+    this.#starting.clear()
+    const addresses = ips.length > MAX_LOGGED_ADDRESSES ? `${ips.length} addresses` : ips.join(', ')
+    const protocols = [...new Set(ips.map(getNeighborProtocol))].toSorted()
+    this.#log.debug?.(`announce ${addresses} by gratuitous ${protocols.join(', ')}`, { event: 'gratuitousBurst' })
   }
 
   /** Permanently stops sending announcements. */

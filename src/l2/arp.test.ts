@@ -3,10 +3,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { formatMac, fromHex, toHex } from '../lib/bytes.ts'
-import { type ArpFrame, BROADCAST_MAC, decode, encode, gratuitous, type MalformedArp } from './arp.ts'
+import {
+  type ArpFrame,
+  BROADCAST_MAC,
+  buildGratuitousArp,
+  decodeArpFrame,
+  encodeArpFrame,
+  type MalformedArp,
+} from './arp.ts'
 
 const VIP = 0xc633_6401
-const frame = (fields: Partial<ArpFrame>): ArpFrame => ({
+const buildFrame = (fields: Partial<ArpFrame>): ArpFrame => ({
   destination: BROADCAST_MAC,
   source: '02:00:00:00:00:01',
   operation: 'request',
@@ -22,17 +29,17 @@ const VECTORS: [string, string, ArpFrame][] = [
   [
     'request',
     'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
-    frame({}),
+    buildFrame({}),
   ],
   [
     'RFC 5227 probe from 0.0.0.0',
     'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 00000000 000000000000 c6336401',
-    frame({ senderIp: 0 }),
+    buildFrame({ senderIp: 0 }),
   ],
   [
     'reply',
     '020000000001 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 020000000001 c6336409',
-    frame({
+    buildFrame({
       destination: '02:00:00:00:00:01',
       source: '02:00:00:00:00:0a',
       operation: 'reply',
@@ -45,18 +52,18 @@ const VECTORS: [string, string, ArpFrame][] = [
   [
     'gratuitous request',
     'ffffffffffff 02000000000a 0806 0001 0800 06 04 0001 02000000000a c6336401 ffffffffffff c6336401',
-    gratuitous('request', VIP, '02:00:00:00:00:0a'),
+    buildGratuitousArp('request', VIP, '02:00:00:00:00:0a'),
   ],
   [
     'gratuitous reply',
     'ffffffffffff 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 ffffffffffff c6336401',
-    gratuitous('reply', VIP, '02:00:00:00:00:0a'),
+    buildGratuitousArp('reply', VIP, '02:00:00:00:00:0a'),
   ],
 ]
 for (const [name, hex, expected] of VECTORS) {
   test(`ARP codec decodes and encodes a ${name}`, () => {
-    assert.deepEqual(decode(fromHex(hex)), expected)
-    assert.equal(toHex(encode(expected)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeArpFrame(fromHex(hex)), expected)
+    assert.equal(toHex(encodeArpFrame(expected)), hex.replaceAll(' ', ''))
   })
 }
 
@@ -93,15 +100,16 @@ const MALFORMED: [string, string, MalformedArp['malformed']][] = [
   ],
 ]
 for (const [name, hex, malformed] of MALFORMED) {
-  test(`decodeArpFrame rejects a frame with ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
+  test(`decodeArpFrame rejects a frame with ${name}`, () =>
+    assert.deepEqual(decodeArpFrame(fromHex(hex)), { malformed }))
 }
 
 test('decodeArpFrame rejects every truncation of a frame and accepts trailing padding', () => {
-  const whole = encode(frame({}))
+  const whole = encodeArpFrame(buildFrame({}))
   for (let length = 0; length < whole.length; length++) {
-    assert.deepEqual(decode(whole.subarray(0, length)), { malformed: 'truncated' })
+    assert.deepEqual(decodeArpFrame(whole.subarray(0, length)), { malformed: 'truncated' })
   }
-  assert.deepEqual(decode(Uint8Array.of(...whole, ...new Uint8Array(18))), frame({}))
+  assert.deepEqual(decodeArpFrame(Uint8Array.of(...whole, ...new Uint8Array(18))), buildFrame({}))
 })
 
 const mac = fc.uint8Array({ minLength: 6, maxLength: 6 }).map(formatMac)
@@ -121,7 +129,7 @@ const anyFrame = fc.record(
 
 test('ARP codec round-trips arbitrary frames', () => {
   fc.assert(
-    fc.property(anyFrame, (any) => assert.deepEqual(decode(encode(any)), any)),
+    fc.property(anyFrame, (any) => assert.deepEqual(decodeArpFrame(encodeArpFrame(any)), any)),
     { seed: 826 },
   )
 })
@@ -131,10 +139,10 @@ test('decodeArpFrame never throws on mutated frames, and accepted frames re-enco
   fc.assert(
     fc.property(anyFrame, flips, fc.nat(50), (any, mutations, length) => {
       const bytes = new Uint8Array(length)
-      bytes.set(encode(any).subarray(0, length))
+      bytes.set(encodeArpFrame(any).subarray(0, length))
       for (const [at, value] of mutations) if (at < length) bytes[at] = value
-      const decoded = decode(bytes)
-      if (!('malformed' in decoded)) assert.equal(toHex(encode(decoded)), toHex(bytes.subarray(0, 42)))
+      const decoded = decodeArpFrame(bytes)
+      if (!('malformed' in decoded)) assert.equal(toHex(encodeArpFrame(decoded)), toHex(bytes.subarray(0, 42)))
     }),
     { seed: 826, numRuns: 5000 },
   )

@@ -38,27 +38,27 @@ const ADDRESS_TYPES = 0x0001_0800_0604n
 const OPERATIONS = { request: 1, reply: 2 } as const
 
 /** Decodes an ARP frame, including its Ethernet header. Trailing bytes are ignored as padding. */
-export function decode(bytes: Uint8Array): ArpFrame | MalformedArp {
+export function decodeArpFrame(bytes: Uint8Array): ArpFrame | MalformedArp {
   if (bytes.length < FRAME_BYTES) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint16(12) !== ETHER_TYPE) return { malformed: 'etherType' }
   if (view.getBigUint64(14) >> 16n !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
   const code = view.getUint16(20)
   if (code !== OPERATIONS.request && code !== OPERATIONS.reply) return { malformed: 'operation' }
-  const mac = (at: number) => formatMac(bytes.subarray(at, at + 6))
+  const readMac = (at: number) => formatMac(bytes.subarray(at, at + 6))
   return {
-    destination: mac(0),
-    source: mac(6),
+    destination: readMac(0),
+    source: readMac(6),
     operation: code === OPERATIONS.request ? 'request' : 'reply',
-    senderMac: mac(22),
+    senderMac: readMac(22),
     senderIp: view.getUint32(28),
-    targetMac: mac(32),
+    targetMac: readMac(32),
     targetIp: view.getUint32(38),
   }
 }
 
 /** Encodes an ARP frame of 42 bytes. The driver pads it to the minimum Ethernet frame size. */
-export function encode(frame: ArpFrame): Uint8Array {
+export function encodeArpFrame(frame: ArpFrame): Uint8Array {
   const bytes = new Uint8Array(FRAME_BYTES)
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
@@ -75,7 +75,7 @@ export function encode(frame: ArpFrame): Uint8Array {
 }
 
 /** Builds a gratuitous ARP frame (RFC 5227 §3), which announces to all hosts that `ip` is at `mac`. */
-export function gratuitous(operation: ArpOperation, ip: number, mac: string): ArpFrame {
+export function buildGratuitousArp(operation: ArpOperation, ip: number, mac: string): ArpFrame {
   return {
     destination: BROADCAST_MAC,
     source: mac,
@@ -88,7 +88,7 @@ export function gratuitous(operation: ArpOperation, ip: number, mac: string): Ar
 }
 
 /** Overwrites the sender and target IP address of an encoded gratuitous ARP frame. */
-export function putGratuitousIp(frame: Uint8Array, ip: number): void {
+export function setGratuitousArpIp(frame: Uint8Array, ip: number): void {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
   view.setUint32(28, ip)
   view.setUint32(38, ip)

@@ -3,21 +3,21 @@
  * Sends ARP and NDP probes, and reads the replies. A probe is the request that an ordinary client would send, from a
  * permanent address of the link (probe-source.ts). It is never an address conflict probe in the sense of RFC 5227.
  */
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 import { formatIp } from '../lib/ip.ts'
 import type { Log } from '../lib/log.ts'
-import { type AnswerPort, type NeighborProtocol, protocolOf } from '../lib/neighbors.ts'
+import { getNeighborProtocol, type NeighborProtocol, type ProbeSocket } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
-import { BROADCAST_MAC, decode as decodeArp, encode as encodeArp } from './arp.ts'
-import type { Question } from './inquiry.ts'
-import { decode as decodeNdp, encode as encodeNdp, solicitedNode } from './ndp.ts'
+import { BROADCAST_MAC, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
+import type { AddressProbeRequest } from './inquiry.ts'
+import { decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp, getSolicitedNodeGroup } from './ndp.ts'
 import type { ProbeSourceSelector } from './probe-source.ts'
-import { numberOf, SPOKEN } from './protocol.ts'
+import { ipv4ToNumber, NEIGHBOR_PROTOCOL_OPS } from './protocol.ts'
 
 /** A reply to an ARP or NDP probe: the host with this MAC address has this IP address, given in canonical form. */
-export type Answer = Readonly<{ ip: string; mac: string }>
+export type ProbeReply = Readonly<{ ip: string; mac: string }>
 
-export type AskerOptions = Readonly<{
+export type AddressProbeOptions = Readonly<{
   /**
    * Links to probe on. Only those with an address are used, which excludes most of the possibly hundreds of Pod links.
    */
@@ -25,7 +25,7 @@ export type AskerOptions = Readonly<{
   /** Selects the sender address of a probe. No probe is sent on a link for which it returns null. */
   selectSource: ProbeSourceSelector
   /** Opens the packet socket of a link. If it throws an OperationalError, the link is skipped. */
-  openPort(protocol: NeighborProtocol, link: Link): AnswerPort
+  openSocket(protocol: NeighborProtocol, link: Link): ProbeSocket
   log: Log
 }>
 
@@ -33,69 +33,71 @@ export type AskerOptions = Readonly<{
  * Maximum number of replies read from a link before yielding to the event loop, which takes about 2 ms. Under a flood,
  * further replies are lost.
  */
-const MOST_READ = 512
-const NO_MAC = '00:00:00:00:00:00'
+const MAX_REPLIES_PER_READ = 512
+const ZERO_MAC = '00:00:00:00:00:00'
 
 /** Probes IP addresses with ARP requests and neighbour solicitations on a set of links, and collects the replies. */
-export class Asker {
-  readonly #options: AskerOptions
+export class AddressProbe {
+  readonly #options: AddressProbeOptions
   readonly #links: readonly Link[]
   /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
-  readonly #ports = { arp: new Map<Link, AnswerPort | null>(), ndp: new Map<Link, AnswerPort | null>() }
+  readonly #sockets = { arp: new Map<Link, ProbeSocket | null>(), ndp: new Map<Link, ProbeSocket | null>() }
 
-  constructor(options: AskerOptions) {
+  constructor(options: AddressProbeOptions) {
     this.#options = options
     this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
   }
 
   /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
-  ask(probe: Question): boolean {
-    const protocol = protocolOf(probe.ip)
+  sendProbe(probe: AddressProbeRequest): boolean {
+    const protocol = getNeighborProtocol(probe.ip)
     const encode = protocol === 'arp' ? encodeArpProbe : encodeNdpProbe
     let isSent = false
     for (const link of this.#links) {
-      const source = SPOKEN[protocol].isSpokenOn(link) ? this.#options.selectSource(link, probe.ip) : null
-      const port = source === null ? null : this.#openOnce(protocol, link)
-      if (source === null || !port) continue
-      port.send(encode(link, source, probe))
+      const source = NEIGHBOR_PROTOCOL_OPS[protocol].supportsLink(link)
+        ? this.#options.selectSource(link, probe.ip)
+        : null
+      const socket = source === null ? null : this.#openOnce(protocol, link)
+      if (source === null || !socket) continue
+      socket.send(encode(link, source, probe))
       isSent = true
     }
     return isSent
   }
 
   /** Yields the replies received since the last call. */
-  *answers(): Generator<Answer> {
+  *readReplies(): Generator<ProbeReply> {
     for (const protocol of ['arp', 'ndp'] as const) {
-      const read = protocol === 'arp' ? arpAnswer : ndpAnswer
-      for (const port of this.#ports[protocol].values()) {
-        for (let left = MOST_READ; left > 0; left--) {
-          const frame = port?.receive()
+      const parseReply = protocol === 'arp' ? parseArpReply : parseNdpReply
+      for (const socket of this.#sockets[protocol].values()) {
+        for (let remaining = MAX_REPLIES_PER_READ; remaining > 0; remaining--) {
+          const frame = socket?.receive()
           if (!frame) break
-          const answer = read(frame)
-          if (answer) yield answer
+          const reply = parseReply(frame)
+          if (reply) yield reply
         }
       }
     }
   }
 
   close(): void {
-    for (const ports of Object.values(this.#ports)) {
-      for (const port of ports.values()) port?.close()
-      ports.clear()
+    for (const sockets of Object.values(this.#sockets)) {
+      for (const socket of sockets.values()) socket?.close()
+      sockets.clear()
     }
   }
 
-  #openOnce(protocol: NeighborProtocol, link: Link): AnswerPort | null {
-    const ports = this.#ports[protocol]
-    if (!ports.has(link)) ports.set(link, this.#open(protocol, link))
-    return ports.get(link) ?? null
+  #openOnce(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
+    const sockets = this.#sockets[protocol]
+    if (!sockets.has(link)) sockets.set(link, this.#open(protocol, link))
+    return sockets.get(link) ?? null
   }
 
-  #open(protocol: NeighborProtocol, link: Link): AnswerPort | null {
+  #open(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
     try {
-      return this.#options.openPort(protocol, link)
+      return this.#options.openSocket(protocol, link)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
       this.#options.log.debug?.('nobody is asked there', { interface: link.name, error: thrown.message })
       return null
     }
@@ -103,27 +105,27 @@ export class Asker {
 }
 
 /** Returns an ARP request from `source`, which must come from `selectProbeSource`. */
-export function encodeArpProbe({ mac }: Link, source: string, { ip, to }: Question): Uint8Array {
-  const own = mac ?? NO_MAC
-  const from = { source: own, senderMac: own, senderIp: numberOf(source) }
-  const target = { destination: to ?? BROADCAST_MAC, targetMac: NO_MAC, targetIp: numberOf(ip) }
+export function encodeArpProbe({ mac }: Link, source: string, { ip, to }: AddressProbeRequest): Uint8Array {
+  const localMac = mac ?? ZERO_MAC
+  const from = { source: localMac, senderMac: localMac, senderIp: ipv4ToNumber(source) }
+  const target = { destination: to ?? BROADCAST_MAC, targetMac: ZERO_MAC, targetIp: ipv4ToNumber(ip) }
   return encodeArp({ operation: 'request', ...from, ...target })
 }
 
-function encodeNdpProbe({ mac }: Link, source: string, { ip, to }: Question): Uint8Array {
-  const { destination, destinationIp } = solicitedNode(ip)
-  const from = { source: mac ?? NO_MAC, sourceIp: source, linkLayer: mac }
+function encodeNdpProbe({ mac }: Link, source: string, { ip, to }: AddressProbeRequest): Uint8Array {
+  const { destination, destinationIp } = getSolicitedNodeGroup(ip)
+  const from = { source: mac ?? ZERO_MAC, sourceIp: source, linkLayer: mac }
   return encodeNdp({ type: 'solicitation', ...from, destination: to ?? destination, destinationIp, target: ip })
 }
 
-function arpAnswer(frame: Uint8Array): Answer | null {
-  const read = decodeArp(frame)
-  if ('malformed' in read || read.operation !== 'reply') return null
-  return { ip: formatIp({ family: 'ipv4', bits: BigInt(read.senderIp) }), mac: read.senderMac }
+function parseArpReply(frame: Uint8Array): ProbeReply | null {
+  const decoded = decodeArp(frame)
+  if ('malformed' in decoded || decoded.operation !== 'reply') return null
+  return { ip: formatIp({ family: 'ipv4', bits: BigInt(decoded.senderIp) }), mac: decoded.senderMac }
 }
 
-function ndpAnswer(frame: Uint8Array): Answer | null {
-  const read = decodeNdp(frame)
-  if ('malformed' in read || read.type !== 'advertisement') return null
-  return { ip: read.target, mac: read.linkLayer ?? read.source }
+function parseNdpReply(frame: Uint8Array): ProbeReply | null {
+  const decoded = decodeNdp(frame)
+  if ('malformed' in decoded || decoded.type !== 'advertisement') return null
+  return { ip: decoded.target, mac: decoded.linkLayer ?? decoded.source }
 }

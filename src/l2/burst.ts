@@ -4,14 +4,14 @@
  * immediately. This is MetalLB's schedule, which lets switches and neighbours recover from a lost frame. Announcing an
  * address again restarts its rounds.
  */
-export const ROUNDS = 5
-export const ROUND_INTERVAL_MS = 1100
+export const ANNOUNCE_ROUNDS = 5
+export const ANNOUNCE_INTERVAL_MS = 1100
 
-export class Burst {
+export class AnnounceSchedule {
   readonly #pending = new Map<string, { dueMs: number; rounds: number }>()
 
   announce(ip: string, nowMs: number): void {
-    this.#pending.set(ip, { dueMs: nowMs, rounds: ROUNDS })
+    this.#pending.set(ip, { dueMs: nowMs, rounds: ANNOUNCE_ROUNDS })
   }
 
   /** Schedules a single immediate round, unless rounds are already pending for the address. */
@@ -24,7 +24,7 @@ export class Burst {
   }
 
   /** Returns up to `limit` addresses whose round is due, and schedules their next round if one remains. */
-  take(nowMs: number, limit: number): string[] {
+  takeDue(nowMs: number, limit: number): string[] {
     const due: string[] = []
     for (const [ip, state] of this.#pending) {
       if (due.length === limit) break
@@ -32,7 +32,7 @@ export class Burst {
       due.push(ip)
       state.rounds -= 1
       // Keep a minimum gap, so that rounds missed by a busy process are not sent back to back.
-      state.dueMs = Math.max(state.dueMs + ROUND_INTERVAL_MS, nowMs + ROUND_INTERVAL_MS / 2)
+      state.dueMs = Math.max(state.dueMs + ANNOUNCE_INTERVAL_MS, nowMs + ANNOUNCE_INTERVAL_MS / 2)
       if (state.rounds === 0) this.#pending.delete(ip)
     }
     return due

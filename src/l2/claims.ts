@@ -5,69 +5,69 @@
  */
 
 /** An IP address that this node announces with ARP or NDP, and the interfaces on which it does so. */
-export type Claim = Readonly<{ ip: string; interfaces: 'all' | readonly string[] }>
+export type AddressClaim = Readonly<{ ip: string; interfaces: 'all' | readonly string[] }>
 
 /** The claim of an address before and after a change. Null means that the address is not claimed. */
-export type ClaimChange = Readonly<{ ip: string; before: Claim | null; after: Claim | null }>
+export type AddressClaimChange = Readonly<{ ip: string; before: AddressClaim | null; after: AddressClaim | null }>
 
 /** Number of Services that claim an address on all interfaces, and on each named interface. */
-type Wanted = { everywhere: number; interfaces: Map<string, number> }
+type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 
-export class Claims {
-  readonly #services = new Map<string, readonly Claim[]>()
-  readonly #wanted = new Map<string, Wanted>()
+export class ClaimedAddressTable {
+  readonly #services = new Map<string, readonly AddressClaim[]>()
+  readonly #refCounts = new Map<string, ClaimRefCounts>()
 
   /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
-  set(service: string, claims: readonly Claim[]): ClaimChange[] {
+  set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
     const old = this.#services.get(service) ?? []
     const before = new Map([...old, ...claims].map(({ ip }) => [ip, this.get(ip)]))
-    for (const claim of claims) this.#count(claim, 1)
-    for (const claim of old) this.#count(claim, -1)
+    for (const claim of claims) this.#adjustRefCounts(claim, 1)
+    for (const claim of old) this.#adjustRefCounts(claim, -1)
     if (claims.length > 0) this.#services.set(service, claims)
     else this.#services.delete(service)
     return [...before]
       .map(([ip, was]) => ({ ip, before: was, after: this.get(ip) }))
-      .filter((change) => !sameClaim(change.before, change.after))
+      .filter((change) => !isSameClaim(change.before, change.after))
   }
 
   /**
    * Returns the merged claim of all Services for an address, with sorted interface names, or null if no Service claims
    * it.
    */
-  get(ip: string): Claim | null {
-    const wanted = this.#wanted.get(ip)
-    if (!wanted) return null
-    return { ip, interfaces: wanted.everywhere > 0 ? 'all' : [...wanted.interfaces.keys()].toSorted() }
+  get(ip: string): AddressClaim | null {
+    const refCounts = this.#refCounts.get(ip)
+    if (!refCounts) return null
+    return { ip, interfaces: refCounts.allInterfaces > 0 ? 'all' : [...refCounts.interfaces.keys()].toSorted() }
   }
 
   /** Returns the number of claimed addresses. */
   get size(): number {
-    return this.#wanted.size
+    return this.#refCounts.size
   }
 
-  *[Symbol.iterator](): Generator<Claim> {
-    for (const ip of this.#wanted.keys()) {
+  *[Symbol.iterator](): Generator<AddressClaim> {
+    for (const ip of this.#refCounts.keys()) {
       const claim = this.get(ip)
       if (claim) yield claim
     }
   }
 
-  #count({ ip, interfaces }: Claim, by: 1 | -1): void {
-    const wanted = this.#wanted.get(ip) ?? { everywhere: 0, interfaces: new Map<string, number>() }
-    this.#wanted.set(ip, wanted)
-    if (interfaces === 'all') wanted.everywhere += by
+  #adjustRefCounts({ ip, interfaces }: AddressClaim, delta: 1 | -1): void {
+    const refCounts = this.#refCounts.get(ip) ?? { allInterfaces: 0, interfaces: new Map<string, number>() }
+    this.#refCounts.set(ip, refCounts)
+    if (interfaces === 'all') refCounts.allInterfaces += delta
     else {
       for (const name of interfaces) {
-        const count = (wanted.interfaces.get(name) ?? 0) + by
-        if (count > 0) wanted.interfaces.set(name, count)
-        else wanted.interfaces.delete(name)
+        const count = (refCounts.interfaces.get(name) ?? 0) + delta
+        if (count > 0) refCounts.interfaces.set(name, count)
+        else refCounts.interfaces.delete(name)
       }
     }
-    if (wanted.everywhere === 0 && wanted.interfaces.size === 0) this.#wanted.delete(ip)
+    if (refCounts.allInterfaces === 0 && refCounts.interfaces.size === 0) this.#refCounts.delete(ip)
   }
 }
 
-function sameClaim(a: Claim | null, b: Claim | null): boolean {
+function isSameClaim(a: AddressClaim | null, b: AddressClaim | null): boolean {
   if (!a || !b) return a === b
   // Assumes that no interface name contains a comma or is "all".
   return a.interfaces.toString() === b.interfaces.toString()

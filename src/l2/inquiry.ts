@@ -6,69 +6,70 @@
  */
 
 /** An ARP or NDP probe to send for `ip`. `to` is the MAC address for a unicast probe, or null to probe all hosts. */
-export type Question = Readonly<{ ip: string; to: string | null }>
+export type AddressProbeRequest = Readonly<{ ip: string; to: string | null }>
 
-type Asked = { unanswered: number; dueMs: number; by: string | null; isHeld: boolean }
+type ProbedAddress = { unanswered: number; dueMs: number; responderMac: string | null; isInUse: boolean }
 
-const QUESTIONS = 2
+const MAX_UNANSWERED_PROBES = 2
 /**
  * Interval between probes for an address that is in use. The other members of the holder's memberlist take over within
  * 0.5 s.
  */
-const HELD_MS = 500
+const IN_USE_INTERVAL_MS = 500
 
-export class Inquiry {
-  readonly #patienceMs: number
-  readonly #asked = new Map<string, Asked>()
+export class ProbeSchedule {
+  readonly #replyTimeoutMs: number
+  readonly #addresses = new Map<string, ProbedAddress>()
 
   /** Creates a schedule that waits the given number of milliseconds for the reply to each probe. */
-  constructor(patienceMs: number) {
-    this.#patienceMs = patienceMs
+  constructor(replyTimeoutMs: number) {
+    this.#replyTimeoutMs = replyTimeoutMs
   }
 
   get size(): number {
-    return this.#asked.size
+    return this.#addresses.size
   }
 
   /** Returns whether the address is still being probed, so that another host may be using it. */
   has(ip: string): boolean {
-    return this.#asked.has(ip)
+    return this.#addresses.has(ip)
   }
 
-  begin(ip: string, nowMs: number): void {
-    if (!this.#asked.has(ip)) this.#asked.set(ip, { unanswered: 0, dueMs: nowMs, by: null, isHeld: false })
+  start(ip: string, nowMs: number): void {
+    if (!this.#addresses.has(ip))
+      this.#addresses.set(ip, { unanswered: 0, dueMs: nowMs, responderMac: null, isInUse: false })
   }
 
-  end(ip: string): void {
-    this.#asked.delete(ip)
+  stop(ip: string): void {
+    this.#addresses.delete(ip)
   }
 
   /** Records that the host with the given MAC address replied for an address. Returns true for the first reply. */
-  answered(ip: string, by: string): boolean {
-    const asked = this.#asked.get(ip)
-    if (!asked) return false
-    const isNews = !asked.isHeld
-    asked.by = by
-    asked.isHeld = true
-    return isNews
+  recordReply(ip: string, mac: string): boolean {
+    const state = this.#addresses.get(ip)
+    if (!state) return false
+    const isFirstReply = !state.isInUse
+    state.responderMac = mac
+    state.isInUse = true
+    return isFirstReply
   }
 
   /** Returns up to `limit` probes that are due, and removes the addresses that have proved to be free. */
-  take(nowMs: number, limit: number): Question[] {
-    const questions: Question[] = []
-    for (const [ip, asked] of this.#asked) {
-      if (questions.length === limit) break
-      if (asked.dueMs > nowMs) continue
-      const to = asked.by
-      if (to === null && asked.unanswered === QUESTIONS) {
-        this.#asked.delete(ip)
+  takeDue(nowMs: number, limit: number): AddressProbeRequest[] {
+    const probes: AddressProbeRequest[] = []
+    for (const [ip, state] of this.#addresses) {
+      if (probes.length === limit) break
+      if (state.dueMs > nowMs) continue
+      const to = state.responderMac
+      if (to === null && state.unanswered === MAX_UNANSWERED_PROBES) {
+        this.#addresses.delete(ip)
         continue
       }
-      asked.unanswered = to === null ? asked.unanswered + 1 : 1
-      asked.by = null
-      asked.dueMs = nowMs + (asked.isHeld ? HELD_MS : this.#patienceMs)
-      questions.push({ ip, to })
+      state.unanswered = to === null ? state.unanswered + 1 : 1
+      state.responderMac = null
+      state.dueMs = nowMs + (state.isInUse ? IN_USE_INTERVAL_MS : this.#replyTimeoutMs)
+      probes.push({ ip, to })
     }
-    return questions
+    return probes
   }
 }

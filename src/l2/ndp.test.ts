@@ -4,7 +4,14 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { formatMac, fromHex, toHex } from '../lib/bytes.ts'
 import { formatIp } from '../lib/ip.ts'
-import { decode, encode, type MalformedNdp, type NdpFrame, solicitedNode, unsolicited } from './ndp.ts'
+import {
+  buildUnsolicitedAdvertisement,
+  decodeNdpFrame,
+  encodeNdpFrame,
+  getSolicitedNodeGroup,
+  type MalformedNdp,
+  type NdpFrame,
+} from './ndp.ts'
 
 const A = '02:00:00:00:00:01'
 const B = '02:00:00:00:00:02'
@@ -18,7 +25,7 @@ const CAPTURES: [string, string, NdpFrame][] = [
      ff0200000000000000000001ff000002 87 00 1c27 00000000 20010db8000000000000000000000002 0101 020000000001`,
     {
       type: 'solicitation',
-      ...solicitedNode(VIP),
+      ...getSolicitedNodeGroup(VIP),
       source: A,
       sourceIp: '2001:db8::1',
       target: VIP,
@@ -76,8 +83,8 @@ const CAPTURES: [string, string, NdpFrame][] = [
 ]
 for (const [name, hex, expected] of CAPTURES) {
   test(`NDP codec decodes and reproduces a captured ${name}`, () => {
-    assert.deepEqual(decode(fromHex(hex)), expected)
-    assert.equal(toHex(encode(expected)), toHex(fromHex(hex)))
+    assert.deepEqual(decodeNdpFrame(fromHex(hex)), expected)
+    assert.equal(toHex(encodeNdpFrame(expected)), toHex(fromHex(hex)))
   })
 }
 
@@ -87,9 +94,9 @@ const PROBE =
 const SOLICITATION = CAPTURES[0]?.[1] ?? ''
 
 test('decodeNdpFrame parses a captured duplicate address detection probe and ignores its nonce option', () => {
-  assert.deepEqual(decode(fromHex(PROBE)), {
+  assert.deepEqual(decodeNdpFrame(fromHex(PROBE)), {
     type: 'solicitation',
-    ...solicitedNode('2001:db8::1'),
+    ...getSolicitedNodeGroup('2001:db8::1'),
     source: A,
     sourceIp: '::',
     target: '2001:db8::1',
@@ -98,7 +105,7 @@ test('decodeNdpFrame parses a captured duplicate address detection probe and ign
 })
 
 test('buildUnsolicitedAdvertisement addresses all nodes from the link-local address and sets only the override flag', () => {
-  assert.deepEqual(decode(encode(unsolicited(VIP, A, 'fe80::1'))), {
+  assert.deepEqual(decodeNdpFrame(encodeNdpFrame(buildUnsolicitedAdvertisement(VIP, A, 'fe80::1'))), {
     type: 'advertisement',
     destination: '33:33:00:00:00:01',
     destinationIp: 'ff02::1',
@@ -119,43 +126,44 @@ const GROUPS: [string, string, string][] = [
 ]
 for (const [address, destinationIp, destination] of GROUPS) {
   test(`getSolicitedNodeGroup maps ${address} to ${destinationIp}`, () =>
-    assert.deepEqual(solicitedNode(address), { destination, destinationIp }))
+    assert.deepEqual(getSolicitedNodeGroup(address), { destination, destinationIp }))
 }
 
-const changed = (from: string, to: string) => {
+const mutateSolicitation = (from: string, to: string) => {
   const hex = SOLICITATION.replace(from, to)
   assert.notEqual(hex, SOLICITATION)
   return hex
 }
 const MALFORMED: [string, string, MalformedNdp['malformed']][] = [
-  ['a VLAN tag', changed('86dd', '8100 0005 86dd'), 'etherType'],
-  ['IP version 4', changed('60000000 0020', '40000000 0020'), 'packet'],
-  ['a hop-by-hop options header', changed('3a ff', '00 ff'), 'packet'],
-  ['a payload length beyond the end of the frame', changed('0020 3a', '0021 3a'), 'truncated'],
-  ['a payload length too short for the message', changed('0020 3a', '0017 3a'), 'truncated'],
-  ['the router advertisement type', changed('87 00 1c27', '86 00 1d27'), 'type'],
-  ['ICMP code 1', changed('87 00 1c27', '87 01 1c26'), 'code'],
+  ['a VLAN tag', mutateSolicitation('86dd', '8100 0005 86dd'), 'etherType'],
+  ['IP version 4', mutateSolicitation('60000000 0020', '40000000 0020'), 'packet'],
+  ['a hop-by-hop options header', mutateSolicitation('3a ff', '00 ff'), 'packet'],
+  ['a payload length beyond the end of the frame', mutateSolicitation('0020 3a', '0021 3a'), 'truncated'],
+  ['a payload length too short for the message', mutateSolicitation('0020 3a', '0017 3a'), 'truncated'],
+  ['the router advertisement type', mutateSolicitation('87 00 1c27', '86 00 1d27'), 'type'],
+  ['ICMP code 1', mutateSolicitation('87 00 1c27', '87 01 1c26'), 'code'],
   [
     'a multicast target',
-    changed('20010db8000000000000000000000002 0101', 'ff020000000000000000000000000002 0101'),
+    mutateSolicitation('20010db8000000000000000000000002 0101', 'ff020000000000000000000000000002 0101'),
     'target',
   ],
-  ['a hop limit of 254', changed('3a ff', '3a fe'), 'hopLimit'],
-  ['a wrong checksum', changed('1c27', '1c28'), 'checksum'],
-  ['an option of length 0', changed('1c27', '1c28').replace('0101', '0100'), 'option'],
-  ['an option that extends past the end', changed('1c27', '1c26').replace('0101', '0102'), 'option'],
-  ['a multicast MAC address in the option', changed('1c27', '1b27').replace('0101 02', '0101 03'), 'option'],
+  ['a hop limit of 254', mutateSolicitation('3a ff', '3a fe'), 'hopLimit'],
+  ['a wrong checksum', mutateSolicitation('1c27', '1c28'), 'checksum'],
+  ['an option of length 0', mutateSolicitation('1c27', '1c28').replace('0101', '0100'), 'option'],
+  ['an option that extends past the end', mutateSolicitation('1c27', '1c26').replace('0101', '0102'), 'option'],
+  ['a multicast MAC address in the option', mutateSolicitation('1c27', '1b27').replace('0101 02', '0101 03'), 'option'],
 ]
 for (const [name, hex, malformed] of MALFORMED) {
-  test(`decodeNdpFrame rejects a frame with ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
+  test(`decodeNdpFrame rejects a frame with ${name}`, () =>
+    assert.deepEqual(decodeNdpFrame(fromHex(hex)), { malformed }))
 }
 
 test('decodeNdpFrame rejects every truncation of a frame and accepts trailing padding', () => {
   const whole = fromHex(SOLICITATION)
   for (let length = 0; length < whole.length; length++) {
-    assert.deepEqual(decode(whole.subarray(0, length)), { malformed: 'truncated' })
+    assert.deepEqual(decodeNdpFrame(whole.subarray(0, length)), { malformed: 'truncated' })
   }
-  assert.deepEqual(decode(Uint8Array.of(...whole, ...new Uint8Array(18))), decode(whole))
+  assert.deepEqual(decodeNdpFrame(Uint8Array.of(...whole, ...new Uint8Array(18))), decodeNdpFrame(whole))
 })
 
 const macBytes = fc.uint8Array({ minLength: 6, maxLength: 6 })
@@ -178,7 +186,7 @@ const anyFrame: fc.Arbitrary<NdpFrame> = fc.oneof(
 
 test('NDP codec round-trips arbitrary frames', () => {
   fc.assert(
-    fc.property(anyFrame, (any) => assert.deepEqual(decode(encode(any)), any)),
+    fc.property(anyFrame, (any) => assert.deepEqual(decodeNdpFrame(encodeNdpFrame(any)), any)),
     { seed: 4861 },
   )
 })
@@ -188,10 +196,10 @@ test('decodeNdpFrame never throws on mutated frames, and accepted frames round-t
   fc.assert(
     fc.property(anyFrame, mutations, fc.nat(94), (any, changes, length) => {
       const bytes = new Uint8Array(length)
-      bytes.set(encode(any).subarray(0, length))
+      bytes.set(encodeNdpFrame(any).subarray(0, length))
       for (const [at, value] of changes) if (at < length) bytes[at] = value
-      const decoded = decode(bytes)
-      if (!('malformed' in decoded)) assert.deepEqual(decode(encode(decoded)), decoded)
+      const decoded = decodeNdpFrame(bytes)
+      if (!('malformed' in decoded)) assert.deepEqual(decodeNdpFrame(encodeNdpFrame(decoded)), decoded)
     }),
     { seed: 4861, numRuns: 5000 },
   )

@@ -13,9 +13,9 @@
  */
 import { formatMac, parseMac } from '../lib/bytes.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
-import { asIpv6, ipBytes, readIp, UNSPECIFIED } from '../lib/ip-bytes.ts'
+import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes, mapToIpv6 } from '../lib/ip-bytes.ts'
 
-type Addressed = Readonly<{
+type NdpAddresses = Readonly<{
   /** MAC addresses of the Ethernet header. */
   destination: string
   source: string
@@ -29,10 +29,10 @@ type Addressed = Readonly<{
    */
   linkLayer: string | null
 }>
-export type Solicitation = Addressed & Readonly<{ type: 'solicitation' }>
-export type Advertisement = Addressed &
+export type NeighborSolicitation = NdpAddresses & Readonly<{ type: 'solicitation' }>
+export type NeighborAdvertisement = NdpAddresses &
   Readonly<{ type: 'advertisement'; router: boolean; solicited: boolean; override: boolean }>
-export type NdpFrame = Solicitation | Advertisement
+export type NdpFrame = NeighborSolicitation | NeighborAdvertisement
 
 /**
  * Reason why bytes are not a valid neighbour solicitation or advertisement: truncated, another EtherType (such as a
@@ -52,11 +52,11 @@ const OPTIONS = { solicitation: 1, advertisement: 2 } as const
 const ROUTER = 0x80
 const SOLICITED = 0x40
 const OVERRIDE = 0x20
-const IP_AT = 14
-const IP_SOURCE_AT = 22
-const ICMP_AT = 54
-const TARGET_AT = 62
-const OPTIONS_AT = 78
+const IP_OFFSET = 14
+const IP_SOURCE_OFFSET = 22
+const ICMP_OFFSET = 54
+const TARGET_OFFSET = 62
+const OPTIONS_OFFSET = 78
 const OPTION_BYTES = 8
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
 
@@ -64,39 +64,39 @@ const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' }
  * Decodes a neighbour solicitation or advertisement, including its Ethernet header. Trailing bytes are ignored as
  * padding.
  */
-export function decode(bytes: Uint8Array): NdpFrame | MalformedNdp {
-  if (bytes.length < OPTIONS_AT) return { malformed: 'truncated' }
+export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
+  if (bytes.length < OPTIONS_OFFSET) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const length = view.getUint16(IP_AT + 4)
-  const malformed = malformation(view, length)
+  const length = view.getUint16(IP_OFFSET + 4)
+  const malformed = validateFrame(view, length)
   if (malformed) return { malformed }
-  const type = bytes[ICMP_AT] === TYPES.solicitation ? 'solicitation' : 'advertisement'
-  const linkLayer = readOption(bytes.subarray(OPTIONS_AT, ICMP_AT + length), OPTIONS[type])
+  const type = bytes[ICMP_OFFSET] === TYPES.solicitation ? 'solicitation' : 'advertisement'
+  const linkLayer = readOption(bytes.subarray(OPTIONS_OFFSET, ICMP_OFFSET + length), OPTIONS[type])
   if (linkLayer === undefined) return { malformed: 'option' }
-  const addressed: Addressed = {
+  const addresses: NdpAddresses = {
     destination: formatMac(bytes.subarray(0, 6)),
     source: formatMac(bytes.subarray(6, 12)),
-    destinationIp: ipAt(bytes, IP_SOURCE_AT + 16),
-    sourceIp: ipAt(bytes, IP_SOURCE_AT),
-    target: ipAt(bytes, TARGET_AT),
+    destinationIp: readIpText(bytes, IP_SOURCE_OFFSET + 16),
+    sourceIp: readIpText(bytes, IP_SOURCE_OFFSET),
+    target: readIpText(bytes, TARGET_OFFSET),
     linkLayer,
   }
-  if (type === 'solicitation') return { type, ...addressed }
-  const flags = view.getUint8(ICMP_AT + 4)
+  if (type === 'solicitation') return { type, ...addresses }
+  const flags = view.getUint8(ICMP_OFFSET + 4)
   const has = (flag: number) => (flags & flag) !== 0
-  return { type, ...addressed, router: has(ROUTER), solicited: has(SOLICITED), override: has(OVERRIDE) }
+  return { type, ...addresses, router: has(ROUTER), solicited: has(SOLICITED), override: has(OVERRIDE) }
 }
 
-function malformation(view: DataView, length: number): MalformedNdp['malformed'] | undefined {
-  const type = view.getUint8(ICMP_AT)
+function validateFrame(view: DataView, length: number): MalformedNdp['malformed'] | undefined {
+  const type = view.getUint8(ICMP_OFFSET)
   if (view.getUint16(12) !== ETHER_TYPE) return 'etherType'
-  if (view.getUint8(IP_AT) >> 4 !== 6 || view.getUint8(IP_AT + 6) !== ICMPV6) return 'packet'
-  if (length < OPTIONS_AT - ICMP_AT || length > view.byteLength - ICMP_AT) return 'truncated'
+  if (view.getUint8(IP_OFFSET) >> 4 !== 6 || view.getUint8(IP_OFFSET + 6) !== ICMPV6) return 'packet'
+  if (length < OPTIONS_OFFSET - ICMP_OFFSET || length > view.byteLength - ICMP_OFFSET) return 'truncated'
   if (type !== TYPES.solicitation && type !== TYPES.advertisement) return 'type'
-  if (view.getUint8(ICMP_AT + 1) !== 0) return 'code'
-  if (view.getUint8(TARGET_AT) === 0xff) return 'target'
-  if (view.getUint8(IP_AT + 7) !== HOP_LIMIT) return 'hopLimit'
-  if (sum(view, length) !== 0xffff) return 'checksum'
+  if (view.getUint8(ICMP_OFFSET + 1) !== 0) return 'code'
+  if (view.getUint8(TARGET_OFFSET) === 0xff) return 'target'
+  if (view.getUint8(IP_OFFSET + 7) !== HOP_LIMIT) return 'hopLimit'
+  if (computeChecksum(view, length) !== 0xffff) return 'checksum'
   return undefined
 }
 
@@ -104,12 +104,12 @@ function malformation(view: DataView, length: number): MalformedNdp['malformed']
  * Returns the MAC address in the first option of the given type, null if there is no such option, or undefined if the
  * options are malformed.
  */
-function readOption(bytes: Uint8Array, wanted: number): string | null | undefined {
+function readOption(bytes: Uint8Array, optionType: number): string | null | undefined {
   let found: string | null = null
   for (let at = 0; at < bytes.length; ) {
     const length = (bytes[at + 1] ?? 0) * OPTION_BYTES
     if (length === 0 || at + length > bytes.length) return undefined
-    if (bytes[at] === wanted && found === null) {
+    if (bytes[at] === optionType && found === null) {
       if (length !== OPTION_BYTES || ((bytes[at + 2] ?? 0) & 1) !== 0) return undefined
       found = formatMac(bytes.subarray(at + 2, at + OPTION_BYTES))
     }
@@ -119,33 +119,33 @@ function readOption(bytes: Uint8Array, wanted: number): string | null | undefine
 }
 
 /** Encodes a neighbour solicitation or advertisement, with a link-layer address option if `linkLayer` is set. */
-export function encode(frame: NdpFrame): Uint8Array {
-  const length = OPTIONS_AT - ICMP_AT + (frame.linkLayer === null ? 0 : OPTION_BYTES)
-  const bytes = new Uint8Array(ICMP_AT + length)
+export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
+  const length = OPTIONS_OFFSET - ICMP_OFFSET + (frame.linkLayer === null ? 0 : OPTION_BYTES)
+  const bytes = new Uint8Array(ICMP_OFFSET + length)
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
-  const putIp = (at: number, text: string) => bytes.set(ipBytes(asIpv6(parseIp(text) ?? UNSPECIFIED)), at)
+  const putIp = (at: number, text: string) => bytes.set(ipToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
   putMac(0, frame.destination)
   putMac(6, frame.source)
   view.setUint16(12, ETHER_TYPE)
-  view.setUint8(IP_AT, 6 << 4)
-  view.setUint16(IP_AT + 4, length)
-  view.setUint8(IP_AT + 6, ICMPV6)
-  view.setUint8(IP_AT + 7, HOP_LIMIT)
-  putIp(IP_SOURCE_AT, frame.sourceIp)
-  putIp(IP_SOURCE_AT + 16, frame.destinationIp)
-  view.setUint8(ICMP_AT, TYPES[frame.type])
-  if (frame.type === 'advertisement') view.setUint8(ICMP_AT + 4, flagsOf(frame))
-  putIp(TARGET_AT, frame.target)
+  view.setUint8(IP_OFFSET, 6 << 4)
+  view.setUint16(IP_OFFSET + 4, length)
+  view.setUint8(IP_OFFSET + 6, ICMPV6)
+  view.setUint8(IP_OFFSET + 7, HOP_LIMIT)
+  putIp(IP_SOURCE_OFFSET, frame.sourceIp)
+  putIp(IP_SOURCE_OFFSET + 16, frame.destinationIp)
+  view.setUint8(ICMP_OFFSET, TYPES[frame.type])
+  if (frame.type === 'advertisement') view.setUint8(ICMP_OFFSET + 4, encodeFlags(frame))
+  putIp(TARGET_OFFSET, frame.target)
   if (frame.linkLayer !== null) {
-    bytes.set([OPTIONS[frame.type], 1], OPTIONS_AT)
-    putMac(OPTIONS_AT + 2, frame.linkLayer)
+    bytes.set([OPTIONS[frame.type], 1], OPTIONS_OFFSET)
+    putMac(OPTIONS_OFFSET + 2, frame.linkLayer)
   }
-  view.setUint16(ICMP_AT + 2, ~sum(view, length) & 0xffff)
+  view.setUint16(ICMP_OFFSET + 2, ~computeChecksum(view, length) & 0xffff)
   return bytes
 }
 
-function flagsOf({ router, solicited, override }: Advertisement): number {
+function encodeFlags({ router, solicited, override }: NeighborAdvertisement): number {
   return (router ? ROUTER : 0) | (solicited ? SOLICITED : 0) | (override ? OVERRIDE : 0)
 }
 
@@ -153,24 +153,24 @@ function flagsOf({ router, solicited, override }: Advertisement): number {
  * Returns the one's complement sum of the ICMPv6 message and its pseudo-header (RFC 8200 §8.1). It is 0xffff if the
  * checksum is correct.
  */
-function sum(view: DataView, length: number): number {
+function computeChecksum(view: DataView, length: number): number {
   let total = length + ICMPV6
-  for (let at = IP_SOURCE_AT; at < ICMP_AT; at += 2) total += view.getUint16(at)
-  for (let at = 0; at + 1 < length; at += 2) total += view.getUint16(ICMP_AT + at)
-  if (length % 2 === 1) total += view.getUint8(ICMP_AT + length - 1) << 8
+  for (let at = IP_SOURCE_OFFSET; at < ICMP_OFFSET; at += 2) total += view.getUint16(at)
+  for (let at = 0; at + 1 < length; at += 2) total += view.getUint16(ICMP_OFFSET + at)
+  if (length % 2 === 1) total += view.getUint8(ICMP_OFFSET + length - 1) << 8
   while (total > 0xffff) total = (total >>> 16) + (total & 0xffff)
   return total
 }
 
-function ipAt(bytes: Uint8Array, at: number): string {
-  return formatIp(readIp(bytes.subarray(at), 'ipv6'))
+function readIpText(bytes: Uint8Array, at: number): string {
+  return formatIp(ipFromBytes(bytes.subarray(at), 'ipv6'))
 }
 
 /**
  * Builds an unsolicited neighbour advertisement (RFC 4861 §7.2.6) that announces to all nodes that `target` is at
  * `mac`. Its source is the link-local address.
  */
-export function unsolicited(target: string, mac: string, linkLocal: string): Advertisement {
+export function buildUnsolicitedAdvertisement(target: string, mac: string, linkLocal: string): NeighborAdvertisement {
   return {
     type: 'advertisement',
     ...ALL_NODES,
@@ -185,7 +185,7 @@ export function unsolicited(target: string, mac: string, linkLocal: string): Adv
 }
 
 /** Returns the solicited-node multicast group of an IPv6 address (RFC 4291 §2.7.1) and the group's MAC address. */
-export function solicitedNode(target: string): Pick<Addressed, 'destination' | 'destinationIp'> {
+export function getSolicitedNodeGroup(target: string): Pick<NdpAddresses, 'destination' | 'destinationIp'> {
   const low = (parseIp(target)?.bits ?? 0n) & 0xff_ffffn
   const pairs = [low >> 16n, (low >> 8n) & 0xffn, low & 0xffn].map((byte) => byte.toString(16).padStart(2, '0'))
   const destinationIp = formatIp({ family: 'ipv6', bits: 0xff02_0000_0000_0000_0000_0001_ff00_0000n | low })

@@ -3,120 +3,120 @@
  * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native fast path and has
  * its own announcement schedule.
  */
-import { reasonOf } from '../lib/fault.ts'
+import { getErrorMessage } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
-import type { LinkChoice, NeighborProtocol, NeighborReflex } from '../lib/neighbors.ts'
+import type { LinkSelection, NeighborFastPath, NeighborProtocol } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
-import { Burst } from './burst.ts'
-import type { Claim } from './claims.ts'
-import { SPOKEN } from './protocol.ts'
+import { AnnounceSchedule } from './burst.ts'
+import type { AddressClaim } from './claims.ts'
+import { NEIGHBOR_PROTOCOL_OPS } from './protocol.ts'
 
-export type Port = {
+export type AttachedInterface = {
   link: Link
   /** Returns the frames of one announcement round for an address on this interface. */
-  round: (ip: string) => readonly Uint8Array[]
-  readonly burst: Burst
+  buildRound: (ip: string) => readonly Uint8Array[]
+  readonly schedule: AnnounceSchedule
 }
-export type Rescan = Readonly<{
+export type InterfaceRescanResult = Readonly<{
   /** Interfaces that were just attached or regained carrier, on which the claimed addresses must be announced. */
-  fresh: readonly Port[]
+  fresh: readonly AttachedInterface[]
   /** Whether the mapping from interface names to attached links has changed. */
   moved: boolean
   /** Whether a link could not be attached, so that the scan should be retried. */
   failed: boolean
 }>
 
-export class Ports {
-  readonly #reflex: NeighborReflex
+export class AttachedInterfaceSet {
+  readonly #fastPath: NeighborFastPath
   readonly #log: Log
   readonly #protocol: NeighborProtocol
-  readonly #ports = new Map<string, Port>()
+  readonly #interfaces = new Map<string, AttachedInterface>()
   /** Names of links that could not be attached. Each failure is logged only once, not on every retry. */
   readonly #failing = new Set<string>()
 
-  constructor(protocol: NeighborProtocol, reflex: NeighborReflex, log: Log) {
+  constructor(protocol: NeighborProtocol, fastPath: NeighborFastPath, log: Log) {
     this.#protocol = protocol
-    this.#reflex = reflex
+    this.#fastPath = fastPath
     this.#log = log
   }
 
   /** Attaches and detaches links, so that exactly those in `links` that support the protocol are attached. */
-  rescan(links: ReadonlyMap<string, Link>): Rescan {
-    const fresh: Port[] = []
+  rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
+    const fresh: AttachedInterface[] = []
     let moved = false
     let failed = false
-    const { isSpokenOn } = SPOKEN[this.#protocol]
-    for (const [name, { link }] of this.#ports) {
-      const now = links.get(name)
-      if (now && isSpokenOn(now) && now.index === link.index && now.mac === link.mac) continue
-      this.#reflex.detach({ protocol: this.#protocol, index: link.index })
-      this.#ports.delete(name)
+    const { supportsLink } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
+    for (const [name, { link }] of this.#interfaces) {
+      const current = links.get(name)
+      if (current && supportsLink(current) && current.index === link.index && current.mac === link.mac) continue
+      this.#fastPath.detach({ protocol: this.#protocol, index: link.index })
+      this.#interfaces.delete(name)
       moved = true
     }
     for (const link of links.values()) {
-      if (!isSpokenOn(link)) continue
-      const known = this.#ports.get(link.name)
-      const port = known ?? this.#attach(link)
-      if (!port) {
+      if (!supportsLink(link)) continue
+      const known = this.#interfaces.get(link.name)
+      const iface = known ?? this.#attach(link)
+      if (!iface) {
         failed = true
-      } else if (!known || (link.carrier && !port.link.carrier)) {
-        fresh.push(port)
+      } else if (!known || (link.carrier && !iface.link.carrier)) {
+        fresh.push(iface)
         moved ||= !known
       }
-      if (port && port.link !== link) {
-        port.link = link
-        port.round = SPOKEN[this.#protocol].announcing(link)
+      if (iface && iface.link !== link) {
+        iface.link = link
+        iface.buildRound = NEIGHBOR_PROTOCOL_OPS[this.#protocol].createRoundBuilder(link)
       }
     }
     return { fresh, moved, failed }
   }
 
-  #attach(link: Link): Port | undefined {
-    const { name, announcing } = SPOKEN[this.#protocol]
+  #attach(link: Link): AttachedInterface | undefined {
+    const { name, createRoundBuilder } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
     const event = `create${name}Responder`
     try {
-      this.#reflex.attach(this.#protocol, link)
+      this.#fastPath.attach(this.#protocol, link)
     } catch (error) {
       if (!this.#failing.has(link.name)) {
-        this.#log.error(reasonOf(error), { event, interface: link.name })
+        this.#log.error(getErrorMessage(error), { event, interface: link.name })
       }
       this.#failing.add(link.name)
       return undefined
     }
     this.#failing.delete(link.name)
     this.#log.debug?.(`created ${name} responder for interface`, { event, interface: link.name })
-    const port = { link, round: announcing(link), burst: new Burst() }
-    this.#ports.set(link.name, port)
-    return port
+    const iface = { link, buildRound: createRoundBuilder(link), schedule: new AnnounceSchedule() }
+    this.#interfaces.set(link.name, iface)
+    return iface
   }
 
   /** Returns whether the link with this name is attached. */
   has(name: string): boolean {
-    return this.#ports.has(name)
+    return this.#interfaces.has(name)
   }
 
   /**
    * Returns the indexes of the links on which a claim applies, or 'all'. Interfaces that are not attached are ignored.
    */
-  reach({ interfaces }: Claim): LinkChoice {
+  resolveLinkIndexes({ interfaces }: AddressClaim): LinkSelection {
     if (interfaces === 'all') return 'all'
-    return interfaces.flatMap((name) => this.#ports.get(name)?.link.index ?? [])
+    return interfaces.flatMap((name) => this.#interfaces.get(name)?.link.index ?? [])
   }
 
   /** Yields the attached interfaces on which a claim applies. */
-  *of({ interfaces }: Claim): Generator<Port> {
-    for (const [name, port] of this.#ports) if (interfaces === 'all' || interfaces.includes(name)) yield port
+  *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<AttachedInterface> {
+    for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
   }
 
   /** Sends one announcement round for an address and returns the number of frames sent. */
-  sendRound({ link, round }: Port, ip: string): number {
-    const at = { protocol: this.#protocol, index: link.index }
+  sendRound({ link, buildRound }: AttachedInterface, ip: string): number {
+    const attachment = { protocol: this.#protocol, index: link.index }
     let sent = 0
-    for (const frame of round(ip)) if (this.#reflex.send(at, frame) === 'sent') sent++
+    for (const frame of buildRound(ip)) if (this.#fastPath.send(attachment, frame) === 'sent') sent++
     return sent
   }
 
-  all(): Iterable<Port> {
-    return this.#ports.values()
+  all(): Iterable<AttachedInterface> {
+    return this.#interfaces.values()
   }
 }

@@ -7,16 +7,16 @@
  * - Any other request updates the receivers' entry for the sender address (RFC 826, RFC 4861 §7.2.3). If that address has
  *   just moved to another machine, the request draws its traffic to this node.
  */
-import { parseIp, WIDTH } from '../lib/ip.ts'
-import { protocolOf } from '../lib/neighbors.ts'
+import { ADDRESS_BITS, parseIp } from '../lib/ip.ts'
+import { getNeighborProtocol } from '../lib/neighbors.ts'
 import type { Link, LinkAddress } from '../lib/net.ts'
-import { type Cidr, contains, overlap, parseCidr, rangeOf } from '../lib/prefix.ts'
+import { type Cidr, cidrContains, cidrToRange, parseCidr, rangesOverlap } from '../lib/prefix.ts'
 
 /**
  * Cluster information that distinguishes this node's permanent addresses from floating ones. Addresses are in canonical
  * form.
  */
-export type AddressRoles = Readonly<{
+export type NodeAddressInfo = Readonly<{
   /** The first IPv4 address of type InternalIP in the Node's `status.addresses`; null if there is none. */
   nodeAddress: string | null
   isServiceAddress(address: string): boolean
@@ -35,8 +35,9 @@ const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent
  * address. For IPv4 an address in the subnet of the target comes first, since many hosts ignore senders from other subnets.
  * Tentative addresses are not part of a `Link`.
  */
-export function selectProbeSource(link: Link, target: string, roles: AddressRoles): string | null {
-  if (protocolOf(target) === 'ndp') return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
+export function selectProbeSource(link: Link, target: string, roles: NodeAddressInfo): string | null {
+  if (getNeighborProtocol(target) === 'ndp')
+    return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
   let cached = cache.get(link)
   if (cached?.nodeAddress !== roles.nodeAddress) {
     cached = { nodeAddress: roles.nodeAddress, permanent: listPermanentAddresses(link, roles.nodeAddress) }
@@ -44,7 +45,7 @@ export function selectProbeSource(link: Link, target: string, roles: AddressRole
   }
   const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
   const targetIp = usable.length > 1 ? parseIp(target) : undefined
-  return (usable.find(({ subnet }) => targetIp && contains(subnet, targetIp)) ?? usable[0])?.address ?? null
+  return (usable.find(({ subnet }) => targetIp && cidrContains(subnet, targetIp)) ?? usable[0])?.address ?? null
 }
 
 /**
@@ -58,10 +59,11 @@ export function selectProbeSource(link: Link, target: string, roles: AddressRole
  */
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
   const candidates = addresses.flatMap((one) => {
-    const subnet = protocolOf(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
+    const subnet =
+      getNeighborProtocol(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
     return subnet ? { ...one, subnet } : []
   })
-  const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < WIDTH.ipv4)
+  const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < ADDRESS_BITS.ipv4)
   const permanent = candidates.filter(
     (one) => one.address === nodeAddress && (fixed.includes(one) || !overlapsAny(one, fixed)),
   )
@@ -70,5 +72,5 @@ function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null)
 }
 
 function overlapsAny(one: Candidate, others: readonly Candidate[]): boolean {
-  return others.some(({ subnet }) => overlap(rangeOf(subnet), rangeOf(one.subnet)))
+  return others.some(({ subnet }) => rangesOverlap(cidrToRange(subnet), cidrToRange(one.subnet)))
 }

@@ -9,20 +9,20 @@ import type { Clock, Timer } from '../lib/clock.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Log } from '../lib/log.ts'
 import {
-  type NeighborDrops,
+  type AddressUpdate,
+  getNeighborProtocol,
+  type NeighborDropCounters,
+  type NeighborFastPath,
   type NeighborProtocol,
-  type NeighborReflex,
-  protocolOf,
-  type ReachChange,
 } from '../lib/neighbors.ts'
-import type { Link, Links } from '../lib/net.ts'
-import { describeUnusable, type UnusableInterface } from '../lib/unusable-interface.ts'
-import { Announcer } from './announcer.ts'
-import { ROUND_INTERVAL_MS, ROUNDS } from './burst.ts'
-import { type Claim, type ClaimChange, Claims } from './claims.ts'
-import { Ports } from './ports.ts'
-import { SPOKEN } from './protocol.ts'
-import { findUnusableInterfaces, localLinks, type NamePattern } from './scan.ts'
+import type { Link, LinkMonitor } from '../lib/net.ts'
+import { describeUnusableInterfaces, type UnusableInterface } from '../lib/unusable-interface.ts'
+import { GratuitousAnnouncer } from './announcer.ts'
+import { ANNOUNCE_INTERVAL_MS, ANNOUNCE_ROUNDS } from './burst.ts'
+import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './claims.ts'
+import { AttachedInterfaceSet } from './ports.ts'
+import { NEIGHBOR_PROTOCOL_OPS } from './protocol.ts'
+import { filterExcludedLinks, findUnusableInterfaces, type InterfaceNamePattern } from './scan.ts'
 
 type AddressCounters = Readonly<{
   ip: string
@@ -33,68 +33,72 @@ type AddressCounters = Readonly<{
   gratuitous: number
 }>
 
-type Counters = Readonly<{ addresses: AddressCounters[]; drops: NeighborDrops }>
+type ResponderCounters = Readonly<{ addresses: AddressCounters[]; drops: NeighborDropCounters }>
 
 /** An address conflict: the host with this MAC address uses an address that this node announces, on the named link. */
-export type Conflict = Readonly<{ ip: string; mac: string; link: string }>
+export type L2AddressConflict = Readonly<{ ip: string; mac: string; link: string }>
 
-type ResponderOptions = Readonly<{
-  reflex: NeighborReflex
-  links: Links
+type L2ResponderOptions = Readonly<{
+  fastPath: NeighborFastPath
+  links: LinkMonitor
   clock: Clock
   log: Log
   /** Links whose names match one of these are ignored. */
-  excludeInterfaces: readonly NamePattern[]
+  excludeInterfaces: readonly InterfaceNamePattern[]
   /** Interval at which each address is announced again. 0 or unset disables the periodic announcements. */
   repeatMs?: number
 }>
 
 const RETRY_ATTACH_MS = 1000
 /** Number of steps per interval over which periodic announcements are spread. */
-const REPEAT_PARTS = 100
+const REPEAT_STEPS = 100
 
 /**
  * Replies to ARP and NDP requests for the addresses that Services claim on this node, and announces those addresses.
  */
-export class Responder {
-  readonly #options: ResponderOptions
-  readonly #claims = new Claims()
-  readonly #ports: Readonly<Record<NeighborProtocol, Ports>>
-  readonly #changes = new Map<string, ClaimChange>()
+export class L2Responder {
+  readonly #options: L2ResponderOptions
+  readonly #claims = new ClaimedAddressTable()
+  readonly #interfaces: Readonly<Record<NeighborProtocol, AttachedInterfaceSet>>
+  readonly #changes = new Map<string, AddressClaimChange>()
   readonly #sinceMs = new Map<string, number>()
-  readonly #announcer: Announcer
+  readonly #announcer: GratuitousAnnouncer
   readonly #retryListeners: (() => void)[] = []
   #hasClaimed = false
   #isSuspended = false
-  #retrying: Timer | undefined
-  #repeating: Timer | undefined
+  #retryTimer: Timer | undefined
+  #repeatTimer: Timer | undefined
   /** Snapshot of the counters taken by `close`, because they may still be read during shutdown. */
-  #final: Counters | undefined
+  #finalCounters: ResponderCounters | undefined
   #closed = false
-  #againMs = Number.NEGATIVE_INFINITY
-  #tellSuspended: (pausedMs: number) => void = () => {}
-  readonly #conflictListeners: ((conflict: Conflict) => void)[] = []
+  #lastReannounceMs = Number.NEGATIVE_INFINITY
+  #suspendedListener: (pausedMs: number) => void = () => {}
+  readonly #conflictListeners: ((conflict: L2AddressConflict) => void)[] = []
 
-  constructor(options: ResponderOptions) {
-    const { reflex, links, clock, log } = options
+  constructor(options: L2ResponderOptions) {
+    const { fastPath, links, clock, log } = options
     this.#options = options
-    this.#ports = { arp: new Ports('arp', reflex, log), ndp: new Ports('ndp', reflex, log) }
-    this.#announcer = new Announcer(Object.values(this.#ports), { clock, log })
+    this.#interfaces = {
+      arp: new AttachedInterfaceSet('arp', fastPath, log),
+      ndp: new AttachedInterfaceSet('ndp', fastPath, log),
+    }
+    this.#announcer = new GratuitousAnnouncer(Object.values(this.#interfaces), { clock, log })
     links.onChange(() => this.#rescan())
-    reflex.listen({
+    fastPath.listen({
       onSuspended: (pausedMs) => {
         // At startup there may be no listener to call `confirm` yet. Without any claim, no address can have moved to
         // another node.
         if (this.#hasClaimed) this.#isSuspended = true
-        else reflex.confirm()
-        this.#tellSuspended(pausedMs)
+        else fastPath.confirm()
+        this.#suspendedListener(pausedMs)
       },
       onConflict: ({ ip, mac, index }) => {
-        for (const listener of this.#conflictListeners) listener({ ip, mac, link: this.#nameOf(index) })
+        for (const listener of this.#conflictListeners) listener({ ip, mac, link: this.#getLinkName(index) })
       },
     })
     this.#rescan()
-    if (options.repeatMs) this.#repeat(new Rotation(this.#claims, options.repeatMs), options.repeatMs / REPEAT_PARTS)
+    if (options.repeatMs)
+      this.#repeat(new RoundRobinPacer(this.#claims, options.repeatMs), options.repeatMs / REPEAT_STEPS)
   }
 
   /**
@@ -102,7 +106,7 @@ export class Responder {
    * addresses this node still owns and called `confirm`.
    */
   onSuspended(listener: (pausedMs: number) => void): void {
-    this.#tellSuspended = listener
+    this.#suspendedListener = listener
   }
 
   /** Returns whether replies and announcements are suspended until `confirm` is called. */
@@ -111,14 +115,14 @@ export class Responder {
   }
 
   /** Adds a listener for address conflicts with other hosts. Calls are rate-limited to about ten per second. */
-  onConflict(listener: (conflict: Conflict) => void): void {
+  onConflict(listener: (conflict: L2AddressConflict) => void): void {
     this.#conflictListeners.push(listener)
   }
 
   /** Returns those of the interfaces on which the protocol is not answered now; see `findUnusableInterfaces`. */
-  findUnusable(protocol: NeighborProtocol, interfaces: Claim['interfaces']): readonly UnusableInterface[] {
+  findUnusable(protocol: NeighborProtocol, interfaces: AddressClaim['interfaces']): readonly UnusableInterface[] {
     const { links, excludeInterfaces: exclude } = this.#options
-    const hasSocket = (name: string) => this.#ports[protocol].has(name)
+    const hasSocket = (name: string) => this.#interfaces[protocol].has(name)
     return findUnusableInterfaces(protocol, interfaces, { links: links.list(), exclude, hasSocket })
   }
 
@@ -131,9 +135,9 @@ export class Responder {
   }
 
   /** Replaces the claims of a Service. All changes made in one tick take effect together, in a microtask. */
-  set(service: string, claims: readonly Claim[]): void {
+  set(service: string, claims: readonly AddressClaim[]): void {
     if (claims.length > 0) this.#hasClaimed = true
-    for (const change of this.#claims.set(service, claims.flatMap(canonical))) {
+    for (const change of this.#claims.set(service, claims.flatMap(canonicalizeClaim))) {
       if (this.#changes.size === 0) queueMicrotask(() => this.#flush())
       const before = this.#changes.get(change.ip)?.before ?? change.before
       this.#changes.set(change.ip, { ...change, before })
@@ -148,7 +152,7 @@ export class Responder {
   /** Resumes replying after a process pause, and re-announces the addresses that this node still owns. */
   confirm(): void {
     this.#flush() // Update the table first, so that no reply is sent for a stale address.
-    this.#options.reflex.confirm()
+    this.#options.fastPath.confirm()
     this.#isSuspended = false
     this.#announceAll()
   }
@@ -157,15 +161,15 @@ export class Responder {
    * Re-announces all addresses because another host has announced one of them. Does nothing while the previous
    * re-announcement is still running.
    */
-  announceAgain(): void {
+  reannounce(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    if (this.#closed || nowMs - this.#againMs < (ROUNDS - 1) * ROUND_INTERVAL_MS) return
-    this.#againMs = nowMs
+    if (this.#closed || nowMs - this.#lastReannounceMs < (ANNOUNCE_ROUNDS - 1) * ANNOUNCE_INTERVAL_MS) return
+    this.#lastReannounceMs = nowMs
     this.#announceAll()
   }
 
   #announceAll(): void {
-    for (const claim of this.#claims) this.#announcer.announce(claim.ip, this.#portsOf(claim))
+    for (const claim of this.#claims) this.#announcer.announce(claim.ip, this.#listInterfaces(claim))
     this.#announcer.run()
   }
 
@@ -173,14 +177,14 @@ export class Responder {
    * Re-announces addresses periodically. Switches age out MAC table entries sooner than routers age out neighbour
    * entries, after which traffic would be lost.
    */
-  #repeat(rotation: Rotation<Claim>, pauseMs: number): void {
+  #repeat(pacer: RoundRobinPacer<AddressClaim>, stepMs: number): void {
     const { clock } = this.#options
     const startMs = clock.monotonicMs()
-    this.#repeating = clock.after(pauseMs, () => {
-      for (const claim of rotation.take(clock.monotonicMs() - startMs))
-        this.#announcer.repeat(claim.ip, this.#portsOf(claim))
+    this.#repeatTimer = clock.after(stepMs, () => {
+      for (const claim of pacer.takeDue(clock.monotonicMs() - startMs))
+        this.#announcer.repeat(claim.ip, this.#listInterfaces(claim))
       this.#announcer.run()
-      this.#repeat(rotation, pauseMs)
+      this.#repeat(pacer, stepMs)
     })
   }
 
@@ -188,26 +192,26 @@ export class Responder {
    * Stops announcing but keeps replying, in preparation for a takeover by other nodes. An announcement would draw the
    * traffic back.
    */
-  handOver(): void {
+  stopAnnouncing(): void {
     this.#announcer.stop()
-    this.#repeating?.cancel()
+    this.#repeatTimer?.cancel()
   }
 
   /** Resets the fast path's watchdog. The caller must call this again within `withinMs`. */
-  beat(withinMs: number): void {
-    this.#options.reflex.beat(withinMs)
+  heartbeat(withinMs: number): void {
+    this.#options.fastPath.heartbeat(withinMs)
   }
 
-  counters(): Counters {
-    if (this.#final) return this.#final
-    const { addresses, drops } = this.#options.reflex.counters()
+  counters(): ResponderCounters {
+    if (this.#finalCounters) return this.#finalCounters
+    const { addresses, drops } = this.#options.fastPath.counters()
     return {
       addresses: addresses.map(({ ip, requests, replies }) => ({
         ip,
         sinceMs: this.#sinceMs.get(ip) ?? 0,
         requests,
         replies,
-        gratuitous: this.#announcer.sent(ip),
+        gratuitous: this.#announcer.getSentCount(ip),
       })),
       drops,
     }
@@ -215,11 +219,11 @@ export class Responder {
 
   /** Withdraws all addresses and closes the fast path and the link monitor. No reply is sent after this returns. */
   close(): void {
-    this.#final = this.counters()
+    this.#finalCounters = this.counters()
     this.#closed = true
-    this.handOver()
-    this.#retrying?.cancel()
-    this.#options.reflex.close()
+    this.stopAnnouncing()
+    this.#retryTimer?.cancel()
+    this.#options.fastPath.close()
     this.#options.links.close()
   }
 
@@ -227,44 +231,44 @@ export class Responder {
     if (this.#closed || this.#changes.size === 0) return
     const changes = [...this.#changes.values()]
     this.#changes.clear()
-    this.#options.reflex.update(changes.map(({ ip, after }) => this.#reachOf(ip, after)))
+    this.#options.fastPath.update(changes.map(({ ip, after }) => this.#buildLinkChange(ip, after)))
     for (const { ip, before, after } of changes) {
       if (!after) this.#sinceMs.delete(ip)
       else if (!before) this.#sinceMs.set(ip, this.#options.clock.wallMs())
-      const known = new Set(before ? this.#portsOf(before) : [])
-      const now = after ? [...this.#portsOf(after)] : []
-      for (const port of known) if (!now.includes(port)) port.burst.cancel(ip)
+      const previous = new Set(before ? this.#listInterfaces(before) : [])
+      const current = after ? [...this.#listInterfaces(after)] : []
+      for (const iface of previous) if (!current.includes(iface)) iface.schedule.cancel(ip)
       this.#announcer.announce(
         ip,
-        now.filter((port) => !known.has(port)),
+        current.filter((iface) => !previous.has(iface)),
       )
-      if (!after) this.#announcer.forget(ip)
-      else if (now.length === 0) this.#warnUnreachable(after)
+      if (!after) this.#announcer.resetCount(ip)
+      else if (current.length === 0) this.#warnUnreachable(after)
     }
     this.#announcer.run()
   }
 
-  #portsOf(claim: Claim) {
-    return this.#ports[protocolOf(claim.ip)].of(claim)
+  #listInterfaces(claim: AddressClaim) {
+    return this.#interfaces[getNeighborProtocol(claim.ip)].listClaimedInterfaces(claim)
   }
 
-  #reachOf(ip: string, claim: Claim | null): ReachChange {
-    return { ip, reach: claim && this.#ports[protocolOf(ip)].reach(claim) }
+  #buildLinkChange(ip: string, claim: AddressClaim | null): AddressUpdate {
+    return { ip, links: claim && this.#interfaces[getNeighborProtocol(ip)].resolveLinkIndexes(claim) }
   }
 
-  #nameOf(index: number): string {
+  #getLinkName(index: number): string {
     return this.#options.links.list().find((link) => link.index === index)?.name ?? `#${index}`
   }
 
   #rescan(): void {
     if (this.#closed) return
     const { links, clock, excludeInterfaces } = this.#options
-    const local = localLinks(links.list(), excludeInterfaces)
+    const local = filterExcludedLinks(links.list(), excludeInterfaces)
     // Rescan both protocols, even if the first one fails.
-    const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanFor(protocol, local)).length > 0
+    const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanProtocol(protocol, local)).length > 0
     this.#announcer.run()
-    this.#retrying?.cancel()
-    this.#retrying = failed ? clock.after(RETRY_ATTACH_MS, () => this.#retry()) : undefined
+    this.#retryTimer?.cancel()
+    this.#retryTimer = failed ? clock.after(RETRY_ATTACH_MS, () => this.#retry()) : undefined
   }
 
   #retry(): void {
@@ -273,31 +277,34 @@ export class Responder {
   }
 
   /** Rescans the links for one protocol. Returns whether any link could not be attached. */
-  #rescanFor(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>): boolean {
-    const ports = this.#ports[protocol]
-    const { fresh, moved, failed } = ports.rescan(local)
+  #rescanProtocol(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>): boolean {
+    const interfaceSet = this.#interfaces[protocol]
+    const { fresh, moved, failed } = interfaceSet.rescan(local)
     if (fresh.length === 0 && !moved) return failed
-    const claims = [...this.#claims].filter(({ ip }) => protocolOf(ip) === protocol)
+    const claims = [...this.#claims].filter(({ ip }) => getNeighborProtocol(ip) === protocol)
     const restricted = moved ? claims.filter(({ interfaces }) => interfaces !== 'all') : []
-    if (restricted.length > 0) this.#options.reflex.update(restricted.map((claim) => this.#reachOf(claim.ip, claim)))
+    if (restricted.length > 0)
+      this.#options.fastPath.update(restricted.map((claim) => this.#buildLinkChange(claim.ip, claim)))
     for (const claim of fresh.length > 0 ? claims : []) {
       this.#announcer.announce(
         claim.ip,
-        [...ports.of(claim)].filter((port) => fresh.includes(port)),
+        [...interfaceSet.listClaimedInterfaces(claim)].filter((iface) => fresh.includes(iface)),
       )
     }
     return failed
   }
 
-  #warnUnreachable({ ip, interfaces }: Claim): void {
-    const protocol = protocolOf(ip)
-    const reasons = describeUnusable(this.findUnusable(protocol, interfaces))
-    this.#options.log.warn(`nothing answers ${SPOKEN[protocol].name} for ${ip}: ${reasons}`, { ips: [ip] })
+  #warnUnreachable({ ip, interfaces }: AddressClaim): void {
+    const protocol = getNeighborProtocol(ip)
+    const reasons = describeUnusableInterfaces(this.findUnusable(protocol, interfaces))
+    this.#options.log.warn(`nothing answers ${NEIGHBOR_PROTOCOL_OPS[protocol].name} for ${ip}: ${reasons}`, {
+      ips: [ip],
+    })
   }
 }
 
 /** Returns the claim with its address in canonical form, or an empty list if the address is invalid. */
-function canonical(claim: Claim): Claim[] {
+function canonicalizeClaim(claim: AddressClaim): AddressClaim[] {
   const parsed = parseIp(claim.ip)
   if (!parsed) return []
   const ip = formatIp(parsed)
@@ -308,7 +315,7 @@ function canonical(claim: Claim): Claim[] {
  * Visits each item of a collection once per interval, spread evenly over time, so that ten thousand items cause no
  * burst.
  */
-export class Rotation<T> {
+export class RoundRobinPacer<T> {
   readonly #all: Iterable<T> & Readonly<{ size: number }>
   readonly #intervalMs: number
   #rest: Iterator<T>
@@ -325,7 +332,7 @@ export class Rotation<T> {
   /**
    * Returns the items that became due during `passedMs`. After a long pause, at most a tenth of the items is returned.
    */
-  take(passedMs: number): T[] {
+  takeDue(passedMs: number): T[] {
     this.#passedMs += this.#all.size * Math.min(passedMs, this.#intervalMs / 10)
     const due: T[] = []
     for (; this.#passedMs >= this.#intervalMs && this.#all.size > 0; this.#passedMs -= this.#intervalMs)

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildLink } from '../../test/sim/link-builder.ts'
 import type { Link } from '../lib/net.ts'
-import { describeUnusable } from '../lib/unusable-interface.ts'
-import { answersArp, answersNdp, findUnusableInterfaces, localLinks } from './scan.ts'
+import { describeUnusableInterfaces } from '../lib/unusable-interface.ts'
+import { filterExcludedLinks, findUnusableInterfaces, supportsArp, supportsNdp } from './scan.ts'
 
-const ANSWERS: [string, Partial<Link>, boolean][] = [
+const ARP_CASES: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up', {}, true],
   ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
   ['a link that is down', { up: false }, false],
@@ -15,9 +15,9 @@ const ANSWERS: [string, Partial<Link>, boolean][] = [
   ['a point-to-point link', { broadcast: false }, false],
   ['a link without an Ethernet address', { mac: null }, false],
 ]
-for (const [name, fields, expected] of ANSWERS) {
+for (const [name, fields, expected] of ARP_CASES) {
   test(`layer 2 mode uses ${expected ? 'ARP' : 'no ARP'} on ${name}`, () =>
-    assert.equal(answersArp(buildLink(fields)), expected))
+    assert.equal(supportsArp(buildLink(fields)), expected))
 }
 
 const MACS: [string, string, boolean][] = [
@@ -34,10 +34,10 @@ const MACS: [string, string, boolean][] = [
 ]
 for (const [name, mac, isUsed] of MACS) {
   test(`filterExcludedLinks: a link with the MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
-    assert.equal(localLinks([buildLink({ mac })], []).has('eth0'), isUsed))
+    assert.equal(filterExcludedLinks([buildLink({ mac })], []).has('eth0'), isUsed))
 }
 
-const SOLICITED: [string, Partial<Link>, boolean][] = [
+const NDP_CASES: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up, with a link-local address', {}, true],
   ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
   ['a link without broadcast support', { broadcast: false }, true],
@@ -48,9 +48,9 @@ const SOLICITED: [string, Partial<Link>, boolean][] = [
   ['a link with NOARP', { noArp: true }, false],
   ['a link without an Ethernet address', { mac: null }, false],
 ]
-for (const [name, fields, expected] of SOLICITED) {
+for (const [name, fields, expected] of NDP_CASES) {
   test(`layer 2 mode uses ${expected ? 'NDP' : 'no NDP'} on ${name}`, () =>
-    assert.equal(answersNdp(buildLink({ linkLocal: 'fe80::1', ...fields })), expected))
+    assert.equal(supportsNdp(buildLink({ linkLocal: 'fe80::1', ...fields })), expected))
 }
 
 const EXCLUDES: [string, RegExp[], string[]][] = [
@@ -62,7 +62,7 @@ const EXCLUDES: [string, RegExp[], string[]][] = [
 for (const [name, exclude, expected] of EXCLUDES) {
   test(`filterExcludedLinks ${name}`, () => {
     const links = ['eth0', 'veth12', 'lo'].map((of, index) => buildLink({ name: of, index, up: false }))
-    assert.deepEqual([...localLinks(links, exclude).keys()], expected)
+    assert.deepEqual([...filterExcludedLinks(links, exclude).keys()], expected)
   })
 }
 
@@ -85,7 +85,7 @@ for (const { fields, protocol = 'arp', text } of UNUSABLE) {
   test(`findUnusableInterfaces names the reason: ${text.source}`, () => {
     const one = buildLink(fields)
     const node = { links: [one, BRIDGE, BOND, VRF], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
-    assert.match(describeUnusable(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)
+    assert.match(describeUnusableInterfaces(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)
     assert.deepEqual(findUnusableInterfaces(protocol, 'all', node), [])
   })
 }

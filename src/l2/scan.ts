@@ -2,22 +2,25 @@
 /** Selects the network interfaces that layer 2 mode may use. */
 import type { NeighborProtocol } from '../lib/neighbors.ts'
 import { hasVirtualMac, type Link } from '../lib/net.ts'
-import type { UnusableInterface, UnusableReason } from '../lib/unusable-interface.ts'
+import type { UnusableInterface, UnusableInterfaceReason } from '../lib/unusable-interface.ts'
 
 /**
  * A regular expression, or an equivalent object, that returns the position of its match in an interface name, or -1.
  */
-export type NamePattern = Readonly<{ [Symbol.search](name: string): number }>
+export type InterfaceNamePattern = Readonly<{ [Symbol.search](name: string): number }>
 
 /**
  * Returns, by name, the links that match no exclude pattern and have no virtual MAC address, whether they are up or
  * down. These are the links that `spec.interfaces` of an L2Advertisement may name.
  */
-export function localLinks(links: readonly Link[], exclude: readonly NamePattern[]): Map<string, Link> {
+export function filterExcludedLinks(
+  links: readonly Link[],
+  exclude: readonly InterfaceNamePattern[],
+): Map<string, Link> {
   return new Map(links.filter((link) => checkExclusion(link, exclude) === null).map((link) => [link.name, link]))
 }
 
-function checkExclusion(link: Link, exclude: readonly NamePattern[]): UnusableReason | null {
+function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): UnusableInterfaceReason | null {
   if (exclude.some((pattern) => link.name.search(pattern) >= 0)) return 'excluded'
   return hasVirtualMac(link) ? 'virtualMac' : null
 }
@@ -32,8 +35,8 @@ function checkExclusion(link: Link, exclude: readonly NamePattern[]): UnusableRe
 export function checkLink(
   link: Link,
   protocol: NeighborProtocol,
-  exclude: readonly NamePattern[] = [],
-): UnusableReason | null {
+  exclude: readonly InterfaceNamePattern[] = [],
+): UnusableInterfaceReason | null {
   if (link.hasMaster) return 'port'
   if (link.mac === null) return 'notEthernet'
   const exclusion = checkExclusion(link, exclude)
@@ -46,19 +49,19 @@ export function checkLink(
 }
 
 /** Returns whether ARP can be answered on a link, disregarding exclusion by name. */
-export function answersArp(link: Link): boolean {
+export function supportsArp(link: Link): boolean {
   return checkLink(link, 'arp') === null
 }
 
 /** Returns whether NDP can be answered on a link, disregarding exclusion by name. */
-export function answersNdp(link: Link): boolean {
+export function supportsNdp(link: Link): boolean {
   return checkLink(link, 'ndp') === null
 }
 
 /** The links of a node, the exclude patterns, and a test for whether the responder has a socket on a named link. */
 type ResponderLinks = Readonly<{
   links: readonly Link[]
-  exclude: readonly NamePattern[]
+  exclude: readonly InterfaceNamePattern[]
   hasSocket(name: string): boolean
 }>
 
@@ -87,6 +90,6 @@ export function findUnusableInterfaces(
 }
 
 /** Returns whether clients can currently reach this node over a link, which requires carrier and ARP support. */
-export function isPlugged(link: Link): boolean {
-  return link.carrier && answersArp(link)
+export function isUsableWithCarrier(link: Link): boolean {
+  return link.carrier && supportsArp(link)
 }

@@ -7,40 +7,46 @@
  * keep sending after a failover. Frames from memberlist members, which are such previous owners, are always ignored.
  * All other hosts are treated as one, because an attacker can use a different MAC address in each frame.
  */
-import type { Conflict } from './responder.ts'
+import type { L2AddressConflict } from './responder.ts'
 
 /**
  * Result of observing a conflicting frame. `ignored`: this node does not own the address, or the sender is a memberlist
  * member. `noted`: the conflict is too recent or was reported recently. `report`: the caller should report it.
  */
-export type ConflictVerdict = 'ignored' | 'noted' | 'report'
+export type ConflictDetectionResult = 'ignored' | 'noted' | 'report'
 
 /**
  * An ongoing address conflict. The MAC address is that of the last conflicting frame, and the times are those passed to
  * `seen`.
  */
-export type ActiveConflict = Conflict & Readonly<{ sinceMs: number; lastMs: number; count: number }>
+export type ActiveConflict = L2AddressConflict & Readonly<{ sinceMs: number; lastMs: number; count: number }>
 
 /** Conflict state of one owned address. `conflict` is null if no other host has used the address. */
-type Claimed = { conflict: Conflict | null; sinceMs: number; lastMs: number; count: number; reportedMs: number }
+type ConflictRecord = {
+  conflict: L2AddressConflict | null
+  sinceMs: number
+  lastMs: number
+  count: number
+  reportedMs: number
+}
 
-const LASTS_MS = 2000
-const REPORT_EVERY_MS = 60_000
-const ACTIVE_MS = 60_000
+const MIN_CONFLICT_DURATION_MS = 2000
+const REPORT_INTERVAL_MS = 60_000
+const ACTIVE_WINDOW_MS = 60_000
 /** Time after which an earlier conflicting frame is forgotten. Two frames within this time make a conflict. */
-const FORGOTTEN_MS = 3_600_000
+const CONFLICT_EXPIRY_MS = 3_600_000
 
-export class Sentinel {
+export class AddressConflictDetector {
   readonly #isMember: (mac: string) => boolean
   /** The addresses that this node owns, in canonical form. */
-  readonly #owned = new Map<string, Claimed>()
+  readonly #owned = new Map<string, ConflictRecord>()
 
   constructor(options: Readonly<{ isMember(mac: string): boolean }>) {
     this.#isMember = (mac) => options.isMember(mac)
   }
 
   /** Starts conflict detection for an address in canonical form. Does nothing if the address is already tracked. */
-  owned(ip: string): void {
+  track(ip: string): void {
     if (this.#owned.has(ip)) return
     this.#owned.set(ip, {
       conflict: null,
@@ -52,32 +58,32 @@ export class Sentinel {
   }
 
   /** Stops conflict detection for an address and discards its counter. */
-  released(ip: string): void {
+  untrack(ip: string): void {
     this.#owned.delete(ip)
   }
 
   /** Records a frame in which another host uses an address. Returns `report` at most once a minute per address. */
-  seen(conflict: Conflict, nowMs: number): ConflictVerdict {
-    const claimed = this.#owned.get(conflict.ip)
-    if (!claimed || this.#isMember(conflict.mac)) return 'ignored'
-    if (nowMs - claimed.lastMs > FORGOTTEN_MS) claimed.sinceMs = nowMs
-    Object.assign(claimed, { conflict, lastMs: nowMs })
-    if (nowMs - claimed.sinceMs <= LASTS_MS) return 'noted'
-    claimed.count++
-    if (nowMs - claimed.reportedMs < REPORT_EVERY_MS) return 'noted'
-    claimed.reportedMs = nowMs
+  observe(conflict: L2AddressConflict, nowMs: number): ConflictDetectionResult {
+    const record = this.#owned.get(conflict.ip)
+    if (!record || this.#isMember(conflict.mac)) return 'ignored'
+    if (nowMs - record.lastMs > CONFLICT_EXPIRY_MS) record.sinceMs = nowMs
+    Object.assign(record, { conflict, lastMs: nowMs })
+    if (nowMs - record.sinceMs <= MIN_CONFLICT_DURATION_MS) return 'noted'
+    record.count++
+    if (nowMs - record.reportedMs < REPORT_INTERVAL_MS) return 'noted'
+    record.reportedMs = nowMs
     return 'report'
   }
 
   /** Yields the conflicts observed within the last minute. */
-  *active(nowMs: number): Generator<ActiveConflict> {
+  *listActive(nowMs: number): Generator<ActiveConflict> {
     for (const { conflict, sinceMs, lastMs, count } of this.#owned.values()) {
-      if (conflict && count > 0 && nowMs - lastMs <= ACTIVE_MS) yield { ...conflict, sinceMs, lastMs, count }
+      if (conflict && count > 0 && nowMs - lastMs <= ACTIVE_WINDOW_MS) yield { ...conflict, sinceMs, lastMs, count }
     }
   }
 
   /** Yields each tracked address with its number of conflicting frames, excluding those of a conflict's first 2 s. */
-  *counts(): Generator<[ip: string, frames: number]> {
+  *listCounts(): Generator<[ip: string, frames: number]> {
     for (const [ip, { count }] of this.#owned) yield [ip, count]
   }
 }

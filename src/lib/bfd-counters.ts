@@ -14,12 +14,12 @@ export type BfdSessionCounters = Readonly<{
   looped: number
 }>
 
-export type BfdReflexCounters = Readonly<{
+export type BfdFastPathCounters = Readonly<{
   sent: number
   /** Packets that could not be sent because there was no route, the queue was full or the link was down. */
-  unsent: number
+  sendErrors: number
   accepted: number
-  told: number
+  reported: number
   /** Packets dropped because their authentication tag was missing or wrong, or because they were replayed. */
   unproven: number
   /**

@@ -7,16 +7,16 @@
  * The fast path does not parse BFD. It sends given bytes and compares received bytes, and reports only unexpected
  * packets and expired detection timers.
  */
-import type { BfdReflexCounters, BfdSessionCounters } from './bfd-counters.ts'
+import type { BfdFastPathCounters, BfdSessionCounters } from './bfd-counters.ts'
 import type { SocketAddress } from './sockets.ts'
 
 /** Identifier of a socket or session within one BFD fast path. It is never reused. */
-export type ReflexId = number
+export type FastPathId = number
 
-export type BfdArrival = Readonly<{
-  socket: ReflexId
+export type BfdReceivedPacket = Readonly<{
+  socket: FastPathId
   /** The matching session, or null if none has this source (and discriminator, if it is set). */
-  session: ReflexId | null
+  session: FastPathId | null
   from: SocketAddress
   /** TTL or hop limit of the received packet, or null if the kernel did not report it. */
   ttl: number | null
@@ -24,23 +24,23 @@ export type BfdArrival = Readonly<{
   bytes: Uint8Array
 }>
 
-export type BfdReflexListener = Readonly<{
+export type BfdFastPathListener = Readonly<{
   /**
    * Called for a packet that differs from the expected one. Reports are rate limited to 100 per second for each source
    * and 1,000 per second for all sources without a session. At most 8 packets per session and 64 other packets are
    * queued for this callback. Packets beyond these limits are counted and dropped.
    */
-  onPacket(arrival: BfdArrival): void
+  onPacket(packet: BfdReceivedPacket): void
   /**
    * Called when no expected packet has arrived for `detectUs`. It is not called again until a packet is accepted or the
    * session is updated.
    */
-  onSilence(session: ReflexId): void
+  onDetectionTimeout(session: FastPathId): void
   /**
    * Called when no echo packet has returned for `detectUs`. It is not called again until the echo configuration
    * changes.
    */
-  onEchoSilence?(session: ReflexId): void
+  onEchoTimeout?(session: FastPathId): void
   /**
    * Called when the fast path thread ran `pausedMs` late. Each detection deadline is extended by that time, but by at
    * most one `detectUs` across consecutive stalls. After a stall longer than `detectUs`, the detection timer restarts.
@@ -48,7 +48,7 @@ export type BfdReflexListener = Readonly<{
   onPaused(pausedMs: number): void
 }>
 
-export type BfdSession = Readonly<{
+export type BfdFastPathSession = Readonly<{
   /** Packet to transmit at every interval, or empty to send nothing. Like `expected`, it has at most 256 bytes. */
   packet: Uint8Array
   /**
@@ -66,7 +66,7 @@ export type BfdSession = Readonly<{
   expected: Uint8Array
 }>
 
-export type BfdPeer = Readonly<{
+export type BfdFastPathPeer = Readonly<{
   to: SocketAddress
   /** Expected source port of the peer, or null to accept any. */
   remotePort: number | null
@@ -84,7 +84,7 @@ export type BfdPeer = Readonly<{
   /** Interface or VRF device to which sending and receiving are bound. It is required for a link-local address. */
   device?: string
   /** Keys for packet authentication. By default, packets are not authenticated. */
-  seal?: BfdSeal
+  auth?: BfdAuthKeys
 }>
 
 /**
@@ -92,64 +92,64 @@ export type BfdPeer = Readonly<{
  * to prove its sender and prevent replay; packets in this interface exclude those bytes. Any other packet to the socket
  * is dropped and counted.
  */
-export type BfdSeal = Readonly<{ sendKey: Uint8Array; receiveKey: Uint8Array }>
+export type BfdAuthKeys = Readonly<{ sendKey: Uint8Array; receiveKey: Uint8Array }>
 
 /**
  * Configuration of the BFD Echo function (RFC 5880 §6.4, RFC 5881 §4): packets to UDP port 3785 that the peer loops
  * back.
  */
-export type BfdEcho = Readonly<{
+export type BfdEchoConfig = Readonly<{
   /** Echo transmit interval in microseconds, before jitter. */
   intervalUs: number
   /** Echo detection time in microseconds. If no echo packet returns within it, `onEchoTimeout` is called once. */
   detectUs: number
 }>
 
-export interface BfdReflex {
-  listen(listener: BfdReflexListener): void
+export interface BfdFastPath {
+  listen(listener: BfdFastPathListener): void
   /**
    * Binds a UDP socket for sending and receiving; `ttl` applies to sent packets. A wildcard address receives only its
    * own IP family. Throws OperationalError with a network error code or `noLink`.
    */
-  openSocket(local: SocketAddress, options: Readonly<{ ttl: number; device?: string }>): ReflexId
+  openSocket(local: SocketAddress, options: Readonly<{ ttl: number; device?: string }>): FastPathId
   /** Closes a socket and all of its sessions. */
-  closeSocket(socket: ReflexId): void
+  closeSocket(socket: FastPathId): void
   /**
-   * Creates a session that sends nothing until `setSession` is called. Throws OperationalError `noAddress` if the IP
+   * Creates a session that sends nothing until `setSession` is called. Throws OperationalError `createInvalidAddressError` if the IP
    * family differs from the socket's, the source is not a local address or a link-local address has no device, and
    * `noLink` if the device does not exist.
    */
-  openSession(socket: ReflexId, peer: BfdPeer): ReflexId
+  openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId
   /**
    * Updates the transmitted and expected packets and restarts the detection timer. With `now`, the packet is sent
    * before this returns; otherwise it is sent at the next interval. A detection timeout that has not been reported yet
    * is discarded.
    */
-  setSession(session: ReflexId, state: BfdSession, now: boolean): void
+  setSession(session: FastPathId, state: BfdFastPathSession, now: boolean): void
   /** Sends one additional packet immediately, outside the transmit schedule. */
-  send(session: ReflexId, packet: Uint8Array): void
+  send(session: FastPathId, packet: Uint8Array): void
   /**
    * Starts, updates or (with null) stops the Echo function of a single-hop session that has a `source`. Echo packets
    * start after the session's first packet has arrived. The peer's echo packets are looped back regardless. Throws
    * OperationalError `addressInUse` if another process has bound the port, and `noCapability` without CAP_NET_RAW.
    */
-  setEcho(session: ReflexId, echo: BfdEcho | null): void
+  setEcho(session: FastPathId, echo: BfdEchoConfig | null): void
   /** Returns the packet counters of one session. */
-  sessionCounters(session: ReflexId): BfdSessionCounters
+  sessionCounters(session: FastPathId): BfdSessionCounters
   /**
    * Reports whether the interface to which the session or its socket is bound was deleted. The session then sends and
    * receives nothing, even if a new interface gets the same name, and must be reopened.
    */
-  isCutOff(session: ReflexId): boolean
+  isDeviceDeleted(session: FastPathId): boolean
   /** Closes a session. No callback for it runs after this returns. */
-  closeSession(session: ReflexId): void
+  closeSession(session: FastPathId): void
   /**
    * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the fast path stops sending and
    * receiving until the next call and treats the gap as a stall. 0, the initial value, disables the watchdog. It has no
    * effect after `close`.
    */
-  beat(withinMs: number): void
-  counters(): BfdReflexCounters
+  heartbeat(withinMs: number): void
+  counters(): BfdFastPathCounters
   /** Closes all sockets and sessions. Nothing is sent or reported after this returns. */
   close(): void
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bytesOf, formatMac, fromHex, parseMac, toHex } from './bytes.ts'
+import { asByteView, formatMac, fromHex, parseMac, toHex } from './bytes.ts'
 
-const MACS: [string, string | undefined][] = [
+const MAC_CASES: [string, string | undefined][] = [
   ['02:00:00:00:00:01', '02:00:00:00:00:01'],
   ['AA:bb:0c:DD:ee:ff', 'aa:bb:0c:dd:ee:ff'],
   ['02:00:00:00:00', undefined],
@@ -12,7 +12,7 @@ const MACS: [string, string | undefined][] = [
   ['02-00-00-00-00-01', undefined],
   ['', undefined],
 ]
-for (const [text, expected] of MACS) {
+for (const [text, expected] of MAC_CASES) {
   test(`parseMac: '${text}' ${expected ? `is accepted and formats as ${expected}` : 'is rejected'}`, () => {
     const mac = parseMac(text)
     assert.equal(mac && formatMac(mac), expected)
@@ -25,5 +25,5 @@ test('fromHex and toHex convert between hexadecimal text and bytes', () => {
 })
 
 test('asByteView of a subarray covers only that subarray', () => {
-  assert.equal(toHex(bytesOf(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
+  assert.equal(toHex(asByteView(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
 })

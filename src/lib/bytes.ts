@@ -22,6 +22,6 @@ export function toHex(bytes: Uint8Array): string {
 }
 
 /** Returns a byte view of a typed array, in host byte order. The view shares the array's memory. */
-export function bytesOf(array: Uint32Array | Int32Array | BigUint64Array | Float64Array): Uint8Array {
+export function asByteView(array: Uint32Array | Int32Array | BigUint64Array | Float64Array): Uint8Array {
   return new Uint8Array(array.buffer, array.byteOffset, array.byteLength)
 }

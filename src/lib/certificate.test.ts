@@ -8,22 +8,25 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { makeCertificate } from './certificate.ts'
+import { createSelfSignedCertificate } from './certificate.ts'
 
 const HOST = 'metallb-webhook-service.metallb-system.svc'
 const DAY_MS = 86_400_000
 const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 3650 * DAY_MS }
-const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames: [HOST, `${HOST}.cluster.local`] }, validity)
+const { cert, key } = await createSelfSignedCertificate(
+  { commonName: 'cert', dnsNames: [HOST, `${HOST}.cluster.local`] },
+  validity,
+)
 
 test('createSelfSignedCertificate returns a CA certificate with the requested names, key size and validity', () => {
-  const read = new X509Certificate(cert)
-  assert.equal(read.subject, 'O=metallb\nCN=cert')
-  assert.deepEqual([read.ca, read.checkHost(HOST), read.checkHost('other')], [true, HOST, undefined])
-  assert.equal(read.subjectAltName, `DNS:${HOST}, DNS:${HOST}.cluster.local`)
-  assert.ok(read.verify(read.publicKey) && read.checkIssued(read))
-  assert.ok(read.checkPrivateKey(createPrivateKey(key)))
-  assert.equal(read.publicKey.asymmetricKeyDetails?.modulusLength, 2048)
-  assert.equal(Math.round((read.validToDate.getTime() - Date.now()) / DAY_MS), 3650)
+  const parsed = new X509Certificate(cert)
+  assert.equal(parsed.subject, 'O=metallb\nCN=cert')
+  assert.deepEqual([parsed.ca, parsed.checkHost(HOST), parsed.checkHost('other')], [true, HOST, undefined])
+  assert.equal(parsed.subjectAltName, `DNS:${HOST}, DNS:${HOST}.cluster.local`)
+  assert.ok(parsed.verify(parsed.publicKey) && parsed.checkIssued(parsed))
+  assert.ok(parsed.checkPrivateKey(createPrivateKey(key)))
+  assert.equal(parsed.publicKey.asymmetricKeyDetails?.modulusLength, 2048)
+  assert.equal(Math.round((parsed.validToDate.getTime() - Date.now()) / DAY_MS), 3650)
 })
 
 test('a self-signed certificate passes strict openssl verification as a server certificate', (context) => {
@@ -31,8 +34,8 @@ test('a self-signed certificate passes strict openssl verification as a server c
   context.after(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'tls.crt')
   writeFileSync(file, cert)
-  const strictly = ['verify', '-x509_strict', '-purpose', 'sslserver', '-verify_hostname', HOST, '-CAfile', file]
-  assert.equal(execFileSync('openssl', [...strictly, file], { encoding: 'utf8' }), `${file}: OK\n`)
+  const verifyArgs = ['verify', '-x509_strict', '-purpose', 'sslserver', '-verify_hostname', HOST, '-CAfile', file]
+  assert.equal(execFileSync('openssl', [...verifyArgs, file], { encoding: 'utf8' }), `${file}: OK\n`)
 })
 
 test('a TLS client that trusts a self-signed certificate authenticates the server that uses it', async () => {

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep, systemClock } from './clock.ts'
 
-const DELAYS = [
+const DELAY_CASES = [
   { name: 'a negative delay fires immediately', delayMs: -399.57, fires: true },
   { name: 'a delay beyond the range of setTimeout does not fire immediately', delayMs: 2 ** 40, fires: false },
 ]
-for (const { name, delayMs, fires } of DELAYS) {
+for (const { name, delayMs, fires } of DELAY_CASES) {
   test(`systemClock.after: ${name}, without a process warning`, async (t) => {
     const warnings: string[] = []
     const onWarning = (warning: Error) => warnings.push(warning.name)

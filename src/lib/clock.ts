@@ -32,7 +32,7 @@ export const systemClock: Clock = {
  * Returns milliseconds since boot, including time spent suspended, which `monotonicMs` excludes (CLOCK_BOOTTIME, with
  * 10 ms resolution). Use it for deadlines that other machines rely on while this one is suspended.
  */
-export function bootMs(): number {
+export function getBootTimeMs(): number {
   return uptime() * 1000
 }
 
@@ -51,11 +51,11 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /** Awaits a promise for at most `timeoutMs`. Returns undefined on timeout; the underlying work is not cancelled. */
-export async function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T | undefined> {
-  const limit = Promise.withResolvers<undefined>()
-  const timer = clock.after(limitMs, () => limit.resolve(undefined))
+export async function withTimeout<T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
+  const timeout = Promise.withResolvers<undefined>()
+  const timer = clock.after(timeoutMs, () => timeout.resolve(undefined))
   try {
-    return await Promise.race([work, limit.promise])
+    return await Promise.race([work, timeout.promise])
   } finally {
     timer.cancel()
   }

@@ -5,25 +5,31 @@
  * port.
  */
 import { randomBytes } from 'node:crypto'
-import { makeCertificate } from './certificate.ts'
+import { createSelfSignedCertificate } from './certificate.ts'
 
 /** DNS name in the server certificate of the PowerDNS and HAProxy control ports. */
-export const CONTROL_NAME = 'metallb-control-port'
+export const CONTROL_PORT_SERVER_NAME = 'metallb-control-port'
 /**
  * Validity without expiry (RFC 5280 §4.1.2.5), because the certificates are never renewed and must tolerate a wrong
  * clock.
  */
-const ALWAYS = { notBeforeMs: 0, notAfterMs: Date.UTC(9999, 11, 31, 23, 59, 59) }
+const UNLIMITED_VALIDITY = { notBeforeMs: 0, notAfterMs: Date.UTC(9999, 11, 31, 23, 59, 59) }
 const API_KEY_BYTES = 20
 
 /**
  * Generates the mutual TLS key pairs and the PowerDNS API key. Returns the data of their Secret by file name; each
  * `.pem` file holds a certificate and its key.
  */
-export async function makeControlKeys(): Promise<Readonly<Record<string, string>>> {
+export async function generateMtlsKeys(): Promise<Readonly<Record<string, string>>> {
   const [server, fleet] = await Promise.all([
-    makeCertificate({ commonName: CONTROL_NAME, dnsNames: [CONTROL_NAME] }, ALWAYS),
-    makeCertificate({ commonName: 'metallb-fleet', dnsNames: ['metallb-fleet'], isClient: true }, ALWAYS),
+    createSelfSignedCertificate(
+      { commonName: CONTROL_PORT_SERVER_NAME, dnsNames: [CONTROL_PORT_SERVER_NAME] },
+      UNLIMITED_VALIDITY,
+    ),
+    createSelfSignedCertificate(
+      { commonName: 'metallb-fleet', dnsNames: ['metallb-fleet'], isClient: true },
+      UNLIMITED_VALIDITY,
+    ),
   ])
   return {
     'server.crt': server.cert,

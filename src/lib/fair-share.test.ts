@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FairQueue, getTenant, interleave, TenantQuota } from './fair-share.ts'
+import { FairQueue, getTenant, interleaveByTenant, TenantQuota } from './fair-share.ts'
 
 test('getTenant returns the part of a key before its last slash', () => {
   assert.deepEqual(['shop/web', 'Service/shop/web', 'Node//a', 'all'].map(getTenant), [
@@ -40,7 +40,7 @@ test('FairQueue keeps the order within a tenant, drops duplicates and skips tena
 })
 
 test('interleaveByTenant orders items round-robin by tenant', () => {
-  assert.deepEqual(interleave(['a/1', 'a/2', 'a/3', 'b/1', 'b/2'], String), ['a/1', 'b/1', 'a/2', 'b/2', 'a/3'])
+  assert.deepEqual(interleaveByTenant(['a/1', 'a/2', 'a/3', 'b/1', 'b/2'], String), ['a/1', 'b/1', 'a/2', 'b/2', 'a/3'])
 })
 
 test('TenantQuota limits each tenant separately', () => {

@@ -59,7 +59,7 @@ export class FairQueue<Item> {
 }
 
 /** Orders items round-robin by tenant, so that any prefix of the result contains a fair share for each tenant. */
-export function interleave<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
+export function interleaveByTenant<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
   const queue = new FairQueue<Item>()
   for (const item of items) queue.add(getTenant(getKey(item)), item)
   const ordered: Item[] = []

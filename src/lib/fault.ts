@@ -4,7 +4,7 @@
  * loop that owns the resource catches it, and then retries, closes or reports. Each module defines its codes, as in
  * `OperationalError<{ code: 'noCapability' }>`.
  */
-export class Fault<K extends { code: string }> extends Error {
+export class OperationalError<K extends { code: string }> extends Error {
   readonly kind: K
 
   constructor(kind: K, message: string, cause?: unknown) {
@@ -15,11 +15,11 @@ export class Fault<K extends { code: string }> extends Error {
 }
 
 /** Returns the `code` of a system or Node.js error, such as `ENOENT`, or '' if there is none. */
-export function errnoOf(thrown: unknown): string {
+export function getErrorCode(thrown: unknown): string {
   return thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string' ? thrown.code : ''
 }
 
 /** Returns the message of any thrown value, for logging. */
-export function reasonOf(thrown: unknown): string {
+export function getErrorMessage(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown)
 }

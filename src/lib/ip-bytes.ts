@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Conversions between IP addresses and their wire format. */
-import { type Family, type Ip, WIDTH } from './ip.ts'
+import { ADDRESS_BITS, type Ip, type IpFamily } from './ip.ts'
 
 /** ::ffff:0:0, the prefix of IPv4-mapped IPv6 addresses. */
-const MAPPED = 0xffff_0000_0000n
+const IPV4_MAPPED_PREFIX = 0xffff_0000_0000n
 /** The unspecified IPv6 address `::`, which is never assigned to a host. */
-export const UNSPECIFIED: Ip = { family: 'ipv6', bits: 0n }
+export const IPV6_UNSPECIFIED: Ip = { family: 'ipv6', bits: 0n }
 
 /** Decodes an IPv4 or IPv6 address from the first 4 or 16 bytes, in network byte order. */
-export function readIp(bytes: Uint8Array, family: Family): Ip {
+export function ipFromBytes(bytes: Uint8Array, family: IpFamily): Ip {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (family === 'ipv4') return { family, bits: BigInt(view.getUint32(0)) }
   return { family, bits: (view.getBigUint64(0) << 64n) | view.getBigUint64(8) }
 }
 
 /** Encodes an IP address as 4 or 16 bytes in network byte order. */
-export function ipBytes({ family, bits }: Ip): Uint8Array {
-  const bytes = new Uint8Array(WIDTH[family] >> 3)
+export function ipToBytes({ family, bits }: Ip): Uint8Array {
+  const bytes = new Uint8Array(ADDRESS_BITS[family] >> 3)
   const view = new DataView(bytes.buffer)
   if (family === 'ipv4') view.setUint32(0, Number(bits))
   else {
@@ -27,11 +27,11 @@ export function ipBytes({ family, bits }: Ip): Uint8Array {
 }
 
 /** Converts an IPv4 address to its IPv4-mapped form ::ffff:a.b.c.d. An IPv6 address is returned unchanged. */
-export function asIpv6({ family, bits }: Ip): Ip {
-  return { family: 'ipv6', bits: family === 'ipv4' ? bits + MAPPED : bits }
+export function mapToIpv6({ family, bits }: Ip): Ip {
+  return { family: 'ipv6', bits: family === 'ipv4' ? bits + IPV4_MAPPED_PREFIX : bits }
 }
 
 /** Converts an IPv4-mapped IPv6 address to IPv4. Any other address is returned unchanged. */
-export function fromIpv6(ip: Ip): Ip {
-  return ip.bits >> 32n === 0xffffn ? { family: 'ipv4', bits: ip.bits - MAPPED } : ip
+export function unmapIpv4(ip: Ip): Ip {
+  return ip.bits >> 32n === 0xffffn ? { family: 'ipv4', bits: ip.bits - IPV4_MAPPED_PREFIX } : ip
 }

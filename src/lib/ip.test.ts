@@ -4,13 +4,13 @@ import { isIPv6 } from 'node:net'
 import { test } from 'node:test'
 import { array, bigInt, assert as check, constant, constantFrom, nat, oneof, property, tuple } from 'fast-check'
 import ipaddr from 'ipaddr.js'
-import { compareIp, type Family, formatIp, type Ip, parseIp, WIDTH } from './ip.ts'
-import { formatCidr, mask, parseCidr, rangeOf, widestIn } from './prefix.ts'
+import { ADDRESS_BITS, compareIp, formatIp, type Ip, type IpFamily, parseIp } from './ip.ts'
+import { cidrToRange, findWidestPrefixLength, formatCidr, maskIp, parseCidr } from './prefix.ts'
 
 const v4 = (bits: bigint): Ip => ({ family: 'ipv4', bits })
 const v6 = (bits: bigint): Ip => ({ family: 'ipv6', bits })
 
-const ADDRESSES: [name: string, text: string, ip: Ip | undefined, canonical?: string][] = [
+const ADDRESS_CASES: [name: string, text: string, ip: Ip | undefined, canonical?: string][] = [
   ['dotted decimal', '192.0.2.1', v4(0xc000_0201n), '192.0.2.1'],
   ['the lowest IPv4 address', '0.0.0.0', v4(0n), '0.0.0.0'],
   ['the highest IPv4 address', '255.255.255.255', v4(0xffff_ffffn), '255.255.255.255'],
@@ -76,14 +76,14 @@ const ADDRESSES: [name: string, text: string, ip: Ip | undefined, canonical?: st
   ['a leading colon', ':1:2:3:4:5:6:7', undefined],
   ['an overlong string', `${'0'.repeat(1000)}:`, undefined],
 ]
-for (const [name, text, ip, canonical] of ADDRESSES) {
+for (const [name, text, ip, canonical] of ADDRESS_CASES) {
   test(`parseIp accepts valid and rejects invalid addresses: ${name}`, () => {
     assert.deepEqual(parseIp(text), ip)
     if (ip) assert.equal(formatIp(ip), canonical)
   })
 }
 
-const CIDRS: [name: string, text: string, canonical: string | undefined][] = [
+const CIDR_CASES: [name: string, text: string, canonical: string | undefined][] = [
   ['clears the host bits', '198.51.100.10/24', '198.51.100.0/24'],
   ['accepts a /32', '192.0.2.1/32', '192.0.2.1/32'],
   ['accepts an IPv4 /0', '192.0.2.1/0', '0.0.0.0/0'],
@@ -100,14 +100,14 @@ const CIDRS: [name: string, text: string, canonical: string | undefined][] = [
   ['rejects an IPv4-mapped address with an ambiguous /24', '::ffff:192.0.2.0/24', undefined],
   ['rejects an IPv4-mapped address with /120', '::ffff:192.0.2.0/120', undefined],
 ]
-for (const [name, text, canonical] of CIDRS) {
+for (const [name, text, canonical] of CIDR_CASES) {
   test(`parseCidr: ${name}`, () => {
     const cidr = parseCidr(text)
     assert.equal(cidr && formatCidr(cidr), canonical)
   })
 }
 
-const RANGES: [name: string, first: string, last: string, widest: number][] = [
+const RANGE_CASES: [name: string, first: string, last: string, widest: number][] = [
   ['a single address', '192.0.2.7', '192.0.2.7', 32],
   ['a range that equals a prefix', '192.0.2.0', '192.0.2.255', 24],
   ['a range with unaligned ends', '192.0.2.10', '192.0.2.20', 30],
@@ -116,11 +116,11 @@ const RANGES: [name: string, first: string, last: string, widest: number][] = [
   ['all of IPv6', '::', 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff', 0],
   ['a range that ends at the highest address', '255.255.255.254', '255.255.255.255', 31],
 ]
-for (const [name, first, last, widest] of RANGES) {
+for (const [name, first, last, widest] of RANGE_CASES) {
   test(`findWidestPrefixLength finds the largest CIDR within ${name}`, () => {
     const [from, to] = [parseIp(first), parseIp(last)]
     assert.ok(from && to)
-    assert.equal(widestIn({ family: from.family, first: from.bits, last: to.bits }), widest)
+    assert.equal(findWidestPrefixLength({ family: from.family, first: from.bits, last: to.bits }), widest)
   })
 }
 
@@ -131,24 +131,24 @@ test('compareIp sorts IPv4 before IPv6, then numerically', () => {
   assert.deepEqual(sorted.map(formatIp), ['9.0.0.1', '10.0.0.2', '10.0.0.2', '::', '::1'])
 })
 
-const octets = (bits: bigint, count: number) =>
+const toOctets = (bits: bigint, count: number) =>
   Array.from({ length: count }, (_, i) => Number((bits >> BigInt(8 * (count - 1 - i))) & 255n))
-const anIpv4 = bigInt({ min: 0n, max: 0xffff_ffffn }).map(v4)
+const ipv4Arbitrary = bigInt({ min: 0n, max: 0xffff_ffffn }).map(v4)
 /** Generates IPv6 addresses with many zero groups, which determine the compressed form. None is IPv4-mapped. */
-const anIpv6 = array(oneof(constant(0n), bigInt({ min: 0n, max: 0xffffn })), { minLength: 8, maxLength: 8 })
+const ipv6Arbitrary = array(oneof(constant(0n), bigInt({ min: 0n, max: 0xffffn })), { minLength: 8, maxLength: 8 })
   .map((groups) => v6(groups.reduce((bits, group) => (bits << 16n) | group, 0n)))
   .filter(({ bits }) => bits >> 32n !== 0xffffn)
 
 test('parseIp and formatIp agree with ipaddr.js for random addresses in every notation', () => {
   check(
-    property(anIpv4, (ip) => {
-      assert.equal(formatIp(ip), new ipaddr.IPv4(octets(ip.bits, 4)).toString())
+    property(ipv4Arbitrary, (ip) => {
+      assert.equal(formatIp(ip), new ipaddr.IPv4(toOctets(ip.bits, 4)).toString())
       assert.deepEqual(parseIp(formatIp(ip)), ip)
     }),
   )
   check(
-    property(anIpv6, (ip) => {
-      const oracle = new ipaddr.IPv6(octets(ip.bits, 16))
+    property(ipv6Arbitrary, (ip) => {
+      const oracle = new ipaddr.IPv6(toOctets(ip.bits, 16))
       const texts = [oracle.toNormalizedString(), oracle.toRFC5952String(), oracle.toString().toUpperCase()]
       for (const text of texts) assert.deepEqual(parseIp(text), ip)
       // ipaddr.js does not always compress the first of several equally long runs (RFC 5952 §4.2.3), but URL does.
@@ -160,8 +160,8 @@ test('parseIp and formatIp agree with ipaddr.js for random addresses in every no
 test('parseIp agrees with inet_pton on which random strings are valid IPv6 addresses', () => {
   const piece = constantFrom('', '0', '1', 'ab', 'FFFF', '12345', ':', '::', '1.2.3.4', '1.2.3.04', 'g')
   check(
-    property(array(piece, { minLength: 1, maxLength: 10 }), constantFrom('', ':'), (pieces, glue) => {
-      const text = pieces.join(glue)
+    property(array(piece, { minLength: 1, maxLength: 10 }), constantFrom('', ':'), (pieces, separator) => {
+      const text = pieces.join(separator)
       if (!text.includes(':')) return
       assert.equal(parseIp(text) !== undefined, isIPv6(text), text)
     }),
@@ -170,37 +170,46 @@ test('parseIp agrees with inet_pton on which random strings are valid IPv6 addre
 })
 
 test('parseCidr and cidrToRange agree with ipaddr.js for random prefixes', () => {
-  const aPrefix = oneof(tuple(anIpv4, nat(32), constant(ipaddr.IPv4)), tuple(anIpv6, nat(128), constant(ipaddr.IPv6)))
+  const prefixArbitrary = oneof(
+    tuple(ipv4Arbitrary, nat(32), constant(ipaddr.IPv4)),
+    tuple(ipv6Arbitrary, nat(128), constant(ipaddr.IPv6)),
+  )
   check(
-    property(aPrefix, ([ip, prefixBits, oracle]) => {
+    property(prefixArbitrary, ([ip, prefixBits, oracle]) => {
       const text = `${formatIp(ip)}/${prefixBits}`
       const cidr = parseCidr(text)
       assert.ok(cidr)
-      const { family, first, last } = rangeOf(cidr)
-      assert.deepEqual(mask(ip, prefixBits), { family, bits: first })
-      assert.deepEqual(octets(first, ip.family === 'ipv4' ? 4 : 16), oracle.networkAddressFromCIDR(text).toByteArray())
+      const { family, first, last } = cidrToRange(cidr)
+      assert.deepEqual(maskIp(ip, prefixBits), { family, bits: first })
+      assert.deepEqual(
+        toOctets(first, ip.family === 'ipv4' ? 4 : 16),
+        oracle.networkAddressFromCIDR(text).toByteArray(),
+      )
       if (ip.family === 'ipv4')
-        assert.deepEqual(octets(last, 4), ipaddr.IPv4.broadcastAddressFromCIDR(text).toByteArray())
+        assert.deepEqual(toOctets(last, 4), ipaddr.IPv4.broadcastAddressFromCIDR(text).toByteArray())
     }),
   )
 })
 
 /** Generates the two ends of an address range, in either order. */
-const ends = (family: Family, max: bigint) =>
+const createRangeArbitrary = (family: IpFamily, max: bigint) =>
   tuple(constant(family), bigInt({ min: 0n, max }), bigInt({ min: 0n, max }))
 
 test('findWidestPrefixLength returns a prefix that fits a random range while no wider one does', () => {
   check(
-    property(oneof(ends('ipv4', 0xffff_ffffn), ends('ipv6', (1n << 128n) - 1n)), ([family, a, b]) => {
-      const [low, high] = a < b ? [a, b] : [b, a]
-      const holds = (prefixBits: number) => {
-        const size = 1n << BigInt(WIDTH[family] - prefixBits)
-        const { bits } = mask({ family, bits: low + size - 1n }, prefixBits)
-        return bits + size - 1n <= high
-      }
-      const widest = widestIn({ family, first: low, last: high })
-      assert.ok(holds(widest))
-      assert.ok(widest === 0 || !holds(widest - 1))
-    }),
+    property(
+      oneof(createRangeArbitrary('ipv4', 0xffff_ffffn), createRangeArbitrary('ipv6', (1n << 128n) - 1n)),
+      ([family, a, b]) => {
+        const [low, high] = a < b ? [a, b] : [b, a]
+        const fitsInRange = (prefixBits: number) => {
+          const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
+          const { bits } = maskIp({ family, bits: low + size - 1n }, prefixBits)
+          return bits + size - 1n <= high
+        }
+        const widest = findWidestPrefixLength({ family, first: low, last: high })
+        assert.ok(fitsInRange(widest))
+        assert.ok(widest === 0 || !fitsInRange(widest - 1))
+      },
+    ),
   )
 })

@@ -4,16 +4,16 @@
  * 5952). An IPv4-mapped IPv6 address (::ffff:a.b.c.d) is treated as IPv4, as in Go's net.IP, whose text form the layer
  * 2 election hashes.
  */
-export type Family = 'ipv4' | 'ipv6'
-export type Ip = Readonly<{ family: Family; bits: bigint }>
+export type IpFamily = 'ipv4' | 'ipv6'
+export type Ip = Readonly<{ family: IpFamily; bits: bigint }>
 
-export const WIDTH: Readonly<Record<Family, number>> = { ipv4: 32, ipv6: 128 }
+export const ADDRESS_BITS: Readonly<Record<IpFamily, number>> = { ipv4: 32, ipv6: 128 }
 
-const MAPPED = 0xffff_0000_0000n
-const MAPPED_END = 0xffff_ffff_ffffn
+const IPV4_MAPPED_FIRST = 0xffff_0000_0000n
+const IPV4_MAPPED_LAST = 0xffff_ffff_ffffn
 
 /** Reports whether two IP addresses are equal. */
-export function sameIp(a: Ip, b: Ip): boolean {
+export function isSameIp(a: Ip, b: Ip): boolean {
   return a.bits === b.bits && a.family === b.family
 }
 
@@ -26,7 +26,9 @@ export function parseIp(text: string): Ip | undefined {
   }
   const bits = parseIpv6(text)
   if (bits === undefined) return undefined
-  return bits >= MAPPED && bits <= MAPPED_END ? { family: 'ipv4', bits: bits - MAPPED } : { family: 'ipv6', bits }
+  return bits >= IPV4_MAPPED_FIRST && bits <= IPV4_MAPPED_LAST
+    ? { family: 'ipv4', bits: bits - IPV4_MAPPED_FIRST }
+    : { family: 'ipv6', bits }
 }
 
 /**
@@ -82,7 +84,7 @@ function parseGroups(text: string, last: boolean): number[] | undefined {
 }
 
 /** Returns the opposite IP family: IPv6 for IPv4, and IPv4 for IPv6. */
-export function otherFamily(family: Family): Family {
+export function getOtherFamily(family: IpFamily): IpFamily {
   return family === 'ipv4' ? 'ipv6' : 'ipv4'
 }
 
@@ -96,13 +98,13 @@ export function formatIp({ family, bits }: Ip): string {
     return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`
   }
   const groups = Array.from({ length: 8 }, (_, i) => Number((bits >> BigInt(112 - 16 * i)) & 0xffffn))
-  const run = longestZeroRun(groups)
+  const run = findLongestZeroRun(groups)
   const hex = groups.map((group) => group.toString(16))
   if (run.length < 2) return hex.join(':')
   return `${hex.slice(0, run.start).join(':')}::${hex.slice(run.start + run.length).join(':')}`
 }
 
-function longestZeroRun(groups: readonly number[]): { start: number; length: number } {
+function findLongestZeroRun(groups: readonly number[]): { start: number; length: number } {
   let best = { start: 0, length: 0 }
   for (let start = 0; start < 8; start++) {
     let length = 0

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { LogFields } from './log-fields.ts'
-import { writeText } from './output.ts'
+import { writeEscaped } from './output.ts'
 
 /**
  * Structured logging as JSON lines on stdout. It uses MetalLB's keys (ts, level, msg, …) so that existing log pipelines
  * keep working.
  */
 const LEVELS = ['debug', 'info', 'warn', 'error'] as const
-export type Level = (typeof LEVELS)[number]
-export type Say = (msg: string, fields?: LogFields) => void
+export type LogSeverity = (typeof LEVELS)[number]
+export type LogFunction = (msg: string, fields?: LogFields) => void
 
 /**
  * Logger with one function per severity.
@@ -18,40 +18,46 @@ export type Say = (msg: string, fields?: LogFields) => void
  * - `info`: an event of interest to users, logged once by the component that caused it
  * - `debug`: everything else. It is undefined when disabled, so that `log.debug?.(…)` does not evaluate its arguments.
  */
-export type Log = Readonly<Record<Exclude<Level, 'debug'>, Say> & { debug: Say | undefined }>
+export type Log = Readonly<Record<Exclude<LogSeverity, 'debug'>, LogFunction> & { debug: LogFunction | undefined }>
 
 /** Values of --log-level, as in MetalLB. `all` is equivalent to `debug`, and `none` disables logging. */
 export const LOG_LEVELS = ['all', 'debug', 'info', 'warn', 'error', 'none'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
 /** Creates a logger that drops lines below `level`. `write` receives complete lines and defaults to stdout. */
-export function createLog(level: LogLevel, write: (line: string) => void = toStdout): Log {
+export function createLog(level: LogLevel, write: (line: string) => void = writeToStdout): Log {
   const lowest = level === 'all' ? 0 : level === 'none' ? LEVELS.length : LEVELS.indexOf(level)
-  const isRead = (severity: Level) => LEVELS.indexOf(severity) >= lowest
-  const say =
-    (severity: Level): Say =>
+  const isEnabled = (severity: LogSeverity) => LEVELS.indexOf(severity) >= lowest
+  const createLogFunction =
+    (severity: LogSeverity): LogFunction =>
     (msg, fields = {}) =>
       write(`${JSON.stringify({ ts: new Date().toISOString(), level: severity, msg, ...fields })}\n`)
-  const at = (severity: Level): Say => (isRead(severity) ? say(severity) : () => {})
-  return { debug: isRead('debug') ? say('debug') : undefined, info: at('info'), warn: at('warn'), error: at('error') }
+  const createIfEnabled = (severity: LogSeverity): LogFunction =>
+    isEnabled(severity) ? createLogFunction(severity) : () => {}
+  return {
+    debug: isEnabled('debug') ? createLogFunction('debug') : undefined,
+    info: createIfEnabled('info'),
+    warn: createIfEnabled('warn'),
+    error: createIfEnabled('error'),
+  }
 }
 
-let waiting = ''
+let buffered = ''
 
 /**
  * Buffers lines that are logged synchronously and writes them with one system call, because a new advertisement can
  * produce thousands.
  */
-function toStdout(line: string): void {
-  if (waiting === '') {
+function writeToStdout(line: string): void {
+  if (buffered === '') {
     queueMicrotask(flush)
     process.once('exit', flush)
   }
-  waiting += line
+  buffered += line
 }
 
 function flush(): void {
   process.off('exit', flush)
-  if (waiting !== '') writeText(waiting)
-  waiting = ''
+  if (buffered !== '') writeEscaped(buffered)
+  buffered = ''
 }

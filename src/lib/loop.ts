@@ -9,28 +9,28 @@
 import { computeTimeSliceDeadline } from './time-slice.ts'
 
 /** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
-export class Loop {
+export class SyncLoop {
   readonly #work: () => Generator<void>
   #running: Generator<void> | null = null
-  #poked = false
+  #triggered = false
   #scheduled = false
   #closed = false
-  #waiting: (() => void)[] = []
+  #idleWaiters: (() => void)[] = []
 
   constructor(work: () => Generator<void>) {
     this.#work = work
   }
 
   /** Schedules a run for the next event loop iteration. */
-  poke(): void {
-    this.#poked = true
+  trigger(): void {
+    this.#triggered = true
     this.#schedule()
   }
 
   /** Resolves when no run is in progress or pending. */
   idle(): Promise<void> {
     if (!this.#scheduled) return Promise.resolve()
-    return new Promise((resolve) => this.#waiting.push(resolve))
+    return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
   /** Whether no run is in progress or pending. */
@@ -45,14 +45,14 @@ export class Loop {
   #schedule(): void {
     if (this.#scheduled || this.#closed) return
     this.#scheduled = true
-    setImmediate(() => this.#turn())
+    setImmediate(() => this.#runSlice())
   }
 
-  #turn(): void {
+  #runSlice(): void {
     this.#scheduled = false
     if (this.#closed) return
     if (!this.#running) {
-      this.#poked = false
+      this.#triggered = false
       this.#running = this.#work()
     }
     const end = computeTimeSliceDeadline()
@@ -62,7 +62,7 @@ export class Loop {
         break
       }
     }
-    if (this.#running || this.#poked) this.#schedule()
-    else for (const resolve of this.#waiting.splice(0)) resolve()
+    if (this.#running || this.#triggered) this.#schedule()
+    else for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 }

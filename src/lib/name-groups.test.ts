@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupNames, MAX_LIST_CHARACTERS, parseNameGroups, sanitizeMessage } from './name-groups.ts'
-import { textAt } from './unchecked.ts'
+import { getNestedString } from './unchecked.ts'
 
 const parse = (groups: readonly unknown[]) =>
-  parseNameGroups(groups, 'names', (group) => textAt(group, 'reason') || null)
+  parseNameGroups(groups, 'names', (group) => getNestedString(group, 'reason') || null)
 const group = (reasons: readonly (readonly [string, string])[]) =>
   groupNames(
     reasons.map(([name, reason]) => [name, { reason }]),
@@ -27,12 +27,12 @@ test('groupNames puts names with equal values into one entry, in any input order
 })
 
 test('groupNames keeps all of 10,000 Services', () => {
-  const reasons = Array.from({ length: 10_000 }, (_, at) => [`some-namespace/some-service-${at}`, 'why'] as const)
+  const reasons = Array.from({ length: 10_000 }, (_, index) => [`some-namespace/some-service-${index}`, 'why'] as const)
   assert.deepEqual(parse(group(reasons)), new Map(reasons))
 })
 
 test('groupNames drops names only from the largest namespace, regardless of sort order', () => {
-  const flood = Array.from({ length: 10_000 }, (_, at) => [`m/${'x'.repeat(58)}${at}`, 'why'] as const)
+  const flood = Array.from({ length: 10_000 }, (_, index) => [`m/${'x'.repeat(58)}${index}`, 'why'] as const)
   const groups = group([...flood, ['a/db', 'first'], ['z/db', 'last']])
   const parsed = parse(groups)
   assert.ok(JSON.stringify(groups).length <= MAX_LIST_CHARACTERS && parsed.size > 6000)
@@ -40,13 +40,13 @@ test('groupNames drops names only from the largest namespace, regardless of sort
 })
 
 test('groupNames stays within the number of entries that the CRD allows', () => {
-  assert.equal(group(Array.from({ length: 3000 }, (_, at) => [`a/${at}`, `${at}`])).length, 2000)
+  assert.equal(group(Array.from({ length: 3000 }, (_, index) => [`a/${index}`, `${index}`])).length, 2000)
 })
 
 test('parseNameGroups skips malformed entries and limits the number of names', () => {
   const malformed = [null, { names: ['a'] }, { reason: 'x', names: [7, '-flag', 'a\nb', 'x'.repeat(254), 'good'] }]
   assert.deepEqual([...parse(malformed)], [['good', 'x']])
-  assert.equal(parse([{ reason: 'x', names: Array.from({ length: 30_000 }, (_, at) => `${at}`) }]).size, 20_000)
+  assert.equal(parse([{ reason: 'x', names: Array.from({ length: 30_000 }, (_, index) => `${index}`) }]).size, 20_000)
 })
 
 test('sanitizeMessage truncates a message and removes terminal escape characters', () => {

@@ -3,8 +3,8 @@
  * Stores a value for each of many names in a status field of bounded size. Names with equal values share one list entry,
  * such as `{ reason: 'noEndpoints', services: ['default/web', 'shop/cart'] }`.
  */
-import { interleave } from './fair-share.ts'
-import { type Fields, listAt } from './unchecked.ts'
+import { interleaveByTenant } from './fair-share.ts'
+import { getNestedList, type UnstructuredObject } from './unchecked.ts'
 
 /**
  * Maximum size of one grouped status list as JSON, in characters. It is enough for 10,000 Services, and two such lists
@@ -25,13 +25,13 @@ const NAME_OVERHEAD = 3
  * the most.
  */
 export function groupNames(
-  values: Iterable<readonly [name: string, value: Fields]>,
+  values: Iterable<readonly [name: string, value: UnstructuredObject]>,
   namesField: string,
-): readonly Fields[] {
+): readonly UnstructuredObject[] {
   const sorted = [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))
-  const groups = new Map<string, Readonly<{ value: Fields; names: string[] }>>()
+  const groups = new Map<string, Readonly<{ value: UnstructuredObject; names: string[] }>>()
   let characters = 0
-  for (const [name, value] of interleave(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
+  for (const [name, value] of interleaveByTenant(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
     const key = JSON.stringify(value)
     const group = groups.get(key)
     const size = name.length + NAME_OVERHEAD + (group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD)
@@ -56,7 +56,7 @@ export function parseNameGroups<Value>(
   for (const group of groups.slice(0, MAX_GROUPS)) {
     const value = parse(group)
     if (value === null) continue
-    for (const name of parseNames(listAt(group, namesField), MAX_NAMES - values.size)) values.set(name, value)
+    for (const name of parseNames(getNestedList(group, namesField), MAX_NAMES - values.size)) values.set(name, value)
   }
   return values
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nearest } from './nearest.ts'
+import { findClosestMatch } from './nearest.ts'
 
 const FIELDS = ['addresses', 'autoAssign', 'avoidBuggyIPs', 'serviceAllocation', 'peerASN', 'peerPort', 'vrf']
 
@@ -21,8 +21,9 @@ const CASES: [name: string, word: string, meant: string | undefined][] = [
   ['finds nothing for an empty word', '', undefined],
   ['finds nothing for an overlong word', 'a'.repeat(1_000_000), undefined],
 ]
-for (const [name, word, meant] of CASES) {
-  test(`findClosestMatch ${name}`, () => assert.equal(nearest(word, FIELDS), meant))
+for (const [name, word, expected] of CASES) {
+  test(`findClosestMatch ${name}`, () => assert.equal(findClosestMatch(word, FIELDS), expected))
 }
 
-test('findClosestMatch finds nothing without candidates', () => assert.equal(nearest('addresses', []), undefined))
+test('findClosestMatch finds nothing without candidates', () =>
+  assert.equal(findClosestMatch('addresses', []), undefined))

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** Maximum length of an input for which a suggestion is computed. Longer input cannot be a misspelled name. */
-const LONGEST = 64
+const MAX_WORD_LENGTH = 64
 /** Maximum edit distance at which a candidate is still suggested. */
-const MOST_WRONG = 2
+const MAX_EDIT_DISTANCE = 2
 
 /**
  * Returns the candidate that a misspelled word most likely means, or undefined. The case-insensitive edit distance must
  * be at most 2 and at most a third of the word's length. The first candidate wins a tie.
  */
-export function nearest(word: string, candidates: Iterable<string>): string | undefined {
-  if (word.length > LONGEST) return undefined
+export function findClosestMatch(word: string, candidates: Iterable<string>): string | undefined {
+  if (word.length > MAX_WORD_LENGTH) return undefined
   let best: string | undefined
-  let bestDistance = Math.min(MOST_WRONG, Math.floor(word.length / 3)) + 1
+  let bestDistance = Math.min(MAX_EDIT_DISTANCE, Math.floor(word.length / 3)) + 1
   for (const candidate of candidates) {
     if (Math.abs(candidate.length - word.length) >= bestDistance) continue
-    const distance = editDistance(word.toLowerCase(), candidate.toLowerCase())
+    const distance = computeEditDistance(word.toLowerCase(), candidate.toLowerCase())
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance]
   }
   return best
@@ -25,7 +25,7 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
  * Computes the Damerau-Levenshtein distance (insertions, deletions, substitutions and adjacent swaps), one table row at
  * a time.
  */
-function editDistance(a: string, b: string): number {
+function computeEditDistance(a: string, b: string): number {
   let beforePrevious: number[] = []
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column)
   for (let row = 1; row <= a.length; row++) {

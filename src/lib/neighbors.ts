@@ -9,20 +9,20 @@ import type { Link } from './net.ts'
 export type NeighborProtocol = 'arp' | 'ndp'
 
 /** Returns the address resolution protocol, ARP or NDP, for an IP address in canonical text form. */
-export function protocolOf(ip: string): NeighborProtocol {
+export function getNeighborProtocol(ip: string): NeighborProtocol {
   return ip.includes(':') ? 'ndp' : 'arp'
 }
 
 /** The interfaces on which the responder replies for an address: all, or a list of interface indexes. */
-export type LinkChoice = 'all' | readonly number[]
+export type LinkSelection = 'all' | readonly number[]
 
 /**
  * Sets the interfaces on which the responder replies for an IP address, given in canonical text form. Null withdraws
  * the address.
  */
-export type ReachChange = Readonly<{ ip: string; reach: LinkChoice | null }>
+export type AddressUpdate = Readonly<{ ip: string; links: LinkSelection | null }>
 
-export const ARP_DROPS = [
+export const ARP_DROP_REASONS = [
   'operation',
   'destination',
   'notAnnounced',
@@ -35,19 +35,19 @@ export const ARP_DROPS = [
  * announced; address not announced on this interface; malformed (wrong protocol, truncated or VLAN-tagged); responder
  * suspended.
  */
-export type ArpDrop = (typeof ARP_DROPS)[number]
+export type ArpDropReason = (typeof ARP_DROP_REASONS)[number]
 
-export const NDP_DROPS = [...ARP_DROPS, 'hopLimit', 'checksum', 'option', 'source'] as const
+export const NDP_DROP_REASONS = [...ARP_DROP_REASONS, 'hopLimit', 'checksum', 'option', 'source'] as const
 /**
  * Reason why a received NDP frame got no reply. In addition to the ARP reasons: a hop limit other than 255; a wrong
  * checksum; an option that has length 0, overruns the packet or lacks an Ethernet address; a source that is multicast,
  * or is unspecified but has a link-layer option.
  */
-export type NdpDrop = (typeof NDP_DROPS)[number]
+export type NdpDropReason = (typeof NDP_DROP_REASONS)[number]
 
-export type NeighborDrops = Readonly<{
-  arp: Readonly<Record<ArpDrop, number>>
-  ndp: Readonly<Record<NdpDrop, number>>
+export type NeighborDropCounters = Readonly<{
+  arp: Readonly<Record<ArpDropReason, number>>
+  ndp: Readonly<Record<NdpDropReason, number>>
 }>
 
 /**
@@ -56,21 +56,21 @@ export type NeighborDrops = Readonly<{
  */
 export type NeighborCounters = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
-  drops: NeighborDrops
+  drops: NeighborDropCounters
 }>
 
 /**
  * Result of sending a frame. `lost`: the interface is not attached, is down or has a full queue. `suspended`: the
  * responder is waiting for `confirm`.
  */
-export type SendResult = 'sent' | 'lost' | 'suspended'
+export type FrameSendResult = 'sent' | 'lost' | 'suspended'
 
 /**
  * An address conflict: a host with another MAC address uses, or is about to use, an address that this node announces.
  */
 export type NeighborConflict = Readonly<{ ip: string; mac: string; index: number }>
 
-export type NeighborListener = Readonly<{
+export type NeighborFastPathListener = Readonly<{
   /**
    * Called after the process or its event loop stalled for `pausedMs`. The responder has stopped replying; the listener
    * must check which addresses this node still owns and then call `confirm`.
@@ -81,29 +81,29 @@ export type NeighborListener = Readonly<{
 }>
 
 /** An interface, by index, together with the protocol (ARP or NDP) that is served on it. */
-export type Attachment = Readonly<{ protocol: NeighborProtocol; index: number }>
+export type LinkAttachment = Readonly<{ protocol: NeighborProtocol; index: number }>
 
 /**
  * Replies to ARP requests and neighbor solicitations for claimed addresses, independently of the event loop. Its
  * methods throw OperationalError.
  */
-export interface NeighborReflex {
-  listen(listener: NeighborListener): void
+export interface NeighborFastPath {
+  listen(listener: NeighborFastPathListener): void
   /** Starts replying on an interface, which needs a MAC address and, for NDP, an IPv6 link-local address. */
   attach(protocol: NeighborProtocol, link: Link): void
   /** Stops replying on an interface. It is not an error if the interface no longer exists. */
-  detach(at: Attachment): void
+  detach(attachment: LinkAttachment): void
   /** Updates the claimed addresses. All changes for one protocol take effect atomically between two frames. */
-  update(changes: readonly ReachChange[]): void
+  update(changes: readonly AddressUpdate[]): void
   /** Sends a complete Ethernet frame on an attached interface. */
-  send(at: Attachment, frame: Uint8Array): SendResult
+  send(attachment: LinkAttachment, frame: Uint8Array): FrameSendResult
   /** Resumes replying after `onSuspended`. */
   confirm(): void
   /**
    * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the responder stops replying and
    * `onSuspended` follows. 0, the initial value, disables the watchdog. It has no effect after `close`.
    */
-  beat(withinMs: number): void
+  heartbeat(withinMs: number): void
   /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */
   counters(): NeighborCounters
   /** Withdraws all addresses and stops. No reply is sent after this returns. */
@@ -114,7 +114,7 @@ export interface NeighborReflex {
  * Packet socket for ARP and NDP probes on one interface. It sends complete Ethernet frames and receives the replies to
  * any host's requests.
  */
-export interface AnswerPort {
+export interface ProbeSocket {
   /** Sends a frame without any delivery guarantee. */
   send(frame: Uint8Array): void
   /** Returns the next received reply, or null if there is none. The buffer is valid until the next call. */

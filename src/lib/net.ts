@@ -3,7 +3,7 @@
  * Types for the kernel's network interfaces (links) and routes. There is a Linux implementation and an in-memory one
  * for the simulator; the same contract tests cover both.
  */
-import { type Ip, WIDTH } from './ip.ts'
+import { ADDRESS_BITS, type Ip } from './ip.ts'
 import { type Cidr, formatCidr, parseCidr } from './prefix.ts'
 
 /** A network interface with its flags and addresses, as shown by `ip address`. */
@@ -77,7 +77,7 @@ export type LinkAddress = Readonly<{
 }>
 
 /** Prefixes of the virtual MAC addresses that first-hop redundancy protocols move between machines. */
-const VIRTUAL_MACS = [
+const VIRTUAL_MAC_PREFIXES = [
   '00:00:5e:00:01:', // VRRP for IPv4 (RFC 9568 §7.3), and CARP
   '00:00:5e:00:02:', // VRRP for IPv6
   '01:00:5e:00:01:', // CARP with `balancing ip`
@@ -93,28 +93,28 @@ const VIRTUAL_MACS = [
  * node.
  */
 export function hasVirtualMac({ mac }: Pick<Link, 'mac'>): boolean {
-  return mac !== null && VIRTUAL_MACS.some((start) => mac.startsWith(start))
+  return mac !== null && VIRTUAL_MAC_PREFIXES.some((prefix) => mac.startsWith(prefix))
 }
 
 /**
  * Returns the distinct networks to which the interfaces are attached: the prefixes of their addresses and their on-link
  * routes, excluding /32 and /128. To check whether an address is reachable without a gateway, use on-link.ts.
  */
-export function networksOf(links: readonly Link[]): readonly Cidr[] {
+export function listAttachedNetworks(links: readonly Link[]): readonly Cidr[] {
   const all = links
-    .flatMap(({ addresses, onLinkPrefixes = [] }) => [...addresses.map(formatAddress), ...onLinkPrefixes])
+    .flatMap(({ addresses, onLinkPrefixes = [] }) => [...addresses.map(formatLinkAddress), ...onLinkPrefixes])
     .flatMap((text) => parseCidr(text) ?? [])
-  const networks = all.filter(({ family, prefixBits }) => prefixBits < WIDTH[family])
+  const networks = all.filter(({ family, prefixBits }) => prefixBits < ADDRESS_BITS[family])
   return [...new Map(networks.map((network) => [formatCidr(network), network])).values()]
 }
 
 /** Formats an interface address with its prefix length, such as `192.0.2.5/24`. */
-export function formatAddress({ address, prefixBits }: LinkAddress): string {
+export function formatLinkAddress({ address, prefixBits }: LinkAddress): string {
   return `${address}/${prefixBits}`
 }
 
 /** Tracks the network interfaces of this network namespace and looks up routes. */
-export interface Links {
+export interface LinkMonitor {
   /** Returns all interfaces as of the last change notification. */
   list(): readonly Link[]
   /**

@@ -10,9 +10,9 @@
  * Size limit of a cached field. `items` counts the entries of a list or map; `chars` counts the characters of keys and
  * values, or of the JSON text of a nested value.
  */
-export type Limit = Readonly<{ items: number; chars: number }>
+export type FieldLimit = Readonly<{ items: number; chars: number }>
 
-export const LIMITS = {
+export const FIELD_LIMITS = {
   'metadata.labels': { items: 128, chars: 8192 },
   /** Only the loss of a MetalLB annotation is recorded as truncation. */
   'metadata.annotations': { items: 128, chars: 8192 },
@@ -31,15 +31,15 @@ export const LIMITS = {
   status: { items: Infinity, chars: 131_072 },
   /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
   'spec.endpoints': { items: 200, chars: 131_072 },
-} as const satisfies Record<string, Limit>
+} as const satisfies Record<string, FieldLimit>
 
-export type LimitedField = keyof typeof LIMITS
+export type LimitedField = keyof typeof FIELD_LIMITS
 
 /** A value that lists its truncated fields: the metadata of an object, or a parsed Service. */
 export type Truncatable = Readonly<{ truncated?: readonly LimitedField[] }>
 
 /** Returns the first of `fields` that exceeded its limit, or undefined if all of them are complete. */
-export function findTruncated(
+export function findTruncatedField(
   { truncated }: Truncatable,
   ...fields: readonly LimitedField[]
 ): LimitedField | undefined {
@@ -50,7 +50,7 @@ export function findTruncated(
  * Formats the message for a field that exceeds its size limit, such as `spec.ports exceeds the limit of 1000 entries`.
  */
 export function describeLimit(field: LimitedField): string {
-  const { items, chars }: Limit = LIMITS[field]
+  const { items, chars }: FieldLimit = FIELD_LIMITS[field]
   const limits = [
     ...(items < Infinity ? [`${items} entries`] : []),
     ...(chars < Infinity ? [`${chars} characters`] : []),

@@ -4,7 +4,7 @@
  */
 import type { LimitedField } from './object-limits.ts'
 import type { ObjectRef, Problem } from './problem.ts'
-import { type Fields, fieldsOf, listAt, textAt } from './unchecked.ts'
+import { asRecord, getNestedList, getNestedString, type UnstructuredObject } from './unchecked.ts'
 
 export type ObjectMeta = Readonly<{
   name: string
@@ -38,36 +38,38 @@ export type KubeObject = Readonly<{
  * Returns the cache key `kind/namespace/name`. It omits the API version, because all versions of a kind denote the same
  * object.
  */
-export function keyOf(kind: string, namespace: string, name: string): string {
+export function buildObjectKey(kind: string, namespace: string, name: string): string {
   return `${kind}/${namespace}/${name}`
 }
 
 /** Returns the cache key `kind/namespace/name` for an object reference. */
-export function keyOfRef({ kind, namespace, name }: ObjectRef): string {
-  return keyOf(kind, namespace, name)
+export function getRefKey({ kind, namespace, name }: ObjectRef): string {
+  return buildObjectKey(kind, namespace, name)
 }
 
 /** Returns the cache key `kind/namespace/name` of a Kubernetes object. */
-export function keyOfObject({ kind, metadata }: KubeObject): string {
-  return keyOf(kind, metadata.namespace, metadata.name)
+export function getObjectKey({ kind, metadata }: KubeObject): string {
+  return buildObjectKey(kind, metadata.namespace, metadata.name)
 }
 
 /** Returns the entry of `status.conditions` with the given type, or an empty object if there is none. */
-export function conditionOf(object: unknown, type: string): Fields {
-  return fieldsOf(listAt(object, 'status', 'conditions').find((condition) => textAt(condition, 'type') === type))
+export function findCondition(object: unknown, type: string): UnstructuredObject {
+  return asRecord(
+    getNestedList(object, 'status', 'conditions').find((condition) => getNestedString(condition, 'type') === type),
+  )
 }
 
 /**
  * Compares two resourceVersions of one kind as decimal integers without leading zeros. The result is negative if `a` is
  * older.
  */
-export function compareVersions(a: string, b: string): number {
+export function compareResourceVersions(a: string, b: string): number {
   if (a.length !== b.length) return a.length - b.length
   return a < b ? -1 : a > b ? 1 : 0
 }
 
 /** Returns the kind, namespace and name of an object, for use in problems and status writes. */
-export function refOf({ kind, metadata }: KubeObject): ObjectRef {
+export function toObjectRef({ kind, metadata }: KubeObject): ObjectRef {
   return { kind, namespace: metadata.namespace, name: metadata.name }
 }
 
@@ -144,21 +146,21 @@ export interface ObjectSink {
 }
 
 /** Annotation with which an IPAddressPool or BGPPeer names the objects that it replaces. */
-export const REPLACES = 'metallb.io/replaces'
+export const REPLACES_ANNOTATION = 'metallb.io/replaces'
 
 /** Kind of the custom resource that reserves addresses and records their previous owners. */
-export const RESERVATION = 'AddressReservation'
+export const RESERVATION_KIND = 'AddressReservation'
 
 /**
  * Reports whether an AddressReservation is a retention record owned by the controller. Writing its first status creates
  * it, and writing an empty status deletes it.
  */
-export function isNote({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
-  return kind === RESERVATION && name.startsWith('service.')
+export function isRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
+  return kind === RESERVATION_KIND && name.startsWith('service.')
 }
 
 /**
  * Maximum number of entries read from a Service's spec.externalIPs. A tenant can write any number, but a Gateway has at
  * most 16.
  */
-export const MOST_EXTERNAL_IPS = 16
+export const MAX_EXTERNAL_IPS = 16

@@ -8,32 +8,36 @@
  * gateway. For a single important destination, such as a BGP peer, use `LinkMonitor.lookUpRoute`.
  */
 import { type Ip, parseIp } from './ip.ts'
-import { formatAddress, type Link } from './net.ts'
-import { type Cidr, contains, parseCidr } from './prefix.ts'
+import { formatLinkAddress, type Link } from './net.ts'
+import { type Cidr, cidrContains, parseCidr } from './prefix.ts'
 
 /** An interface on which a destination is on-link, and this node's address on that interface. */
-export type OnLink = Readonly<{ link: Link; own: Ip }>
+export type OnLinkMatch = Readonly<{ link: Link; localIp: Ip }>
 
 /**
  * Returns the interface with the longest on-link prefix that contains `ip`, and the local address on it. Returns null
  * if no such interface has an address of that IP family. A local address is on-link on its own interface.
  */
-export function onLink(ip: Ip, links: readonly Link[]): OnLink | null {
-  let best: (OnLink & Readonly<{ prefixBits: number }>) | null = null
+export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch | null {
+  let best: (OnLinkMatch & Readonly<{ prefixBits: number }>) | null = null
   for (const link of links) {
     const addresses = link.addresses.flatMap(({ address }) => parseIp(address) ?? [])
     const candidates = addresses.filter(({ family }) => family === ip.family)
     const [first] = candidates
     if (!first) continue
     for (const prefix of listOnLinkPrefixes(link)) {
-      if (!contains(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
-      best = { link, own: candidates.find((own) => contains(prefix, own)) ?? first, prefixBits: prefix.prefixBits }
+      if (!cidrContains(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
+      best = {
+        link,
+        localIp: candidates.find((candidate) => cidrContains(prefix, candidate)) ?? first,
+        prefixBits: prefix.prefixBits,
+      }
     }
-    if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, own: ip, prefixBits: 0 }
+    if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
   }
-  return best && { link: best.link, own: best.own }
+  return best && { link: best.link, localIp: best.localIp }
 }
 
 function listOnLinkPrefixes({ onLinkPrefixes, addresses }: Link): readonly Cidr[] {
-  return (onLinkPrefixes ?? addresses.map(formatAddress)).flatMap((text) => parseCidr(text) ?? [])
+  return (onLinkPrefixes ?? addresses.map(formatLinkAddress)).flatMap((text) => parseCidr(text) ?? [])
 }

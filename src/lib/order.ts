@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** Compares strings by UTF-16 code units, so that the sort order does not depend on the locale. */
-export function compareTexts(a: string, b: string): number {
+export function compareStrings(a: string, b: string): number {
   return a === b ? 0 : a < b ? -1 : 1
 }

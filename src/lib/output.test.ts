@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { escaped } from './output.ts'
+import { escapeForTerminal } from './output.ts'
 
 const CASES: readonly (readonly [string, string, string])[] = [
   ['escapeForTerminal keeps printable text, newlines and tabs', 'a\tä漢🙂\n', 'a\tä漢🙂\n'],
@@ -25,7 +25,7 @@ const CASES: readonly (readonly [string, string, string])[] = [
 ]
 for (const [name, text, expected] of CASES) {
   test(name, () => {
-    assert.equal(escaped(text), expected)
-    assert.equal(JSON.parse(escaped(JSON.stringify(text))), text)
+    assert.equal(escapeForTerminal(text), expected)
+    assert.equal(JSON.parse(escapeForTerminal(JSON.stringify(text))), text)
   })
 }

@@ -5,14 +5,14 @@
  * Matches control characters other than newline and tab, and invisible format characters such as bidirectional
  * overrides.
  */
-const OBEYED = /[^\n\t\P{Cc}]|[\p{Cf}\u2028\u2029]/gu
+const UNSAFE_CHARACTERS = /[^\n\t\P{Cc}]|[\p{Cf}\u2028\u2029]/gu
 
 /**
  * Replaces terminal control and invisible characters with JSON escapes such as `\u001b`, so that a JSON document keeps
  * its meaning.
  */
-export function escaped(text: string): string {
-  return text.replaceAll(OBEYED, (found) => {
+export function escapeForTerminal(text: string): string {
+  return text.replaceAll(UNSAFE_CHARACTERS, (found) => {
     const units = Array.from({ length: found.length }, (_, at) => found.charCodeAt(at).toString(16).padStart(4, '0'))
     return units.map((unit) => `\\u${unit}`).join('')
   })
@@ -22,8 +22,8 @@ export function escaped(text: string): string {
  * Writes text to stdout or `stream` with terminal control characters escaped. All output goes through this function,
  * except for the CLI's colored output.
  */
-export function writeText(text: string, stream: NodeJS.WritableStream = process.stdout): boolean {
-  return stream.write(escaped(text))
+export function writeEscaped(text: string, stream: NodeJS.WritableStream = process.stdout): boolean {
+  return stream.write(escapeForTerminal(text))
 }
 
 /**

@@ -5,17 +5,17 @@
  */
 import type { ByteStream, SocketAddress } from './sockets.ts'
 
-export type PeerStream = ByteStream &
+export type BgpStream = ByteStream &
   Readonly<{
     /** Local address of the connection, if known. The peer can reach it, so it is usable as a next hop. */
     local?: SocketAddress
     /** Allows the remaining bytes to be sent from `local` even though this host has lost that address. */
     keepSource?(): void
     /** Reports whether the kernel has retransmitted data that is still unacknowledged. */
-    isUnanswered?(): boolean
+    isRetransmitting?(): boolean
   }>
 
-export type PeerDial = Readonly<{
+export type BgpDialOptions = Readonly<{
   /** Address of the peer. A link-local address needs a zone (`fe80::1%eth0`) or `device`. */
   to: SocketAddress
   /** Source address. By default, the kernel selects it from the route. */
@@ -30,27 +30,27 @@ export type PeerDial = Readonly<{
 }>
 
 /** TCP MD5 password and minimum TTL that inbound connections from a BGP peer must satisfy. */
-export type PeerAccess = Readonly<{ md5?: string; minTtl?: number }>
+export type BgpPeerSecurity = Readonly<{ md5?: string; minTtl?: number }>
 
-export type PeerListen = Readonly<{
+export type BgpListenOptions = Readonly<{
   /** Address to listen on. `::` also accepts IPv4 and reports plain IPv4 addresses. Port 0 picks a free port. */
   local: SocketAddress
   /** Interface or VRF device to bind to. Without it, connections through a VRF are not accepted. */
   device?: string
   /** Allowed peers by address (`192.0.2.1`, `fe80::1%eth0`). Connections from other addresses are reset. */
-  peers: ReadonlyMap<string, PeerAccess>
-  onStream(stream: PeerStream): void
+  peers: ReadonlyMap<string, BgpPeerSecurity>
+  onStream(stream: BgpStream): void
   /** Called for errors that occur after listening has started, for logging. The socket stays open if possible. */
-  onFault(fault: Error): void
+  onError(error: Error): void
 }>
 
-export interface PeerListener {
+export interface BgpListenSocket {
   readonly local: SocketAddress
   /**
    * Replaces the allowed peers for new connections. Throws OperationalError `tooManyKeys`, `badPassword` or
-   * `noAddress`.
+   * `createInvalidAddressError`.
    */
-  setPeers(peers: ReadonlyMap<string, PeerAccess>): void
+  setPeers(peers: ReadonlyMap<string, BgpPeerSecurity>): void
   /** Stops accepting connections. Established connections stay open. */
   close(): void
 }
@@ -71,7 +71,7 @@ export type ForeignConnection = Readonly<{
  * Opens outbound and listening TCP sockets for BGP sessions. Both methods reject with an OperationalError that names
  * the cause.
  */
-export interface PeerSockets {
-  dial(dial: PeerDial): Promise<PeerStream>
-  listen(listen: PeerListen): Promise<PeerListener>
+export interface BgpSockets {
+  dial(options: BgpDialOptions): Promise<BgpStream>
+  listen(options: BgpListenOptions): Promise<BgpListenSocket>
 }

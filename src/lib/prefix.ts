@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An IP prefix in CIDR notation (RFC 4632, RFC 4291 §2.3): its first address and prefix length. */
-import { type Family, formatIp, type Ip, parseIp, WIDTH } from './ip.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily, parseIp } from './ip.ts'
 
-export type Cidr = Readonly<{ family: Family; first: bigint; prefixBits: number }>
+export type Cidr = Readonly<{ family: IpFamily; first: bigint; prefixBits: number }>
 /** A range of IP addresses of one family. Both ends are inclusive. */
-export type Range = Readonly<{ family: Family; first: bigint; last: bigint }>
+export type IpRange = Readonly<{ family: IpFamily; first: bigint; last: bigint }>
 
 /**
  * Parses a CIDR such as `192.0.2.0/24` and clears its host bits, like Go's net.ParseCIDR. Returns undefined for invalid
@@ -17,8 +17,8 @@ export function parseCidr(text: string): Cidr | undefined {
   if (!ip || !/^\d{1,3}$/.test(length)) return undefined
   if (ip.family === 'ipv4' && text.includes(':')) return undefined
   const prefixBits = Number(length)
-  if (prefixBits > WIDTH[ip.family]) return undefined
-  return { family: ip.family, first: mask(ip, prefixBits).bits, prefixBits }
+  if (prefixBits > ADDRESS_BITS[ip.family]) return undefined
+  return { family: ip.family, first: maskIp(ip, prefixBits).bits, prefixBits }
 }
 
 /** Formats a CIDR canonically as `address/length`. */
@@ -27,38 +27,38 @@ export function formatCidr({ family, first, prefixBits }: Cidr): string {
 }
 
 /** Reports whether two CIDRs are equal. */
-export function sameCidr(a: Cidr, b: Cidr): boolean {
+export function isSameCidr(a: Cidr, b: Cidr): boolean {
   return a.first === b.first && a.prefixBits === b.prefixBits && a.family === b.family
 }
 
 /** Returns the network address of `ip` for a prefix length of `prefixBits`. */
-export function mask(ip: Ip, prefixBits: number): Ip {
-  const hostBits = BigInt(WIDTH[ip.family] - prefixBits)
+export function maskIp(ip: Ip, prefixBits: number): Ip {
+  const hostBits = BigInt(ADDRESS_BITS[ip.family] - prefixBits)
   return { family: ip.family, bits: (ip.bits >> hostBits) << hostBits }
 }
 
 /** Reports whether an address is IPv6 link-local, that is, in fe80::/10 (RFC 4291 §2.5.6). */
 export function isLinkLocal(ip: Ip): boolean {
-  return ip.family === 'ipv6' && mask(ip, 10).bits === 0xfe80n << 112n
+  return ip.family === 'ipv6' && maskIp(ip, 10).bits === 0xfe80n << 112n
 }
 
 /** Returns the address range that a CIDR covers. */
-export function rangeOf({ family, first, prefixBits }: Cidr): Range {
-  return { family, first, last: first + (1n << BigInt(WIDTH[family] - prefixBits)) - 1n }
+export function cidrToRange({ family, first, prefixBits }: Cidr): IpRange {
+  return { family, first, last: first + (1n << BigInt(ADDRESS_BITS[family] - prefixBits)) - 1n }
 }
 
 /** Reports whether a CIDR contains an IP address. */
-export function contains({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
-  return ip.family === family && mask(ip, prefixBits).bits === first
+export function cidrContains({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
+  return ip.family === family && maskIp(ip, prefixBits).bits === first
 }
 
 /** Returns the range that consists of a single IP address. */
-export function rangeAt({ family, bits }: Ip): Range {
+export function ipToRange({ family, bits }: Ip): IpRange {
   return { family, first: bits, last: bits }
 }
 
 /** Reports whether two IP ranges have an address in common. */
-export function overlap(a: Range, b: Range): boolean {
+export function rangesOverlap(a: IpRange, b: IpRange): boolean {
   return a.family === b.family && a.first <= b.last && b.first <= a.last
 }
 
@@ -66,10 +66,10 @@ export function overlap(a: Range, b: Range): boolean {
  * Returns the parts of an IP range that no range in `excluded` covers. Those ranges must overlap it and be sorted by
  * their first address.
  */
-export function gapsIn({ family, first, last }: Range, taken: readonly Range[]): readonly Range[] {
-  const gaps: Range[] = []
+export function subtractRanges({ family, first, last }: IpRange, excluded: readonly IpRange[]): readonly IpRange[] {
+  const gaps: IpRange[] = []
   let next = first
-  for (const range of taken) {
+  for (const range of excluded) {
     if (range.first > next) gaps.push({ family, first: next, last: range.first - 1n })
     if (range.last >= next) next = range.last + 1n
   }
@@ -77,15 +77,15 @@ export function gapsIn({ family, first, last }: Range, taken: readonly Range[]):
 }
 
 /** Formats an IP range as `192.0.2.10-192.0.2.20`, the notation of an IPAddressPool's spec.addresses. */
-export function formatRange({ family, first, last }: Range): string {
+export function formatRange({ family, first, last }: IpRange): string {
   return `${formatIp({ family, bits: first })}-${formatIp({ family, bits: last })}`
 }
 
 /** Returns the prefix length of the largest CIDR that fits within an IP range. */
-export function widestIn({ family, first, last }: Range): number {
+export function findWidestPrefixLength({ family, first, last }: IpRange): number {
   // The range always contains an aligned block of half this size, and may contain one of the full size.
   const hostBits = (last - first + 1n).toString(2).length - 1
   const size = 1n << BigInt(hostBits)
   const start = ((first + size - 1n) / size) * size
-  return WIDTH[family] - (start + size - 1n <= last ? hostBits : hostBits - 1)
+  return ADDRESS_BITS[family] - (start + size - 1n <= last ? hostBits : hostBits - 1)
 }

@@ -20,17 +20,17 @@ export type Problem = Diagnostic &
     transient: boolean
     /** Position of the field, for objects loaded from files. `line` and `column` are 1-based. */
     file?: string
-    line?: number
+    getLine?: number
     column?: number
   }>
 
 /** Creates a problem that concerns no object, or an object without a readable name. */
-export function generalProblem(severity: Problem['severity'], code: string, message: string): Problem {
+export function createGeneralProblem(severity: Problem['severity'], code: string, message: string): Problem {
   return { severity, object: { kind: '', namespace: '', name: '' }, field: '', code, message, transient: false }
 }
 
 /** Formats a field path for users, such as `spec.addresses[1]` or `matchLabels["example.com/zone"]`. */
-export function fieldText(path: readonly (string | number)[]): string {
+export function formatFieldPath(path: readonly (string | number)[]): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`
     if (!/^[\w-]{1,64}$/.test(part)) return `${text}[${JSON.stringify(part.slice(0, 64))}]`
@@ -41,14 +41,14 @@ export function fieldText(path: readonly (string | number)[]): string {
 /**
  * Formats a problem as one human-readable line: the object and field, or the file and line, followed by the message.
  */
-export function sentenceOf(problem: Problem): string {
+export function formatProblem(problem: Problem): string {
   const { object, field, message } = problem
-  const words = object.kind === '' ? [fileLineOf(problem)] : [object.kind, object.name, field]
-  const place = words.filter((word) => word !== '').join(' ')
-  return place === '' ? message : `${place}: ${message}`
+  const parts = object.kind === '' ? [formatFileLine(problem)] : [object.kind, object.name, field]
+  const location = parts.filter((part) => part !== '').join(' ')
+  return location === '' ? message : `${location}: ${message}`
 }
 
 /** Formats the position of a problem as `file:line`. Returns '' if the problem is not from a file. */
-export function fileLineOf({ file = '', line }: Problem): string {
-  return line === undefined ? file : `${file}:${line}`
+export function formatFileLine({ file = '', getLine }: Problem): string {
+  return getLine === undefined ? file : `${file}:${getLine}`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** Reads a binary stream to its end as UTF-8 text. Returns null if it exceeds `limitBytes`. Stream errors propagate. */
-export async function readText(stream: AsyncIterable<unknown>, limitBytes: number): Promise<string | null> {
+export async function readStreamText(stream: AsyncIterable<unknown>, limitBytes: number): Promise<string | null> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of stream) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { remember } from './remember.ts'
+import { setBounded } from './remember.ts'
 
 const CASES: [string, string][] = [
   ['a', 'a0'],
@@ -13,7 +13,7 @@ const CASES: [string, string][] = [
 for (const [keys, expected] of CASES) {
   test(`setBounded with a limit of three keeps ${expected} after inserting the keys ${keys}`, () => {
     const map = new Map<string, number>()
-    for (const [value, key] of keys.split('').entries()) remember(map, { key, value, most: 3 })
+    for (const [value, key] of keys.split('').entries()) setBounded(map, { key, value, maxSize: 3 })
     assert.equal([...map].map((entry) => entry.join('')).join(' '), expected)
   })
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SharedRoom, sourceOf } from './room.ts'
+import { ConnectionLimiter, getSourceKey } from './room.ts'
 
-const SOURCES: readonly (readonly [string, string, string])[] = [
+const SOURCE_CASES: readonly (readonly [string, string, string])[] = [
   ['IPv4', '192.0.2.1', '192.0.2.1'],
   ['IPv4-mapped IPv6 from a dual-stack socket', '::ffff:192.0.2.1', '192.0.2.1'],
   ['global IPv6, reduced to its /64', '2001:db8:1:2:3:4:5:6', '2001:db8:1:2::'],
   ['link-local IPv6 with a zone', 'fe80::1%eth0', 'fe80::'],
   ['a Unix socket without an address', '', ''],
 ]
-for (const [name, address, source] of SOURCES) {
-  test(`getSourceKey derives the client key for ${name}`, () => assert.equal(sourceOf(address), source))
+for (const [name, address, source] of SOURCE_CASES) {
+  test(`getSourceKey derives the client key for ${name}`, () => assert.equal(getSourceKey(address), source))
 }
 
 /**
@@ -38,24 +38,24 @@ const CASES: readonly (readonly [string, Step, string])[] = [
 ]
 for (const [name, steps, expected] of CASES) {
   test(`ConnectionLimiter with a limit of 4 ${name}`, () => {
-    const room = new SharedRoom<string>(4)
-    const gone = steps.split(' ').flatMap((step) => {
+    const limiter = new ConnectionLimiter<string>(4)
+    const evicted = steps.split(' ').flatMap((step) => {
       const [, key = '', signs = '', size = '1'] = /^(\w+)(\+*)(?::(\d))?$/.exec(step) ?? []
-      const guest = { source: key.charAt(0), size: Number(size), standing: signs.length }
-      return room.has(key) ? room.change(key, guest) : room.admit(key, guest)
+      const connection = { source: key.charAt(0), size: Number(size), trustLevel: signs.length }
+      return limiter.has(key) ? limiter.update(key, connection) : limiter.admit(key, connection)
     })
-    assert.equal(gone.join(' '), expected)
+    assert.equal(evicted.join(' '), expected)
   })
 }
 
 test('ConnectionLimiter frees the capacity of a removed connection only once', () => {
-  const room = new SharedRoom<string>(2)
-  const guest = { source: 'a', size: 1, standing: 0 }
-  room.admit('a1', guest)
-  room.admit('a2', guest)
-  room.leave('a1')
-  room.leave('a1')
-  assert.deepEqual(room.admit('a3', guest), [])
-  assert.deepEqual(room.admit('a4', guest), ['a2'])
-  assert.deepEqual([room.has('a2'), room.change('a2', { size: 9 })], [false, []])
+  const limiter = new ConnectionLimiter<string>(2)
+  const connection = { source: 'a', size: 1, trustLevel: 0 }
+  limiter.admit('a1', connection)
+  limiter.admit('a2', connection)
+  limiter.remove('a1')
+  limiter.remove('a1')
+  assert.deepEqual(limiter.admit('a3', connection), [])
+  assert.deepEqual(limiter.admit('a4', connection), ['a2'])
+  assert.deepEqual([limiter.has('a2'), limiter.update('a2', { size: 9 })], [false, []])
 })

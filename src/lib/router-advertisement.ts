@@ -26,17 +26,17 @@ export type RouterAdvertisement = Readonly<{
 export type RouterMessage = RouterSolicitation | RouterAdvertisement
 
 /** An ICMPv6 message received from a socket. `from` is the source address in canonical text form without a zone. */
-export type ReceivedMessage = Readonly<{ bytes: Uint8Array; from: string; hopLimit: number }>
+export type ReceivedIcmpv6Message = Readonly<{ bytes: Uint8Array; from: string; hopLimit: number }>
 
 /** Reasons for dropping an invalid router solicitation or advertisement (RFC 4861 §6.1). */
-export const ROUTER_MALFORMATIONS = ['truncated', 'type', 'code', 'hopLimit', 'source', 'option'] as const
-export type MalformedRouterMessage = Readonly<{ malformed: (typeof ROUTER_MALFORMATIONS)[number] }>
+export const ROUTER_MESSAGE_DROP_REASONS = ['truncated', 'type', 'code', 'hopLimit', 'source', 'option'] as const
+export type MalformedRouterMessage = Readonly<{ malformed: (typeof ROUTER_MESSAGE_DROP_REASONS)[number] }>
 
-const TYPES = { solicitation: 133, advertisement: 134 } as const
-const OPTIONS_AT = { solicitation: 8, advertisement: 16 } as const
-const LIFETIME_AT = 6
+const ICMPV6_TYPES = { solicitation: 133, advertisement: 134 } as const
+const OPTIONS_OFFSET = { solicitation: 8, advertisement: 16 } as const
+const LIFETIME_OFFSET = 6
 const SOURCE_LINK_LAYER = 1
-const OPTION_UNIT = 8
+const OPTION_UNIT_BYTES = 8
 /**
  * Hop limit required of Neighbor Discovery messages. Routers decrement it, so a lower value shows that the sender is
  * not on this link.
@@ -51,18 +51,18 @@ export function decodeRouterMessage({
   bytes,
   from,
   hopLimit,
-}: ReceivedMessage): RouterMessage | MalformedRouterMessage {
+}: ReceivedIcmpv6Message): RouterMessage | MalformedRouterMessage {
   if (hopLimit !== ROUTER_HOP_LIMIT) return { malformed: 'hopLimit' }
-  const type = typeOf(bytes[0])
+  const type = parseMessageType(bytes[0])
   if (!type) return { malformed: bytes.length === 0 ? 'truncated' : 'type' }
-  if (bytes.length < OPTIONS_AT[type]) return { malformed: 'truncated' }
+  if (bytes.length < OPTIONS_OFFSET[type]) return { malformed: 'truncated' }
   if (bytes[1] !== 0) return { malformed: 'code' }
   const ip = parseIp(from)
   if (!ip || (type === 'advertisement' && !isLinkLocal(ip))) return { malformed: 'source' }
-  const linkLayer = readLinkLayer(bytes.subarray(OPTIONS_AT[type]))
+  const linkLayer = readLinkLayer(bytes.subarray(OPTIONS_OFFSET[type]))
   if (linkLayer === undefined) return { malformed: 'option' }
   if (type === 'advertisement')
-    return { type, lifetimeS: 256 * (bytes[LIFETIME_AT] ?? 0) + (bytes[LIFETIME_AT + 1] ?? 0), linkLayer }
+    return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), linkLayer }
   // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
   return ip.bits === 0n && linkLayer !== null ? { malformed: 'option' } : { type, linkLayer }
 }
@@ -72,23 +72,23 @@ export function decodeRouterMessage({
  * TypeError if `linkLayer` is not a MAC address.
  */
 export function encodeRouterMessage(message: RouterMessage): Uint8Array {
-  const optionsAt = OPTIONS_AT[message.type]
-  const bytes = new Uint8Array(optionsAt + (message.linkLayer === null ? 0 : OPTION_UNIT))
-  bytes[0] = TYPES[message.type]
+  const optionsOffset = OPTIONS_OFFSET[message.type]
+  const bytes = new Uint8Array(optionsOffset + (message.linkLayer === null ? 0 : OPTION_UNIT_BYTES))
+  bytes[0] = ICMPV6_TYPES[message.type]
   if (message.type === 'advertisement') {
-    bytes[LIFETIME_AT] = message.lifetimeS >> 8
-    bytes[LIFETIME_AT + 1] = message.lifetimeS & 0xff
+    bytes[LIFETIME_OFFSET] = message.lifetimeS >> 8
+    bytes[LIFETIME_OFFSET + 1] = message.lifetimeS & 0xff
   }
   if (message.linkLayer === null) return bytes
   const mac = parseMac(message.linkLayer)
   if (!mac) throw new TypeError(`'${message.linkLayer}' is no MAC address`)
-  bytes.set([SOURCE_LINK_LAYER, 1, ...mac], optionsAt)
+  bytes.set([SOURCE_LINK_LAYER, 1, ...mac], optionsOffset)
   return bytes
 }
 
-function typeOf(byte: number | undefined): RouterMessage['type'] | null {
-  if (byte === TYPES.advertisement) return 'advertisement'
-  return byte === TYPES.solicitation ? 'solicitation' : null
+function parseMessageType(byte: number | undefined): RouterMessage['type'] | null {
+  if (byte === ICMPV6_TYPES.advertisement) return 'advertisement'
+  return byte === ICMPV6_TYPES.solicitation ? 'solicitation' : null
 }
 
 /**
@@ -98,10 +98,10 @@ function typeOf(byte: number | undefined): RouterMessage['type'] | null {
 function readLinkLayer(options: Uint8Array): string | null | undefined {
   let linkLayer: string | null = null
   for (let at = 0; at < options.length; ) {
-    const bytes = (options[at + 1] ?? 0) * OPTION_UNIT
+    const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
     if (bytes === 0 || at + bytes > options.length) return undefined
-    if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT)
-      linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT))
+    if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES)
+      linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
     at += bytes
   }
   return linkLayer

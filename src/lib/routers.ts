@@ -4,14 +4,14 @@
  * identified by an interface instead of an address. It also advertises this node on those interfaces so that the
  * routers can discover it.
  */
-export interface Routers {
+export interface RouterDiscovery {
   /** Sets the interfaces on which to discover routers. */
   watch(links: readonly string[]): void
   /**
    * Returns the link-local addresses of the routers on an interface, in canonical text form. Router advertisements are
    * unauthenticated, so any host on the link can send or spoof one.
    */
-  neighbours(link: string): readonly string[]
+  listRouters(link: string): readonly string[]
   /** Registers a listener that is called whenever the discovered routers change. It stays registered until `close`. */
   onChange(listener: () => void): void
   close(): void

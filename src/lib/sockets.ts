@@ -8,7 +8,7 @@
 export type SocketAddress = Readonly<{ address: string; port: number }>
 
 /** A bound UDP socket. */
-export interface Datagrams {
+export interface DatagramSocket {
   /** The bound address, with the actual port if port 0 was requested. */
   readonly local: SocketAddress
   /** Sends a datagram without any delivery guarantee. Never throws. */
@@ -22,7 +22,7 @@ export type StreamListener = Readonly<{
   /** Called when the remote side has finished sending. */
   onEnd(): void
   /** Called last, when the connection is closed. `error` is null if both sides closed it gracefully. */
-  onClose(fault: Error | null): void
+  onClose(error: Error | null): void
 }>
 
 /** A TCP connection. Data that arrives before `listen` is called is buffered. */
@@ -47,23 +47,23 @@ export interface StreamServer {
   close(): void
 }
 
-export type Binding<Heard> = Readonly<{
+export type BindOptions<Handler> = Readonly<{
   local: SocketAddress
-  onReceived: Heard
+  onReceived: Handler
   /** Called for errors that occur after binding, for logging. The socket stays open if possible. */
-  onFault(fault: Error): void
+  onError(error: Error): void
 }>
 
 /**
- * Opens UDP and TCP sockets. Its methods reject with OperationalError `addressInUse`, `noAddress`, `refused`,
+ * Opens UDP and TCP sockets. Its methods reject with OperationalError `addressInUse`, `createInvalidAddressError`, `refused`,
  * `unreachable`, `timeout` or `system`.
  */
-export interface Network {
-  bindDatagrams(binding: Binding<(bytes: Uint8Array, from: SocketAddress) => void>): Promise<Datagrams>
-  listenStreams(binding: Binding<(stream: ByteStream) => void>): Promise<StreamServer>
+export interface SocketFactory {
+  bindDatagrams(binding: BindOptions<(bytes: Uint8Array, from: SocketAddress) => void>): Promise<DatagramSocket>
+  listenStreams(binding: BindOptions<(stream: ByteStream) => void>): Promise<StreamServer>
   connectStream(to: SocketAddress, options: Readonly<{ timeoutMs: number }>): Promise<ByteStream>
 }
 
-export type NetworkFault = Readonly<{
+export type NetworkErrorDetails = Readonly<{
   code: 'addressInUse' | 'noAddress' | 'refused' | 'unreachable' | 'timeout' | 'system'
 }>

@@ -4,7 +4,7 @@
  * a bug, because no loop handled it. It is rethrown from the event loop with the task's name and terminates the
  * process.
  */
-export function supervise(name: string, promise: Promise<unknown>): void {
+export function runInBackground(name: string, promise: Promise<unknown>): void {
   promise.catch((thrown: unknown) => {
     setImmediate(() => {
       throw new Error(`${name} failed unexpectedly`, { cause: thrown })

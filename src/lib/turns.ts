@@ -5,36 +5,36 @@
  * client cannot starve others.
  */
 import type { Socket } from 'node:net'
-import { Fault } from './fault.ts'
-import { sourceOf } from './room.ts'
+import { OperationalError } from './fault.ts'
+import { getSourceKey } from './room.ts'
 
 /** Error details of a scheduled task whose connection closed before it could run. */
-export type TurnFault = Readonly<{ code: 'gone' }>
+export type ConnectionClosedDetails = Readonly<{ code: 'gone' }>
 
 /**
  * Runs a synchronous task when the fair scheduler selects it. Rejects with the task's error, or with OperationalError
  * `gone` if the connection closes first.
  */
-export type Compute = <T>(work: () => T) => Promise<T>
+export type ScheduleWork = <T>(work: () => T) => Promise<T>
 
 /** Maximum number of client sources whose CPU time is tracked. Beyond it, the accounting is reset. */
-const MOST_SOURCES = 1000
+const MAX_TRACKED_SOURCES = 1000
 
-type Waiting = Readonly<{ source: string; begin(): void }>
+type QueuedTask = Readonly<{ source: string; begin(): void }>
 
 /** Shares CPU time fairly between the client addresses of a server, running one task per event loop iteration. */
-export class Turns {
+export class FairScheduler {
   /** Queued tasks in order of arrival. */
-  readonly #waiting = new Set<Waiting>()
+  readonly #queue = new Set<QueuedTask>()
   /** CPU time in milliseconds that each source has used since the queue was last empty. */
   readonly #usedMs = new Map<string, number>()
   #isScheduled = false
 
   /** Returns a function that schedules tasks on behalf of the client of this socket. */
-  of(socket: Socket): Compute {
-    const source = sourceOf(socket.remoteAddress ?? '')
+  forConnection(socket: Socket): ScheduleWork {
+    const source = getSourceKey(socket.remoteAddress ?? '')
     return async (work) => {
-      await this.#turn(source, socket)
+      await this.#waitForSlot(source, socket)
       const startMs = performance.now()
       try {
         return work()
@@ -44,13 +44,13 @@ export class Turns {
     }
   }
 
-  async #turn(source: string, socket: Socket): Promise<void> {
-    if (socket.destroyed) throw gone()
+  async #waitForSlot(source: string, socket: Socket): Promise<void> {
+    if (socket.destroyed) throw createClosedError()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const waiting = { source, begin: resolve }
-    const leave = () => reject(gone())
-    socket.once('close', leave)
-    this.#waiting.add(waiting)
+    const task = { source, begin: resolve }
+    const onClose = () => reject(createClosedError())
+    socket.once('close', onClose)
+    this.#queue.add(task)
     // A new source starts at the lowest recorded usage. Otherwise a client could gain priority by changing its address.
     const least = Math.min(...this.#usedMs.values())
     if (!this.#usedMs.has(source)) this.#usedMs.set(source, Number.isFinite(least) ? least : 0)
@@ -58,30 +58,30 @@ export class Turns {
     try {
       await promise
     } finally {
-      socket.off('close', leave)
+      socket.off('close', onClose)
       // The task may retain a large request body, so it must not outlive the connection.
-      this.#waiting.delete(waiting)
+      this.#queue.delete(task)
     }
   }
 
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    setImmediate(() => this.#next())
+    setImmediate(() => this.#runNext())
   }
 
-  #next(): void {
+  #runNext(): void {
     this.#isScheduled = false
-    const usedBy = ({ source }: Waiting) => this.#usedMs.get(source) ?? 0
-    const [first] = [...this.#waiting].toSorted((a, b) => usedBy(a) - usedBy(b))
-    if (!first || this.#usedMs.size > MOST_SOURCES) this.#usedMs.clear()
+    const getUsedMs = ({ source }: QueuedTask) => this.#usedMs.get(source) ?? 0
+    const [first] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
+    if (!first || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
     if (!first) return
-    this.#waiting.delete(first)
+    this.#queue.delete(first)
     first.begin()
     this.#schedule()
   }
 }
 
-function gone(): Fault<TurnFault> {
-  return new Fault({ code: 'gone' }, 'the connection is closed')
+function createClosedError(): OperationalError<ConnectionClosedDetails> {
+  return new OperationalError({ code: 'gone' }, 'the connection is closed')
 }

@@ -4,10 +4,10 @@
  * fields of the wrong type as absent. They read only own properties, so keys such as `__proto__` have no special
  * meaning.
  */
-export type Fields = Readonly<Record<string, unknown>>
+export type UnstructuredObject = Readonly<Record<string, unknown>>
 
 /** Parses JSON text. Returns undefined if it is invalid. */
-export function parsedJson(text: string): unknown {
+export function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
@@ -16,34 +16,34 @@ export function parsedJson(text: string): unknown {
 }
 
 /** Reports whether a value is a JSON object, as opposed to an array, null or a primitive. */
-export function isRecord(value: unknown): value is Fields {
+export function isRecord(value: unknown): value is UnstructuredObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Returns the value if it is a JSON object, and an empty object otherwise. */
-export function fieldsOf(value: unknown): Fields {
+export function asRecord(value: unknown): UnstructuredObject {
   return isRecord(value) ? value : {}
 }
 
 /** Returns the value at a key path in unvalidated JSON, or undefined if there is none. */
-export function fieldAt(value: unknown, ...path: readonly string[]): unknown {
+export function getNestedField(value: unknown, ...path: readonly string[]): unknown {
   return path.reduce<unknown>((at, key) => (isRecord(at) && Object.hasOwn(at, key) ? at[key] : undefined), value)
 }
 
 /** Returns the string at a key path in unvalidated JSON, or '' if it is missing or has another type. */
-export function textAt(value: unknown, ...path: readonly string[]): string {
-  const found = fieldAt(value, ...path)
+export function getNestedString(value: unknown, ...path: readonly string[]): string {
+  const found = getNestedField(value, ...path)
   return typeof found === 'string' ? found : ''
 }
 
 /** Returns the array at a key path in unvalidated JSON, or an empty array if it is missing or has another type. */
-export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
-  const found: unknown = fieldAt(value, ...path)
+export function getNestedList(value: unknown, ...path: readonly string[]): readonly unknown[] {
+  const found: unknown = getNestedField(value, ...path)
   return Array.isArray(found) ? found : []
 }
 
 /** Returns the string-valued entries of an unvalidated JSON object, such as a label map. */
-export function textsOf(value: unknown): Readonly<Record<string, string>> {
-  const entries = Object.entries(fieldsOf(value))
+export function toStringMap(value: unknown): Readonly<Record<string, string>> {
+  const entries = Object.entries(asRecord(value))
   return Object.fromEntries(entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'))
 }

@@ -6,7 +6,7 @@
 import type { NeighborProtocol } from './neighbors.ts'
 
 /** The index of a reason is its wire code in the memberlist metadata, so new reasons must be appended. */
-export const UNUSABLE_REASONS = [
+export const UNUSABLE_INTERFACE_REASONS = [
   'missing',
   'excluded',
   'virtualMac',
@@ -20,12 +20,12 @@ export const UNUSABLE_REASONS = [
   'socketFailed',
 ] as const
 
-export type UnusableReason = (typeof UNUSABLE_REASONS)[number]
+export type UnusableInterfaceReason = (typeof UNUSABLE_INTERFACE_REASONS)[number]
 
 export type UnusableInterface = Readonly<{
   protocol: NeighborProtocol
   name: string
-  reason: UnusableReason
+  reason: UnusableInterfaceReason
   /** For reason `port`, the name of the interface's bridge, bond or VRF, or '' if it is unknown. */
   master: string
   /** For reason `port`, the upper interface on which the node does reply, or '' if there is none. */
@@ -34,7 +34,7 @@ export type UnusableInterface = Readonly<{
   isNodeWide: boolean
 }>
 
-const EXPLANATIONS: Readonly<Record<Exclude<UnusableReason, 'port'>, string>> = {
+const EXPLANATIONS: Readonly<Record<Exclude<UnusableInterfaceReason, 'port'>, string>> = {
   missing: 'does not exist',
   excluded: 'is excluded by the ConfigMap metallb-excludel2',
   virtualMac: 'has a virtual MAC address (VRRP, HSRP or GLBP)',
@@ -51,11 +51,11 @@ const EXPLANATIONS: Readonly<Record<Exclude<UnusableReason, 'port'>, string>> = 
  * Formats the distinct reasons why interfaces cannot be used for ARP or NDP, such as "eth0 is a port of br0; name br0
  * in spec.interfaces instead".
  */
-export function describeUnusable(interfaces: readonly UnusableInterface[]): string {
-  return [...new Set(interfaces.map(describeOne))].join('; ')
+export function describeUnusableInterfaces(interfaces: readonly UnusableInterface[]): string {
+  return [...new Set(interfaces.map(describeInterface))].join('; ')
 }
 
-function describeOne({ name, reason, master, replacement }: UnusableInterface): string {
+function describeInterface({ name, reason, master, replacement }: UnusableInterface): string {
   if (name === '') return 'there is no Ethernet interface'
   if (reason !== 'port') return `${name} ${EXPLANATIONS[reason]}`
   return `${name} is a port of ${master || 'another interface'}${replacement && `; name ${replacement} in spec.interfaces instead`}`

@@ -2,26 +2,26 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from './clock.ts'
-import { Fault } from './fault.ts'
+import { OperationalError } from './fault.ts'
 import { WorkQueue } from './workqueue.ts'
 
-function queueOf(work: (key: string) => Promise<void>, workers = 2) {
-  const pauses: number[] = []
+function createQueue(work: (key: string) => Promise<void>, workers = 2) {
+  const backoffs: number[] = []
   const queue = new WorkQueue({
     name: 'test',
     workers,
     work,
-    onFault: (_key, _fault, retryMs) => pauses.push(retryMs),
+    onError: (_key, _error, retryMs) => backoffs.push(retryMs),
     clock: { ...systemClock, after: (_delayMs, fire) => systemClock.after(0, fire) },
     random: () => 0.5,
   })
-  return { queue, pauses }
+  return { queue, backoffs }
 }
 
 test('WorkQueue never processes a key concurrently, and reprocesses a key added during its run', async () => {
   let running = 0
   let runs = 0
-  const { queue } = queueOf(async () => {
+  const { queue } = createQueue(async () => {
     assert.equal(++running, 1)
     if (++runs === 1) queue.add('a')
     await new Promise(setImmediate)
@@ -34,39 +34,39 @@ test('WorkQueue never processes a key concurrently, and reprocesses a key added 
 
 test('WorkQueue processes at most `workers` keys concurrently', async () => {
   let running = 0
-  let most = 0
-  const { queue } = queueOf(async () => {
-    most = Math.max(most, ++running)
+  let maxRunning = 0
+  const { queue } = createQueue(async () => {
+    maxRunning = Math.max(maxRunning, ++running)
     await new Promise(setImmediate)
     running--
   }, 3)
   for (let i = 0; i < 10; i++) queue.add(String(i))
   await queue.idle()
-  assert.equal(most, 3)
+  assert.equal(maxRunning, 3)
 })
 
 test('WorkQueue retries a failed key with exponential backoff and resets the backoff on success', async () => {
-  let left = 4
-  const { queue, pauses } = queueOf(async () => {
-    if (--left > 0) throw new Fault({ code: 'busy' }, 'busy')
+  let remaining = 4
+  const { queue, backoffs } = createQueue(async () => {
+    if (--remaining > 0) throw new OperationalError({ code: 'busy' }, 'busy')
   })
   queue.add('a')
   await queue.idle()
-  assert.deepEqual(pauses, [7.5, 15, 30])
-  left = 2
+  assert.deepEqual(backoffs, [7.5, 15, 30])
+  remaining = 2
   queue.add('a')
   await queue.idle()
-  assert.equal(pauses[3], 7.5)
+  assert.equal(backoffs[3], 7.5)
 })
 
 test('WorkQueue caps the backoff at 30 s before jitter', async () => {
-  let left = 20
-  const { queue, pauses } = queueOf(async () => {
-    if (--left > 0) throw new Fault({ code: 'busy' }, 'busy')
+  let remaining = 20
+  const { queue, backoffs } = createQueue(async () => {
+    if (--remaining > 0) throw new OperationalError({ code: 'busy' }, 'busy')
   })
   queue.add('a')
   await queue.idle()
-  assert.equal(Math.max(...pauses), 22_500)
+  assert.equal(Math.max(...backoffs), 22_500)
 })
 
 test('WorkQueue keeps a single retry timer for a key that is re-added during its backoff and fails again', async () => {
@@ -74,8 +74,8 @@ test('WorkQueue keeps a single retry timer for a key that is re-added during its
   const queue = new WorkQueue({
     name: 'test',
     workers: 1,
-    work: () => Promise.reject(new Fault({ code: 'busy' }, 'busy')),
-    onFault: () => {},
+    work: () => Promise.reject(new OperationalError({ code: 'busy' }, 'busy')),
+    onError: () => {},
     clock: {
       ...systemClock,
       after() {
@@ -95,7 +95,7 @@ test('WorkQueue keeps a single retry timer for a key that is re-added during its
 
 test('WorkQueue serves namespaces round-robin and an expedited key first', async () => {
   const order: string[] = []
-  const { queue } = queueOf(async (key) => void order.push(key), 1)
+  const { queue } = createQueue(async (key) => void order.push(key), 1)
   for (const key of ['a/1', 'a/2', 'a/3', 'a/4', 'a/5', 'b/1', 'b/2']) queue.add(key)
   queue.expedite('a/5')
   queue.add('a/5')

@@ -11,25 +11,25 @@
 import { applyJitter, computeBackoffMs } from './backoff.ts'
 import type { Clock, Timer } from './clock.ts'
 import { FairQueue, getTenant } from './fair-share.ts'
-import { Fault } from './fault.ts'
-import { supervise } from './supervise.ts'
+import { OperationalError } from './fault.ts'
+import { runInBackground } from './supervise.ts'
 
 /**
  * Backoff after the first failure; it doubles with each further one. Most failures are write conflicts or a busy disk.
  */
-const FIRST_PAUSE_MS = 10
+const INITIAL_BACKOFF_MS = 10
 /**
  * Upper limit of the retry backoff: long enough to protect an overloaded API server, and short enough that operators do
  * not resort to a restart.
  */
-const LONGEST_PAUSE_MS = 30_000
+const MAX_BACKOFF_MS = 30_000
 
 export type WorkQueueOptions = Readonly<{
   name: string
   /** Maximum number of keys that are processed concurrently. */
   workers: number
   work(key: string): Promise<void>
-  onFault(key: string, fault: Error, retryMs: number): void
+  onError(key: string, error: Error, retryMs: number): void
   clock: Clock
   /** Returns a random number in [0, 1), used for jitter. */
   random(): number
@@ -41,25 +41,25 @@ export class WorkQueue {
   readonly #ready = new FairQueue<string>()
   /** Keys that are processed before all others. */
   readonly #expedited = new Set<string>()
-  readonly #busy = new Set<string>()
+  readonly #processing = new Set<string>()
   /** Keys that were added again while being processed, mapped to whether they were expedited. */
   readonly #requeued = new Map<string, boolean>()
-  readonly #faults = new Map<string, number>()
+  readonly #failures = new Map<string, number>()
   /**
    * Backoff timers of failed keys. Each key has at most one, even if it is added again and fails again in the meantime.
    */
-  readonly #pauses = new Map<string, Timer>()
+  readonly #retryTimers = new Map<string, Timer>()
   #closed = false
-  #waiting: (() => void)[] = []
+  #idleWaiters: (() => void)[] = []
 
   constructor(options: WorkQueueOptions) {
     this.#options = options
   }
 
   add(key: string): void {
-    if (this.#busy.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
+    if (this.#processing.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
     else if (!this.#expedited.has(key)) this.#ready.add(getTenant(key), key)
-    this.#fill()
+    this.#startWorkers()
   }
 
   /**
@@ -79,7 +79,7 @@ export class WorkQueue {
   /** Resolves when all keys added so far have been processed successfully. */
   idle(): Promise<void> {
     if (this.#isIdle()) return Promise.resolve()
-    return new Promise((resolve) => this.#waiting.push(resolve))
+    return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
   /** Stops starting new work. Work in progress runs to completion. */
@@ -88,47 +88,49 @@ export class WorkQueue {
   }
 
   #isIdle(): boolean {
-    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#busy.size === 0 && this.#pauses.size === 0
+    return (
+      this.#ready.isEmpty && this.#expedited.size === 0 && this.#processing.size === 0 && this.#retryTimers.size === 0
+    )
   }
 
-  #fill(): void {
-    while (!this.#closed && this.#busy.size < this.#options.workers) {
+  #startWorkers(): void {
+    while (!this.#closed && this.#processing.size < this.#options.workers) {
       const [key = this.#ready.take()] = this.#expedited
       if (key === undefined) return
       this.#expedited.delete(key)
-      this.#busy.add(key)
-      supervise(`${this.#options.name} of ${key}`, this.#run(key))
+      this.#processing.add(key)
+      runInBackground(`${this.#options.name} of ${key}`, this.#run(key))
     }
   }
 
   async #run(key: string): Promise<void> {
-    this.#pauses.get(key)?.cancel()
-    this.#pauses.delete(key)
+    this.#retryTimers.get(key)?.cancel()
+    this.#retryTimers.delete(key)
     try {
       await this.#options.work(key)
-      this.#faults.delete(key)
+      this.#failures.delete(key)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      this.#pause(key, thrown)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#scheduleRetry(key, thrown)
     }
-    this.#busy.delete(key)
+    this.#processing.delete(key)
     if (this.#requeued.get(key)) this.#expedited.add(key)
     else if (this.#requeued.has(key)) this.#ready.add(getTenant(key), key)
     this.#requeued.delete(key)
-    this.#fill()
-    if (this.#isIdle()) for (const resolve of this.#waiting.splice(0)) resolve()
+    this.#startWorkers()
+    if (this.#isIdle()) for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 
-  #pause(key: string, fault: Error): void {
-    const before = this.#faults.get(key) ?? 0
-    this.#faults.set(key, before + 1)
-    const longest = computeBackoffMs(before, { initialMs: FIRST_PAUSE_MS, maxMs: LONGEST_PAUSE_MS })
-    const retryMs = applyJitter(longest, this.#options.random())
-    this.#options.onFault(key, fault, retryMs)
-    const again = this.#options.clock.after(retryMs, () => {
-      this.#pauses.delete(key)
+  #scheduleRetry(key: string, error: Error): void {
+    const failures = this.#failures.get(key) ?? 0
+    this.#failures.set(key, failures + 1)
+    const backoffMs = computeBackoffMs(failures, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
+    const retryMs = applyJitter(backoffMs, this.#options.random())
+    this.#options.onError(key, error, retryMs)
+    const timer = this.#options.clock.after(retryMs, () => {
+      this.#retryTimers.delete(key)
       this.add(key)
     })
-    this.#pauses.set(key, again)
+    this.#retryTimers.set(key, timer)
   }
 }

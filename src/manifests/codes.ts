@@ -4,7 +4,7 @@
  * docs/errors.md documents each one.
  */
 import type { Diagnostic } from '../lib/diagnostic.ts'
-export const MANIFEST_CODES = [
+export const MANIFEST_PROBLEM_CODES = [
   'duplicateKey',
   'duplicateObject',
   'emptyFile',
@@ -23,7 +23,8 @@ export const MANIFEST_CODES = [
   'wrongNamespace',
 ] as const
 
-export type ManifestCode = (typeof MANIFEST_CODES)[number]
+export type ManifestProblemCode = (typeof MANIFEST_PROBLEM_CODES)[number]
 
 /** An error or warning in a manifest's text, not yet tied to a file. `offset` is the character offset in that text. */
-export type TextFlaw = Diagnostic<ManifestCode> & Readonly<{ severity: 'error' | 'warning'; offset: number }>
+export type TextDiagnostic = Diagnostic<ManifestProblemCode> &
+  Readonly<{ severity: 'error' | 'warning'; offset: number }>

@@ -12,14 +12,14 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { basename, dirname, join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, systemClock, type Timer } from '../lib/clock.ts'
-import { errnoOf, Fault } from '../lib/fault.ts'
+import { getErrorCode, OperationalError } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
-import { Loop } from '../lib/loop.ts'
+import { SyncLoop } from '../lib/loop.ts'
 import {
+  buildObjectKey,
   type EventWrite,
+  getObjectKey,
   type KubeObject,
-  keyOf,
-  keyOfObject,
   type ObjectEvent,
   type ObjectListener,
   type ObjectSink,
@@ -27,15 +27,15 @@ import {
   type StatusWrite,
   type WriteOutcome,
 } from '../lib/object.ts'
-import { generalProblem, type Problem } from '../lib/problem.ts'
-import { EventFiles } from './event-files.ts'
-import { attemptWrite, type DirectoryFault, whyOf } from './faults.ts'
-import { ManifestFiles } from './manifest-files.ts'
-import { StatusFiles } from './status-files.ts'
-import { DirectoryWatches } from './watches.ts'
-import { overlay, type Written, WrittenStatuses } from './written-statuses.ts'
+import { createGeneralProblem, type Problem } from '../lib/problem.ts'
+import { EventFileStore } from './event-files.ts'
+import { type DirectoryErrorDetails, describeFileError, runFileWrite } from './faults.ts'
+import { ManifestCache } from './manifest-files.ts'
+import { StatusFileStore } from './status-files.ts'
+import { DirectoryWatcher } from './watches.ts'
+import { applyStatusOverlay, StatusOverlay, type WrittenStatus } from './written-statuses.ts'
 
-export type DirectoryOptions = Readonly<{
+export type DirectoryStoreOptions = Readonly<{
   /** MetalLB's namespace. metallb.io objects must be in it, and default to it. */
   namespace: string
   log: Log
@@ -48,71 +48,72 @@ export type DirectoryOptions = Readonly<{
  * Debounce delay before changed manifests are read. The writes of an editor or a copy arrive within a millisecond or
  * two, and a half-written file would be reported as invalid.
  */
-const SETTLE_MS = 25
+const DEBOUNCE_MS = 25
 /** Maximum delay between the first change and reading the manifests, however often the directory keeps changing. */
-const SETTLE_AT_MOST_MS = 250
+const MAX_DEBOUNCE_MS = 250
 
 /**
  * Creates an object store backed by a manifest directory. Nothing is read or written before `start`, which throws
  * OperationalError if the directory is unusable.
  */
-export function openDirectory(dir: string, options: DirectoryOptions): ObjectSource & ObjectSink {
-  return new Directory(dir, options)
+export function createDirectoryStore(dir: string, options: DirectoryStoreOptions): ObjectSource & ObjectSink {
+  return new DirectoryStore(dir, options)
 }
 
 /** An object as last delivered to the listener, with the manifest and written status that it was merged from. */
-type Delivered = Readonly<{ object: KubeObject; manifest: KubeObject; written: Written | undefined }>
+type DeliveredObject = Readonly<{ object: KubeObject; manifest: KubeObject; written: WrittenStatus | undefined }>
 
-class Directory implements ObjectSource, ObjectSink {
+class DirectoryStore implements ObjectSource, ObjectSink {
   readonly #dir: string
-  readonly #options: DirectoryOptions
+  readonly #options: DirectoryStoreOptions
   readonly #clock: Clock
-  readonly #loop = new Loop(() => this.#work())
-  readonly #watches = new DirectoryWatches(() => this.#settle())
+  readonly #loop = new SyncLoop(() => this.#sync())
+  readonly #manifestWatcher = new DirectoryWatcher(() => this.#scheduleReload())
   /**
    * Status changes are not debounced. The controller writes whole files, and an address that it removed from a Service
    * must stop being announced promptly.
    */
-  readonly #statusWatches = new DirectoryWatches(() => this.#loop.poke())
-  readonly #manifests: ManifestFiles
-  readonly #files: StatusFiles
-  readonly #statuses: WrittenStatuses
-  readonly #events: EventFiles
-  readonly #delivered = new Map<string, Delivered>()
+  readonly #statusWatcher = new DirectoryWatcher(() => this.#loop.trigger())
+  readonly #manifests: ManifestCache
+  readonly #files: StatusFileStore
+  readonly #statuses: StatusOverlay
+  readonly #events: EventFileStore
+  readonly #delivered = new Map<string, DeliveredObject>()
   #listener: ObjectListener | null = null
   #problems: readonly Problem[] = []
   #isFirst = true
   #isSwept = false
   /** Whether the manifests have changed and the debounce delay has elapsed. */
-  #isSettled = false
-  #settling: { timer: Timer; sinceMs: number } | null = null
+  #needsManifestReload = false
+  #debounce: { timer: Timer; sinceMs: number } | null = null
 
-  constructor(dir: string, options: DirectoryOptions) {
+  constructor(dir: string, options: DirectoryStoreOptions) {
     this.#dir = dir
     this.#options = options
     this.#clock = options.clock ?? systemClock
-    this.#manifests = new ManifestFiles({ root: dir, namespace: options.namespace, watches: this.#watches })
-    this.#files = new StatusFiles(dir)
-    this.#statuses = new WrittenStatuses(this.#files, options.role)
-    this.#events = new EventFiles(this.#files)
+    this.#manifests = new ManifestCache({ root: dir, namespace: options.namespace, watcher: this.#manifestWatcher })
+    this.#files = new StatusFileStore(dir)
+    this.#statuses = new StatusOverlay(this.#files, options.role)
+    this.#events = new EventFileStore(this.#files)
   }
 
   async start(listener: ObjectListener): Promise<void> {
     assert(!this.#listener, 'a directory is started once')
     requireDirectory(this.#dir)
     if (this.#options.role === 'controller') {
-      this.#files.prepare()
-      lock(this.#files.root)
-      this.#files.clean()
+      this.#files.createDirectories()
+      acquireLock(this.#files.root)
+      this.#files.removeTemporaryFiles()
     }
     this.#listener = listener
     await this.refresh()
-    const fault = this.#manifests.faults.get(this.#dir)
-    if (fault !== undefined) throw new Fault<DirectoryFault>({ code: 'noDirectory', path: this.#dir }, fault)
+    const error = this.#manifests.readErrors.get(this.#dir)
+    if (error !== undefined)
+      throw new OperationalError<DirectoryErrorDetails>({ code: 'noDirectory', path: this.#dir }, error)
   }
 
   async refresh(): Promise<void> {
-    this.#settled()
+    this.#reloadNow()
     await this.#loop.idle()
   }
 
@@ -122,9 +123,9 @@ class Directory implements ObjectSource, ObjectSink {
 
   /** Stops watching the directory. Writes still work afterwards, so that in-flight results are not lost. */
   stop(): Promise<void> {
-    this.#settling?.timer.cancel()
-    this.#watches.close()
-    this.#statusWatches.close()
+    this.#debounce?.timer.cancel()
+    this.#manifestWatcher.close()
+    this.#statusWatcher.close()
     this.#loop.close()
     return Promise.resolve()
   }
@@ -132,7 +133,7 @@ class Directory implements ObjectSource, ObjectSink {
   async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     this.#assertWriter()
     const { kind, namespace, name } = write.object
-    const key = keyOf(kind, namespace, name)
+    const key = buildObjectKey(kind, namespace, name)
     const manifest = this.#delivered.get(key)?.manifest
     const isWritten = this.#statuses.write(write, manifest)
     // No event is emitted, because the listener made this write itself.
@@ -149,50 +150,52 @@ class Directory implements ObjectSource, ObjectSink {
     assert.equal(this.#options.role, 'controller', 'only the controller writes')
   }
 
-  #settle(): void {
+  #scheduleReload(): void {
     const nowMs = this.#clock.monotonicMs()
-    const sinceMs = this.#settling?.sinceMs ?? nowMs
-    this.#settling?.timer.cancel()
-    const delayMs = Math.max(0, Math.min(SETTLE_MS, sinceMs + SETTLE_AT_MOST_MS - nowMs))
-    this.#settling = { timer: this.#clock.after(delayMs, () => this.#settled()), sinceMs }
+    const sinceMs = this.#debounce?.sinceMs ?? nowMs
+    this.#debounce?.timer.cancel()
+    const delayMs = Math.max(0, Math.min(DEBOUNCE_MS, sinceMs + MAX_DEBOUNCE_MS - nowMs))
+    this.#debounce = { timer: this.#clock.after(delayMs, () => this.#reloadNow()), sinceMs }
   }
 
-  #settled(): void {
-    this.#settling?.timer.cancel()
-    this.#settling = null
-    this.#isSettled = true
-    this.#loop.poke()
+  #reloadNow(): void {
+    this.#debounce?.timer.cancel()
+    this.#debounce = null
+    this.#needsManifestReload = true
+    this.#loop.trigger()
   }
 
-  *#work(): Generator<void> {
-    if (this.#isSettled) {
-      this.#isSettled = false
+  *#sync(): Generator<void> {
+    if (this.#needsManifestReload) {
+      this.#needsManifestReload = false
       yield* this.#readManifests()
     }
-    for (const folder of ['', ...this.#statuses.folders]) this.#statusWatches.add(join(this.#files.root, folder))
+    for (const folder of ['', ...this.#statuses.folders]) this.#statusWatcher.add(join(this.#files.root, folder))
     yield* this.#statuses.refresh()
-    this.#statusWatches.sweep()
-    this.#publish(yield* this.#changes())
+    this.#statusWatcher.sweep()
+    this.#publish(yield* this.#computeChanges())
   }
 
   *#readManifests(): Generator<void> {
     const root = resolve(this.#dir)
     try {
-      this.#watches.add(dirname(root), basename(root))
+      this.#manifestWatcher.add(dirname(root), basename(root))
     } catch {
       // The parent directory's watch is needed only to notice that the whole directory was replaced.
     }
     yield* this.#manifests.refresh()
-    this.#watches.sweep()
+    this.#manifestWatcher.sweep()
   }
 
   /**
    * Returns the events that bring the listener up to date with the current objects. Yields at points where it may be
    * interrupted.
    */
-  *#changes(): Generator<void, ObjectEvent[]> {
-    const notes = this.#statuses.listNotes().map((object) => ({ key: keyOfObject(object), object }))
-    const entries = [...this.#manifests.objects.entries, ...notes]
+  *#computeChanges(): Generator<void, ObjectEvent[]> {
+    const retentionRecords = this.#statuses
+      .listRetentionRecords()
+      .map((object) => ({ key: getObjectKey(object), object }))
+    const entries = [...this.#manifests.objects.entries, ...retentionRecords]
     const keys = new Set(entries.map(({ key }) => key))
     const events: ObjectEvent[] = []
     for (const [key, { object }] of this.#delivered) {
@@ -214,19 +217,19 @@ class Directory implements ObjectSource, ObjectSink {
    */
   #deliver(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
-    const written = this.#statuses.of(manifest)
+    const written = this.#statuses.getStatus(manifest)
     if (before?.manifest === manifest && before.written === written) return null
-    const object = overlay(manifest, written)
+    const object = applyStatusOverlay(manifest, written)
     this.#delivered.set(key, { object, manifest, written })
     return isDeepStrictEqual(before?.object, object) ? null : object
   }
 
   #publish(changes: readonly ObjectEvent[]): void {
     const isController = this.#options.role === 'controller'
-    if (isController) this.#tidy(changes)
-    const remembered = isController && this.#isFirst ? this.#statuses.reservations() : []
-    const events = [...remembered.map((object) => ({ type: 'applied', object }) as const), ...changes]
-    const problems = this.#currentProblems()
+    if (isController) this.#removeStaleStatuses(changes)
+    const retained = isController && this.#isFirst ? this.#statuses.readStoredReservations() : []
+    const events = [...retained.map((object) => ({ type: 'applied', object }) as const), ...changes]
+    const problems = this.#collectProblems()
     if (!isDeepStrictEqual(problems, this.#problems)) {
       this.#problems = problems
       this.#listener?.onProblems(problems)
@@ -235,23 +238,25 @@ class Directory implements ObjectSource, ObjectSink {
     this.#isFirst = false
   }
 
-  #currentProblems(): Problem[] {
-    const faults = this.#manifests.faults.values().map((message) => generalProblem('error', 'unreadable', message))
-    return [...faults, ...this.#manifests.objects.problems, ...this.#statuses.problems()]
+  #collectProblems(): Problem[] {
+    const readErrors = this.#manifests.readErrors
+      .values()
+      .map((message) => createGeneralProblem('error', 'unreadable', message))
+    return [...readErrors, ...this.#manifests.objects.problems, ...this.#statuses.listProblems()]
   }
 
   /**
    * Removes the status files of deleted objects. Leftovers from earlier runs are swept only once all manifests are
    * readable, because an unreadable file may still define the objects.
    */
-  #tidy(events: readonly ObjectEvent[]): void {
+  #removeStaleStatuses(events: readonly ObjectEvent[]): void {
     try {
       for (const { type, object } of events) if (type === 'deleted') this.#statuses.forget(object)
       if (this.#isSwept || !this.#manifests.isComplete) return
       this.#statuses.sweep(this.#manifests.objects.entries.map(({ ref }) => ref))
       this.#isSwept = true
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
       this.#options.log.warn('a status of a deleted object stays behind', { error: thrown.message })
     }
   }
@@ -259,18 +264,22 @@ class Directory implements ObjectSource, ObjectSink {
 
 function requireDirectory(dir: string): void {
   const expected = 'expected a directory of manifests (--manifests)'
-  const refuse = (why: string, cause?: unknown): never => {
-    throw new Fault<DirectoryFault>({ code: 'noDirectory', path: dir }, `${dir}: ${why}; ${expected}`, cause)
+  const fail = (reason: string, cause?: unknown): never => {
+    throw new OperationalError<DirectoryErrorDetails>(
+      { code: 'noDirectory', path: dir },
+      `${dir}: ${reason}; ${expected}`,
+      cause,
+    )
   }
   try {
-    if (!statSync(dir).isDirectory()) refuse('it is not a directory')
+    if (!statSync(dir).isDirectory()) fail('it is not a directory')
   } catch (thrown) {
-    if (errnoOf(thrown) === '') throw thrown
-    refuse(whyOf(thrown), thrown)
+    if (getErrorCode(thrown) === '') throw thrown
+    fail(describeFileError(thrown), thrown)
   }
 }
 
-const LOCK = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/
+const LOCK_FILE_PATTERN = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/
 
 /**
  * Acquires the lock that prevents a second controller from writing to the same directory. Throws OperationalError if
@@ -281,26 +290,26 @@ const LOCK = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/
  * dead process's file can be removed without affecting a live one. The lock is never released; it ends with the
  * process, after the last write. It works only between processes on one machine.
  */
-function lock(dir: string): void {
-  const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
-  const mine = `controller.${process.pid}.${startOf(process.pid)}.${boot}.lock`
-  attemptWrite(join(dir, mine), (path) => writeFileSync(path, ''))
+function acquireLock(dir: string): void {
+  const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
+  const lockName = `controller.${process.pid}.${getProcessStartTime(process.pid)}.${bootId}.lock`
+  runFileWrite(join(dir, lockName), (path) => writeFileSync(path, ''))
   for (const name of readdirSync(dir)) {
-    const [, pid = '', start, since] = LOCK.exec(name) ?? []
-    if (pid === '' || name === mine) continue
-    if (since === boot && startOf(Number(pid)) === start) {
-      rmSync(join(dir, mine))
-      throw locked(dir, Number(pid))
+    const [, pid = '', start, lockBootId] = LOCK_FILE_PATTERN.exec(name) ?? []
+    if (pid === '' || name === lockName) continue
+    if (lockBootId === bootId && getProcessStartTime(Number(pid)) === start) {
+      rmSync(join(dir, lockName))
+      throw createLockedError(dir, Number(pid))
     }
-    attemptWrite(join(dir, name), (path) => rmSync(path, { force: true }))
+    runFileWrite(join(dir, name), (path) => rmSync(path, { force: true }))
   }
 }
 
-function locked(dir: string, pid: number): Fault<DirectoryFault> {
-  const advice = 'stop it, or give this controller a directory of its own'
-  return new Fault(
+function createLockedError(dir: string, pid: number): OperationalError<DirectoryErrorDetails> {
+  const hint = 'stop it, or give this controller a directory of its own'
+  return new OperationalError(
     { code: 'locked', path: dir, pid },
-    `another controller, process ${pid}, already writes to ${dir}; ${advice}`,
+    `another controller, process ${pid}, already writes to ${dir}; ${hint}`,
   )
 }
 
@@ -308,7 +317,7 @@ function locked(dir: string, pid: number): Fault<DirectoryFault> {
  * Returns the start time of a process in clock ticks since boot (proc(5), field 22), or null if the process does not
  * exist.
  */
-function startOf(pid: number): string | null {
+function getProcessStartTime(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // Field 2 is the command name in parentheses, and may itself contain spaces and parentheses.

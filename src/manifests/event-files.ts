@@ -7,22 +7,22 @@ import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { EventWrite } from '../lib/object.ts'
-import { fieldsOf } from '../lib/unchecked.ts'
-import { fileNameOf, type StatusFiles } from './status-files.ts'
+import { asRecord } from '../lib/unchecked.ts'
+import { buildStatusFileName, type StatusFileStore } from './status-files.ts'
 
 /**
  * Maximum number of Event files. Kubernetes expires Events after an hour; a limit by count bounds both disk usage and
  * listing time.
  */
-export const MAX_EVENTS = 1000
+export const MAX_EVENT_FILES = 1000
 
 /** Writes aggregated Kubernetes Events as JSON files, for running without an API server. */
-export class EventFiles {
-  readonly #files: StatusFiles
+export class EventFileStore {
+  readonly #files: StatusFileStore
   /** Paths of the Event files, least recently written first, or null if they have not been listed yet. */
   #paths: Set<string> | null = null
 
-  constructor(files: StatusFiles) {
+  constructor(files: StatusFileStore) {
     this.#files = files
   }
 
@@ -30,7 +30,7 @@ export class EventFiles {
   write({ object, type, reason, message }: EventWrite, now: string): void {
     const { kind, namespace, name } = object
     const identity = JSON.stringify([kind, namespace, name, type, reason, message])
-    const path = join('events', fileNameOf(object, `.${hash('sha256', identity).slice(0, 16)}`))
+    const path = join('events', buildStatusFileName(object, `.${hash('sha256', identity).slice(0, 16)}`))
     const { count, firstTimestamp = now } = this.#read(path)
     this.#files.write(path, {
       apiVersion: 'v1',
@@ -45,33 +45,33 @@ export class EventFiles {
       lastTimestamp: now,
       source: { component: 'metallb-controller' },
     })
-    this.#keepNewest(path)
+    this.#evictOldest(path)
   }
 
   #read(path: string): Readonly<Record<string, unknown>> {
     try {
-      return fieldsOf(JSON.parse(readFileSync(join(this.#files.root, path), 'utf8')))
+      return asRecord(JSON.parse(readFileSync(join(this.#files.root, path), 'utf8')))
     } catch {
       // The Event does not exist yet, or its file is corrupt.
       return {}
     }
   }
 
-  #keepNewest(written: string): void {
+  #evictOldest(written: string): void {
     this.#paths ??= new Set(this.#listByAge())
     this.#paths.delete(written)
     this.#paths.add(written)
     for (const path of this.#paths) {
-      if (this.#paths.size <= MAX_EVENTS) return
+      if (this.#paths.size <= MAX_EVENT_FILES) return
       this.#files.remove(path)
       this.#paths.delete(path)
     }
   }
 
   #listByAge(): string[] {
-    const age = (path: string): number =>
+    const getModifiedMs = (path: string): number =>
       statSync(join(this.#files.root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0
-    const dated = this.#files.list('events').map((path) => ({ path, writtenMs: age(path) }))
+    const dated = this.#files.list('events').map((path) => ({ path, writtenMs: getModifiedMs(path) }))
     return dated.toSorted((a, b) => a.writtenMs - b.writtenMs).map(({ path }) => path)
   }
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import { errnoOf, Fault, reasonOf } from '../lib/fault.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../lib/fault.ts'
 
-export type DirectoryFault =
+export type DirectoryErrorDetails =
   | { code: 'noDirectory'; path: string }
   | { code: 'cannotWatch'; path: string }
   | { code: 'cannotWrite'; path: string }
   | { code: 'locked'; path: string; pid: number }
 
-const WORDS: Readonly<Record<string, string>> = {
+const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EPERM: 'not permitted',
   EROFS: 'the file system is read-only',
@@ -23,17 +23,21 @@ const WORDS: Readonly<Record<string, string>> = {
 }
 
 /** Returns a human-readable description of a failed file system call. */
-export function whyOf(thrown: unknown): string {
-  const code = errnoOf(thrown)
-  return WORDS[code] ?? (code === '' ? reasonOf(thrown) : code)
+export function describeFileError(thrown: unknown): string {
+  const code = getErrorCode(thrown)
+  return MESSAGE_BY_ERRNO[code] ?? (code === '' ? getErrorMessage(thrown) : code)
 }
 
 /** Runs a file system write for `path`, and converts any failure into OperationalError `cannotWrite`. */
-export function attemptWrite(path: string, action: (path: string) => void): void {
+export function runFileWrite(path: string, action: (path: string) => void): void {
   try {
     action(path)
   } catch (thrown) {
-    throw new Fault<DirectoryFault>({ code: 'cannotWrite', path }, `cannot write ${path}: ${whyOf(thrown)}`, thrown)
+    throw new OperationalError<DirectoryErrorDetails>(
+      { code: 'cannotWrite', path },
+      `cannot write ${path}: ${describeFileError(thrown)}`,
+      thrown,
+    )
   }
 }
 
@@ -41,8 +45,10 @@ export function attemptWrite(path: string, action: (path: string) => void): void
  * Creates the error for a failed directory watch. It names the inotify limit, because inotify reports it as ENOSPC,
  * which suggests a full disk.
  */
-export function cannotWatch(path: string, cause: unknown): Fault<DirectoryFault> {
-  const limit = ['ENOSPC', 'EMFILE'].includes(errnoOf(cause))
-  const why = limit ? 'the limit of watches is reached; raise fs.inotify.max_user_watches' : whyOf(cause)
-  return new Fault({ code: 'cannotWatch', path }, `cannot watch ${path} for changes: ${why}`, cause)
+export function createFileWatchError(path: string, cause: unknown): OperationalError<DirectoryErrorDetails> {
+  const isLimitReached = ['ENOSPC', 'EMFILE'].includes(getErrorCode(cause))
+  const reason = isLimitReached
+    ? 'the limit of watches is reached; raise fs.inotify.max_user_watches'
+    : describeFileError(cause)
+  return new OperationalError({ code: 'cannotWatch', path }, `cannot watch ${path} for changes: ${reason}`, cause)
 }

@@ -2,32 +2,32 @@
 /** Finds and reads the manifest files in a directory tree, for the daemons and the CLI. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { errnoOf } from '../lib/fault.ts'
-import type { ManifestCode } from './codes.ts'
-import { whyOf } from './faults.ts'
+import { getErrorCode } from '../lib/fault.ts'
+import type { ManifestProblemCode } from './codes.ts'
+import { describeFileError } from './faults.ts'
 
 /**
  * Maximum size of a manifest file; larger files are rejected without being read. 10,000 Services need 5 MB, so a file
  * of this size is a mistake.
  */
-export const MAX_FILE_BYTES = 32 * 1024 * 1024
+export const MAX_MANIFEST_BYTES = 32 * 1024 * 1024
 /**
  * Maximum number of manifests and directories to visit. Symbolic links can lead to the whole file system, or to the
  * same files by millions of paths.
  */
-const MOST_PATHS = 50_000
+const MAX_VISITED_PATHS = 50_000
 
-export type FileReading =
+export type FileReadResult =
   | Readonly<{ type: 'read'; id: string; bytes: Uint8Array }>
   | Readonly<{ type: 'unchanged' }>
   | Readonly<{ type: 'gone' }>
-  | Readonly<{ type: 'refused'; id: string; code: ManifestCode; message: string }>
+  | Readonly<{ type: 'refused'; id: string; code: ManifestProblemCode; message: string }>
 
 /**
  * Reads a file unless its ID still equals `knownId`. The ID changes when the file is modified or replaced. Never
  * throws.
  */
-export function readFile(path: string, knownId?: string): FileReading {
+export function readFileIfChanged(path: string, knownId?: string): FileReadResult {
   try {
     const stat = statSync(path, { bigint: true })
     const id = [stat.dev, stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs].join('.')
@@ -35,14 +35,14 @@ export function readFile(path: string, knownId?: string): FileReading {
     if (stat.isDirectory()) return { type: 'gone' }
     // Reading a pipe that has no writer would block.
     if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is no regular file` }
-    if (stat.size > MAX_FILE_BYTES) {
-      const message = `${path} has ${stat.size} bytes; at most ${MAX_FILE_BYTES} are read, so split it`
+    if (stat.size > MAX_MANIFEST_BYTES) {
+      const message = `${path} has ${stat.size} bytes; at most ${MAX_MANIFEST_BYTES} are read, so split it`
       return { type: 'refused', id, code: 'tooLarge', message }
     }
     return { type: 'read', id, bytes: readFileSync(path) }
   } catch (thrown) {
-    if (['ENOENT', 'ENOTDIR'].includes(errnoOf(thrown))) return { type: 'gone' }
-    return { type: 'refused', id: '', code: 'unreadable', message: `cannot read ${path}: ${whyOf(thrown)}` }
+    if (['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return { type: 'gone' }
+    return { type: 'refused', id: '', code: 'unreadable', message: `cannot read ${path}: ${describeFileError(thrown)}` }
   }
 }
 
@@ -50,7 +50,7 @@ export function readFile(path: string, knownId?: string): FileReading {
  * Callbacks for a directory walk. `enter` is called before a directory is listed, and `fail` for each path within it
  * that cannot be read.
  */
-type Visitor = Readonly<{
+type WalkCallbacks = Readonly<{
   enter?(dir: string): void
   fail(path: string, thrown: unknown): void
 }>
@@ -60,10 +60,15 @@ type Visitor = Readonly<{
  * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
  * read or the tree has more than MAX_VISITED_PATHS entries.
  */
-export function* manifestsBelow(dir: string, visitor: Visitor, above = '', seen = { paths: 0 }): Generator<string> {
+export function* walkManifestFiles(
+  dir: string,
+  visitor: WalkCallbacks,
+  ancestorIds = '',
+  seen = { paths: 0 },
+): Generator<string> {
   const { dev, ino } = statSync(dir)
   const id = `/${dev}.${ino}/`
-  if (above.includes(id)) return
+  if (ancestorIds.includes(id)) return
   visitor.enter?.(dir)
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     if (entry.name.startsWith('.')) continue
@@ -71,11 +76,12 @@ export function* manifestsBelow(dir: string, visitor: Visitor, above = '', seen 
     try {
       const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
       if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
-      if (++seen.paths > MOST_PATHS) throw new Error(`with its links, it has more than ${MOST_PATHS} manifests`)
-      if (isDirectory) yield* manifestsBelow(path, visitor, above + id, seen)
+      if (++seen.paths > MAX_VISITED_PATHS)
+        throw new Error(`with its links, it has more than ${MAX_VISITED_PATHS} manifests`)
+      if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
       else yield path
     } catch (thrown) {
-      if (seen.paths > MOST_PATHS) throw thrown
+      if (seen.paths > MAX_VISITED_PATHS) throw thrown
       visitor.fail(path, thrown)
     }
   }

@@ -2,7 +2,7 @@
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 
 /** Returns the API group of an `apiVersion`, or '' for the core group. */
-export function groupOf(apiVersion: string): string {
+export function getApiGroup(apiVersion: string): string {
   const slash = apiVersion.indexOf('/')
   return slash < 0 ? '' : apiVersion.slice(0, slash)
 }
@@ -16,16 +16,16 @@ export function isClusterScoped(apiVersion: string, kind: string): boolean {
 }
 
 /** Reports whether an `apiVersion` belongs to any API group for which this project defines CRDs. */
-export function isOurs(apiVersion: string): boolean {
-  return Object.hasOwn(CRD_SCHEMAS, groupOf(apiVersion))
+export function isMetallbCrdGroup(apiVersion: string): boolean {
+  return Object.hasOwn(CRD_SCHEMAS, getApiGroup(apiVersion))
 }
 
 /**
  * Reports whether an `apiVersion` is in the metallb.io group itself, whose objects take effect only in MetalLB's
  * namespace.
  */
-export function isMetallb(apiVersion: string): boolean {
-  return groupOf(apiVersion) === 'metallb.io'
+export function isMetallbCoreGroup(apiVersion: string): boolean {
+  return getApiGroup(apiVersion) === 'metallb.io'
 }
 
 const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Service', 'Secret', 'ConfigMap'])
@@ -37,9 +37,9 @@ const OPERATOR_KIND = 'MetalLB'
  * Reports whether MetalLB reads objects of this apiVersion and kind. Other objects are not validated, and a Service of
  * another API group (such as Knative's) is not confused with a core Service of the same name.
  */
-export function reads(apiVersion: string, kind: string): boolean {
-  if (isMetallb(apiVersion)) return kind !== OPERATOR_KIND
-  if (isOurs(apiVersion)) return true
-  const group = groupOf(apiVersion)
+export function isRelevantKind(apiVersion: string, kind: string): boolean {
+  if (isMetallbCoreGroup(apiVersion)) return kind !== OPERATOR_KIND
+  if (isMetallbCrdGroup(apiVersion)) return true
+  const group = getApiGroup(apiVersion)
   return group === '' ? CORE_KINDS.has(kind) : group === 'discovery.k8s.io' && kind === 'EndpointSlice'
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ManifestText, parseField } from './locate.ts'
+import { ManifestText, parseFieldPath } from './locate.ts'
 
-const FIELDS: readonly (readonly [string, (string | number)[]])[] = [
+const FIELD_PATH_CASES: readonly (readonly [string, (string | number)[]])[] = [
   ['', []],
   ['spec', ['spec']],
   ['spec.addresses[1]', ['spec', 'addresses', 1]],
@@ -11,8 +11,8 @@ const FIELDS: readonly (readonly [string, (string | number)[]])[] = [
   ['metadata.labels["say \\"x\\""]', ['metadata', 'labels', 'say "x"']],
   ['metadata.annotations[metallb.io/pool]', ['metadata', 'annotations', 'metallb.io/pool']],
 ]
-for (const [field, path] of FIELDS)
-  test(`parseFieldPath parses '${field}'`, () => assert.deepEqual(parseField(field), path))
+for (const [field, path] of FIELD_PATH_CASES)
+  test(`parseFieldPath parses '${field}'`, () => assert.deepEqual(parseFieldPath(field), path))
 
 const YAML = `metadata:
   annotations:
@@ -25,7 +25,7 @@ spec:
 `
 const JSON_TEXT = '{\n\t"spec": {\n\t\t"addresses": ["192.0.2.0/24",\n\t\t\t"198.51.100.0/24"]\n\t}\n}'
 
-const PLACES: readonly (readonly [string, text: string, field: string, at: string])[] = [
+const POSITION_CASES: readonly (readonly [string, text: string, field: string, at: string])[] = [
   ['a top-level field', YAML, 'spec', 'spec:'],
   ['a list entry', YAML, 'spec.addresses[1]', '198.51'],
   ['a missing list entry at its list', YAML, 'spec.addresses[2]', 'addresses:'],
@@ -38,19 +38,19 @@ const PLACES: readonly (readonly [string, text: string, field: string, at: strin
   ['a missing JSON field at its parent', JSON_TEXT, 'spec.x', '"spec"'],
   ['a field of an oversized document at the first line', `\n- 1\n${'- {}\n'.repeat(100_000)}`, '[5]', '- 1'],
 ]
-for (const [name, document, field, at] of PLACES) {
+for (const [name, document, field, marker] of POSITION_CASES) {
   test(`ManifestText locates ${name}`, () => {
     const before = 'first: 1\n---\n'
     const text = new ManifestText(before + document)
-    const place = { start: before.length, end: text.text.length, path: [] }
-    assert.deepEqual(text.at(place, field), text.position(before.length + document.indexOf(at)))
+    const location = { start: before.length, end: text.text.length, path: [] }
+    assert.deepEqual(text.locateField(location, field), text.getPosition(before.length + document.indexOf(marker)))
   })
 }
 
 test('ManifestText reports 1-based lines and columns', () => {
   const text = new ManifestText('ab\n\ncd')
   assert.deepEqual(
-    [0, 1, 2, 3, 4, 5, 6].map((offset) => Object.values(text.position(offset))),
+    [0, 1, 2, 3, 4, 5, 6].map((offset) => Object.values(text.getPosition(offset))),
     [
       [1, 1],
       [1, 2],

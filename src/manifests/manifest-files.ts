@@ -4,31 +4,31 @@
  * last known good objects.
  */
 import { sep } from 'node:path'
-import { errnoOf, Fault } from '../lib/fault.ts'
-import { whyOf } from './faults.ts'
-import { comparePaths, type FileReading, manifestsBelow, readFile } from './files.ts'
-import { reads } from './kinds.ts'
-import { gather, type ManifestObjects } from './objects.ts'
-import { type ManifestFile, readManifest, unreadFile } from './read.ts'
-import type { DirectoryWatches } from './watches.ts'
+import { getErrorCode, OperationalError } from '../lib/fault.ts'
+import { describeFileError } from './faults.ts'
+import { comparePaths, type FileReadResult, readFileIfChanged, walkManifestFiles } from './files.ts'
+import { isRelevantKind } from './kinds.ts'
+import { type ManifestObjects, mergeManifestFiles } from './objects.ts'
+import { createUnreadableManifest, type ManifestFile, parseManifestFile } from './read.ts'
+import type { DirectoryWatcher } from './watches.ts'
 
 /**
  * A cached manifest file. `id` identifies the content that was read last, even if `file` still holds the objects of an
  * earlier version.
  */
-type Known = Readonly<{ id: string; file: ManifestFile }>
+type CachedFile = Readonly<{ id: string; file: ManifestFile }>
 
-type ManifestFilesOptions = Readonly<{ root: string; namespace: string; watches: DirectoryWatches }>
+type ManifestCacheOptions = Readonly<{ root: string; namespace: string; watcher: DirectoryWatcher }>
 
 /** Caches the parsed manifest files of a directory and reloads those that change. */
-export class ManifestFiles {
-  readonly #options: ManifestFilesOptions
-  readonly #known = new Map<string, Known>()
+export class ManifestCache {
+  readonly #options: ManifestCacheOptions
+  readonly #files = new Map<string, CachedFile>()
   /** Error messages, by path, for directories that cannot be read or watched. */
-  readonly #faults = new Map<string, string>()
-  #objects = gather([])
+  readonly #readErrors = new Map<string, string>()
+  #objects = mergeManifestFiles([])
 
-  constructor(options: ManifestFilesOptions) {
+  constructor(options: ManifestCacheOptions) {
     this.#options = options
   }
 
@@ -36,51 +36,54 @@ export class ManifestFiles {
     return this.#objects
   }
 
-  get faults(): ReadonlyMap<string, string> {
-    return this.#faults
+  get readErrors(): ReadonlyMap<string, string> {
+    return this.#readErrors
   }
 
   /** Whether all files and directories could be read. If not, an object that appears to be missing may still exist. */
   get isComplete(): boolean {
-    return this.#faults.size === 0 && !this.#known.values().some(({ file }) => file.broken)
+    return this.#readErrors.size === 0 && !this.#files.values().some(({ file }) => file.broken)
   }
 
   /** Reloads the files that have changed on disk. */
   *refresh(): Generator<void> {
     const paths = yield* this.#list()
     let isChanged = false
-    for (const path of this.#known.keys()) {
-      if (!paths.has(path) && !this.#isUnread(path)) isChanged = this.#known.delete(path)
+    for (const path of this.#files.keys()) {
+      if (!paths.has(path) && !this.#isUnderUnreadablePath(path)) isChanged = this.#files.delete(path)
     }
     for (const path of paths) {
-      const known = yield* this.#read(path, this.#known.get(path))
-      if (known === this.#known.get(path)) continue
+      const cached = yield* this.#read(path, this.#files.get(path))
+      if (cached === this.#files.get(path)) continue
       isChanged = true
-      if (known) this.#known.set(path, known)
-      else this.#known.delete(path)
+      if (cached) this.#files.set(path, cached)
+      else this.#files.delete(path)
     }
     if (!isChanged) return
-    const files = Array.from(this.#known.values(), ({ file }) => file)
-    this.#objects = gather(files.toSorted((a, b) => comparePaths(a.file, b.file)))
+    const files = Array.from(this.#files.values(), ({ file }) => file)
+    this.#objects = mergeManifestFiles(files.toSorted((a, b) => comparePaths(a.file, b.file)))
   }
 
   /** Reports whether a path lies in a directory that cannot be read, in which case the file may still exist. */
-  #isUnread(path: string): boolean {
-    if (this.#faults.has(this.#options.root)) return true
-    return this.#faults.keys().some((fault) => path === fault || path.startsWith(fault + sep))
+  #isUnderUnreadablePath(path: string): boolean {
+    if (this.#readErrors.has(this.#options.root)) return true
+    return this.#readErrors.keys().some((errorPath) => path === errorPath || path.startsWith(errorPath + sep))
   }
 
   *#list(): Generator<void, ReadonlySet<string>> {
-    const { root, watches } = this.#options
+    const { root, watcher } = this.#options
     const paths = new Set<string>()
-    this.#faults.clear()
+    this.#readErrors.clear()
     const fail = (path: string, thrown: unknown): void => {
       // Ignore dangling symbolic links and entries that were deleted during the walk.
-      if (path !== root && ['ENOENT', 'ENOTDIR'].includes(errnoOf(thrown))) return
-      this.#faults.set(path, thrown instanceof Fault ? thrown.message : `cannot read ${path}: ${whyOf(thrown)}`)
+      if (path !== root && ['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return
+      this.#readErrors.set(
+        path,
+        thrown instanceof OperationalError ? thrown.message : `cannot read ${path}: ${describeFileError(thrown)}`,
+      )
     }
     try {
-      for (const path of manifestsBelow(root, { enter: (dir) => watches.add(dir), fail })) {
+      for (const path of walkManifestFiles(root, { enter: (dir) => watcher.add(dir), fail })) {
         paths.add(path)
         yield
       }
@@ -91,24 +94,27 @@ export class ManifestFiles {
   }
 
   /** Reloads a file if it has changed and returns its cache entry, or undefined if it was deleted. */
-  *#read(path: string, before: Known | undefined): Generator<void, Known | undefined> {
-    const reading = readFile(path, before?.id)
+  *#read(path: string, before: CachedFile | undefined): Generator<void, CachedFile | undefined> {
+    const result = readFileIfChanged(path, before?.id)
     yield
-    if (reading.type === 'unchanged') return before
-    if (reading.type === 'gone') return undefined
-    const file = yield* this.#contentOf(path, reading)
-    const isKept = before !== undefined && file.broken
-    return { id: reading.id, file: isKept ? { ...before.file, problems: file.problems, broken: true } : file }
+    if (result.type === 'unchanged') return before
+    if (result.type === 'gone') return undefined
+    const file = yield* this.#parseFile(path, result)
+    const keepLastGood = before !== undefined && file.broken
+    return { id: result.id, file: keepLastGood ? { ...before.file, problems: file.problems, broken: true } : file }
   }
 
-  *#contentOf(path: string, reading: Extract<FileReading, { id: string }>): Generator<void, ManifestFile> {
-    if (reading.type === 'refused') return unreadFile(path, { severity: 'error', ...reading })
+  *#parseFile(path: string, result: Extract<FileReadResult, { id: string }>): Generator<void, ManifestFile> {
+    if (result.type === 'refused') return createUnreadableManifest(path, { severity: 'error', ...result })
     // A shell redirection such as `generate > file` leaves the file empty until the first output, which must not delete
     // all of its objects.
-    if (reading.bytes.length === 0) {
+    if (result.bytes.length === 0) {
       const message = `${path} is empty; what it held stays as it was until the file has content again or is deleted`
-      return unreadFile(path, { severity: 'warning', code: 'emptyFile', message })
+      return createUnreadableManifest(path, { severity: 'warning', code: 'emptyFile', message })
     }
-    return yield* readManifest({ file: path, bytes: reading.bytes }, { namespace: this.#options.namespace, reads })
+    return yield* parseManifestFile(
+      { file: path, bytes: result.bytes },
+      { namespace: this.#options.namespace, isRelevantKind },
+    )
   }
 }

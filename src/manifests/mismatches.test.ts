@@ -8,11 +8,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv, type ErrorObject } from 'ajv'
 import * as fc from 'fast-check'
-import { fieldText } from '../lib/problem.ts'
+import { formatFieldPath } from '../lib/problem.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
-import { mismatches } from './mismatches.ts'
-import { OBJECT_META } from './object-meta.ts'
-import type { Structural } from './structural.ts'
+import { findSchemaViolations } from './mismatches.ts'
+import { OBJECT_META_SCHEMA } from './object-meta.ts'
+import type { StructuralSchema } from './structural.ts'
 
 const oracle = new Ajv({
   allErrors: true,
@@ -37,7 +37,7 @@ function isDateTime(text: string): boolean {
 }
 
 /** Returns a copy of a schema in which integers without a format are int64, as on the API server. */
-function withWidth(schema: Structural): Structural {
+function withInt64Default(schema: StructuralSchema): StructuralSchema {
   const text = JSON.stringify(schema, (_, part: unknown) => {
     const isBare = typeof part === 'object' && part !== null && 'type' in part && part.type === 'integer'
     return isBare && !('format' in part) ? { ...part, format: 'int64' } : part
@@ -46,27 +46,29 @@ function withWidth(schema: Structural): Structural {
 }
 
 /** Returns the distinct JSON pointers of ajv's errors. */
-function pointersOf(errors: readonly ErrorObject[]): string[] {
+function toJsonPointers(errors: readonly ErrorObject[]): string[] {
   const pointers = errors.map(({ instancePath, keyword, params }) => {
-    return keyword === 'required' ? `${instancePath}/${token(params['missingProperty'])}` : instancePath
+    return keyword === 'required' ? `${instancePath}/${escapePointerToken(params['missingProperty'])}` : instancePath
   })
   return [...new Set(pointers)]
 }
 
-const token = (part: unknown) => String(part).replaceAll('~', '~0').replaceAll('/', '~1')
+const escapePointerToken = (part: unknown) => String(part).replaceAll('~', '~0').replaceAll('/', '~1')
 
-function assertAgreement(schema: Structural, values: readonly unknown[]): void {
-  const validate = oracle.compile(withWidth(schema))
+function assertAgreement(schema: StructuralSchema, values: readonly unknown[]): void {
+  const validate = oracle.compile(withInt64Default(schema))
   for (const value of values) {
-    const ours = [...mismatches(value, schema)].map(({ path }) => path.map((part) => `/${token(part)}`).join(''))
+    const actual = [...findSchemaViolations(value, schema)].map(({ path }) =>
+      path.map((part) => `/${escapePointerToken(part)}`).join(''),
+    )
     validate(value)
-    assert.deepEqual(ours, pointersOf(validate.errors ?? []), JSON.stringify({ schema, value }))
+    assert.deepEqual(actual, toJsonPointers(validate.errors ?? []), JSON.stringify({ schema, value }))
   }
 }
 
 const FIELDS = ['name', 'b/~', 'constructor']
 const KEYS = fc.constantFrom(...FIELDS, 'toString', '__proto__')
-const WORDS = [
+const SAMPLE_STRINGS = [
   '',
   'a',
   'ab',
@@ -80,9 +82,19 @@ const WORDS = [
   '2026-01-31T24:00:00Z',
   'today',
 ]
-const EDGES = [0, 1, 2, 3, -1, 1.5, Number.NaN, Infinity, ...[31, 32, 63, 64].flatMap((bits) => around(2 ** bits))]
+const EDGE_NUMBERS = [
+  0,
+  1,
+  2,
+  3,
+  -1,
+  1.5,
+  Number.NaN,
+  Infinity,
+  ...[31, 32, 63, 64].flatMap((bits) => listNumbersAround(2 ** bits)),
+]
 
-function around(power: number): number[] {
+function listNumbersAround(power: number): number[] {
   return [power - 1, power, power + 1, 1 - power, -power, -power - 1, power * 1.5]
 }
 
@@ -90,7 +102,7 @@ function around(power: number): number[] {
 const anything: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
   value: fc.oneof(
     { depthSize: 'small', withCrossShrink: true },
-    fc.constantFrom<unknown>(...WORDS, ...EDGES, null, true, false),
+    fc.constantFrom<unknown>(...SAMPLE_STRINGS, ...EDGE_NUMBERS, null, true, false),
     fc.array(tie('value'), { maxLength: 3 }),
     fc.dictionary(KEYS, tie('value'), { maxKeys: 4 }),
   ),
@@ -102,19 +114,23 @@ const small = fc.integer({ min: 0, max: 3 })
  * Generates schemas that use every supported keyword. Kubernetes allows `properties` or `additionalProperties`, but not
  * both.
  */
-const schemas = fc.letrec<{ schema: Structural }>((tie) => ({
+const schemas = fc.letrec<{ schema: StructuralSchema }>((tie) => ({
   schema: fc.oneof(
     { depthSize: 'medium', withCrossShrink: true },
-    typed('boolean', {}),
-    typed('integer', { minimum: small, maximum: small, format: fc.constantFrom('int32', 'int64') }),
-    typed('string', {
-      enum: fc.uniqueArray(fc.constantFrom(...WORDS), { minLength: 1, maxLength: 3 }),
+    buildSchemaArbitrary('boolean', {}),
+    buildSchemaArbitrary('integer', { minimum: small, maximum: small, format: fc.constantFrom('int32', 'int64') }),
+    buildSchemaArbitrary('string', {
+      enum: fc.uniqueArray(fc.constantFrom(...SAMPLE_STRINGS), { minLength: 1, maxLength: 3 }),
       format: fc.constant('date-time'),
     }),
-    typed('string', { minLength: small, maxLength: small, pattern: fc.constantFrom('^a', '^.{2}$', 'b+') }),
-    typed('array', { items: tie('schema'), minItems: small }),
-    typed('object', { additionalProperties: tie('schema') }),
-    typed('object', {
+    buildSchemaArbitrary('string', {
+      minLength: small,
+      maxLength: small,
+      pattern: fc.constantFrom('^a', '^.{2}$', 'b+'),
+    }),
+    buildSchemaArbitrary('array', { items: tie('schema'), minItems: small }),
+    buildSchemaArbitrary('object', { additionalProperties: tie('schema') }),
+    buildSchemaArbitrary('object', {
       properties: fc.dictionary(fc.constantFrom(...FIELDS), tie('schema')),
       required: fc.uniqueArray(fc.constantFrom(...FIELDS)),
     }).map(({ required = [], properties = {}, ...rest }) => ({
@@ -125,57 +141,73 @@ const schemas = fc.letrec<{ schema: Structural }>((tie) => ({
   ),
 })).schema
 
-function typed(type: Structural['type'], words: Words): fc.Arbitrary<Structural> {
-  return fc.record<Structural>(
-    { type: fc.constant(type), nullable: fc.boolean(), ...words },
+function buildSchemaArbitrary(
+  type: StructuralSchema['type'],
+  keywords: KeywordArbitraries,
+): fc.Arbitrary<StructuralSchema> {
+  return fc.record<StructuralSchema>(
+    { type: fc.constant(type), nullable: fc.boolean(), ...keywords },
     { requiredKeys: ['type'] },
   )
 }
 
-type Words = { [Word in keyof Structural]?: fc.Arbitrary<NonNullable<Structural[Word]>> }
+type KeywordArbitraries = { [Keyword in keyof StructuralSchema]?: fc.Arbitrary<NonNullable<StructuralSchema[Keyword]>> }
 
 /** Generates values that mostly match a schema, with occasional deviations. */
-function nearly(schema: Structural): fc.Arbitrary<unknown> {
-  return fc.oneof({ weight: 8, arbitrary: shaped(schema) }, fc.constant(null), anything)
+function buildNearlyValidArbitrary(schema: StructuralSchema): fc.Arbitrary<unknown> {
+  return fc.oneof({ weight: 8, arbitrary: buildShapedArbitrary(schema) }, fc.constant(null), anything)
 }
 
-function shaped({ type, properties, additionalProperties, items, ...schema }: Structural): fc.Arbitrary<unknown> {
-  const { minimum = 0, maximum = minimum + 9, enum: words } = schema
+function buildShapedArbitrary({
+  type,
+  properties,
+  additionalProperties,
+  items,
+  ...schema
+}: StructuralSchema): fc.Arbitrary<unknown> {
+  const { minimum = 0, maximum = minimum + 9, enum: keywords } = schema
   switch (type) {
     case 'object':
-      return fc.tuple(entries(additionalProperties), fieldsOf(properties)).map(([extra, own]) => ({ ...extra, ...own }))
+      return fc
+        .tuple(buildEntriesArbitrary(additionalProperties), buildFieldsArbitrary(properties))
+        .map(([extra, declared]) => ({ ...extra, ...declared }))
     case 'array':
-      return fc.array(items ? nearly(items) : anything, { maxLength: 4 })
+      return fc.array(items ? buildNearlyValidArbitrary(items) : anything, { maxLength: 4 })
     case 'string':
-      return fc.constantFrom(...(words ?? []), ...WORDS)
+      return fc.constantFrom(...(keywords ?? []), ...SAMPLE_STRINGS)
     case 'integer':
-      return fc.constantFrom(minimum - 1, minimum, maximum, maximum + 1, ...EDGES)
+      return fc.constantFrom(minimum - 1, minimum, maximum, maximum + 1, ...EDGE_NUMBERS)
     case 'boolean':
       return fc.boolean()
   }
 }
 
-function entries(schema: Structural | undefined): fc.Arbitrary<object> {
-  return fc.dictionary(KEYS, schema ? nearly(schema) : anything, { maxKeys: 3 })
+function buildEntriesArbitrary(schema: StructuralSchema | undefined): fc.Arbitrary<object> {
+  return fc.dictionary(KEYS, schema ? buildNearlyValidArbitrary(schema) : anything, { maxKeys: 3 })
 }
 
-function fieldsOf(properties: Structural['properties'] = {}): fc.Arbitrary<object> {
-  const fields = Object.entries(properties).map(([name, field]) => [name, nearly(field)])
+function buildFieldsArbitrary(properties: StructuralSchema['properties'] = {}): fc.Arbitrary<object> {
+  const fields = Object.entries(properties).map(([name, field]) => [name, buildNearlyValidArbitrary(field)])
   return fc.record(Object.fromEntries(fields), { requiredKeys: [] })
 }
 
-const CHECKED: [name: string, schema: Structural][] = [
-  ['metadata', OBJECT_META],
+const SCHEMA_CASES: [name: string, schema: StructuralSchema][] = [
+  ['metadata', OBJECT_META_SCHEMA],
   ...Object.values(CRD_SCHEMAS)
     .flatMap((kinds) => Object.entries(kinds))
     .flatMap(([kind, versions]) => {
-      return Object.entries(versions).map(([version, schema]): [string, Structural] => [`${kind} ${version}`, schema])
+      return Object.entries(versions).map(([version, schema]): [string, StructuralSchema] => [
+        `${kind} ${version}`,
+        schema,
+      ])
     }),
 ]
-for (const [name, schema] of CHECKED) {
+for (const [name, schema] of SCHEMA_CASES) {
   test(`findSchemaViolations agrees with ajv on nearly valid values for ${name}`, () => {
     fc.assert(
-      fc.property(fc.array(nearly(schema), { minLength: 20 }), (values) => assertAgreement(schema, values)),
+      fc.property(fc.array(buildNearlyValidArbitrary(schema), { minLength: 20 }), (values) =>
+        assertAgreement(schema, values),
+      ),
       {
         numRuns: 20,
       },
@@ -184,7 +216,9 @@ for (const [name, schema] of CHECKED) {
 }
 
 test('findSchemaViolations agrees with ajv for random schemas and values', () => {
-  const pairs = schemas.chain((schema) => fc.tuple(fc.constant(schema), fc.array(nearly(schema), { minLength: 5 })))
+  const pairs = schemas.chain((schema) =>
+    fc.tuple(fc.constant(schema), fc.array(buildNearlyValidArbitrary(schema), { minLength: 5 })),
+  )
   fc.assert(
     fc.property(pairs, ([schema, values]) => assertAgreement(schema, values)),
     { numRuns: 500 },
@@ -192,15 +226,15 @@ test('findSchemaViolations agrees with ajv for random schemas and values', () =>
 })
 
 test('findSchemaViolations reports the path, value and schema of each violation', () => {
-  const entry: Structural = { type: 'integer', maximum: 3 }
-  const schema: Structural = {
+  const entry: StructuralSchema = { type: 'integer', maximum: 3 }
+  const schema: StructuralSchema = {
     type: 'object',
     required: ['sizes', 'name'],
     properties: { name: { type: 'string' }, sizes: { type: 'array', minItems: 3, items: entry } },
   }
-  const found = [...mismatches({ sizes: [4, 1] }, schema)]
+  const found = [...findSchemaViolations({ sizes: [4, 1] }, schema)]
   assert.deepEqual(
-    found.map(({ path, value, schema: { type } }) => [fieldText(path), value, type]),
+    found.map(({ path, value, schema: { type } }) => [formatFieldPath(path), value, type]),
     [
       ['name', undefined, 'string'],
       ['sizes', [4, 1], 'array'],

@@ -5,38 +5,46 @@
  * A JSON Schema compiler would cost each daemon 4 MB and 30 ms, so ajv is used only as the reference in tests. The
  * schema bounds the recursion depth, so malicious nesting is never followed.
  */
-import { type Fields, isRecord } from '../lib/unchecked.ts'
-import { type FieldPath, fieldSchema, type Structural } from './structural.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unchecked.ts'
+import { type FieldPath, getFieldSchema, type StructuralSchema } from './structural.ts'
 
 /** A value that violates its schema, with its path. `value` is undefined for a missing required field. */
-export type Mismatch = Readonly<{ path: FieldPath; value: unknown; schema: Structural }>
+export type SchemaViolation = Readonly<{ path: FieldPath; value: unknown; schema: StructuralSchema }>
 
 /**
  * Yields every schema violation in a JSON value, at most one per field: missing required fields first, then the others
  * in schema order. Unknown fields are ignored.
  */
-export function* mismatches(value: unknown, schema: Structural, path: FieldPath = []): Generator<Mismatch> {
+export function* findSchemaViolations(
+  value: unknown,
+  schema: StructuralSchema,
+  path: FieldPath = [],
+): Generator<SchemaViolation> {
   // In OpenAPI 3.0.3, an enum accepts null only if it lists null.
   if (value === null && schema.nullable && !schema.enum) return
-  if (!fits(value, schema)) yield { path, value, schema }
+  if (!isValidValue(value, schema)) yield { path, value, schema }
   if (schema.items && Array.isArray(value)) {
-    for (const [index, item] of value.entries()) yield* mismatches(item, schema.items, [...path, index])
-  } else if (isRecord(value)) yield* inFields(value, schema, path)
+    for (const [index, item] of value.entries()) yield* findSchemaViolations(item, schema.items, [...path, index])
+  } else if (isRecord(value)) yield* findFieldViolations(value, schema, path)
 }
 
-function* inFields(value: Fields, schema: Structural, path: FieldPath): Generator<Mismatch> {
+function* findFieldViolations(
+  value: UnstructuredObject,
+  schema: StructuralSchema,
+  path: FieldPath,
+): Generator<SchemaViolation> {
   for (const name of schema.required ?? []) {
-    const field = fieldSchema(schema, name)
+    const field = getFieldSchema(schema, name)
     if (field && !Object.hasOwn(value, name)) yield { path: [...path, name], value: undefined, schema: field }
   }
   for (const name of Object.keys(schema.additionalProperties ? value : (schema.properties ?? {}))) {
-    const field = fieldSchema(schema, name)
-    if (field && Object.hasOwn(value, name)) yield* mismatches(value[name], field, [...path, name])
+    const field = getFieldSchema(schema, name)
+    if (field && Object.hasOwn(value, name)) yield* findSchemaViolations(value[name], field, [...path, name])
   }
 }
 
 /** Reports whether a value satisfies its schema, without checking its items or fields. */
-function fits(value: unknown, schema: Structural): boolean {
+function isValidValue(value: unknown, schema: StructuralSchema): boolean {
   switch (schema.type) {
     case 'object':
       return isRecord(value)
@@ -45,7 +53,7 @@ function fits(value: unknown, schema: Structural): boolean {
         Array.isArray(value) && value.length >= (schema.minItems ?? 0) && value.length <= (schema.maxItems ?? Infinity)
       )
     case 'string':
-      return typeof value === 'string' && isAllowedText(value, schema)
+      return typeof value === 'string' && isValidString(value, schema)
     case 'integer':
       return typeof value === 'number' && Number.isInteger(value) && isInRange(value, schema)
     case 'boolean':
@@ -53,7 +61,7 @@ function fits(value: unknown, schema: Structural): boolean {
   }
 }
 
-function isInRange(value: number, { minimum = -Infinity, maximum = Infinity, format }: Structural): boolean {
+function isInRange(value: number, { minimum = -Infinity, maximum = Infinity, format }: StructuralSchema): boolean {
   return value >= minimum && value <= maximum && isInFormat(value, format)
 }
 
@@ -62,7 +70,7 @@ function isInRange(value: number, { minimum = -Infinity, maximum = Infinity, for
  * fails to decode. Neither accepts values beyond int64. The bound is 2^63 because a JavaScript number rounds 2^63−1 up
  * to it.
  */
-function isInFormat(value: number, format: Structural['format']): boolean {
+function isInFormat(value: number, format: StructuralSchema['format']): boolean {
   if (format === 'int32') return value >= -(2 ** 31) && value < 2 ** 31
   return Math.abs(value) <= 2 ** 63
 }
@@ -79,12 +87,15 @@ function isDateTime(text: string): boolean {
   return !Number.isNaN(day.getTime()) && day.toISOString().startsWith(`${date}T`)
 }
 
-function isAllowedText(text: string, { enum: words, format, pattern, minLength = 0, maxLength }: Structural): boolean {
-  if (words && !words.includes(text)) return false
+function isValidString(
+  text: string,
+  { enum: allowedValues, format, pattern, minLength = 0, maxLength }: StructuralSchema,
+): boolean {
+  if (allowedValues && !allowedValues.includes(text)) return false
   if (format === 'date-time' && !isDateTime(text)) return false
   // Check the length first, because a pattern may backtrack on an overlong string.
-  if (minLength > 0 && lengthOf(text) < minLength) return false
-  if (maxLength !== undefined && text.length > maxLength && lengthOf(text) > maxLength) return false
+  if (minLength > 0 && countCodePoints(text) < minLength) return false
+  if (maxLength !== undefined && text.length > maxLength && countCodePoints(text) > maxLength) return false
   return pattern === undefined || new RegExp(pattern, 'u').test(text)
 }
 
@@ -92,6 +103,6 @@ function isAllowedText(text: string, { enum: words, format, pattern, minLength =
  * Returns the length of a string in code points, as the API server measures it. `length` would count characters beyond
  * U+FFFF twice.
  */
-function lengthOf(text: string): number {
+function countCodePoints(text: string): number {
   return Array.from(text).length
 }

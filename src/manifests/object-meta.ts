@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Structural } from './structural.ts'
+import type { StructuralSchema } from './structural.ts'
 
-const STRING: Structural = { type: 'string' }
-const STRINGS: Structural = { type: 'object', additionalProperties: STRING }
-const TIME: Structural = { type: 'string', format: 'date-time' }
-const COUNT: Structural = { type: 'integer', format: 'int64' }
+const STRING: StructuralSchema = { type: 'string' }
+const STRING_MAP: StructuralSchema = { type: 'object', additionalProperties: STRING }
+const TIME: StructuralSchema = { type: 'string', format: 'date-time' }
+const INT64: StructuralSchema = { type: 'integer', format: 'int64' }
 
 /**
  * Schema of the Kubernetes ObjectMeta fields that a manifest may contain; CRDs leave these rules to the API server.
  * Names must be DNS names (RFC 1123), because they become the names of status files.
  */
-export const OBJECT_META: Structural = {
+export const OBJECT_META_SCHEMA: StructuralSchema = {
   type: 'object',
   description: 'a map with a name, and where needed labels and annotations',
   required: ['name'],
@@ -27,16 +27,16 @@ export const OBJECT_META: Structural = {
       maxLength: 63,
       pattern: '^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$',
     },
-    labels: STRINGS,
-    annotations: STRINGS,
+    labels: STRING_MAP,
+    annotations: STRING_MAP,
     generateName: STRING,
     uid: STRING,
     resourceVersion: STRING,
     selfLink: STRING,
-    generation: COUNT,
+    generation: INT64,
     creationTimestamp: TIME,
     deletionTimestamp: TIME,
-    deletionGracePeriodSeconds: COUNT,
+    deletionGracePeriodSeconds: INT64,
     finalizers: { type: 'array', items: STRING },
     // These have no `items` schema and are kept unchanged, because nothing reads them.
     ownerReferences: { type: 'array' },

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
 import { dirname } from 'node:path'
-import { keyOf } from '../lib/object.ts'
+import { buildObjectKey } from '../lib/object.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import type { Find } from './inspect.ts'
-import type { Position } from './locate.ts'
+import type { ExtractedObject } from './inspect.ts'
+import type { SourcePosition } from './locate.ts'
 import type { ManifestEntry, ManifestFile } from './read.ts'
 import { METALLB_KINDS } from './schema.ts'
 
@@ -13,7 +13,7 @@ type Occurrence = Readonly<{ file: string; entry: ManifestEntry }>
 
 export type ManifestObjects = Readonly<{
   /** One entry per object, in reading order. If an object is defined several times, the last valid definition wins. */
-  entries: readonly Find[]
+  entries: readonly ExtractedObject[]
   /** Problems of files and objects, including duplicate definitions, each with file, line and column. */
   problems: readonly Problem[]
   /** Number of ignored objects by apiVersion and kind, such as `apps/v1 Deployment`. */
@@ -21,39 +21,42 @@ export type ManifestObjects = Readonly<{
   /** Adds the file, line and column to a problem that concerns one of the objects. */
   locate(problem: Problem): Problem
   /** Returns the text of a 1-based line of a file, which is named as in the problems. */
-  lineOf(file: string, line: number): string | undefined
+  getLine(file: string, line: number): string | undefined
 }>
 
 /** Merges the objects and problems of several manifest files, and reports duplicate definitions. */
-export function gather(files: readonly ManifestFile[]): ManifestObjects {
+export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
-  const occurrences = occurrencesOf(files)
-  const winners = new Map([...occurrences].map(([key, several]) => [key, winnerOf(several)]))
-  const spot = ({ file, entry }: Occurrence, field: string) => ({ file, ...texts.get(file)?.at(entry.place, field) })
-  const duplicates = [...occurrences.values()].filter(isMistake).map((several) => {
-    return duplicateProblem(
-      winnerOf(several).entry.ref,
-      several.map((occurrence) => spot(occurrence, '')),
+  const occurrences = groupOccurrences(files)
+  const winners = new Map([...occurrences].map(([key, group]) => [key, selectEffective(group)]))
+  const locateOccurrence = ({ file, entry }: Occurrence, field: string) => ({
+    file,
+    ...texts.get(file)?.locateField(entry.location, field),
+  })
+  const duplicates = [...occurrences.values()].filter(isInvalidDuplicate).map((group) => {
+    return createDuplicateProblem(
+      selectEffective(group).entry.ref,
+      group.map((occurrence) => locateOccurrence(occurrence, '')),
     )
   })
   const ignored = new Map<string, number>()
   for (const kind of files.flatMap(({ foreign }) => foreign)) ignored.set(kind, (ignored.get(kind) ?? 0) + 1)
   return {
     entries: Array.from(winners.values(), ({ entry }) => entry),
-    problems: [...withoutRepetition(files.flatMap(({ problems }) => problems)), ...duplicates],
+    problems: [...collapseUnrendered(files.flatMap(({ problems }) => problems)), ...duplicates],
     ignored,
     locate: (problem) => {
       const { kind, namespace, name } = problem.object
-      const occurrence = winners.get(keyOf(kind, namespace, name))
+      const occurrence = winners.get(buildObjectKey(kind, namespace, name))
       if (problem.file !== undefined || !occurrence) return problem
-      return { ...problem, ...spot(occurrence, problem.field) }
+      return { ...problem, ...locateOccurrence(occurrence, problem.field) }
     },
-    lineOf: (file, line) => texts.get(file)?.line(line),
+    getLine: (file, line) => texts.get(file)?.getLine(line),
   }
 }
 
 /** Groups all definitions of objects in the manifest files by object key. */
-export function occurrencesOf(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
+export function groupOccurrences(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
   const occurrences = new Map<string, Occurrence[]>()
   for (const { file, entries } of files) {
     for (const entry of entries) {
@@ -65,7 +68,7 @@ export function occurrencesOf(files: readonly ManifestFile[]): ReadonlyMap<strin
   return occurrences
 }
 
-function winnerOf(occurrences: readonly Occurrence[]): Occurrence {
+function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
   const winner = occurrences.findLast(({ entry }) => entry.object !== null) ?? occurrences.at(-1)
   if (!winner) throw new RangeError('an object stands somewhere')
   return winner
@@ -75,7 +78,7 @@ function winnerOf(occurrences: readonly Occurrence[]): Occurrence {
  * Reports whether repeated definitions of an object are an error. Different directories may each define a shared object
  * such as a Namespace, but not a Service or MetalLB object.
  */
-function isMistake(occurrences: readonly Occurrence[]): boolean {
+function isInvalidDuplicate(occurrences: readonly Occurrence[]): boolean {
   const [first, ...others] = occurrences
   if (!first || others.length === 0) return false
   const { kind } = first.entry.ref
@@ -84,30 +87,38 @@ function isMistake(occurrences: readonly Occurrence[]): boolean {
   )
 }
 
-function duplicateProblem(
+function createDuplicateProblem(
   object: ObjectRef,
-  places: readonly (Readonly<{ file: string }> & Partial<Position>)[],
+  positions: readonly (Readonly<{ file: string }> & Partial<SourcePosition>)[],
 ): Problem {
-  const spots = places.map(({ file, line }) => (line === undefined ? file : `${file}:${line}`))
+  const locations = positions.map(({ file, getLine }) => (getLine === undefined ? file : `${file}:${getLine}`))
   const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
-  const message = `${name} stands at ${spots.join(' and ')}; the last of these counts, so remove the others`
-  return { severity: 'error', object, field: '', code: 'duplicateObject', message, transient: false, ...places.at(-1) }
+  const message = `${name} stands at ${locations.join(' and ')}; the last of these counts, so remove the others`
+  return {
+    severity: 'error',
+    object,
+    field: '',
+    code: 'duplicateObject',
+    message,
+    transient: false,
+    ...positions.at(-1),
+  }
 }
 
 /**
  * Collapses similar `unrendered` warnings into the first one plus a count, because a chart has many templates with the
  * same problem.
  */
-function withoutRepetition(problems: readonly Problem[]): readonly Problem[] {
-  const alike = Map.groupBy(problems, ({ code, file = '', object }) => {
+function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
+  const groups = Map.groupBy(problems, ({ code, file = '', object }) => {
     if (code !== 'unrendered') return ''
     return object.kind === '' ? file.replace(/(^|\/)templates\/.*/, '$1templates') : `values ${object.kind}`
   })
-  const others = alike.get('') ?? []
-  alike.delete('')
-  const told = [...alike.values()].flatMap(([first, ...more]) => {
+  const others = groups.get('') ?? []
+  groups.delete('')
+  const collapsed = [...groups.values()].flatMap(([first, ...more]) => {
     if (!first || more.length === 0) return first ?? []
     return { ...first, message: `${first.message} (and ${more.length} more like it)` }
   })
-  return [...others, ...told]
+  return [...others, ...collapsed]
 }

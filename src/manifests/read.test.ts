@@ -1,43 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ManifestFile, readManifest } from './read.ts'
+import { type ManifestFile, parseManifestFile } from './read.ts'
 
-function read(text: string, file = 'a.yaml'): ManifestFile {
-  const steps = readManifest({ file, bytes: Buffer.from(text) }, { namespace: 'metallb-system' })
+function parseText(text: string, file = 'a.yaml'): ManifestFile {
+  const steps = parseManifestFile({ file, bytes: Buffer.from(text) }, { namespace: 'metallb-system' })
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
   }
 }
 
-const keys = ({ entries }: ManifestFile): string[] => entries.map(({ key }) => key)
-const service = (metadata: string): string => `apiVersion: v1\nkind: Service\nmetadata: ${metadata}\n`
-const pool = (metadata: string): string =>
+const listKeys = ({ entries }: ManifestFile): string[] => entries.map(({ key }) => key)
+const buildServiceYaml = (metadata: string): string => `apiVersion: v1\nkind: Service\nmetadata: ${metadata}\n`
+const buildPoolYaml = (metadata: string): string =>
   `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: ${metadata}\nspec: {addresses: [192.0.2.0/24]}\n`
 
-const FOUND: readonly (readonly [string, string, string[]])[] = [
+const VALID_CASES: readonly (readonly [string, string, string[]])[] = [
   ['nothing', '', []],
   [
     'parseManifestFile skips empty documents',
-    `---\n# a\n---\n${service('{name: a}')}---\n---\n`,
+    `---\n# a\n---\n${buildServiceYaml('{name: a}')}---\n---\n`,
     ['Service/default/a'],
   ],
   [
     'parseManifestFile accepts a document separator followed by a comment',
-    `${service('{name: a}')}--- # b\n${service('{name: b}')}`,
+    `${buildServiceYaml('{name: a}')}--- # b\n${buildServiceYaml('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
   ],
   [
     'parseManifestFile accepts a document separator with a CRLF line ending',
-    `${service('{name: a}')}---\r\n${service('{name: b}')}`,
+    `${buildServiceYaml('{name: a}')}---\r\n${buildServiceYaml('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
   ],
-  ['parseManifestFile puts an object without a namespace into default', service('{name: a}'), ['Service/default/a']],
-  ['parseManifestFile keeps an explicit namespace', service('{name: a, namespace: b}'), ['Service/b/a']],
+  [
+    'parseManifestFile puts an object without a namespace into default',
+    buildServiceYaml('{name: a}'),
+    ['Service/default/a'],
+  ],
+  ['parseManifestFile keeps an explicit namespace', buildServiceYaml('{name: a, namespace: b}'), ['Service/b/a']],
   [
     "parseManifestFile puts a metallb.io object without a namespace into MetalLB's namespace",
-    pool('{name: a}'),
+    buildPoolYaml('{name: a}'),
     ['IPAddressPool/metallb-system/a'],
   ],
   [
@@ -63,27 +67,27 @@ const FOUND: readonly (readonly [string, string, string[]])[] = [
   ],
   [
     'parseManifestFile accepts an empty status and a null creationTimestamp, as Go tools print them',
-    `${pool('{name: a, creationTimestamp: null}')}status: {}\n`,
+    `${buildPoolYaml('{name: a, creationTimestamp: null}')}status: {}\n`,
     ['IPAddressPool/metallb-system/a'],
   ],
   [
     'parseManifestFile ignores an invalid status, which the API server would drop',
-    `${pool('{name: a}')}status: {assignedIPv4: x}\n`,
+    `${buildPoolYaml('{name: a}')}status: {assignedIPv4: x}\n`,
     ['IPAddressPool/metallb-system/a'],
   ],
   [
     'parseManifestFile accepts tabs outside of indentation',
-    `# a\tb\n${service('{name: a,\n\t\n  labels: {b: c}}\t')}spec:\t\n  type:\tClusterIP\n`,
+    `# a\tb\n${buildServiceYaml('{name: a,\n\t\n  labels: {b: c}}\t')}spec:\t\n  type:\tClusterIP\n`,
     ['Service/default/a'],
   ],
   [
     'parseManifestFile accepts a tab inside a block scalar',
-    service('\n  name: a\n  annotations:\n    a: |\n      b\n      \t\n'),
+    buildServiceYaml('\n  name: a\n  annotations:\n    a: |\n      b\n      \t\n'),
     ['Service/default/a'],
   ],
   [
     'parseManifestFile accepts a tab on a blank line that is indented deeper than the preceding scalar',
-    service('\n  name: a\n    \t'),
+    buildServiceYaml('\n  name: a\n    \t'),
     ['Service/default/a'],
   ],
   [
@@ -92,21 +96,21 @@ const FOUND: readonly (readonly [string, string, string[]])[] = [
     ['AllowList/default/a'],
   ],
 ]
-for (const [name, text, expected] of FOUND) {
+for (const [name, text, expected] of VALID_CASES) {
   test(name, () => {
-    const reading = read(text)
-    assert.deepEqual([keys(reading), reading.problems, reading.broken], [expected, [], false])
+    const parsed = parseText(text)
+    assert.deepEqual([listKeys(parsed), parsed.problems, parsed.broken], [expected, [], false])
   })
 }
 
-type Row = readonly [
+type ProblemCase = readonly [
   name: string,
   text: string,
   found: string[],
   problems: [code: string, field: string, line: number][],
   broken: boolean,
 ]
-const PROBLEMS: readonly Row[] = [
+const PROBLEM_CASES: readonly ProblemCase[] = [
   ['a scalar instead of an object', 'just text', [], [['notAnObject', '', 1]], true],
   ['a list instead of an object', '- a', [], [['notAnObject', '', 1]], true],
   ['a missing apiVersion', 'kind: Service\nmetadata: {name: a}', [], [['notAnObject', 'apiVersion', 1]], true],
@@ -119,51 +123,57 @@ const PROBLEMS: readonly Row[] = [
     true,
   ],
   ['missing metadata', 'apiVersion: v1\nkind: Service', [], [['notAnObject', 'metadata', 1]], true],
-  ['a missing name', service('\n  namespace: x'), [], [['noName', 'metadata.name', 3]], true],
-  ['generateName', service('\n  generateName: a-'), [], [['noName', 'metadata.generateName', 4]], true],
-  ['a name that is a number', service('\n  name: 7'), [], [['invalidName', 'metadata.name', 4]], true],
-  ['a name that is a path', service('\n  name: ../a'), [], [['invalidName', 'metadata.name', 4]], true],
-  ['a name that is too long', service(`\n  name: ${'a'.repeat(64)}`), [], [['invalidName', 'metadata.name', 4]], true],
+  ['a missing name', buildServiceYaml('\n  namespace: x'), [], [['noName', 'metadata.name', 3]], true],
+  ['generateName', buildServiceYaml('\n  generateName: a-'), [], [['noName', 'metadata.generateName', 4]], true],
+  ['a name that is a number', buildServiceYaml('\n  name: 7'), [], [['invalidName', 'metadata.name', 4]], true],
+  ['a name that is a path', buildServiceYaml('\n  name: ../a'), [], [['invalidName', 'metadata.name', 4]], true],
+  [
+    'a name that is too long',
+    buildServiceYaml(`\n  name: ${'a'.repeat(64)}`),
+    [],
+    [['invalidName', 'metadata.name', 4]],
+    true,
+  ],
   [
     'a namespace that is a path',
-    service('\n  name: a\n  namespace: a/b'),
+    buildServiceYaml('\n  name: a\n  namespace: a/b'),
     [],
     [['invalidName', 'metadata.namespace', 5]],
     true,
   ],
   [
     'a label that is a number',
-    service('\n  name: a\n  labels:\n    x: y1\n    z.io/v: 7'),
+    buildServiceYaml('\n  name: a\n  labels:\n    x: y1\n    z.io/v: 7'),
     [],
     [['invalidMetadata', 'metadata.labels["z.io/v"]', 7]],
     true,
   ],
   [
     'annotations that are a list',
-    service('\n  name: a\n  annotations: [x]'),
+    buildServiceYaml('\n  name: a\n  annotations: [x]'),
     [],
     [['invalidMetadata', 'metadata.annotations', 5]],
     true,
   ],
   [
     'a metallb.io object in the wrong namespace',
-    pool('{name: a, namespace: default}'),
+    buildPoolYaml('{name: a, namespace: default}'),
     [],
     [['wrongNamespace', 'metadata.namespace', 3]],
     false,
   ],
   [
     'a field of the wrong type',
-    pool('{name: a}').replace('[192.0.2.0/24]', '7'),
+    buildPoolYaml('{name: a}').replace('[192.0.2.0/24]', '7'),
     ['IPAddressPool/metallb-system/a'],
     [['schema', 'spec.addresses', 4]],
     false,
   ],
-  ['a YAML directive', `%YAML 1.2\n---\n${service('{name: a}')}`, [], [['notYaml', '', 1]], true],
+  ['a YAML directive', `%YAML 1.2\n---\n${buildServiceYaml('{name: a}')}`, [], [['notYaml', '', 1]], true],
   ['a YAML directive after a comment', `# a\n%TAG ! tag:a,2000:\n---\n`, [], [['notYaml', '', 2]], true],
   [
     'a tab after a sequence dash',
-    `${service('{name: a}')}spec:\n  ports:\n  -\tport: 80\n`,
+    `${buildServiceYaml('{name: a}')}spec:\n  ports:\n  -\tport: 80\n`,
     [],
     [['notYaml', '', 6]],
     true,
@@ -184,28 +194,28 @@ const PROBLEMS: readonly Row[] = [
   ],
   [
     'annotations outside of metadata',
-    `${service('{name: a}')}annotations: {a: b}\nspec: {type: LoadBalancer}\n`,
+    `${buildServiceYaml('{name: a}')}annotations: {a: b}\nspec: {type: LoadBalancer}\n`,
     ['Service/default/a'],
     [['unknownField', 'annotations', 4]],
     false,
   ],
   [
     'a misspelled metadata field',
-    `${service('{name: a, anotations: {a: b}}')}spec: {type: LoadBalancer}\n`,
+    `${buildServiceYaml('{name: a, anotations: {a: b}}')}spec: {type: LoadBalancer}\n`,
     ['Service/default/a'],
     [['unknownField', 'metadata.anotations', 3]],
     false,
   ],
   [
     'a duplicate key',
-    `${service('{name: a}')}kind: Service\n`,
+    `${buildServiceYaml('{name: a}')}kind: Service\n`,
     ['Service/default/a'],
     [['duplicateKey', '', 4]],
     false,
   ],
   [
     'a syntax error in one of several documents',
-    `${service('{name: a}')}---\nkind: [\n---\n${service('{name: b}')}`,
+    `${buildServiceYaml('{name: a}')}---\nkind: [\n---\n${buildServiceYaml('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
     [['notYaml', '', 6]],
     true,
@@ -218,16 +228,16 @@ const PROBLEMS: readonly Row[] = [
     true,
   ],
 ]
-for (const [name, text, found, problems, broken] of PROBLEMS) {
+for (const [name, text, found, problems, broken] of PROBLEM_CASES) {
   test(`parseManifestFile reports ${problems.map(([code]) => code).join()} for ${name}`, () => {
-    const reading = read(text)
-    assert.deepEqual(keys(reading), found)
+    const parsed = parseText(text)
+    assert.deepEqual(listKeys(parsed), found)
     assert.deepEqual(
-      reading.problems.map(({ code, field, line }) => [code, field, line]),
+      parsed.problems.map(({ code, field, getLine }) => [code, field, getLine]),
       problems,
     )
-    assert.equal(reading.broken, broken)
-    for (const problem of reading.problems) assert.equal(problem.file, 'a.yaml')
+    assert.equal(parsed.broken, broken)
+    for (const problem of parsed.problems) assert.equal(problem.file, 'a.yaml')
   })
 }
 
@@ -237,5 +247,5 @@ test('parseManifestFile reports one problem for each of 100,000 invalid List ite
     kind: 'ServiceList',
     items: Array.from({ length: 100_000 }, () => ({})),
   })
-  assert.equal(read(text).problems.length, 100_000)
+  assert.equal(parseText(text).problems.length, 100_000)
 })

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An object extracted from a manifest file, with its location in that file. */
-import { generalProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
-import { parsedJson } from '../lib/unchecked.ts'
-import type { TextFlaw } from './codes.ts'
-import { type Find, type InspectOptions, inspect } from './inspect.ts'
-import { type ManifestPlace, ManifestText } from './locate.ts'
-import { mayConcernUs, OTHER_DOCUMENTS, templateFlaw } from './mixed.ts'
-import { decodeText } from './text.ts'
-import { readYaml, tokensFor } from './yaml.ts'
-import { MAX_DEPTH } from './yaml-value.ts'
+import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { tryParseJson } from '../lib/unchecked.ts'
+import type { TextDiagnostic } from './codes.ts'
+import { type ExtractedObject, type ExtractOptions, extractObjects } from './inspect.ts'
+import { type ManifestLocation, ManifestText } from './locate.ts'
+import { checkForTemplate, mayContainMetallbObjects, OTHER_DOCUMENTS } from './mixed.ts'
+import { decodeManifestText } from './text.ts'
+import { getYamlTokenBudget, parseYamlDocument } from './yaml.ts'
+import { MAX_YAML_DEPTH } from './yaml-value.ts'
 
-export type ManifestEntry = Find & Readonly<{ place: ManifestPlace }>
+export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>
 
 /**
  * Objects and problems parsed from a file or document. `broken` means that at least one unidentifiable object could not
  * be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that `isRelevantKind` excludes.
  */
-type Contents = Readonly<{
+type ParsedContents = Readonly<{
   entries: readonly ManifestEntry[]
   problems: readonly Problem[]
   broken: boolean
@@ -24,7 +24,7 @@ type Contents = Readonly<{
 }>
 
 /** A parsed manifest file: its objects, problems and text at the time it was read. */
-export type ManifestFile = Contents & Readonly<{ file: string; text: ManifestText }>
+export type ManifestFile = ParsedContents & Readonly<{ file: string; text: ManifestText }>
 
 /** The name and raw content of a file. */
 export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
@@ -33,20 +33,20 @@ export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
  * One YAML or JSON document, which spans the character offsets `start` to `end`. `value` is null if it is empty or has
  * a syntax error.
  */
-type ManifestDocument = Readonly<{ start: number; end: number; value: unknown; flaws: readonly TextFlaw[] }>
+type ManifestDocument = Readonly<{ start: number; end: number; value: unknown; diagnostics: readonly TextDiagnostic[] }>
 
 /**
  * Parses a manifest file into objects and problems; `file` is used only in the problems. It yields between steps so
  * that a large file does not block the event loop.
  */
-export function* readManifest({ file, bytes }: FileBytes, options: InspectOptions): Generator<void, ManifestFile> {
-  const { flaw, ...decoded } = decodeText(bytes)
+export function* parseManifestFile({ file, bytes }: FileBytes, options: ExtractOptions): Generator<void, ManifestFile> {
+  const { diagnostic, ...decoded } = decodeManifestText(bytes)
   const text = new ManifestText(decoded.text)
-  const undecoded = { start: 0, end: text.text.length, value: null, flaws: flaw ? [flaw] : [] }
-  const parts: Contents[] = []
-  for (const document of flaw ? [undecoded] : documentsIn(text)) {
-    const part = yield* readDocument(document, text, options)
-    parts.push(options.isMixed ? sifted(part, document, text) : part)
+  const undecoded = { start: 0, end: text.text.length, value: null, diagnostics: diagnostic ? [diagnostic] : [] }
+  const parts: ParsedContents[] = []
+  for (const document of diagnostic ? [undecoded] : parseDocuments(text)) {
+    const part = yield* extractDocument(document, text, options)
+    parts.push(options.allowForeignDocuments ? dropForeignProblems(part, document, text) : part)
   }
   return {
     file,
@@ -59,8 +59,8 @@ export function* readManifest({ file, bytes }: FileBytes, options: InspectOption
 }
 
 /** Returns a ManifestFile that has no objects and one problem, for a file that could not be read. */
-export function unreadFile(file: string, flaw: Omit<TextFlaw, 'offset'>): ManifestFile {
-  const problems = [{ ...problemOf(flaw), file }]
+export function createUnreadableManifest(file: string, diagnostic: Omit<TextDiagnostic, 'offset'>): ManifestFile {
+  const problems = [{ ...toProblem(diagnostic), file }]
   return { file, text: new ManifestText(''), entries: [], problems, broken: true, foreign: [] }
 }
 
@@ -68,18 +68,18 @@ export function unreadFile(file: string, flaw: Omit<TextFlaw, 'offset'>): Manife
  * Yields the documents of a file. As in kubectl, a file that starts with a brace is tried as JSON first, and otherwise
  * parsed as YAML, which includes flow style.
  */
-function* documentsIn(text: ManifestText): Generator<ManifestDocument> {
+function* parseDocuments(text: ManifestText): Generator<ManifestDocument> {
   const { length } = text.text
-  const json = jsonIn(text.text)
-  if (json !== null) return yield { start: 0, end: length, value: json, flaws: [] }
-  let allowed = tokensFor(length)
+  const json = tryParseJsonDocument(text.text)
+  if (json !== null) return yield { start: 0, end: length, value: json, diagnostics: [] }
+  let tokenBudget = getYamlTokenBudget(length)
   for (const { start, end } of splitDocuments(text.text)) {
-    const { tokens, contents, ...document } = readYaml(text.text.slice(start, end), allowed)
-    text.remember(start, contents)
+    const { tokens, contents, ...document } = parseYamlDocument(text.text.slice(start, end), tokenBudget)
+    text.cacheDocument(start, contents)
     yield { start, end, ...document }
-    allowed -= tokens
+    tokenBudget -= tokens
     // The token budget is exhausted, so further documents would also be rejected.
-    if (allowed < 0) return
+    if (tokenBudget < 0) return
   }
 }
 
@@ -87,14 +87,14 @@ function* documentsIn(text: ManifestText): Generator<ManifestDocument> {
  * Parses a file as JSON. Returns null if it is not JSON or is nested too deeply; the YAML parser then reports the error
  * and its position.
  */
-function jsonIn(text: string): unknown {
-  const value = /^\s*\{/.test(text) ? parsedJson(text) : undefined
-  return value === undefined || isDeep(value, MAX_DEPTH) ? null : value
+function tryParseJsonDocument(text: string): unknown {
+  const value = /^\s*\{/.test(text) ? tryParseJson(text) : undefined
+  return value === undefined || exceedsDepth(value, MAX_YAML_DEPTH) ? null : value
 }
 
-function isDeep(value: unknown, levels: number): boolean {
+function exceedsDepth(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return false
-  return levels === 0 || Object.values(value).some((child) => isDeep(child, levels - 1))
+  return levels === 0 || Object.values(value).some((child) => exceedsDepth(child, levels - 1))
 }
 
 /**
@@ -112,32 +112,35 @@ function* splitDocuments(text: string): Generator<{ start: number; end: number }
   yield { start, end: text.length }
 }
 
-function* readDocument(
-  { start, end, value, flaws }: ManifestDocument,
+function* extractDocument(
+  { start, end, value, diagnostics }: ManifestDocument,
   text: ManifestText,
-  options: InspectOptions,
-): Generator<void, Contents> {
+  options: ExtractOptions,
+): Generator<void, ParsedContents> {
   const entries: ManifestEntry[] = []
-  const complaints: Readonly<{ problem: Problem; place: ManifestPlace }>[] = []
+  const objectProblems: Readonly<{ problem: Problem; location: ManifestLocation }>[] = []
   const foreign: string[] = []
-  let broken = flaws.some(({ severity }) => severity === 'error')
-  for (const { path, ...found } of value === null ? [] : inspect(value, options)) {
-    const place = { start, end, path }
-    if (found.find) entries.push({ ...found.find, place })
+  let broken = diagnostics.some(({ severity }) => severity === 'error')
+  for (const { path, ...found } of value === null ? [] : extractObjects(value, options)) {
+    const location = { start, end, path }
+    if (found.extracted) entries.push({ ...found.extracted, location })
     if (found.foreign !== undefined) foreign.push(found.foreign)
-    for (const problem of found.problems ?? []) complaints.push({ problem, place })
+    for (const problem of found.problems ?? []) objectProblems.push({ problem, location })
     broken ||= found.broken ?? false
     yield
   }
   const problems = [
-    ...flaws.map((flaw) => ({ ...problemOf(flaw, entries[0]?.ref), ...text.position(start + flaw.offset) })),
-    ...complaints.map(({ problem, place }) => ({ ...problem, ...text.at(place, problem.field) })),
+    ...diagnostics.map((diagnostic) => ({
+      ...toProblem(diagnostic, entries[0]?.ref),
+      ...text.getPosition(start + diagnostic.offset),
+    })),
+    ...objectProblems.map(({ problem, location }) => ({ ...problem, ...text.locateField(location, problem.field) })),
   ]
   return { entries, problems, broken, foreign }
 }
 
-function problemOf({ severity, code, message }: Omit<TextFlaw, 'offset'>, object?: ObjectRef): Problem {
-  const problem = generalProblem(severity, code, message)
+function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, object?: ObjectRef): Problem {
+  const problem = createGeneralProblem(severity, code, message)
   return object ? { ...problem, object } : problem
 }
 
@@ -145,12 +148,17 @@ function problemOf({ severity, code, message }: Omit<TextFlaw, 'offset'>, object
  * Drops the problems of a document that is unrelated to MetalLB, and replaces the syntax errors of a template by one
  * `unrendered` warning.
  */
-function sifted(part: Contents, { start, end }: ManifestDocument, text: ManifestText): Contents {
+function dropForeignProblems(
+  part: ParsedContents,
+  { start, end }: ManifestDocument,
+  text: ManifestText,
+): ParsedContents {
   if (part.problems.length === 0) return part
   const document = text.text.slice(start, end)
-  const isUnread = part.broken && part.entries.length === 0
-  if (!mayConcernUs(document)) return { ...part, problems: [], foreign: isUnread ? [OTHER_DOCUMENTS] : part.foreign }
-  const template = isUnread ? templateFlaw(document) : null
+  const isUnparsed = part.broken && part.entries.length === 0
+  if (!mayContainMetallbObjects(document))
+    return { ...part, problems: [], foreign: isUnparsed ? [OTHER_DOCUMENTS] : part.foreign }
+  const template = isUnparsed ? checkForTemplate(document) : null
   if (!template) return part
-  return { ...part, problems: [{ ...problemOf(template), ...text.position(start + template.offset) }] }
+  return { ...part, problems: [{ ...toProblem(template), ...text.getPosition(start + template.offset) }] }
 }

@@ -7,25 +7,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/object.ts'
-import { fieldText } from '../lib/problem.ts'
+import { formatFieldPath } from '../lib/problem.ts'
 import { isRecord } from '../lib/unchecked.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { validateStructure } from './schema.ts'
-import { type FieldPath, type Structural } from './structural.ts'
+import { type FieldPath, type StructuralSchema } from './structural.ts'
 
-const TEXT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }
+const SAMPLE_BY_FORMAT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }
 
 /** Builds a valid value that has every field of the schema and two entries in every list. */
-function full(schema: Structural): unknown {
+function buildFullValue(schema: StructuralSchema): unknown {
   switch (schema.type) {
     case 'object': {
-      const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => [name, full(field)])
+      const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => [name, buildFullValue(field)])
       return schema.additionalProperties ? { 'example.com/zone': 'a' } : Object.fromEntries(fields)
     }
     case 'array':
-      return schema.items ? [full(schema.items), full(schema.items)] : []
+      return schema.items ? [buildFullValue(schema.items), buildFullValue(schema.items)] : []
     case 'string':
-      return schema.enum?.[0] ?? TEXT[schema.format ?? ''] ?? 'text'
+      return schema.enum?.[0] ?? SAMPLE_BY_FORMAT[schema.format ?? ''] ?? 'text'
     case 'integer':
       return schema.maximum ?? 7
     case 'boolean':
@@ -33,21 +33,21 @@ function full(schema: Structural): unknown {
   }
 }
 
-type Field = Readonly<{ path: FieldPath; schema: Structural; required: boolean }>
+type SchemaField = Readonly<{ path: FieldPath; schema: StructuralSchema; required: boolean }>
 
 /** Yields every field nested in `schema`. For lists, it descends into the second entry. */
-function* fieldsOf(schema: Structural, path: FieldPath): Generator<Field> {
+function* walkFields(schema: StructuralSchema, path: FieldPath): Generator<SchemaField> {
   for (const [name, field] of Object.entries(schema.properties ?? {})) {
     if (path.length === 0 && ['apiVersion', 'kind', 'metadata'].includes(name)) continue
     yield { path: [...path, name], schema: field, required: schema.required?.includes(name) ?? false }
-    yield* fieldsOf(field, [...path, name])
+    yield* walkFields(field, [...path, name])
   }
   if (schema.additionalProperties) {
     yield { path: [...path, 'example.com/zone'], schema: schema.additionalProperties, required: false }
   }
   if (schema.items) {
     yield { path: [...path, 1], schema: schema.items, required: false }
-    yield* fieldsOf(schema.items, [...path, 1])
+    yield* walkFields(schema.items, [...path, 1])
   }
 }
 
@@ -63,24 +63,27 @@ function withValue(root: unknown, [step, ...rest]: FieldPath, value: unknown): u
 }
 
 /** Returns values that a field's schema must reject, each with a description. */
-function wrongValues({ schema, path }: Field): [what: string, value: unknown][] {
-  const { minimum, maximum, enum: words, minItems } = schema
-  const wrong: [string, unknown][] = WRONG_TYPES[schema.type].map((value) => [`it is ${JSON.stringify(value)}`, value])
-  if (minimum !== undefined) wrong.push(['it is too small', minimum - 1])
-  if (maximum !== undefined) wrong.push(['it is too large', maximum + 1])
-  if (schema.format === 'int32') wrong.push(['it exceeds 32 bits', 2 ** 31], ['it is below 32 bits', -(2 ** 31) - 1])
-  if (schema.format === 'int64') wrong.push(['it exceeds 64 bits', 2 ** 64])
-  if (schema.format === 'date-time') wrong.push(['it is no time', 'yesterday'])
-  if (words) wrong.push(['it is another word', 'neither'])
-  if (minItems !== undefined) wrong.push(['it is empty', []])
-  if (schema.minLength !== undefined) wrong.push(['it is empty', ''])
-  if (schema.maxLength !== undefined) wrong.push(['it is too long', 'a'.repeat(schema.maxLength + 1)])
-  if (schema.pattern !== undefined) wrong.push(['it has another form', '- -'])
-  if (typeof path.at(-1) === 'number') wrong.push(['it is null', null])
-  return wrong
+function listInvalidValues({ schema, path }: SchemaField): [what: string, value: unknown][] {
+  const { minimum, maximum, enum: allowedValues, minItems } = schema
+  const invalid: [string, unknown][] = WRONG_TYPES[schema.type].map((value) => [
+    `it is ${JSON.stringify(value)}`,
+    value,
+  ])
+  if (minimum !== undefined) invalid.push(['it is too small', minimum - 1])
+  if (maximum !== undefined) invalid.push(['it is too large', maximum + 1])
+  if (schema.format === 'int32') invalid.push(['it exceeds 32 bits', 2 ** 31], ['it is below 32 bits', -(2 ** 31) - 1])
+  if (schema.format === 'int64') invalid.push(['it exceeds 64 bits', 2 ** 64])
+  if (schema.format === 'date-time') invalid.push(['it is no time', 'yesterday'])
+  if (allowedValues) invalid.push(['it is another word', 'neither'])
+  if (minItems !== undefined) invalid.push(['it is empty', []])
+  if (schema.minLength !== undefined) invalid.push(['it is empty', ''])
+  if (schema.maxLength !== undefined) invalid.push(['it is too long', 'a'.repeat(schema.maxLength + 1)])
+  if (schema.pattern !== undefined) invalid.push(['it has another form', '- -'])
+  if (typeof path.at(-1) === 'number') invalid.push(['it is null', null])
+  return invalid
 }
 
-const WRONG_TYPES: Readonly<Record<Structural['type'], readonly unknown[]>> = {
+const WRONG_TYPES: Readonly<Record<StructuralSchema['type'], readonly unknown[]>> = {
   object: ['text', 1, true, [], [{}]],
   array: ['text', 1, true, {}],
   string: [1, 1.5, true, [], ['text'], {}],
@@ -88,14 +91,14 @@ const WRONG_TYPES: Readonly<Record<Structural['type'], readonly unknown[]>> = {
   boolean: ['true', 'yes', 0, 1, [], {}],
 }
 
-function objectOf(apiVersion: string, kind: string, schema: Structural): KubeObject {
+function buildFullObject(apiVersion: string, kind: string, schema: StructuralSchema): KubeObject {
   const { spec, status } = schema.properties ?? {}
   return {
     apiVersion,
     kind,
     metadata: { name: 'subject', namespace: 'metallb-system', labels: { a: 'b' }, annotations: {} },
-    ...(spec ? { spec: full(spec) } : {}),
-    ...(status ? { status: full(status) } : {}),
+    ...(spec ? { spec: buildFullValue(spec) } : {}),
+    ...(status ? { status: buildFullValue(status) } : {}),
   }
 }
 
@@ -103,7 +106,7 @@ function assertProblemAt(object: unknown, path: FieldPath): void {
   assert.ok(isKubeObject(object))
   const checked = validateStructure(object)
   const fields = checked.problems.map(({ severity, code, field }) => ({ severity, code, field }))
-  assert.deepEqual(fields, [{ severity: 'error', code: 'schema', field: fieldText(path) }])
+  assert.deepEqual(fields, [{ severity: 'error', code: 'schema', field: formatFieldPath(path) }])
   assert.equal(checked.ok, false)
   const message = checked.problems[0]?.message ?? ''
   assert.match(message, /^this is .+, expected .+; .+/)
@@ -118,15 +121,16 @@ const SCHEMAS = Object.entries(CRD_SCHEMAS).flatMap(([group, kinds]) => {
 })
 for (const { group, kind, versions } of SCHEMAS) {
   for (const [version, schema] of Object.entries(versions)) {
-    const object = objectOf(`${group}/${version}`, kind, schema)
+    const object = buildFullObject(`${group}/${version}`, kind, schema)
 
     test(`validateStructure accepts a ${kind} ${version} with every field set and returns it unchanged`, () => {
       assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
     })
 
-    for (const field of fieldsOf(schema, [])) {
-      test(`validateStructure rejects invalid values of ${fieldText(field.path)} in ${kind} ${version}`, () => {
-        for (const [, value] of wrongValues(field)) assertProblemAt(withValue(object, field.path, value), field.path)
+    for (const field of walkFields(schema, [])) {
+      test(`validateStructure rejects invalid values of ${formatFieldPath(field.path)} in ${kind} ${version}`, () => {
+        for (const [, value] of listInvalidValues(field))
+          assertProblemAt(withValue(object, field.path, value), field.path)
         const absent = withValue(object, field.path, REMOVED)
         if (field.required) assertProblemAt(absent, field.path)
         else if (typeof field.path.at(-1) === 'string') {

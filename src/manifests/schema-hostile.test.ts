@@ -2,23 +2,23 @@
 /** Tests that malicious input cannot crash or hang schema validation, or pollute prototypes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isWithinASecond } from '../../test/fuzz/work.ts'
+import { isWithinOneCpuSecond } from '../../test/fuzz/work.ts'
 import type { KubeObject } from '../lib/object.ts'
-import { type Structure, validateStructure } from './schema.ts'
+import { type SchemaValidationResult, validateStructure } from './schema.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
 
-function check(kind: string, sections: unknown): Structure {
+function validate(kind: string, sections: unknown): SchemaValidationResult {
   const object: KubeObject = Object.assign({ apiVersion: 'metallb.io/v1beta1', kind, metadata: META }, sections)
   return validateStructure(object)
 }
 
 const parse = (json: string): unknown => JSON.parse(json)
-const nested = (open: string, close: string, depth: number) => parse(open.repeat(depth) + close.repeat(depth))
-const many = <T>(entry: (index: number) => T) => Array.from({ length: 100_000 }, (_, index) => entry(index))
+const buildNested = (open: string, close: string, depth: number) => parse(open.repeat(depth) + close.repeat(depth))
+const buildHugeList = <T>(entry: (index: number) => T) => Array.from({ length: 100_000 }, (_, index) => entry(index))
 const deepMap = parse(`${'{"a":'.repeat(5000)}1${'}'.repeat(5000)}`)
 
-const INPUTS: [name: string, kind: string, sections: unknown, first: string][] = [
+const ADVERSARIAL_CASES: [name: string, kind: string, sections: unknown, first: string][] = [
   [
     '__proto__ as a field',
     'IPAddressPool',
@@ -41,29 +41,34 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
   [
     'a list nested 5,000 levels deep',
     'IPAddressPool',
-    { spec: { addresses: nested('[', ']', 5000) } },
+    { spec: { addresses: buildNested('[', ']', 5000) } },
     'spec.addresses[0]',
   ],
   ['a map nested 5,000 levels deep', 'IPAddressPool', { spec: deepMap }, 'spec.addresses'],
   ['an unknown field nested 5,000 levels deep', 'L2Advertisement', { spec: { deep: deepMap } }, 'spec.deep'],
-  ['100,000 addresses', 'IPAddressPool', { spec: { addresses: many(() => '192.0.2.1/32') } }, ''],
-  ['100,000 entries of the wrong type', 'IPAddressPool', { spec: { addresses: many((i) => i) } }, 'spec.addresses[0]'],
+  ['100,000 addresses', 'IPAddressPool', { spec: { addresses: buildHugeList(() => '192.0.2.1/32') } }, ''],
+  [
+    '100,000 entries of the wrong type',
+    'IPAddressPool',
+    { spec: { addresses: buildHugeList((i) => i) } },
+    'spec.addresses[0]',
+  ],
   [
     '100,000 invalid selectors',
     'L2Advertisement',
-    { spec: { nodeSelectors: many(() => ({ matchExpressions: [{ key: 1 }] })) } },
+    { spec: { nodeSelectors: buildHugeList(() => ({ matchExpressions: [{ key: 1 }] })) } },
     'spec.nodeSelectors[0].matchExpressions[0].operator',
   ],
   [
     '100,000 unknown fields',
     'L2Advertisement',
-    { spec: Object.fromEntries(many((i) => [`field${i}`, i])) },
+    { spec: Object.fromEntries(buildHugeList((i) => [`field${i}`, i])) },
     'spec.field0',
   ],
   [
     '100,000 labels',
     'L2Advertisement',
-    { metadata: { ...META, labels: Object.fromEntries(many((i) => [`l${i}`, 'x'])) } },
+    { metadata: { ...META, labels: Object.fromEntries(buildHugeList((i) => [`l${i}`, 'x'])) } },
     '',
   ],
   ['a 1 MB field name', 'L2Advertisement', { spec: { ['x'.repeat(1e6)]: 1 } }, `spec["${'x'.repeat(64)}"]`],
@@ -99,11 +104,11 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
     'spec.serviceAllocation.priority',
   ],
 ]
-for (const [name, kind, sections, first] of INPUTS) {
+for (const [name, kind, sections, firstField] of ADVERSARIAL_CASES) {
   test(`validateStructure handles ${name} within one second`, async () => {
-    assert.ok(await isWithinASecond(() => check(kind, sections)))
-    const { problems } = check(kind, sections)
-    assert.equal(problems[0]?.field ?? '', first)
+    assert.ok(await isWithinOneCpuSecond(() => validate(kind, sections)))
+    const { problems } = validate(kind, sections)
+    assert.equal(problems[0]?.field ?? '', firstField)
     assert.ok(problems.length <= 202, `${problems.length} problems`)
     assert.ok(problems.every(({ message }) => message.length < 1000))
     assert.equal(Object.hasOwn(Object.prototype, 'autoAssign'), false)
@@ -112,7 +117,7 @@ for (const [name, kind, sections, first] of INPUTS) {
 }
 
 test('validateStructure lists 100 problems and summarizes the rest as a count', () => {
-  const { problems } = check('IPAddressPool', { spec: { addresses: many((index) => index) } })
+  const { problems } = validate('IPAddressPool', { spec: { addresses: buildHugeList((index) => index) } })
   assert.equal(problems.length, 101)
   assert.equal(
     problems.at(-1)?.message,
@@ -121,7 +126,7 @@ test('validateStructure lists 100 problems and summarizes the rest as a count', 
 })
 
 test('validateStructure preserves __proto__ as a label key', () => {
-  const result = check('L2Advertisement', parse('{"spec":{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}}'))
+  const result = validate('L2Advertisement', parse('{"spec":{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}}'))
   assert.ok(result.ok)
   assert.equal(JSON.stringify(result.object['spec']), '{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}')
 })
@@ -129,6 +134,6 @@ test('validateStructure preserves __proto__ as a label key', () => {
 test('validateStructure terminates on a self-referencing object', () => {
   const spec: Record<string, unknown> = { addresses: [] }
   spec['serviceAllocation'] = spec
-  const { ok, problems } = check('IPAddressPool', { spec })
+  const { ok, problems } = validate('IPAddressPool', { spec })
   assert.deepEqual([ok, problems.length], [true, 2])
 })

@@ -1,37 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats the parts of a schema error message: the actual value, the expected value and a suggested fix. */
 
-import { nearest } from '../lib/nearest.ts'
+import { findClosestMatch } from '../lib/nearest.ts'
 import { isRecord } from '../lib/unchecked.ts'
-import { type Structural } from './structural.ts'
+import { type StructuralSchema } from './structural.ts'
 
-const CLIP = 60
+const MAX_QUOTED_CHARS = 60
 const INT32 = { minimum: -(2 ** 31), maximum: 2 ** 31 - 1 }
 
 /**
  * Describes the actual value for a schema error message. For a `secret` value only the type is named, because problems
  * are logged.
  */
-export function found(value: unknown, secret: boolean): string {
+export function describeActualValue(value: unknown, secret: boolean): string {
   if (value === undefined) return 'missing'
   if (value === null) return 'empty (null)'
   if (Array.isArray(value)) return 'a list'
   if (isRecord(value)) return 'a map'
   if (!secret && (typeof value === 'number' || typeof value === 'boolean')) return `the ${typeof value} ${value}`
   if (secret || typeof value !== 'string') return `a ${typeof value}`
-  return `the string ${JSON.stringify(value.length > CLIP ? `${value.slice(0, CLIP)}…` : value)}`
+  return `the string ${JSON.stringify(value.length > MAX_QUOTED_CHARS ? `${value.slice(0, MAX_QUOTED_CHARS)}…` : value)}`
 }
 
 /** Describes the values that a schema accepts, such as "a whole number from 1 to 16384", for an error message. */
-export function expected(schema: Structural): string {
+export function describeExpectedValue(schema: StructuralSchema): string {
   if (schema.description) return schema.description
   switch (schema.type) {
     case 'boolean':
       return 'true or false'
     case 'integer':
-      return `a whole number${rangeOf(schema.format === 'int32' ? { ...INT32, ...schema } : schema)}`
+      return `a whole number${describeRange(schema.format === 'int32' ? { ...INT32, ...schema } : schema)}`
     case 'string':
-      return expectedString(schema)
+      return describeExpectedString(schema)
     case 'array':
       return `a list of ${schema.items?.type === 'string' ? 'strings' : 'maps'}${schema.minItems ? ', not empty' : ''}${schema.maxItems ? `, at most ${schema.maxItems}` : ''}`
     case 'object':
@@ -40,13 +40,19 @@ export function expected(schema: Structural): string {
   }
 }
 
-function rangeOf({ minimum, maximum }: Readonly<{ minimum?: number; maximum?: number }>): string {
+function describeRange({ minimum, maximum }: Readonly<{ minimum?: number; maximum?: number }>): string {
   if (minimum === undefined) return maximum === undefined ? '' : ` of at most ${maximum}`
   return maximum === undefined ? ` of at least ${minimum}` : ` from ${minimum} to ${maximum}`
 }
 
-function expectedString({ enum: words, format, pattern, minLength, maxLength }: Structural): string {
-  if (words) return `one of ${words.map((word) => `"${word}"`).join(', ')}`
+function describeExpectedString({
+  enum: allowedValues,
+  format,
+  pattern,
+  minLength,
+  maxLength,
+}: StructuralSchema): string {
+  if (allowedValues) return `one of ${allowedValues.map((word) => `"${word}"`).join(', ')}`
   if (format === 'date-time') return 'a time such as 2026-01-31T12:00:00Z'
   if (pattern !== undefined) return `a string that matches ${pattern}`
   if (minLength) return 'a string that is not empty'
@@ -54,16 +60,16 @@ function expectedString({ enum: words, format, pattern, minLength, maxLength }: 
 }
 
 /** Returns a hint that describes the smallest change that makes a value satisfy its schema. */
-export function advice(value: unknown, schema: Structural): string {
+export function suggestValueFix(value: unknown, schema: StructuralSchema): string {
   if (value === undefined) return 'add it'
   if (value === null) return 'fill it in or remove it'
   switch (schema.type) {
     case 'boolean':
-      return boolAdvice(value)
+      return suggestBooleanFix(value)
     case 'integer':
-      return integerAdvice(value)
+      return suggestIntegerFix(value)
     case 'string':
-      return stringAdvice(value, schema)
+      return suggestStringFix(value, schema)
     case 'array':
       if (Array.isArray(value)) return 'add an entry'
       return 'put each entry on a line of its own that starts with "- "'
@@ -73,22 +79,22 @@ export function advice(value: unknown, schema: Structural): string {
   }
 }
 
-function integerAdvice(value: unknown): string {
+function suggestIntegerFix(value: unknown): string {
   if (typeof value === 'number')
     return Number.isInteger(value) ? 'choose a number in this range' : 'leave the fraction out'
   return typeof value === 'string' && /^\d{1,20}$/.test(value) ? 'remove the quotes' : 'write a number in digits'
 }
 
-function boolAdvice(value: unknown): string {
+function suggestBooleanFix(value: unknown): string {
   const word = typeof value === 'string' ? value.toLowerCase() : ''
   if (['true', 'yes', 'on'].includes(word)) return 'write true, without quotes'
   if (['false', 'no', 'off'].includes(word)) return 'write false, without quotes'
   return 'write true or false, without quotes'
 }
 
-function stringAdvice(value: unknown, { enum: words }: Structural): string {
+function suggestStringFix(value: unknown, { enum: allowedValues }: StructuralSchema): string {
   if (typeof value === 'number' || typeof value === 'boolean') return 'put it in quotes'
   if (typeof value !== 'string') return 'write a single value'
-  const meant = words && nearest(value, words)
-  return meant ? `did you mean "${meant}"?` : 'choose such a value'
+  const suggestion = allowedValues && findClosestMatch(value, allowedValues)
+  return suggestion ? `did you mean "${suggestion}"?` : 'choose such a value'
 }

@@ -2,53 +2,54 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/object.ts'
-import { SCHEMA_CODES, type Structure, validateStructure } from './schema.ts'
+import { SCHEMA_PROBLEM_CODES, type SchemaValidationResult, validateStructure } from './schema.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
 
-function check(kind: string, sections: unknown, apiVersion = 'metallb.io/v1beta1'): Structure {
+function validate(kind: string, sections: unknown, apiVersion = 'metallb.io/v1beta1'): SchemaValidationResult {
   const object: KubeObject = Object.assign({ apiVersion, kind, metadata: META }, sections)
   return validateStructure(object)
 }
 
-const v1beta2 = (spec: unknown) => check('BGPPeer', { spec }, 'metallb.io/v1beta2')
-const pool = (spec: unknown) => check('IPAddressPool', { spec })
-const text = ({ problems }: Structure) => problems.map(({ severity, field, message }) => [severity, field, message])
+const validatePeer = (spec: unknown) => validate('BGPPeer', { spec }, 'metallb.io/v1beta2')
+const validatePool = (spec: unknown) => validate('IPAddressPool', { spec })
+const listMessages = ({ problems }: SchemaValidationResult) =>
+  problems.map(({ severity, field, message }) => [severity, field, message])
 
-const DEFAULTS: [name: string, checked: () => Structure, spec: unknown][] = [
+const DEFAULTING_CASES: [name: string, checked: () => SchemaValidationResult, spec: unknown][] = [
   [
     'defaults autoAssign of a pool to true',
-    () => pool({ addresses: [] }),
+    () => validatePool({ addresses: [] }),
     { addresses: [], autoAssign: true, avoidBuggyIPs: false },
   ],
   [
     'treats null as an absent field',
-    () => pool({ addresses: [], autoAssign: null, serviceAllocation: null }),
+    () => validatePool({ addresses: [], autoAssign: null, serviceAllocation: null }),
     { addresses: [], autoAssign: true, avoidBuggyIPs: false },
   ],
   [
     'keeps explicit values instead of defaults',
-    () => pool({ addresses: [], autoAssign: false, avoidBuggyIPs: true }),
+    () => validatePool({ addresses: [], autoAssign: false, avoidBuggyIPs: true }),
     { addresses: [], autoAssign: false, avoidBuggyIPs: true },
   ],
   [
     'defaults the aggregation lengths to /32 and /128',
-    () => check('BGPAdvertisement', { spec: {} }),
+    () => validate('BGPAdvertisement', { spec: {} }),
     { aggregationLength: 32, aggregationLengthV6: 128 },
   ],
   [
     'defaults the peerPort of a v1beta2 BGPPeer to 179',
-    () => v1beta2({ myASN: 1 }),
+    () => validatePeer({ myASN: 1 }),
     { myASN: 1, peerPort: 179, disableMP: false, dualStackAddressFamily: false },
   ],
   [
     'sets no default peerPort for a v1beta1 BGPPeer',
-    () => check('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a' } }),
+    () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a' } }),
     { myASN: 1, peerASN: 2, peerAddress: 'a' },
   ],
   [
     'applies nested defaults only if their parent field is present',
-    () => v1beta2({ myASN: 1, passwordSecret: { name: 's' }, gracefulRestart: { enabled: true } }),
+    () => validatePeer({ myASN: 1, passwordSecret: { name: 's' }, gracefulRestart: { enabled: true } }),
     {
       myASN: 1,
       peerPort: 179,
@@ -58,21 +59,21 @@ const DEFAULTS: [name: string, checked: () => Structure, spec: unknown][] = [
       gracefulRestart: { enabled: true, restartTime: '120s' },
     },
   ],
-  ['applies no defaults without a spec', () => check('L2Advertisement', {}), undefined],
+  ['applies no defaults without a spec', () => validate('L2Advertisement', {}), undefined],
 ]
-for (const [name, checked, spec] of DEFAULTS) {
+for (const [name, run, spec] of DEFAULTING_CASES) {
   test(`validateStructure ${name}`, () => {
-    const result = checked()
+    const result = run()
     assert.deepEqual(result.problems, [])
     assert.ok(result.ok)
     assert.deepEqual(result.object['spec'], spec)
   })
 }
 
-const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][] = [
+const MESSAGE_CASES: [name: string, checked: () => SchemaValidationResult, expected: string[][]][] = [
   [
     'a quoted number',
-    () => v1beta2({ myASN: '64500' }),
+    () => validatePeer({ myASN: '64500' }),
     [
       [
         'error',
@@ -83,7 +84,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a number out of range',
-    () => v1beta2({ myASN: 1, peerPort: 20000 }),
+    () => validatePeer({ myASN: 1, peerPort: 20000 }),
     [
       [
         'error',
@@ -94,7 +95,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a fractional number',
-    () => v1beta2({ myASN: 1.5 }),
+    () => validatePeer({ myASN: 1.5 }),
     [
       [
         'error',
@@ -105,12 +106,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     '"yes" instead of a boolean',
-    () => pool({ addresses: [], autoAssign: 'yes' }),
+    () => validatePool({ addresses: [], autoAssign: 'yes' }),
     [['error', 'spec.autoAssign', 'this is the string "yes", expected true or false; write true, without quotes']],
   ],
   [
     'a single address instead of a list',
-    () => pool({ addresses: '192.0.2.0/24' }),
+    () => validatePool({ addresses: '192.0.2.0/24' }),
     [
       [
         'error',
@@ -121,12 +122,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a number instead of a string',
-    () => check('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
+    () => validate('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
     [['error', 'spec.communities[0].value', 'this is the number 64512.1, expected a string; put it in quotes']],
   ],
   [
     'a misspelled enum value',
-    () => v1beta2({ myASN: 1, dynamicASN: 'Externl' }),
+    () => validatePeer({ myASN: 1, dynamicASN: 'Externl' }),
     [
       [
         'error',
@@ -137,12 +138,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a null list entry',
-    () => pool({ addresses: ['192.0.2.0/24', null] }),
+    () => validatePool({ addresses: ['192.0.2.0/24', null] }),
     [['error', 'spec.addresses[1]', 'this is empty (null), expected a string; fill it in or remove it']],
   ],
   [
     'a missing spec',
-    () => check('IPAddressPool', {}),
+    () => validate('IPAddressPool', {}),
     [
       [
         'error',
@@ -153,7 +154,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a misspelled required field',
-    () => pool({ adresses: [] }),
+    () => validatePool({ adresses: [] }),
     [
       ['error', 'spec.addresses', 'this is missing, expected a list of strings; add it'],
       ['warning', 'spec.adresses', 'there is no field adresses here, and kubectl refuses it; did you mean addresses?'],
@@ -161,7 +162,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a field of another API version',
-    () => check('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a', vrf: 'red' } }),
+    () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a', vrf: 'red' } }),
     [
       [
         'warning',
@@ -172,7 +173,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a field of another kind',
-    () => check('Community', { spec: { weight: 1 } }),
+    () => validate('Community', { spec: { weight: 1 } }),
     [
       [
         'warning',
@@ -183,22 +184,22 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'an unknown top-level field',
-    () => check('L2Advertisement', { Spec: {} }),
+    () => validate('L2Advertisement', { Spec: {} }),
     [['warning', 'Spec', 'there is no field Spec here, and kubectl refuses it; did you mean spec?']],
   ],
   [
     'a metadata field at the top level',
-    () => check('L2Advertisement', { labels: {} }),
+    () => validate('L2Advertisement', { labels: {} }),
     [['warning', 'labels', 'there is no field labels here, and kubectl refuses it; move it into metadata']],
   ],
   [
     'a label value that is not a string',
-    () => check('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
+    () => validate('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
     [['error', 'metadata.labels["example.com/zone"]', 'this is the boolean true, expected a string; put it in quotes']],
   ],
   [
     'a name with a path traversal',
-    () => check('L2Advertisement', { metadata: { name: '../../etc/passwd' } }),
+    () => validate('L2Advertisement', { metadata: { name: '../../etc/passwd' } }),
     [
       [
         'error',
@@ -209,7 +210,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a missing name',
-    () => check('L2Advertisement', { metadata: { generateName: 'a-' } }),
+    () => validate('L2Advertisement', { metadata: { generateName: 'a-' } }),
     [
       [
         'error',
@@ -220,7 +221,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'missing metadata',
-    () => check('L2Advertisement', { metadata: null }),
+    () => validate('L2Advertisement', { metadata: null }),
     [
       [
         'error',
@@ -231,12 +232,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a numeric password, without echoing it',
-    () => v1beta2({ myASN: 1, password: 12345 }),
+    () => validatePeer({ myASN: 1, password: 12345 }),
     [['error', 'spec.password', 'this is a number, expected a string; put it in quotes']],
   ],
   [
     'a password in passwordSecret, without echoing it',
-    () => v1beta2({ myASN: 1, passwordSecret: 'hunter2' }),
+    () => validatePeer({ myASN: 1, passwordSecret: 'hunter2' }),
     [
       [
         'error',
@@ -247,7 +248,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a long invalid value, truncating it',
-    () => v1beta2({ myASN: 1, nodeSelectors: 'x'.repeat(1e6) }),
+    () => validatePeer({ myASN: 1, nodeSelectors: 'x'.repeat(1e6) }),
     [
       [
         'error',
@@ -258,7 +259,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'the obsolete AddressPool kind',
-    () => check('AddressPool', {}),
+    () => validate('AddressPool', {}),
     [
       [
         'error',
@@ -269,12 +270,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a misspelled kind',
-    () => check('IPAdressPool', {}),
+    () => validate('IPAdressPool', {}),
     [['error', 'kind', 'metallb.io has no kind IPAdressPool; did you mean IPAddressPool?']],
   ],
   [
     'an unknown kind',
-    () => check('__proto__', {}),
+    () => validate('__proto__', {}),
     [
       [
         'error',
@@ -285,31 +286,36 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
   ],
   [
     'a metallb.io kind in the fleet API group',
-    () => check('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
+    () => validate('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
     [['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1; use metallb.io/v1beta1']],
   ],
   [
     'a GlobalService in the metallb.io group',
-    () => check('GlobalService', {}),
+    () => validate('GlobalService', {}),
     [['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1; use fleet.metallb.io/v1alpha1']],
   ],
   [
     'an unknown kind in the fleet API group',
-    () => check('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
+    () => validate('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
     [['error', 'kind', 'fleet.metallb.io has no kind Cluster; use one of GlobalService']],
   ],
   [
     'an unknown API version',
-    () => check('BGPPeer', {}, 'metallb.io/v1'),
+    () => validate('BGPPeer', {}, 'metallb.io/v1'),
     [['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1; use metallb.io/v1beta1 or metallb.io/v1beta2']],
   ],
 ]
-for (const [name, checked, expected] of SENTENCES) {
-  test(`validateStructure explains ${name}`, () => assert.deepEqual(text(checked()), expected))
+for (const [name, run, expected] of MESSAGE_CASES) {
+  test(`validateStructure explains ${name}`, () => assert.deepEqual(listMessages(run()), expected))
 }
 
 test('validateStructure reports all problems of an object at once', () => {
-  const fields = v1beta2({ peerASN: -1, peerPort: 0, vrf: 1, nodeSelectors: [{ matchLabels: { a: 1, b: 2 } }, 'x'] })
+  const fields = validatePeer({
+    peerASN: -1,
+    peerPort: 0,
+    vrf: 1,
+    nodeSelectors: [{ matchLabels: { a: 1, b: 2 } }, 'x'],
+  })
   assert.deepEqual(fields.problems.map(({ field }) => field).toSorted(), [
     'spec.myASN',
     'spec.nodeSelectors[0].matchLabels.a',
@@ -324,7 +330,7 @@ test('validateStructure reports all problems of an object at once', () => {
 test('validateStructure prunes unknown fields at every depth without modifying its input', () => {
   const spec = { addresses: [], serviceAllocation: { priority: 1, prio: 2 }, zone: { deep: {} } }
   const before = structuredClone(spec)
-  const result = pool(spec)
+  const result = validatePool(spec)
   assert.deepEqual(
     result.problems.map(({ field, code, severity }) => [field, code, severity]),
     [
@@ -343,7 +349,7 @@ test('validateStructure prunes unknown fields at every depth without modifying i
 })
 
 test('validateStructure defaults labels and annotations to empty maps', () => {
-  const result = check('L2Advertisement', { metadata: { name: 'a', labels: null, creationTimestamp: null } })
+  const result = validate('L2Advertisement', { metadata: { name: 'a', labels: null, creationTimestamp: null } })
   assert.ok(result.ok)
   assert.deepEqual(result.object.metadata, { name: 'a', namespace: '', labels: {}, annotations: {} })
 })
@@ -368,10 +374,12 @@ test('validateStructure returns objects of other API groups unchanged', () => {
 
 test("validateStructure accepts the maximum int64 as a pool's available address count", () => {
   const status = JSON.parse('{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":0,"availableIPv6":9223372036854775807}')
-  assert.deepEqual(check('IPAddressPool', { spec: { addresses: [] }, status }).problems, [])
+  assert.deepEqual(validate('IPAddressPool', { spec: { addresses: [] }, status }).problems, [])
 })
 
 test('validateStructure reports exactly the codes in SCHEMA_PROBLEM_CODES', () => {
-  const codes = [pool({ x: 1 }), check('Pool', {})].flatMap(({ problems }) => problems.map(({ code }) => code))
-  assert.deepEqual([...new Set(codes)].toSorted(), [...SCHEMA_CODES].toSorted())
+  const codes = [validatePool({ x: 1 }), validate('Pool', {})].flatMap(({ problems }) =>
+    problems.map(({ code }) => code),
+  )
+  assert.deepEqual([...new Set(codes)].toSorted(), [...SCHEMA_PROBLEM_CODES].toSorted())
 })

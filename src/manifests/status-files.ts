@@ -10,15 +10,15 @@
 import { hash } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errnoOf } from '../lib/fault.ts'
+import { getErrorCode } from '../lib/fault.ts'
 import type { ObjectRef } from '../lib/problem.ts'
-import { attemptWrite } from './faults.ts'
+import { runFileWrite } from './faults.ts'
 
 /**
  * Writes, lists and removes the files in the `.status` directory. Paths are relative to it, and a failed write throws
  * OperationalError.
  */
-export class StatusFiles {
+export class StatusFileStore {
   readonly root: string
   #counter = 0
 
@@ -28,25 +28,25 @@ export class StatusFiles {
   }
 
   /** Creates the status directories that other processes watch. */
-  prepare(): void {
-    for (const folder of ['services', 'events']) attemptWrite(join(this.root, folder), mkdir)
+  createDirectories(): void {
+    for (const folder of ['services', 'events']) runFileWrite(join(this.root, folder), mkdir)
   }
 
   /** Removes the temporary files left by a killed controller. The caller must hold the directory lock. */
-  clean(): void {
+  removeTemporaryFiles(): void {
     this.remove('.tmp')
-    attemptWrite(join(this.root, '.tmp'), mkdir)
+    runFileWrite(join(this.root, '.tmp'), mkdir)
   }
 
   write(path: string, content: unknown): void {
     const text = `${JSON.stringify(content, null, 2)}\n`
     const temporary = join(this.root, '.tmp', `${process.pid}-${this.#counter++}`)
-    attemptWrite(join(this.root, path), (target) => {
+    runFileWrite(join(this.root, path), (target) => {
       try {
         writeFileSync(temporary, text)
         renameSync(temporary, target)
       } catch (thrown) {
-        if (errnoOf(thrown) !== 'ENOENT') throw thrown
+        if (getErrorCode(thrown) !== 'ENOENT') throw thrown
         // Either .status was deleted, or this is the first object of its kind.
         mkdir(dirname(target))
         mkdir(dirname(temporary))
@@ -58,7 +58,7 @@ export class StatusFiles {
 
   /** Removes a file or a directory, if it exists. */
   remove(path: string): void {
-    attemptWrite(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
+    runFileWrite(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
   }
 
   /** Returns the paths of the files in a status directory, or an empty list if it does not exist. */
@@ -67,7 +67,7 @@ export class StatusFiles {
       const names = readdirSync(join(this.root, folder))
       return names.filter((name) => !name.startsWith('.')).map((name) => join(folder, name))
     } catch (thrown) {
-      if (errnoOf(thrown) === 'ENOENT') return []
+      if (getErrorCode(thrown) === 'ENOENT') return []
       throw thrown
     }
   }
@@ -78,15 +78,15 @@ function mkdir(path: string): void {
 }
 
 /** Returns the name of a kind's status directory: its lowercase plural, as in API paths. */
-export function folderOf(kind: string): string {
+export function getKindDirectory(kind: string): string {
   const lower = kind.toLowerCase()
   if (lower.endsWith('status')) return `${lower}es`
   return lower.endsWith('y') ? `${lower.slice(0, -1)}ies` : `${lower}s`
 }
 
 /** Returns the path of an object's status file, relative to `.status`. */
-export function statusPath(ref: ObjectRef): string {
-  return join(folderOf(ref.kind), fileNameOf(ref))
+export function getStatusFilePath(ref: ObjectRef): string {
+  return join(getKindDirectory(ref.kind), buildStatusFileName(ref))
 }
 
 /**
@@ -99,7 +99,7 @@ const MAX_NAME_BYTES = 255
  * Returns the file name `namespace.name.json` for an object. A name that would be too long is truncated and made unique
  * with a hash.
  */
-export function fileNameOf({ namespace, name }: Pick<ObjectRef, 'namespace' | 'name'>, suffix = ''): string {
+export function buildStatusFileName({ namespace, name }: Pick<ObjectRef, 'namespace' | 'name'>, suffix = ''): string {
   const full = `${namespace}.${name}${suffix}.json`
   if (Buffer.byteLength(full) <= MAX_NAME_BYTES) return full
   const digest = hash('sha256', `${namespace}.${name}`).slice(0, 16)

@@ -6,14 +6,14 @@
 import { isRecord } from '../lib/unchecked.ts'
 
 /** The subset of OpenAPI v3 that the CRDs use: a structural schema, with one type per level and no combinators. */
-export type Structural = Readonly<{
+export type StructuralSchema = Readonly<{
   type: 'object' | 'array' | 'string' | 'integer' | 'boolean'
   description?: string
-  properties?: Readonly<Record<string, Structural>>
+  properties?: Readonly<Record<string, StructuralSchema>>
   /** Schema of the values of a map. */
-  additionalProperties?: Structural
+  additionalProperties?: StructuralSchema
   required?: readonly string[]
-  items?: Structural
+  items?: StructuralSchema
   default?: string | number | boolean
   nullable?: boolean
   enum?: readonly string[]
@@ -37,25 +37,25 @@ export type UnknownField = Readonly<{ path: FieldPath; known: readonly string[] 
  * Returns a copy of a value with unknown fields pruned and defaults applied, as the API server would store it. Values
  * of the wrong type are kept so that validation can report them. `onUnknown` is called for each pruned field.
  */
-export function conform(
+export function pruneAndDefault(
   value: unknown,
-  schema: Structural,
+  schema: StructuralSchema,
   { path, onUnknown }: { path: FieldPath; onUnknown: (field: UnknownField) => void },
 ): unknown {
   if (schema.type === 'array' && schema.items && Array.isArray(value)) {
     const items = schema.items
     return value.map((item, index) =>
-      isScalar(item) ? item : conform(item, items, { path: [...path, index], onUnknown }),
+      isScalar(item) ? item : pruneAndDefault(item, items, { path: [...path, index], onUnknown }),
     )
   }
   if (schema.type !== 'object' || !isRecord(value)) return value
   const copy: Record<string, unknown> = {}
   for (const key of Object.keys(value)) {
-    const field = fieldSchema(schema, key)
+    const field = getFieldSchema(schema, key)
     if (!field) onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
     else if (isScalar(value[key])) setField(copy, key, value[key])
     else if (value[key] !== null || field.nullable) {
-      setField(copy, key, conform(value[key], field, { path: [...path, key], onUnknown }))
+      setField(copy, key, pruneAndDefault(value[key], field, { path: [...path, key], onUnknown }))
     }
   }
   for (const [key, field] of Object.entries(schema.properties ?? {})) {
@@ -71,15 +71,19 @@ const isScalar = (value: unknown) => typeof value !== 'object'
  * Returns the schema of a field or map entry, or undefined if it is unknown. Inherited properties such as `constructor`
  * are unknown too.
  */
-export function fieldSchema({ properties, additionalProperties }: Structural, key: string): Structural | undefined {
+export function getFieldSchema(
+  { properties, additionalProperties }: StructuralSchema,
+  key: string,
+): StructuralSchema | undefined {
   return properties && Object.hasOwn(properties, key) ? properties[key] : additionalProperties
 }
 
 /** Returns the schema of the field at a path, or undefined if there is none. */
-export function schemaAt(root: Structural, path: FieldPath): Structural | undefined {
-  let at: Structural | undefined = root
-  for (const part of path) at = at && (typeof part === 'number' ? at.items : fieldSchema(at, part))
-  return at
+export function findSchemaAtPath(root: StructuralSchema, path: FieldPath): StructuralSchema | undefined {
+  let current: StructuralSchema | undefined = root
+  for (const part of path)
+    current = current && (typeof part === 'number' ? current.items : getFieldSchema(current, part))
+  return current
 }
 
 /** Sets an own property. A plain assignment to `__proto__` would change the prototype, but it is a valid map key. */

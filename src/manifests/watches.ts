@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type FSWatcher, statSync, watch } from 'node:fs'
-import { cannotWatch } from './faults.ts'
+import { createFileWatchError } from './faults.ts'
 
-type Watch = Readonly<{ id: string; watcher: FSWatcher }>
+type ActiveWatch = Readonly<{ id: string; watcher: FSWatcher }>
 
 /**
  * Watches directories for changes with one inotify watch each. The `recursive` option of node:fs is not used, because
  * it does not follow symbolic links and needs one watch per file.
  */
-export class DirectoryWatches {
-  readonly #watches = new Map<string, Watch>()
+export class DirectoryWatcher {
+  readonly #watches = new Map<string, ActiveWatch>()
   readonly #wanted = new Set<string>()
   readonly #onChange: () => void
 
@@ -20,9 +20,9 @@ export class DirectoryWatches {
 
   /**
    * Watches a directory if it exists, optionally for changes of a single entry only. Throws OperationalError
-   * `cannotWatch` on failure.
+   * `createFileWatchError` on failure.
    */
-  add(dir: string, only?: string): void {
+  add(dir: string, fileName?: string): void {
     const stat = statSync(dir, { throwIfNoEntry: false })
     if (!stat) return
     this.#wanted.add(dir)
@@ -32,12 +32,12 @@ export class DirectoryWatches {
     this.#close(dir)
     try {
       const watcher = watch(dir, (_event, name) => {
-        if (only === undefined || name === null || name === only) this.#onChange()
+        if (fileName === undefined || name === null || name === fileName) this.#onChange()
       })
       watcher.on('error', this.#onChange)
       this.#watches.set(dir, { id, watcher })
     } catch (thrown) {
-      throw cannotWatch(dir, thrown)
+      throw createFileWatchError(dir, thrown)
     }
   }
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/object.ts'
-import { overlay, rewrite, type Written } from './written-statuses.ts'
+import { applyStatusOverlay, applyStatusWrite, type WrittenStatus } from './written-statuses.ts'
 
 type Annotations = Readonly<Record<string, string | null>>
-const web = (annotations: Readonly<Record<string, string>>): KubeObject => ({
+const buildService = (annotations: Readonly<Record<string, string>>): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: { name: 'web', namespace: 'default', labels: {}, annotations },
@@ -50,18 +50,18 @@ const CASES: readonly (readonly [
     { ours: 'new' },
   ],
 ]
-for (const [name, own, writes, kept, seen] of CASES) {
+for (const [name, manifestAnnotations, writes, expectedWritten, expectedMerged] of CASES) {
   test(name, () => {
-    const file = web(own)
-    let written: Written | undefined
-    for (const annotations of writes) written = rewrite(written, { status: { n: 1 }, annotations }, file)
-    assert.deepEqual(written?.annotations, kept)
-    const object = overlay(file, written)
-    assert.deepEqual([object.metadata.annotations, object['status']], [seen, { n: 1 }])
+    const file = buildService(manifestAnnotations)
+    let written: WrittenStatus | undefined
+    for (const annotations of writes) written = applyStatusWrite(written, { status: { n: 1 }, annotations }, file)
+    assert.deepEqual(written?.annotations, expectedWritten)
+    const object = applyStatusOverlay(file, written)
+    assert.deepEqual([object.metadata.annotations, object['status']], [expectedMerged, { n: 1 }])
   })
 }
 
 test('applyStatusOverlay returns the manifest itself if no status was written', () => {
-  const file = web({})
-  assert.equal(overlay(file, undefined), file)
+  const file = buildService({})
+  assert.equal(applyStatusOverlay(file, undefined), file)
 })

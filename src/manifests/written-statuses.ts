@@ -5,91 +5,99 @@
  */
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { isNote, type KubeObject, RESERVATION, refOf, type StatusWrite } from '../lib/object.ts'
-import { generalProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
-import { fieldsOf, isRecord, parsedJson, textAt } from '../lib/unchecked.ts'
-import { type FileReading, readFile } from './files.ts'
-import { isMetallb } from './kinds.ts'
-import { folderOf, type StatusFiles, statusPath } from './status-files.ts'
+import { isRetentionRecord, type KubeObject, RESERVATION_KIND, type StatusWrite, toObjectRef } from '../lib/object.ts'
+import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { asRecord, getNestedString, isRecord, tryParseJson } from '../lib/unchecked.ts'
+import { type FileReadResult, readFileIfChanged } from './files.ts'
+import { isMetallbCoreGroup } from './kinds.ts'
+import { getKindDirectory, getStatusFilePath, type StatusFileStore } from './status-files.ts'
 
 /**
  * The status and annotations that the controller wrote for an object. A null annotation hides one in the manifest,
  * because a manifest exported from a cluster includes MetalLB's annotations.
  */
-export type Written = Readonly<{
+export type WrittenStatus = Readonly<{
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
 }>
 
 /** A cached status file. `written` is its last valid content, and `id` identifies the content that was read last. */
-type Known = Readonly<{ id: string; written: Written | undefined; problem?: Problem; note?: KubeObject }>
+type CachedStatusFile = Readonly<{
+  id: string
+  written: WrittenStatus | undefined
+  problem?: Problem
+  retentionRecord?: KubeObject
+}>
 
 /** Kinds that users define in manifests and for which the controller writes a status. */
-const WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION]
+const KINDS_WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION_KIND]
 
-const RESERVATIONS = 'ipam.metallb.io/v1alpha1'
+const RESERVATION_API_VERSION = 'ipam.metallb.io/v1alpha1'
 
 /**
  * Reads and writes the status files of a manifest directory, and caches them for merging into the manifests' objects.
  */
-export class WrittenStatuses {
-  readonly #files: StatusFiles
+export class StatusOverlay {
+  readonly #files: StatusFileStore
   /** The kinds whose status files `refresh` reads. */
   readonly #kinds: readonly string[]
   /** Cached status files by path. */
-  readonly #known = new Map<string, Known>()
+  readonly #cache = new Map<string, CachedStatusFile>()
 
   /**
    * Creates the overlay. A speaker also tracks the statuses of AddressReservations; the controller writes those and
    * reads them only at startup.
    */
-  constructor(files: StatusFiles, role: 'controller' | 'speaker' = 'controller') {
-    this.#kinds = role === 'speaker' ? ['Service', RESERVATION] : ['Service']
+  constructor(files: StatusFileStore, role: 'controller' | 'speaker' = 'controller') {
+    this.#kinds = role === 'speaker' ? ['Service', RESERVATION_KIND] : ['Service']
     this.#files = files
   }
 
   /** The subdirectories of `.status` that `refresh` reads. */
   get folders(): readonly string[] {
-    return this.#kinds.map(folderOf)
+    return this.#kinds.map(getKindDirectory)
   }
 
   /**
    * Returns the controller's retention records that `refresh` has read. They have no manifest; `getStatus` returns
    * their status.
    */
-  listNotes(): readonly KubeObject[] {
-    return [...this.#known.values()].flatMap(({ note }) => note ?? [])
+  listRetentionRecords(): readonly KubeObject[] {
+    return [...this.#cache.values()].flatMap(({ retentionRecord }) => retentionRecord ?? [])
   }
 
   /**
    * Returns the status and annotations written for an object, or undefined if there are none or `refresh` does not read
    * its kind.
    */
-  of(manifest: KubeObject): Written | undefined {
-    return this.#known.get(statusPath(refOf(manifest)))?.written
+  getStatus(manifest: KubeObject): WrittenStatus | undefined {
+    return this.#cache.get(getStatusFilePath(toObjectRef(manifest)))?.written
   }
 
   /**
    * Reads the AddressReservation statuses that a previous controller wrote, as objects without a spec. Unreadable files
    * are skipped.
    */
-  reservations(): readonly KubeObject[] {
-    return this.#files.list(folderOf(RESERVATION)).flatMap((path) => {
-      const reading = readFile(join(this.#files.root, path), undefined)
-      const { status, metadata } = fieldsOf(reading.type === 'read' ? parsedJson(String(reading.bytes)) : null)
-      const place = { namespace: textAt(metadata, 'namespace'), name: textAt(metadata, 'name') }
-      if (statusPath({ kind: RESERVATION, ...place }) !== path || !isRecord(status)) return []
+  readStoredReservations(): readonly KubeObject[] {
+    return this.#files.list(getKindDirectory(RESERVATION_KIND)).flatMap((path) => {
+      const result = readFileIfChanged(join(this.#files.root, path), undefined)
+      const { status, metadata } = asRecord(result.type === 'read' ? tryParseJson(String(result.bytes)) : null)
+      const namespacedName = {
+        namespace: getNestedString(metadata, 'namespace'),
+        name: getNestedString(metadata, 'name'),
+      }
+      if (getStatusFilePath({ kind: RESERVATION_KIND, ...namespacedName }) !== path || !isRecord(status)) return []
       return {
-        apiVersion: RESERVATIONS,
-        kind: RESERVATION,
-        metadata: { ...place, labels: {}, annotations: {} },
+        apiVersion: RESERVATION_API_VERSION,
+        kind: RESERVATION_KIND,
+        metadata: { ...namespacedName, labels: {}, annotations: {} },
         status,
       }
     })
   }
 
-  problems(): Problem[] {
-    return [...this.#known.values()].flatMap(({ problem }) => problem ?? [])
+  listProblems(): Problem[] {
+    return [...this.#cache.values()].flatMap(({ problem }) => problem ?? [])
   }
 
   /**
@@ -101,23 +109,25 @@ export class WrittenStatuses {
     // The Service was deleted in the meantime. A status file would hand its address to a later Service with the same
     // name.
     if (kind === 'Service' && !manifest) return false
-    const path = statusPath(write.object)
-    if (isNote(write.object) && Object.keys(write.status).length === 0) {
+    const path = getStatusFilePath(write.object)
+    if (isRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.#files.remove(path)
       return true
     }
-    const written = rewrite(this.#known.get(path)?.written, write, manifest)
+    const written = applyStatusWrite(this.#cache.get(path)?.written, write, manifest)
     const { status, annotations } = written
-    const apiVersion = manifest?.apiVersion ?? (kind === RESERVATION ? RESERVATIONS : 'metallb.io/v1beta1')
+    const apiVersion =
+      manifest?.apiVersion ?? (kind === RESERVATION_KIND ? RESERVATION_API_VERSION : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
     // Caching the write keeps the next refresh from reporting it as a change.
-    if (kind === 'Service') this.#known.set(path, { id: '', written })
+    if (kind === 'Service') this.#cache.set(path, { id: '', written })
     return true
   }
 
   /** Removes the status file of an object that was deleted from the manifests. Throws OperationalError on failure. */
   forget(object: KubeObject): void {
-    if (WITH_STATUS.includes(object.kind) || isMetallb(object.apiVersion)) this.#files.remove(statusPath(refOf(object)))
+    if (KINDS_WITH_STATUS.includes(object.kind) || isMetallbCoreGroup(object.apiVersion))
+      this.#files.remove(getStatusFilePath(toObjectRef(object)))
   }
 
   /**
@@ -125,8 +135,10 @@ export class WrittenStatuses {
    * failure.
    */
   sweep(existing: readonly ObjectRef[]): void {
-    const wanted = new Set([...existing, ...this.reservations().map(refOf).filter(isNote)].map(statusPath))
-    for (const path of WITH_STATUS.flatMap((kind) => this.#files.list(folderOf(kind))))
+    const wanted = new Set(
+      [...existing, ...this.readStoredReservations().map(toObjectRef).filter(isRetentionRecord)].map(getStatusFilePath),
+    )
+    for (const path of KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind))))
       if (!wanted.has(path)) this.#files.remove(path)
   }
 
@@ -134,34 +146,44 @@ export class WrittenStatuses {
   *refresh(): Generator<void> {
     const listed = this.folders.flatMap((folder) => this.#files.list(folder))
     const paths = new Set(listed.filter((path) => path.endsWith('.json')))
-    for (const path of this.#known.keys()) if (!paths.has(path)) this.#known.delete(path)
+    for (const path of this.#cache.keys()) if (!paths.has(path)) this.#cache.delete(path)
     for (const path of paths) {
-      const before = this.#known.get(path)
-      const reading = readFile(join(this.#files.root, path), before?.id)
-      if (reading.type === 'gone') this.#known.delete(path)
-      else if (reading.type !== 'unchanged') this.#known.set(path, this.#read(path, reading, before?.written))
+      const before = this.#cache.get(path)
+      const result = readFileIfChanged(join(this.#files.root, path), before?.id)
+      if (result.type === 'gone') this.#cache.delete(path)
+      else if (result.type !== 'unchanged') this.#cache.set(path, this.#read(path, result, before?.written))
       yield
     }
   }
 
-  #read(path: string, reading: Extract<FileReading, { id: string }>, before: Written | undefined): Known {
-    const { id } = reading
-    const parsed = reading.type === 'read' ? parse(String(reading.bytes), path) : null
+  #read(
+    path: string,
+    result: Extract<FileReadResult, { id: string }>,
+    before: WrittenStatus | undefined,
+  ): CachedStatusFile {
+    const { id } = result
+    const parsed = result.type === 'read' ? parseStatusFile(String(result.bytes), path) : null
     if (parsed) {
       const { ref, written } = parsed
       const metadata = { namespace: ref.namespace, name: ref.name, labels: {}, annotations: {} }
-      const note = isNote(ref) && { note: { apiVersion: RESERVATIONS, kind: RESERVATION, metadata } }
-      return { id, written: isDeepStrictEqual(written, before) ? before : written, ...note }
+      const retentionRecord = isRetentionRecord(ref) && {
+        retentionRecord: { apiVersion: RESERVATION_API_VERSION, kind: RESERVATION_KIND, metadata },
+      }
+      return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
     }
     const file = join(this.#files.root, path)
     const message = `${file} is not what the controller wrote; remove it, and the controller writes it anew`
     const object = { kind: 'Service', namespace: '', name: '' }
-    return { id, written: before, problem: { ...generalProblem('error', 'unreadableStatus', message), object, file } }
+    return {
+      id,
+      written: before,
+      problem: { ...createGeneralProblem('error', 'unreadableStatus', message), object, file },
+    }
   }
 }
 
 /** Merges an object's manifest with the status and annotations that the controller wrote, which take precedence. */
-export function overlay(manifest: KubeObject, written: Written | undefined): KubeObject {
+export function applyStatusOverlay(manifest: KubeObject, written: WrittenStatus | undefined): KubeObject {
   if (!written) return manifest
   const annotations = { ...manifest.metadata.annotations, ...written.annotations }
   const kept = Object.entries(annotations).filter((entry): entry is [string, string] => entry[1] !== null)
@@ -176,26 +198,28 @@ export function overlay(manifest: KubeObject, written: Written | undefined): Kub
  * Applies a status write to the previously written state. The status is replaced; annotations are merged by key and
  * stay until they are removed.
  */
-export function rewrite(
-  before: Written | undefined,
+export function applyStatusWrite(
+  before: WrittenStatus | undefined,
   { status, annotations }: Pick<StatusWrite, 'status' | 'annotations'>,
   manifest: KubeObject | undefined,
-): Written {
-  const own = manifest?.metadata.annotations ?? {}
+): WrittenStatus {
+  const manifestAnnotations = manifest?.metadata.annotations ?? {}
   const all = Object.entries({ ...before?.annotations, ...annotations })
   return {
     status,
-    annotations: Object.fromEntries(all.filter(([key, value]) => value !== null || Object.hasOwn(own, key))),
+    annotations: Object.fromEntries(
+      all.filter(([key, value]) => value !== null || Object.hasOwn(manifestAnnotations, key)),
+    ),
   }
 }
 
 /** Parses a status file. Returns null if it is malformed or describes an object that does not belong at this path. */
-function parse(text: string, path: string): Readonly<{ ref: ObjectRef; written: Written }> | null {
-  const { status, metadata } = fieldsOf(parsedJson(text))
-  const { annotations = {} } = fieldsOf(metadata)
-  const kind = path.startsWith(folderOf(RESERVATION)) ? RESERVATION : 'Service'
-  const ref = { kind, namespace: textAt(metadata, 'namespace'), name: textAt(metadata, 'name') }
-  if (statusPath(ref) !== path || !isRecord(status) || !isAnnotations(annotations)) return null
+function parseStatusFile(text: string, path: string): Readonly<{ ref: ObjectRef; written: WrittenStatus }> | null {
+  const { status, metadata } = asRecord(tryParseJson(text))
+  const { annotations = {} } = asRecord(metadata)
+  const kind = path.startsWith(getKindDirectory(RESERVATION_KIND)) ? RESERVATION_KIND : 'Service'
+  const ref = { kind, namespace: getNestedString(metadata, 'namespace'), name: getNestedString(metadata, 'name') }
+  if (getStatusFilePath(ref) !== path || !isRecord(status) || !isAnnotations(annotations)) return null
   return { ref, written: { status, annotations } }
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readYaml } from './yaml.ts'
+import { parseYamlDocument } from './yaml.ts'
 
 // Scalars as kubectl parses them: YAML 1.1 for booleans and octal numbers, and YAML 1.2 for everything else.
-const SCALARS: readonly (readonly [string, unknown])[] = [
+const SCALAR_CASES: readonly (readonly [string, unknown])[] = [
   ['64500:50', '64500:50'],
   ['12:30:45', '12:30:45'],
   ['0755', 0o755],
@@ -47,14 +47,14 @@ const SCALARS: readonly (readonly [string, unknown])[] = [
   ['|\n  two\n  lines\n', 'two\nlines\n'],
   ['>-\n  one\n  line\n', 'one line'],
 ]
-for (const [text, value] of SCALARS) {
+for (const [text, value] of SCALAR_CASES) {
   test(`parseYamlDocument parses the value ${JSON.stringify(text)} as ${JSON.stringify(value)}`, () => {
-    const found = readYaml(`value: ${text}`)
-    assert.deepEqual([found.value, found.flaws], [{ value }, []])
+    const found = parseYamlDocument(`value: ${text}`)
+    assert.deepEqual([found.value, found.diagnostics], [{ value }, []])
   })
 }
 
-const DOCUMENTS: readonly (readonly [string, string, unknown])[] = [
+const DOCUMENT_CASES: readonly (readonly [string, string, unknown])[] = [
   ['nothing', '', null],
   ['parseYamlDocument returns null for a document with only a comment', '# a\n', null],
   ['parseYamlDocument expands an alias', 'a: &x [1]\nb: *x', { a: [1], b: [1] }],
@@ -77,22 +77,22 @@ const DOCUMENTS: readonly (readonly [string, string, unknown])[] = [
   ['parseYamlDocument accepts CRLF line endings', 'a: 1\r\nb:\r\n- c\r\n', { a: 1, b: ['c'] }],
   ['parseYamlDocument accepts an unindented closing bracket', 'a: [\n  b\n]\n', { a: ['b'] }],
 ]
-for (const [name, text, expected] of DOCUMENTS) {
+for (const [name, text, expected] of DOCUMENT_CASES) {
   test(name, () => {
-    const { value, flaws } = readYaml(text)
-    assert.deepEqual([value, flaws], [expected, []])
+    const { value, diagnostics } = parseYamlDocument(text)
+    assert.deepEqual([value, diagnostics], [expected, []])
   })
 }
 
-const deep = (open: string, levels: number): string => open.repeat(levels)
-const laughs = ['l0: &l0 [x, x, x, x, x, x, x, x, x]']
+const buildNesting = (open: string, levels: number): string => open.repeat(levels)
+const billionLaughs = ['l0: &l0 [x, x, x, x, x, x, x, x, x]']
 for (let level = 1; level < 12; level++) {
   const aliases = Array.from({ length: 9 }, () => `*l${level - 1}`)
-  laughs.push(`l${level}: &l${level} [${aliases.join(', ')}]`)
+  billionLaughs.push(`l${level}: &l${level} [${aliases.join(', ')}]`)
 }
-const ladder = ['a0: &a0 [x]', ...Array.from({ length: 150 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}]`)]
+const aliasChain = ['a0: &a0 [x]', ...Array.from({ length: 150 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}]`)]
 
-const FLAWS: readonly (readonly [name: string, text: string, code: string, offset: number, message: RegExp])[] = [
+const ERROR_CASES: readonly (readonly [name: string, text: string, code: string, offset: number, message: RegExp])[] = [
   ['tab indentation', 'a:\n\tb: 1', 'notYaml', 3, /^not valid YAML: tabs are not allowed as indentation$/],
   ['an unclosed bracket', 'a: [1, 2', 'notYaml', 8, /^not valid YAML: flow sequence .* end with a \]/],
   ['an unclosed quote', 'a: "x', 'notYaml', 5, /closing "quote/],
@@ -100,12 +100,12 @@ const FLAWS: readonly (readonly [name: string, text: string, code: string, offse
   ['an alias without an anchor', 'a: *x', 'notYaml', 3, /no anchor x above/],
   ['a recursive alias', 'a: &x [*x]', 'tooDeep', 7, /more than 100 levels/],
   ['a list used as a key', '? [a]\n: b', 'notYaml', 2, /this key is no text/],
-  ['a billion laughs attack', laughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
-  ['a deep chain of aliases', ladder.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
-  ['1,000 levels of block lists', deep('- ', 1000), 'tooDeep', 203, /more than 100 levels/],
-  ['1,000 levels of brackets', deep('[', 1000), 'tooDeep', 102, /more than 100 levels/],
-  ['1,000 levels of braces', deep('{a: ', 1000), 'tooDeep', 405, /more than 100 levels/],
-  ['1,000 levels of explicit keys', deep('? ', 1000), 'tooDeep', 203, /more than 100 levels/],
+  ['a billion laughs attack', billionLaughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
+  ['a deep chain of aliases', aliasChain.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
+  ['1,000 levels of block lists', buildNesting('- ', 1000), 'tooDeep', 203, /more than 100 levels/],
+  ['1,000 levels of brackets', buildNesting('[', 1000), 'tooDeep', 102, /more than 100 levels/],
+  ['1,000 levels of braces', buildNesting('{a: ', 1000), 'tooDeep', 405, /more than 100 levels/],
+  ['1,000 levels of explicit keys', buildNesting('? ', 1000), 'tooDeep', 203, /more than 100 levels/],
   [
     'two million tokens of short comments',
     '#..\n'.repeat(1_000_001),
@@ -121,39 +121,39 @@ const FLAWS: readonly (readonly [name: string, text: string, code: string, offse
     /more than can be read as YAML/,
   ],
 ]
-for (const [name, text, code, offset, message] of FLAWS) {
+for (const [name, text, code, offset, message] of ERROR_CASES) {
   test(`parseYamlDocument reports ${code} for ${name}`, () => {
-    const { value, flaws } = readYaml(text)
+    const { value, diagnostics } = parseYamlDocument(text)
     assert.equal(value, null)
-    assert.deepEqual({ ...flaws[0], message: '' }, { severity: 'error', code, offset, message: '' })
-    assert.match(flaws[0]?.message ?? '', message)
+    assert.deepEqual({ ...diagnostics[0], message: '' }, { severity: 'error', code, offset, message: '' })
+    assert.match(diagnostics[0]?.message ?? '', message)
   })
 }
 
 test('parseYamlDocument treats __proto__ as an ordinary key', () => {
-  const { value } = readYaml('__proto__: {polluted: true}\nconstructor: {prototype: {polluted: true}}')
+  const { value } = parseYamlDocument('__proto__: {polluted: true}\nconstructor: {prototype: {polluted: true}}')
   assert.deepEqual(Object.keys(Object(value)), ['__proto__', 'constructor'])
   assert.equal(Object.getPrototypeOf(value), Object.prototype)
   assert.equal(({} as { polluted?: boolean }).polluted, undefined)
 })
 
-const twice = 'kind: A\nspec: {x: 1}\nkind: B\nspec: {z: 2, z: 3}\n'
+const duplicateKeysYaml = 'kind: A\nspec: {x: 1}\nkind: B\nspec: {z: 2, z: 3}\n'
 test('parseYamlDocument keeps the last duplicate key and suggests a missing --- only at the top level', () => {
-  const { value, flaws } = readYaml(twice)
+  const { value, diagnostics } = parseYamlDocument(duplicateKeysYaml)
   assert.deepEqual(value, { kind: 'B', spec: { z: 3 } })
   assert.deepEqual(
-    flaws.map(({ severity, code, offset, message }) => [severity, code, offset, message]),
+    diagnostics.map(({ severity, code, offset, message }) => [severity, code, offset, message]),
     [
       [
         'warning',
         'duplicateKey',
-        twice.lastIndexOf('z'),
+        duplicateKeysYaml.lastIndexOf('z'),
         'the key z stands here again, and the last value of a key counts; remove the others',
       ],
       [
         'warning',
         'duplicateKey',
-        twice.lastIndexOf('kind'),
+        duplicateKeysYaml.lastIndexOf('kind'),
         'the keys kind, spec stand here again, and the last value of a key counts; is `---` missing?',
       ],
     ],
@@ -162,12 +162,12 @@ test('parseYamlDocument keeps the last duplicate key and suggests a missing --- 
 
 test('parseYamlDocument reports 100,000 duplicate keys as one warning in linear time', () => {
   const start = performance.now()
-  const { flaws } = readYaml('key: value\n'.repeat(100_000))
-  assert.equal(flaws.length, 1)
+  const { diagnostics } = parseYamlDocument('key: value\n'.repeat(100_000))
+  assert.equal(diagnostics.length, 1)
   assert(performance.now() - start < 20_000)
 })
 
 test('parseYamlDocument parses a list of 100,000 entries', () => {
-  const { value } = readYaml(`list:\n${'- 192.0.2.1\n'.repeat(100_000)}`)
+  const { value } = parseYamlDocument(`list:\n${'- 192.0.2.1\n'.repeat(100_000)}`)
   assert.deepEqual(value, { list: Array.from({ length: 100_000 }, () => '192.0.2.1') })
 })

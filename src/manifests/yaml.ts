@@ -4,16 +4,16 @@
  * so that malicious input is rejected early: time and memory grow with the number of tokens and the nesting depth.
  */
 import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags } from 'yaml'
-import type { TextFlaw } from './codes.ts'
-import { MAX_DEPTH, TOO_DEEP, toValue } from './yaml-value.ts'
+import type { TextDiagnostic } from './codes.ts'
+import { MAX_YAML_DEPTH, TOO_DEEP_MESSAGE, yamlToJsonValue } from './yaml-value.ts'
 
 /**
  * Result of parsing a YAML document. `value` is null if it is empty or has an error. `contents` is the syntax tree with
  * source positions, and `tokens` is the number of tokens consumed.
  */
-type YamlReading = Readonly<{
+type YamlParseResult = Readonly<{
   value: unknown
-  flaws: readonly TextFlaw[]
+  diagnostics: readonly TextDiagnostic[]
   contents: ParsedNode | null
   tokens: number
 }>
@@ -27,14 +27,14 @@ const MAX_TOKENS = 2_000_000
 /** Fixed cost of starting a document, charged against the token budget. */
 const TOKENS_PER_DOCUMENT = 5
 
-const TOO_LARGE =
+const TOO_LARGE_MESSAGE =
   'up to here this is more than can be read as YAML; divide it into several files, or write it as valid JSON'
 
 /**
  * Returns the maximum number of YAML tokens allowed for a text of `chars` characters. Real manifests have at most 0.58
  * tokens per character (flow-style Services, one per line), while malicious text such as `a,a,a,` has 1.5.
  */
-export function tokensFor(chars: number): number {
+export function getYamlTokenBudget(chars: number): number {
   return 100_000 + Math.floor(chars * 0.65)
 }
 
@@ -42,13 +42,13 @@ export function tokensFor(chars: number): number {
  * Matches the YAML 1.1 types that kubectl does not support: timestamps, base-60 numbers (`64500:50`) and some
  * collections.
  */
-const UNKNOWN = /TIME|timestamp|binary|omap|pairs|set/
+const UNSUPPORTED_TAG_PATTERN = /TIME|timestamp|binary|omap|pairs|set/
 
 /**
  * Restricts a number tag to require a digit before the exponent, as kubectl does. The library would parse `e1` and `.`
  * as numbers.
  */
-function withDigits(tag: Tags[number]): Tags[number] {
+function requireLeadingDigit(tag: Tags[number]): Tags[number] {
   if (typeof tag === 'string' || tag.collection !== undefined) return tag
   const { test } = tag
   const isDecimal = test !== undefined && (test.test('1.5') || test.test('1e5'))
@@ -57,7 +57,8 @@ function withDigits(tag: Tags[number]): Tags[number] {
 
 const SCHEMA = new Schema({
   schema: 'yaml-1.1',
-  customTags: (tags) => tags.filter((tag) => !UNKNOWN.test(JSON.stringify(tag))).map(withDigits),
+  customTags: (tags) =>
+    tags.filter((tag) => !UNSUPPORTED_TAG_PATTERN.test(JSON.stringify(tag))).map(requireLeadingDigit),
   resolveKnownTags: false,
 })
 
@@ -68,24 +69,24 @@ const OPTIONS = { schema: SCHEMA, uniqueKeys: false, strict: false, prettyErrors
  * Parses a single YAML document as kubectl does. `tokenBudget` limits the number of tokens. Errors are returned as
  * diagnostics.
  */
-export function readYaml(text: string, allowed = tokensFor(text.length)): YamlReading {
-  const directive = directiveIn(text)
-  if (directive) return { value: null, flaws: [directive], contents: null, tokens: TOKENS_PER_DOCUMENT }
+export function parseYamlDocument(text: string, tokenBudget = getYamlTokenBudget(text.length)): YamlParseResult {
+  const directive = checkForDirective(text)
+  if (directive) return { value: null, diagnostics: [directive], contents: null, tokens: TOKENS_PER_DOCUMENT }
   const stackTraceLimit = Error.stackTraceLimit
   // The library creates an Error for each syntax error, up to one per character. Capturing their stack traces would
   // take seconds.
   Error.stackTraceLimit = 0
-  const { documents, tokens, refusal } = compose(text, Math.min(allowed, MAX_TOKENS))
+  const { documents, tokens, limitError } = compose(text, Math.min(tokenBudget, MAX_TOKENS))
   Error.stackTraceLimit = stackTraceLimit
   const contents = documents[0]?.contents ?? null
-  const flaw = refusal ?? flawOf(documents)
-  if (flaw) return { value: null, flaws: [flaw], contents, tokens }
-  return { ...toValue(contents), contents, tokens }
+  const diagnostic = limitError ?? findSyntaxError(documents)
+  if (diagnostic) return { value: null, diagnostics: [diagnostic], contents, tokens }
+  return { ...yamlToJsonValue(contents), contents, tokens }
 }
 
-type Composed = Readonly<{ documents: readonly Document.Parsed[]; tokens: number; refusal?: TextFlaw }>
+type Composed = Readonly<{ documents: readonly Document.Parsed[]; tokens: number; limitError?: TextDiagnostic }>
 
-function compose(text: string, allowed: number): Composed {
+function compose(text: string, tokenBudget: number): Composed {
   const parser = new Parser()
   const composer = new Composer(OPTIONS)
   const documents: Document.Parsed[] = []
@@ -94,9 +95,10 @@ function compose(text: string, allowed: number): Composed {
     for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
     tokens++
     // The parser stack holds the document, its open collections and the current scalar.
-    if (parser.stack.length > MAX_DEPTH + 2)
-      return { documents: [], tokens, refusal: error('tooDeep', TOO_DEEP, parser.offset) }
-    if (tokens > allowed) return { documents: [], tokens, refusal: error('tooLarge', TOO_LARGE, parser.offset) }
+    if (parser.stack.length > MAX_YAML_DEPTH + 2)
+      return { documents: [], tokens, limitError: createError('tooDeep', TOO_DEEP_MESSAGE, parser.offset) }
+    if (tokens > tokenBudget)
+      return { documents: [], tokens, limitError: createError('tooLarge', TOO_LARGE_MESSAGE, parser.offset) }
   }
   for (const token of parser.end()) documents.push(...composer.next(token))
   documents.push(...composer.end())
@@ -107,25 +109,26 @@ function compose(text: string, allowed: number): Composed {
  * Returns an error if the text has a YAML directive such as `%YAML 1.2`. kubectl splits files at `---` and does not
  * support directives.
  */
-function directiveIn(text: string): TextFlaw | undefined {
+function checkForDirective(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^%/m)
   const message = 'kubectl takes no directive of YAML, which is what a line with % at its beginning is; remove it'
-  return offset < 0 ? undefined : error('notYaml', message, offset)
+  return offset < 0 ? undefined : createError('notYaml', message, offset)
 }
 
-function flawOf([first, second]: readonly Document.Parsed[]): TextFlaw | undefined {
-  const [wrong] = first?.errors ?? []
-  if (wrong) return error('notYaml', `not valid YAML: ${phrase(wrong.message)}`, wrong.pos[0])
+function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagnostic | undefined {
+  const [syntaxError] = first?.errors ?? []
+  if (syntaxError)
+    return createError('notYaml', `not valid YAML: ${shortenMessage(syntaxError.message)}`, syntaxError.pos[0])
   const message = 'another document begins here; write its `---` on a line of its own'
-  return second && error('notYaml', message, second.range[0])
+  return second && createError('notYaml', message, second.range[0])
 }
 
 /** Shortens a message of the yaml library, which may quote much of the file, for embedding in a diagnostic. */
-function phrase(sentence: string): string {
-  const line = sentence.replaceAll(/\s+/g, ' ').trim()
+function shortenMessage(message: string): string {
+  const line = message.replaceAll(/\s+/g, ' ').trim()
   return `${line.charAt(0).toLowerCase()}${line.slice(1, 160)}`
 }
 
-function error(code: TextFlaw['code'], message: string, offset: number): TextFlaw {
+function createError(code: TextDiagnostic['code'], message: string, offset: number): TextDiagnostic {
   return { severity: 'error', code, message, offset }
 }

@@ -27,7 +27,7 @@ export type BgpAdvertisement = Readonly<{
   aggregationLength: number
   aggregationLengthV6: number
   localPref: number | null
-  communities: readonly Community[]
+  communities: readonly BgpCommunity[]
   /** AS path prepending (see extensions.md). A null `asn` means the myASN of the session. */
   asPrepend: Readonly<{ count: number; asn: number | null }> | null
   med: number | null
@@ -37,7 +37,7 @@ export type BgpAdvertisement = Readonly<{
  * A standard BGP community (RFC 1997: `a:b`, 16 bits each) or a large one (RFC 8092: `large:a:b:c`, 32 bits each).
  * `text` is the canonical form without `large:`.
  */
-export type Community =
+export type BgpCommunity =
   | Readonly<{ type: 'standard'; value: number; text: string }>
   | Readonly<{ type: 'large'; global: number; local1: number; local2: number; text: string }>
 
@@ -47,21 +47,25 @@ export type AttachedAdvertisement<A> = Readonly<{ advertisement: A; pools: reado
 type ByPool<A> = ReadonlyMap<string, readonly A[]>
 
 /** Groups BGPAdvertisements by pool name. An advertisement that selects a pool several times is listed once. */
-export function attachBgp(attachments: readonly AttachedAdvertisement<BgpAdvertisement>[]): ByPool<BgpAdvertisement> {
-  return attach(attachments, ({ name }) => name)
+export function groupBgpAdvertisementsByPool(
+  attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
+): ByPool<BgpAdvertisement> {
+  return groupByPool(attachments, ({ name }) => name)
 }
 
 /**
  * Groups L2Advertisements by pool name, deduplicating equivalent advertisements. Advertisements with preferred nodes
  * are never deduplicated, because their scores add up.
  */
-export function attachL2(attachments: readonly AttachedAdvertisement<L2Advertisement>[]): ByPool<L2Advertisement> {
-  return attach(attachments, (advertisement) =>
-    advertisement.scores.size > 0 ? advertisement.name : effectOf(advertisement),
+export function groupL2AdvertisementsByPool(
+  attachments: readonly AttachedAdvertisement<L2Advertisement>[],
+): ByPool<L2Advertisement> {
+  return groupByPool(attachments, (advertisement) =>
+    advertisement.scores.size > 0 ? advertisement.name : getEquivalenceKey(advertisement),
   )
 }
 
-function attach<A>(
+function groupByPool<A>(
   attachments: readonly AttachedAdvertisement<A>[],
   identity: (advertisement: A) => string,
 ): ByPool<A> {
@@ -81,7 +85,7 @@ function attach<A>(
  * Returns a key that is equal for L2Advertisements with the same effect. The key is JSON, so it never collides with an
  * object name.
  */
-function effectOf({ nodes, interfaces, serviceSelectors }: L2Advertisement): string {
+function getEquivalenceKey({ nodes, interfaces, serviceSelectors }: L2Advertisement): string {
   const selectors = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
   return JSON.stringify([[...nodes].toSorted(), [...new Set(interfaces)].toSorted(), selectors])
 }

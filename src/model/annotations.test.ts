@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { unknownAnnotations } from './annotations.ts'
+import { findUnknownAnnotations } from './annotations.ts'
 
 const POOL = 'metallb.io/address-pool'
 const CASES: [annotation: string, label: string, said: RegExp | null][] = [
@@ -37,10 +37,10 @@ const CASES: [annotation: string, label: string, said: RegExp | null][] = [
   [POOL, POOL, null],
   ['', 'metallb.io/zone', null],
 ]
-for (const [annotation, label, said] of CASES) {
-  test(`findUnknownAnnotations with annotation ${annotation || 'none'} and label ${label || 'none'} reports ${said ? 'a mistake' : 'nothing'}`, () => {
-    const found = unknownAnnotations({ annotations: { [annotation]: 'a' }, labels: { [label]: 'a' } })
-    assert.match(found.map(({ message }) => message).join(), said ?? /^$/)
+for (const [annotation, label, expectedMessage] of CASES) {
+  test(`findUnknownAnnotations with annotation ${annotation || 'none'} and label ${label || 'none'} reports ${expectedMessage ? 'a mistake' : 'nothing'}`, () => {
+    const found = findUnknownAnnotations({ annotations: { [annotation]: 'a' }, labels: { [label]: 'a' } })
+    assert.match(found.map(({ message }) => message).join(), expectedMessage ?? /^$/)
   })
 }
 
@@ -50,19 +50,19 @@ const HOSTILE = {
 }
 
 /** Returns the CPU time in µs to check 3,000 labels with these keys, as the minimum of three runs. */
-function costOf(keyAt: (at: number) => string): number {
-  const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [keyAt(at), '']))
+function measureCpuUs(buildKey: (at: number) => string): number {
+  const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [buildKey(at), '']))
   const runs = [1, 2, 3].map(() => {
     const start = process.cpuUsage()
-    unknownAnnotations({ annotations: {}, labels })
+    findUnknownAnnotations({ annotations: {}, labels })
     return process.cpuUsage(start).user
   })
   return Math.min(...runs)
 }
 
-for (const [name, keyAt] of Object.entries(HOSTILE)) {
+for (const [name, buildKey] of Object.entries(HOSTILE)) {
   test(`findUnknownAnnotations takes little extra CPU time for hostile labels with ${name}`, () => {
-    const [hostile, harmless] = [costOf(keyAt), costOf((at) => `x${keyAt(at)}`)]
+    const [hostile, harmless] = [measureCpuUs(buildKey), measureCpuUs((at) => `x${buildKey(at)}`)]
     assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
   })
 }

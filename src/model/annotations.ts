@@ -2,13 +2,13 @@
 /**
  * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
  */
-import { nearest } from '../lib/nearest.ts'
-import { BINDS } from './reservation.ts'
+import { findClosestMatch } from '../lib/nearest.ts'
+import { RESERVATION_ANNOTATION } from './reservation.ts'
 import type { Service } from './service-types.ts'
-import { alternatives, quote } from './wording.ts'
+import { quote, suggestAlternatives } from './wording.ts'
 
-export const PREFIX = 'metallb.io/'
-export const LEGACY_PREFIX = 'metallb.universe.tf/'
+export const ANNOTATION_PREFIX = 'metallb.io/'
+export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 
 const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort'] as const
 export type AnnotationName = (typeof NAMES)[number]
@@ -16,25 +16,28 @@ export type AnnotationName = (typeof NAMES)[number]
  * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB
  * versions wrote it with the legacy prefix.
  */
-export const WRITTEN = 'ip-allocated-from-pool'
-const KEYS = NAMES.map((name) => PREFIX + name)
-const BINDS_PREFIX = BINDS.slice(0, BINDS.indexOf('/') + 1)
+export const ALLOCATED_FROM_POOL_NAME = 'ip-allocated-from-pool'
+const KEYS = NAMES.map((name) => ANNOTATION_PREFIX + name)
+const RESERVATION_PREFIX = RESERVATION_ANNOTATION.slice(0, RESERVATION_ANNOTATION.indexOf('/') + 1)
 type Annotated = Pick<Service, 'annotations'>
 
 /**
  * Returns the value of a Service annotation under the metallb.io/ key if that key is present, even if it is empty, and
  * otherwise under the legacy key.
  */
-export function annotation({ annotations }: Annotated, name: AnnotationName): string | undefined {
-  return own(annotations, PREFIX + name) ?? own(annotations, LEGACY_PREFIX + name)
+export function getAnnotation({ annotations }: Annotated, name: AnnotationName): string | undefined {
+  return (
+    getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??
+    getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)
+  )
 }
 
 /** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
 export function hasAnnotation(service: Annotated, name: AnnotationName): boolean {
-  return annotation(service, name) !== undefined
+  return getAnnotation(service, name) !== undefined
 }
 
-function own(annotations: Annotated['annotations'], key: string): string | undefined {
+function getOwnProperty(annotations: Annotated['annotations'], key: string): string | undefined {
   return Object.hasOwn(annotations, key) ? annotations[key] : undefined
 }
 
@@ -45,64 +48,68 @@ export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key:
  * Matches MetalLB's annotation prefixes and common misspellings such as `metalb.io/`. The chart's Service webhook uses
  * the same pattern.
  */
-const LIKE_OURS = /^(?:ipam\.)?m[a-z]*l[a-z-]*b[a-z.]*\//
+const SIMILAR_PREFIX_PATTERN = /^(?:ipam\.)?m[a-z]*l[a-z-]*b[a-z.]*\//
 /**
- * Maximum number of leading characters of a key that are matched against `LIKE_OURS`, whose running time is cubic in
+ * Maximum number of leading characters of a key that are matched against `SIMILAR_PREFIX_PATTERN`, whose running time is cubic in
  * the length. MetalLB's prefixes have at most 20 characters.
  */
-const LONGEST_PREFIX = 32
+const MAX_PREFIX_LENGTH = 32
 /**
  * Maximum number of labels, and of annotations, that are checked per Service. A tenant can set thousands, and each is
  * compared with every known annotation.
  */
-const MOST_COMPARED = 32
+const MAX_COMPARED_KEYS = 32
 
 /**
  * Returns up to `limit` keys that resemble MetalLB annotations but have no effect: misspelled annotations, and labels
  * that should be annotations.
  */
-export function unknownAnnotations(
+export function findUnknownAnnotations(
   service: Annotated & Partial<Pick<Service, 'labels'>>,
-  most = Infinity,
+  limit = Infinity,
 ): readonly UnknownAnnotation[] {
   const { annotations, labels = {} } = service
-  const misspelt = keysLikeOurs(annotations).filter((key) => {
-    const name = nameIn(key)
+  const misspelt = listSimilarKeys(annotations).filter((key) => {
+    const name = stripAnnotationPrefix(key)
     return name === null
-      ? key !== BINDS && meantBy(key) !== undefined
-      : name !== WRITTEN && !NAMES.some((known) => known === name)
+      ? key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
+      : name !== ALLOCATED_FROM_POOL_NAME && !NAMES.some((known) => known === name)
   })
-  const misplaced = keysLikeOurs(labels).filter((key) => {
-    const meant = meantBy(key)
-    if (meant === BINDS) return !Object.hasOwn(annotations, BINDS)
-    return NAMES.some((name) => PREFIX + name === meant && !hasAnnotation(service, name))
+  const misplaced = listSimilarKeys(labels).filter((key) => {
+    const suggestion = suggestAnnotation(key)
+    if (suggestion === RESERVATION_ANNOTATION) return !Object.hasOwn(annotations, RESERVATION_ANNOTATION)
+    return NAMES.some((name) => ANNOTATION_PREFIX + name === suggestion && !hasAnnotation(service, name))
   })
   return [
-    ...misspelt.slice(0, most).map((key) => {
-      return { field: 'annotations', key, message: `there is no annotation ${quote(key)}; ${adviceOn(key)}` } as const
+    ...misspelt.slice(0, limit).map((key) => {
+      return {
+        field: 'annotations',
+        key,
+        message: `there is no annotation ${quote(key)}; ${formatSuggestion(key)}`,
+      } as const
     }),
     ...misplaced.map((key) => {
-      const message = `the label ${quote(key)} has no effect; did you mean the annotation ${meantBy(key)}?`
+      const message = `the label ${quote(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`
       return { field: 'labels', key, message } as const
     }),
-  ].slice(0, most)
+  ].slice(0, limit)
 }
 
-function keysLikeOurs(map: Annotated['annotations']): readonly string[] {
+function listSimilarKeys(map: Annotated['annotations']): readonly string[] {
   return Object.keys(map)
-    .filter((key) => LIKE_OURS.test(key.slice(0, LONGEST_PREFIX)))
+    .filter((key) => SIMILAR_PREFIX_PATTERN.test(key.slice(0, MAX_PREFIX_LENGTH)))
     .toSorted()
-    .slice(0, MOST_COMPARED)
+    .slice(0, MAX_COMPARED_KEYS)
 }
 
 /** Returns whether the key is a known annotation with the legacy metallb.universe.tf/ prefix. */
-export function isDeprecated(key: string): boolean {
-  return key.startsWith(LEGACY_PREFIX) && NAMES.some((known) => known === nameIn(key))
+export function isDeprecatedAnnotation(key: string): boolean {
+  return key.startsWith(LEGACY_ANNOTATION_PREFIX) && NAMES.some((known) => known === stripAnnotationPrefix(key))
 }
 
 /** Returns the name of a MetalLB annotation without its prefix, or null if the key has neither MetalLB prefix. */
-export function nameIn(key: string): string | null {
-  const prefix = [PREFIX, LEGACY_PREFIX].find((known) => key.startsWith(known))
+export function stripAnnotationPrefix(key: string): string | null {
+  const prefix = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX].find((known) => key.startsWith(known))
   return prefix === undefined ? null : key.slice(prefix.length)
 }
 
@@ -110,16 +117,19 @@ export function nameIn(key: string): string | null {
  * Returns the known annotation that an unknown key was probably meant to be, or undefined. A truncated name may differ
  * more than a misspelled one.
  */
-export function meantBy(key: string): string | undefined {
+export function suggestAnnotation(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
-  const whole = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
-  const meant = whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
-  // No other annotation has the prefix of `BINDS`.
-  const isBinding = key.startsWith(BINDS_PREFIX) || nearest(BINDS_PREFIX + name, [BINDS]) !== undefined
-  return meant ?? (isBinding ? BINDS : undefined)
+  const completed = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
+  const suggestion =
+    completed === undefined ? findClosestMatch(ANNOTATION_PREFIX + name, KEYS) : ANNOTATION_PREFIX + completed
+  // No other annotation has the prefix of `RESERVATION_ANNOTATION`.
+  const isBinding =
+    key.startsWith(RESERVATION_PREFIX) ||
+    findClosestMatch(RESERVATION_PREFIX + name, [RESERVATION_ANNOTATION]) !== undefined
+  return suggestion ?? (isBinding ? RESERVATION_ANNOTATION : undefined)
 }
 
-function adviceOn(key: string): string {
-  const meant = meantBy(key)
-  return meant === undefined ? alternatives('', KEYS, 'annotations') : `did you mean ${meant}?`
+function formatSuggestion(key: string): string {
+  const suggestion = suggestAnnotation(key)
+  return suggestion === undefined ? suggestAlternatives('', KEYS, 'annotations') : `did you mean ${suggestion}?`
 }

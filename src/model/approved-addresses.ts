@@ -7,9 +7,9 @@
  * `data.addresses` is one approval: `namespace/name address`.
  */
 import type { KubeObject } from '../lib/object.ts'
-import { textAt } from '../lib/unchecked.ts'
+import { getNestedString } from '../lib/unchecked.ts'
 
-export const APPROVED_ADDRESSES = 'metallb-approved-addresses'
+export const APPROVED_ADDRESSES_CONFIG_MAP = 'metallb-approved-addresses'
 /**
  * Maximum number of entries in the allowlist of approved addresses. An entry has at most 168 bytes, and a ConfigMap at
  * most 1 MiB.
@@ -18,7 +18,7 @@ export const MAX_APPROVALS = 5000
 
 /** Returns whether the object is a ConfigMap with the name of the approved-addresses allowlist, in any namespace. */
 export function isApprovalList({ kind, metadata }: KubeObject): boolean {
-  return kind === 'ConfigMap' && metadata.name === APPROVED_ADDRESSES
+  return kind === 'ConfigMap' && metadata.name === APPROVED_ADDRESSES_CONFIG_MAP
 }
 
 /** Formats the allowlist entry that approves an address (in canonical text form) for a Service (`namespace/name`). */
@@ -31,7 +31,7 @@ export function formatApproval(service: string, address: string): string {
  * approves nothing.
  */
 export function parseApprovals(object: KubeObject): ReadonlySet<string> {
-  const lines = textAt(object['data'], 'addresses').split('\n', MAX_APPROVALS)
+  const lines = getNestedString(object['data'], 'addresses').split('\n', MAX_APPROVALS)
   return new Set(lines.filter((line) => line !== ''))
 }
 

@@ -1,62 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { core, load, node } from '../../test/model/objects.ts'
+import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/model/objects.ts'
 import { formatIp } from '../lib/ip.ts'
 import type { KubeObject } from '../lib/object.ts'
 import { type Endpoint, parseEndpointSlice } from './endpoint.ts'
 import { ignoresExcludeLabel, type Node, parseNode } from './node.ts'
 
-const slice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>
-  core('EndpointSlice', 'web-x1', { endpoints }, { namespace: 'default', labels })
-const endpoint = (fields: Partial<Endpoint> = {}): Endpoint => ({
+const buildSlice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>
+  buildCoreObject('EndpointSlice', 'web-x1', { endpoints }, { namespace: 'default', labels })
+const buildEndpoint = (fields: Partial<Endpoint> = {}): Endpoint => ({
   nodeName: 'n1',
   canServe: true,
   addresses: 1,
   ...fields,
 })
-const one = { nodeName: 'n1', addresses: ['10.244.0.1'] }
+const baseEndpoint = { nodeName: 'n1', addresses: ['10.244.0.1'] }
 
 const ENDPOINTS: readonly (readonly [string, unknown, readonly Endpoint[]])[] = [
-  ['an endpoint without conditions can serve', [one], [endpoint()]],
-  ['ready', [{ ...one, conditions: { ready: true } }], [endpoint()]],
-  ['an endpoint with null readiness can serve', [{ ...one, conditions: { ready: null } }], [endpoint()]],
-  ['an unready endpoint cannot serve', [{ ...one, conditions: { ready: false } }], [endpoint({ canServe: false })]],
+  ['an endpoint without conditions can serve', [baseEndpoint], [buildEndpoint()]],
+  ['ready', [{ ...baseEndpoint, conditions: { ready: true } }], [buildEndpoint()]],
+  ['an endpoint with null readiness can serve', [{ ...baseEndpoint, conditions: { ready: null } }], [buildEndpoint()]],
+  [
+    'an unready endpoint cannot serve',
+    [{ ...baseEndpoint, conditions: { ready: false } }],
+    [buildEndpoint({ canServe: false })],
+  ],
   [
     'an unready but serving endpoint is terminating',
-    [{ ...one, conditions: { ready: false, serving: true, terminating: true } }],
-    [endpoint({ isTerminating: true })],
+    [{ ...baseEndpoint, conditions: { ready: false, serving: true, terminating: true } }],
+    [buildEndpoint({ isTerminating: true })],
   ],
   [
     'a terminating endpoint with publishNotReadyAddresses is terminating',
-    [{ ...one, conditions: { ready: true, terminating: true } }],
-    [endpoint({ isTerminating: true })],
+    [{ ...baseEndpoint, conditions: { ready: true, terminating: true } }],
+    [buildEndpoint({ isTerminating: true })],
   ],
   [
     'a ready endpoint can serve even if serving is false',
-    [{ ...one, conditions: { ready: true, serving: false } }],
-    [endpoint()],
+    [{ ...baseEndpoint, conditions: { ready: true, serving: false } }],
+    [buildEndpoint()],
   ],
-  ['an endpoint without a node', [{ addresses: ['a'] }], [endpoint({ nodeName: null })]],
-  ['an endpoint without addresses', [{ nodeName: 'n1' }], [endpoint({ addresses: 0 })]],
-  ['an endpoint with several addresses', [{ nodeName: 'n1', addresses: ['a', 'b'] }], [endpoint({ addresses: 2 })]],
+  ['an endpoint without a node', [{ addresses: ['a'] }], [buildEndpoint({ nodeName: null })]],
+  ['an endpoint without addresses', [{ nodeName: 'n1' }], [buildEndpoint({ addresses: 0 })]],
+  [
+    'an endpoint with several addresses',
+    [{ nodeName: 'n1', addresses: ['a', 'b'] }],
+    [buildEndpoint({ addresses: 2 })],
+  ],
   ['none', undefined, []],
-  ['a value that is not a list yields no endpoints', { 0: one }, []],
+  ['a value that is not a list yields no endpoints', { 0: baseEndpoint }, []],
   [
     'malformed endpoints are skipped',
-    [null, 'x', { ...one, conditions: { ready: 'yes' } }, { ...one, addresses: [5] }, one],
-    [endpoint()],
+    [null, 'x', { ...baseEndpoint, conditions: { ready: 'yes' } }, { ...baseEndpoint, addresses: [5] }, baseEndpoint],
+    [buildEndpoint()],
   ],
 ]
 for (const [name, endpoints, expected] of ENDPOINTS) {
   test(`parseEndpointSlice parses endpoints: ${name}`, () => {
-    assert.deepEqual(parseEndpointSlice(slice(endpoints)), { service: 'default/web', endpoints: expected })
+    assert.deepEqual(parseEndpointSlice(buildSlice(endpoints)), { service: 'default/web', endpoints: expected })
   })
 }
 
 test('parseEndpointSlice returns null for a slice without a Service label', () => {
-  assert.equal(parseEndpointSlice(slice([one], {})), null)
-  assert.equal(parseEndpointSlice(slice([one], { 'kubernetes.io/service-name': '' })), null)
+  assert.equal(parseEndpointSlice(buildSlice([baseEndpoint], {})), null)
+  assert.equal(parseEndpointSlice(buildSlice([baseEndpoint], { 'kubernetes.io/service-name': '' })), null)
 })
 
 test('parseNode reads the internal addresses, labels and conditions', () => {
@@ -69,22 +77,22 @@ test('parseNode reads the internal addresses, labels and conditions', () => {
     ],
     conditions: [{ type: 'Ready', status: 'True' }],
   }
-  const parsed = parseNode(node('n1', { zone: 'a' }, status))
+  const parsed = parseNode(buildNodeObject('n1', { zone: 'a' }, status))
   assert.deepEqual(parsed.addresses.map(formatIp), ['2001:db8::1', '192.0.2.1'])
   assert.deepEqual(parsed.labels, { 'kubernetes.io/hostname': 'n1', zone: 'a' })
   assert.deepEqual([parsed.networkUnavailable, parsed.excluded], [false, false])
 })
 
 const EXCLUDE = 'node.kubernetes.io/exclude-from-external-load-balancers'
-const unavailable = (value: unknown) =>
-  parseNode(node('n', {}, { conditions: [{ type: 'NetworkUnavailable', status: value }] }))
+const parseWithNetworkUnavailable = (value: unknown) =>
+  parseNode(buildNodeObject('n', {}, { conditions: [{ type: 'NetworkUnavailable', status: value }] }))
 
 test('parseNode reads the NetworkUnavailable condition and the exclude label', () => {
-  assert.equal(unavailable('True').networkUnavailable, true)
-  assert.equal(unavailable('False').networkUnavailable, false)
-  assert.equal(unavailable(true).networkUnavailable, false)
-  assert.equal(parseNode(node('n', { [EXCLUDE]: '' })).excluded, true)
-  assert.equal(parseNode(node('n', { [EXCLUDE]: 'false' })).excluded, true)
+  assert.equal(parseWithNetworkUnavailable('True').networkUnavailable, true)
+  assert.equal(parseWithNetworkUnavailable('False').networkUnavailable, false)
+  assert.equal(parseWithNetworkUnavailable(true).networkUnavailable, false)
+  assert.equal(parseNode(buildNodeObject('n', { [EXCLUDE]: '' })).excluded, true)
+  assert.equal(parseNode(buildNodeObject('n', { [EXCLUDE]: 'false' })).excluded, true)
 })
 
 const EXCLUDED = { [EXCLUDE]: '' }
@@ -117,79 +125,99 @@ const LABELS: readonly (readonly [string, readonly Record<string, string>[], rea
 ]
 for (const [name, labels, codes, isIgnored] of LABELS) {
   test(`exclude-from-external-load-balancers label: ${name}`, () => {
-    const objects = labels.map((own, index) => node(`n${index}`, own))
+    const objects = labels.map((nodeLabels, index) => buildNodeObject(`n${index}`, nodeLabels))
     assert.deepEqual(
-      load(...objects).problems.map(({ code, object }) => [code, object.name]),
+      loadTestConfig(...objects).problems.map(({ code, object }) => [code, object.name]),
       codes.map((code) => [code, 'n0']),
     )
     const nodes = new Map(objects.map((object) => [object.metadata.name, parseNode(object)]))
     assert.deepEqual(
-      [null, true, false].map((given) => ignoresExcludeLabel(given, nodes)),
+      [null, true, false].map((flag) => ignoresExcludeLabel(flag, nodes)),
       [isIgnored, true, false],
     )
   })
 }
 
-const tainted = (...taints: readonly unknown[]) => core('Node', 'n', { spec: { taints } })
-const condition = (type: string, status: unknown, words: object = {}) =>
-  core('Node', 'n', { status: { conditions: [{ type, status, ...words }] } })
+const buildTaintedNode = (...taints: readonly unknown[]) => buildCoreObject('Node', 'n', { spec: { taints } })
+const buildNodeWithCondition = (type: string, status: unknown, fields: object = {}) =>
+  buildCoreObject('Node', 'n', { status: { conditions: [{ type, status, ...fields }] } })
 const CORDON = [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }]
 const SHUTDOWN = { reason: 'KubeletNotReady', message: 'node is shutting down' }
-const ENDING = { status: { conditions: [{ type: 'Ready', status: 'False', ...SHUTDOWN }] } }
+const SHUTTING_DOWN = { status: { conditions: [{ type: 'Ready', status: 'False', ...SHUTDOWN }] } }
 const LEAVING: readonly (readonly [string, KubeObject, Node['leaving']])[] = [
-  ['a Node without taints or conditions is not leaving', node('n'), null],
-  ['deletionTimestamp', core('Node', 'n', {}, { deletionTimestamp: '2026-01-01T00:00:00Z' }), 'deleted'],
+  ['a Node without taints or conditions is not leaving', buildNodeObject('n'), null],
+  ['deletionTimestamp', buildCoreObject('Node', 'n', {}, { deletionTimestamp: '2026-01-01T00:00:00Z' }), 'deleted'],
   [
     'the Cluster Autoscaler taint means deleted',
-    tainted({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }),
+    buildTaintedNode({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }),
     'deleted',
   ],
   [
     'the Karpenter taint means deleted',
-    tainted({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }),
+    buildTaintedNode({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }),
     'deleted',
   ],
   [
     'the pre-v1 Karpenter taint means deleted',
-    tainted({ key: 'karpenter.sh/disruption', value: 'disrupting' }),
+    buildTaintedNode({ key: 'karpenter.sh/disruption', value: 'disrupting' }),
     'deleted',
   ],
   [
     'a deletion candidate is not leaving',
-    tainted({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }),
+    buildTaintedNode({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }),
     null,
   ],
-  ['a cordoned Node is not leaving', core('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }), null],
+  [
+    'a cordoned Node is not leaving',
+    buildCoreObject('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }),
+    null,
+  ],
   [
     "the cloud provider's shutdown taint means shutting down",
-    tainted({ key: 'node.cloudprovider.kubernetes.io/shutdown' }),
+    buildTaintedNode({ key: 'node.cloudprovider.kubernetes.io/shutdown' }),
     'shuttingDown',
   ],
-  ['a kubelet in graceful shutdown means shutting down', condition('Ready', 'False', SHUTDOWN), 'shuttingDown'],
+  [
+    'a kubelet in graceful shutdown means shutting down',
+    buildNodeWithCondition('Ready', 'False', SHUTDOWN),
+    'shuttingDown',
+  ],
   [
     'the shutdown message is found among other errors',
-    condition('Ready', 'False', { message: '[PLEG, node is shutting down]' }),
+    buildNodeWithCondition('Ready', 'False', { message: '[PLEG, node is shutting down]' }),
     'shuttingDown',
   ],
   [
     'the shutdown message is found in the reason',
-    condition('Ready', 'False', { reason: 'node is shutting down' }),
+    buildNodeWithCondition('Ready', 'False', { reason: 'node is shutting down' }),
     'shuttingDown',
   ],
   [
     'an unready Node is not leaving',
-    condition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }),
+    buildNodeWithCondition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }),
     null,
   ],
-  ['the shutdown message is ignored while Ready is True', condition('Ready', 'True', SHUTDOWN), null],
-  ['the shutdown message is ignored in another condition', condition('MemoryPressure', 'False', SHUTDOWN), null],
-  ['both', core('Node', 'n', { spec: { taints: [{ key: 'karpenter.sh/disrupted' }] }, ...ENDING }), 'deleted'],
-  ['a malformed taint list is ignored', core('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }), null],
-  ['malformed taints are ignored', tainted('karpenter.sh/disrupted', null, { key: 7 }), null],
-  ['a malformed spec is ignored', core('Node', 'n', { spec: 'x' }), null],
+  ['the shutdown message is ignored while Ready is True', buildNodeWithCondition('Ready', 'True', SHUTDOWN), null],
+  [
+    'the shutdown message is ignored in another condition',
+    buildNodeWithCondition('MemoryPressure', 'False', SHUTDOWN),
+    null,
+  ],
+  [
+    'both',
+    buildCoreObject('Node', 'n', { spec: { taints: [{ key: 'karpenter.sh/disrupted' }] }, ...SHUTTING_DOWN }),
+    'deleted',
+  ],
+  [
+    'a malformed taint list is ignored',
+    buildCoreObject('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }),
+    null,
+  ],
+  ['malformed taints are ignored', buildTaintedNode('karpenter.sh/disrupted', null, { key: 7 }), null],
+  ['a malformed spec is ignored', buildCoreObject('Node', 'n', { spec: 'x' }), null],
   [
     'a malformed condition message is ignored',
-    condition('Ready', 'False', { message: ['node is shutting down'] }),
+    buildNodeWithCondition('Ready', 'False', { message: ['node is shutting down'] }),
     null,
   ],
 ]
@@ -204,7 +232,7 @@ test('parseNode tolerates a malformed status', () => {
     { addresses: 'x', conditions: 7 },
     { addresses: [null, 'x', { type: 'InternalIP', address: 1 }] },
   ]) {
-    assert.deepEqual(parseNode(core('Node', 'n', { status })).addresses, [])
+    assert.deepEqual(parseNode(buildCoreObject('Node', 'n', { status })).addresses, [])
   }
 })
 
@@ -217,7 +245,7 @@ const OUT_OF_SERVICE: [string, string, boolean][] = [
 for (const [ready, key, expected] of OUT_OF_SERVICE) {
   test(`parseNode reports a Node with Ready ${ready} and the taint ${key} as ${expected ? '' : 'not '}out of service`, () => {
     const object = {
-      ...node('n1', {}, { conditions: [{ type: 'Ready', status: ready }] }),
+      ...buildNodeObject('n1', {}, { conditions: [{ type: 'Ready', status: ready }] }),
       spec: { taints: [{ key }] },
     }
     assert.equal(parseNode(object).outOfService, expected)

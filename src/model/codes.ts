@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Stable codes of configuration errors and warnings. docs/errors.md explains each one. */
-export const MODEL_CODES = [
+export const CONFIG_PROBLEM_CODES = [
   // Any object
   'wrongNamespace',
   'duplicateEntry',
@@ -56,19 +56,22 @@ export const MODEL_CODES = [
   'localPrefOnEbgp',
 ] as const
 
-export type ModelCode = (typeof MODEL_CODES)[number]
+export type ConfigProblemCode = (typeof CONFIG_PROBLEM_CODES)[number]
 
 /**
  * Codes of the warnings about the exclude-from-external-load-balancers label. They do not apply if --ignore-exclude-lb
  * is set.
  */
-export const EXCLUDE_LABEL_CODES: ReadonlySet<string> = new Set<ModelCode>(['allNodesExcluded', 'excludeLabelIgnored'])
+export const EXCLUDE_LABEL_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
+  'allNodesExcluded',
+  'excludeLabelIgnored',
+])
 
 /**
  * Codes of the rules that the CRDs also enforce in CEL, so that the API server rejects a violating object during schema
  * validation.
  */
-export const CEL_CODES: ReadonlySet<string> = new Set<ModelCode>([
+export const CEL_VALIDATED_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
   'selectorsWithAggregation',
   'invalidConnectTime',
   'invalidRestartTime',

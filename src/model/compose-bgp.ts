@@ -10,13 +10,13 @@
  */
 import type { KubeObject } from '../lib/object.ts'
 import type { BgpAdvertisement } from './advertisement.ts'
-import { draftModel, type Scope } from './load.ts'
-import type { Model } from './model.ts'
+import { type LoadConfigOptions, loadConfig } from './load.ts'
+import type { ConfigModel } from './model.ts'
 import type { Node } from './node.ts'
-import { culpritsOf, type Held, nodesOf } from './reach.ts'
+import { findInvalidObjects, getAffectedNodes, type StaleConfigPart } from './reach.ts'
 
 /** Snapshot of the Kubernetes objects that determine the BGP configuration. */
-export type Generation = Readonly<{
+export type BgpConfigSnapshot = Readonly<{
   objects: readonly KubeObject[]
   /** Objects that cannot be parsed, with the fields that are known. */
   unusable: readonly KubeObject[]
@@ -25,92 +25,106 @@ export type Generation = Readonly<{
 }>
 
 /** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */
-export type Generations = Readonly<{
+export type BgpConfigHistory = Readonly<{
   /** Snapshots that have errors but are valid for at least one node, newest first. */
-  newer: readonly Generation[]
+  newer: readonly BgpConfigSnapshot[]
   /** The last snapshot without any error, or null if there was none. */
-  sound: Generation | null
+  sound: BgpConfigSnapshot | null
 }>
 
 /**
  * Maximum number of partially valid snapshots to keep. Every change evaluates all of them again, and errors may reach
  * the nodes one after another.
  */
-const MOST_NEWER = 3
+const MAX_PARTIAL_SNAPSHOTS = 3
 
 /**
  * BGP configuration in effect on each node, with the nodes on which it is stale and the snapshots for the next merge.
  */
-export type Bgp = Readonly<{ announced: Announced; held: readonly Held[]; generations: Generations }>
-type Announced = Pick<Model, 'peers' | 'bgpByPool'>
-type Names = ReadonlySet<string>
+export type MergedBgpConfig = Readonly<{
+  config: BgpConfig
+  staleParts: readonly StaleConfigPart[]
+  history: BgpConfigHistory
+}>
+type BgpConfig = Pick<ConfigModel, 'peers' | 'bgpByPool'>
+type NodeNames = ReadonlySet<string>
 
 /**
  * Returns the BGP configuration in effect, taking for each node the newest snapshot that has no error for it. `current`
  * holds the current objects and `nodes` the current Nodes.
  */
-export function composeBgp(
-  now: Generation,
-  { newer, sound }: Generations,
-  { nodes, scope }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: Scope }>,
-): Bgp {
-  const first = read(now, now.around, scope)
-  if (first.isSound) return { announced: first.announced, held: [], generations: { newer: [], sound: now } }
-  const all: Names = new Set(nodes.keys())
-  const pieces = [within(first.announced, first.nodes)]
-  const held = all.difference(first.nodes)
-  let waiting = held
-  const needed = [...newer, ...(sound ? [sound] : [])].filter((generation) => {
-    const before = waiting
-    for (const around of [now.around, generation.around]) {
-      if (waiting.size === 0) break
-      const reading = read(generation, around, scope)
-      pieces.push(within(reading.announced, waiting.intersection(reading.nodes)))
-      waiting = waiting.difference(reading.nodes)
+export function mergeLastGoodBgp(
+  current: BgpConfigSnapshot,
+  { newer, sound }: BgpConfigHistory,
+  { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
+): MergedBgpConfig {
+  const first = evaluateSnapshot(current, current.around, options)
+  if (first.isValid) return { config: first.config, staleParts: [], history: { newer: [], sound: current } }
+  const all: NodeNames = new Set(nodes.keys())
+  const configs = [restrictToNodes(first.config, first.nodes)]
+  const staleNodes = all.difference(first.nodes)
+  let unresolved = staleNodes
+  const needed = [...newer, ...(sound ? [sound] : [])].filter((snapshot) => {
+    const before = unresolved
+    for (const around of [current.around, snapshot.around]) {
+      if (unresolved.size === 0) break
+      const evaluation = evaluateSnapshot(snapshot, around, options)
+      configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
+      unresolved = unresolved.difference(evaluation.nodes)
     }
-    return waiting.size < before.size && generation !== sound
+    return unresolved.size < before.size && snapshot !== sound
   })
   return {
-    announced: joined(pieces),
-    held: [...heldOn(held.difference(waiting), all, true), ...heldOn(waiting, all, false)],
-    generations: { newer: [now, ...needed].slice(0, MOST_NEWER), sound },
+    config: mergeConfigs(configs),
+    staleParts: [
+      ...buildStaleParts(staleNodes.difference(unresolved), all, true),
+      ...buildStaleParts(unresolved, all, false),
+    ],
+    history: { newer: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), sound },
   }
 }
 
-function heldOn(nodes: Names, all: Names, hasStandIn: boolean): Held[] {
+function buildStaleParts(nodes: NodeNames, all: NodeNames, hasStandIn: boolean): StaleConfigPart[] {
   if (nodes.size === 0) return []
   return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasStandIn }]
 }
 
 /** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */
-type Reading = Readonly<{ announced: Announced; nodes: Names; isSound: boolean }>
+type SnapshotEvaluation = Readonly<{ config: BgpConfig; nodes: NodeNames; isValid: boolean }>
 
-function read({ objects, unusable }: Generation, around: readonly KubeObject[], scope: Scope): Reading {
-  const { model, problems } = draftModel([...around, ...objects], scope)
+function evaluateSnapshot(
+  { objects, unusable }: BgpConfigSnapshot,
+  around: readonly KubeObject[],
+  options: LoadConfigOptions,
+): SnapshotEvaluation {
+  const { model, problems } = loadConfig([...around, ...objects], options)
   const { peers, bgpByPool, nodes } = model
-  const culprits = [...unusable, ...culpritsOf(problems, objects)]
-  const reached = new Set(culprits.flatMap((object) => [...nodesOf(object, nodes)]))
-  const others = new Set(nodes.keys()).difference(reached)
-  return { announced: { peers, bgpByPool }, nodes: others, isSound: culprits.length === 0 }
+  const invalidObjects = [...unusable, ...findInvalidObjects(problems, objects)]
+  const affected = new Set(invalidObjects.flatMap((object) => [...getAffectedNodes(object, nodes)]))
+  const others = new Set(nodes.keys()).difference(affected)
+  return { config: { peers, bgpByPool }, nodes: others, isValid: invalidObjects.length === 0 }
 }
 
-function within({ peers, bgpByPool }: Announced, nodes: Names): Announced {
-  return { peers: on(peers, nodes), bgpByPool: new Map([...bgpByPool].map(([pool, ads]) => [pool, on(ads, nodes)])) }
+function restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): BgpConfig {
+  return {
+    peers: filterByNodes(peers, nodes),
+    bgpByPool: new Map([...bgpByPool].map(([pool, ads]) => [pool, filterByNodes(ads, nodes)])),
+  }
 }
 
-function on<T extends Readonly<{ nodes: Names }>>(all: readonly T[], nodes: Names): readonly T[] {
-  return all.map((one) => ({ ...one, nodes: one.nodes.intersection(nodes) })).filter((one) => one.nodes.size > 0)
+function filterByNodes<T extends Readonly<{ nodes: NodeNames }>>(all: readonly T[], nodes: NodeNames): readonly T[] {
+  return all.map((item) => ({ ...item, nodes: item.nodes.intersection(nodes) })).filter((item) => item.nodes.size > 0)
 }
 
 /**
  * Merges BGP configurations for disjoint sets of nodes. A peer or advertisement name may therefore occur more than
  * once.
  */
-function joined(pieces: readonly Announced[]): Announced {
+function mergeConfigs(configs: readonly BgpConfig[]): BgpConfig {
   const bgpByPool = new Map<string, readonly BgpAdvertisement[]>()
-  for (const piece of pieces) {
-    for (const [pool, ads] of piece.bgpByPool) bgpByPool.set(pool, [...(bgpByPool.get(pool) ?? []), ...ads])
+  for (const config of configs) {
+    for (const [pool, ads] of config.bgpByPool) bgpByPool.set(pool, [...(bgpByPool.get(pool) ?? []), ...ads])
   }
-  const peers = pieces.flatMap((piece) => piece.peers).toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const peers = configs.flatMap((config) => config.peers).toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return { peers, bgpByPool }
 }

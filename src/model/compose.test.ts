@@ -1,62 +1,75 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, community, core, host, l2, NAMESPACE, node, peer, pool, profile } from '../../test/model/objects.ts'
+import {
+  buildBfdProfile,
+  buildBgpAdvertisement,
+  buildCommunity,
+  buildCoreObject,
+  buildHostnameSelector,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/model/objects.ts'
 import { formatIp } from '../lib/ip.ts'
-import { type KubeObject, keyOfObject } from '../lib/object.ts'
-import { type Composition, composeModel, NOTHING } from './compose.ts'
+import { getObjectKey, type KubeObject } from '../lib/object.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from './compose.ts'
 
-const on = (...names: string[]) => ({ nodeSelectors: [host(...names)] })
-const at = (last: number) => ({ peerAddress: `10.0.0.${last}` })
-const odd = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
+const onNodes = (...names: string[]) => ({ nodeSelectors: [buildHostnameSelector(...names)] })
+const withPeerAddress = (last: number) => ({ peerAddress: `10.0.0.${last}` })
+const invalidSelector = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
 
 const START = [
-  node('n1', { a: 'y' }),
-  node('n2', { b: 'y' }),
-  pool('a', ['192.0.2.0/24']),
-  l2('all'),
-  bgp('all'),
-  peer('one', { ...on('n1'), ...at(1) }),
-  peer('two', { ...on('n2'), ...at(2) }),
+  buildNodeObject('n1', { a: 'y' }),
+  buildNodeObject('n2', { b: 'y' }),
+  buildPoolObject('a', ['192.0.2.0/24']),
+  buildL2Advertisement('all'),
+  buildBgpAdvertisement('all'),
+  buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1) }),
+  buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(2) }),
 ]
 
 /** Changes that are applied together. A string is the key of an object to delete. */
 type Step = readonly (KubeObject | string)[]
-const gone = (kind: string, name: string) => `${kind}/${NAMESPACE}/${name}`
+const buildDeletion = (kind: string, name: string) => `${kind}/${NAMESPACE}/${name}`
 
 /** Applies the steps in order, and returns the final merged configuration. */
-function after(...steps: readonly Step[]): Composition {
+function applySteps(...steps: readonly Step[]): MergedConfig {
   const objects = new Map<string, KubeObject>()
-  let composition = NOTHING
+  let merged = EMPTY_MERGED_CONFIG
   for (const step of steps) {
     for (const change of step) {
       if (typeof change === 'string') objects.delete(change)
-      else objects.set(keyOfObject(change), change)
+      else objects.set(getObjectKey(change), change)
     }
     const given = { objects: [...objects.values()], unusable: [] }
-    composition = composeModel(given, composition.valid, { namespace: NAMESPACE })
+    merged = mergeLastGood(given, merged.lastGood, { namespace: NAMESPACE })
   }
-  return composition
+  return merged
 }
 
 /**
  * Returns one line per node with its peers and its BGPAdvertisements and their pools, such as `n1 one@10.0.0.1 all+a`.
  */
-function bgpOf({ model }: Composition): string[] {
+function summarizeBgp({ model }: MergedConfig): string[] {
   return [...(model?.nodes.keys() ?? [])].map((name) => {
     const peers = (model?.peers ?? []).filter(({ nodes }) => nodes.has(name))
     const ads = [...(model?.bgpByPool ?? [])].flatMap(([of, all]) =>
       all.filter(({ nodes }) => nodes.has(name)).map((ad) => `${ad.name}+${of}`),
     )
-    return [name, ...peers.map((one) => `${one.name}@${one.address && formatIp(one.address)}`), ...ads].join(' ')
+    return [name, ...peers.map((item) => `${item.name}@${item.address && formatIp(item.address)}`), ...ads].join(' ')
   })
 }
 
-const poolsOf = ({ model }: Composition) => model?.pools.map(({ name }) => name).join() ?? 'none'
-const layer2Of = ({ model }: Composition) =>
+const summarizePools = ({ model }: MergedConfig) => model?.pools.map(({ name }) => name).join() ?? 'none'
+const summarizeLayer2 = ({ model }: MergedConfig) =>
   [...(model?.l2ByPool ?? [])].flatMap(([of, all]) => all.map(({ name }) => `${name}+${of}`)).join()
-const heldOf = ({ held }: Composition) =>
-  held.map(({ part, nodes, hasStandIn }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasStandIn ? '' : ' (nothing)'}`)
+const summarizeStaleParts = ({ staleParts }: MergedConfig) =>
+  staleParts.map(
+    ({ part, nodes, hasStandIn }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasStandIn ? '' : ' (nothing)'}`,
+  )
 
 const N1 = 'n1 one@10.0.0.1 all+a'
 const N2 = 'n2 two@10.0.0.2 all+a'
@@ -72,10 +85,10 @@ const CASES: [
     [
       START,
       [
-        pool('b', ['x']),
-        pool('c', ['10.1.0.0/24']),
-        l2('new', { interfaces: ['eth0'] }),
-        peer('three', { ...on('n2'), ...at(3) }),
+        buildPoolObject('b', ['x']),
+        buildPoolObject('c', ['10.1.0.0/24']),
+        buildL2Advertisement('new', { interfaces: ['eth0'] }),
+        buildPeerObject('three', { ...onNodes('n2'), ...withPeerAddress(3) }),
       ],
     ],
     {
@@ -87,7 +100,7 @@ const CASES: [
   ],
   [
     'keeps the last good Layer 2 advertisements on an error and applies them to a new pool',
-    [START, [l2('new', odd), pool('b', ['10.1.0.0/24'])]],
+    [START, [buildL2Advertisement('new', invalidSelector), buildPoolObject('b', ['10.1.0.0/24'])]],
     { pools: 'a,b', layer2: 'all+a,all+b', bgp: [`${N1} all+b`, `${N2} all+b`], held: ['layer2 everywhere'] },
   ],
   [
@@ -95,52 +108,68 @@ const CASES: [
     [
       START,
       [
-        peer('one', { ...on('n1'), ...at(9), bfdProfile: 'x' }),
-        peer('two', { ...on('n2'), ...at(8) }),
-        pool('b', ['10.1.0.0/24']),
+        buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(9), bfdProfile: 'x' }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+        buildPoolObject('b', ['10.1.0.0/24']),
       ],
     ],
     { pools: 'a,b', bgp: [`${N1} all+b`, 'n2 two@10.0.0.8 all+a all+b'], held: ['bgp n1'] },
   ],
   [
     'keeps the last good BGP configuration on all nodes for an invalid Community',
-    [START, [community('c', { name: 'gold', value: 'x' }), peer('two', { ...on('n2'), ...at(8) })]],
+    [
+      START,
+      [
+        buildCommunity('c', { name: 'gold', value: 'x' }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+      ],
+    ],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
     'keeps the last good BGP configuration on all nodes for an invalid node selector',
-    [START, [peer('three', odd), peer('two', { ...on('n2'), ...at(8) })]],
+    [
+      START,
+      [buildPeerObject('three', invalidSelector), buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
+    ],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
     'keeps each node at its own last good state when errors arrive one node at a time',
     [
       START,
-      [peer('one', { ...on('n1'), ...at(1), bfdProfile: 'x' })],
-      [peer('two', { ...on('n2'), ...at(8) })],
-      [peer('two', { ...on('n2'), ...at(9), bfdProfile: 'x' })],
-      [pool('b', ['x'])],
+      [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1), bfdProfile: 'x' })],
+      [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
+      [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(9), bfdProfile: 'x' })],
+      [buildPoolObject('b', ['x'])],
     ],
     { bgp: [N1, 'n2 two@10.0.0.8 all+a'], held: ['pools everywhere', 'bgp everywhere'] },
   ],
   [
     'restores the last good state for a Node that is deleted and recreated',
-    [START, [peer('one', { ...on('n1'), bfdProfile: 'x' })], ['Node//n1'], [node('n1')]],
+    [START, [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })], ['Node//n1'], [buildNodeObject('n1')]],
     { bgp: [N1, N2], held: ['bgp n1'] },
   ],
   [
     'keeps a peer when its BFDProfile is deleted',
-    [[...START, profile('x'), peer('one', { ...on('n1'), ...at(1), bfdProfile: 'x' })], [gone('BFDProfile', 'x')]],
+    [
+      [
+        ...START,
+        buildBfdProfile('x'),
+        buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1), bfdProfile: 'x' }),
+      ],
+      [buildDeletion('BFDProfile', 'x')],
+    ],
     { bgp: [N1, N2], held: ['bgp n1'] },
   ],
   [
     'keeps an advertisement without a new pool that is narrower than its aggregate',
-    [[...START, bgp('all', { aggregationLength: 24 })], [pool('b', ['10.1.0.0/28'])]],
+    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('b', ['10.1.0.0/28'])]],
     { pools: 'a,b', bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
     'keeps an advertisement when its pool shrinks below its aggregate',
-    [[...START, bgp('all', { aggregationLength: 24 })], [pool('a', ['192.0.2.0/28'])]],
+    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('a', ['192.0.2.0/28'])]],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
@@ -148,56 +177,65 @@ const CASES: [
     [
       [
         ...START,
-        peer('one', { nodeSelectors: [{ matchLabels: { a: 'y' } }] }),
-        peer('two', { nodeSelectors: [{ matchLabels: { b: 'y' } }] }),
+        buildPeerObject('one', { nodeSelectors: [{ matchLabels: { a: 'y' } }] }),
+        buildPeerObject('two', { nodeSelectors: [{ matchLabels: { b: 'y' } }] }),
       ],
-      [node('n2', { a: 'y', b: 'y' })],
+      [buildNodeObject('n2', { a: 'y', b: 'y' })],
     ],
     { bgp: ['n1 one@192.0.2.254 all+a', 'n2 two@192.0.2.254 all+a'], held: ['bgp n2'] },
   ],
   [
     'keeps the last good BGP configuration on all nodes for a bgpextras ConfigMap',
-    [START, [core('ConfigMap', 'bgpextras', { data: { extras: 'x' } }), peer('two', { ...on('n2'), ...at(8) })]],
+    [
+      START,
+      [
+        buildCoreObject('ConfigMap', 'bgpextras', { data: { extras: 'x' } }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+      ],
+    ],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
     'returns no model when the pools were never valid',
-    [[...START, pool('b', [])]],
+    [[...START, buildPoolObject('b', [])]],
     { pools: 'none', held: ['pools everywhere (nothing)'] },
   ],
   [
     'announces nothing over Layer 2 when that part was never valid',
-    [[...START, l2('z', odd)]],
+    [[...START, buildL2Advertisement('z', invalidSelector)]],
     { pools: 'a', layer2: '', bgp: [N1, N2], held: ['layer2 everywhere (nothing)'] },
   ],
   [
     'announces nothing over BGP on a node where it was never valid, also after the next change',
-    [[...START, peer('three', { ...on('n1'), bfdProfile: 'x' })], [pool('b', ['10.1.0.0/24'])]],
+    [
+      [...START, buildPeerObject('three', { ...onNodes('n1'), bfdProfile: 'x' })],
+      [buildPoolObject('b', ['10.1.0.0/24'])],
+    ],
     { layer2: 'all+a,all+b', bgp: ['n1', `${N2} all+b`], held: ['bgp n1 (nothing)'] },
   ],
 ]
-for (const [name, steps, { pools, layer2, bgp: routed, held }] of CASES) {
+for (const [name, steps, { pools, layer2, bgp: expectedBgp, held }] of CASES) {
   test(`mergeLastGood ${name}`, () => {
-    const composition = after(...steps)
-    assert.deepEqual(heldOf(composition), held)
-    if (pools !== undefined) assert.equal(poolsOf(composition), pools)
-    if (layer2 !== undefined) assert.equal(layer2Of(composition), layer2)
-    if (routed !== undefined) assert.deepEqual(bgpOf(composition), routed)
+    const merged = applySteps(...steps)
+    assert.deepEqual(summarizeStaleParts(merged), held)
+    if (pools !== undefined) assert.equal(summarizePools(merged), pools)
+    if (layer2 !== undefined) assert.equal(summarizeLayer2(merged), layer2)
+    if (expectedBgp !== undefined) assert.deepEqual(summarizeBgp(merged), expectedBgp)
   })
 }
 
 test('mergeLastGood applies a fix immediately and drops the stale snapshots', () => {
-  const composition = after(
+  const merged = applySteps(
     START,
-    [peer('one', { ...on('n1'), bfdProfile: 'x' })],
-    [peer('one', { ...on('n1'), ...at(7) })],
+    [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })],
+    [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(7) })],
   )
-  assert.deepEqual([heldOf(composition), bgpOf(composition)], [[], ['n1 one@10.0.0.7 all+a', N2]])
-  assert.deepEqual(composition.valid.bgp.newer, [])
+  assert.deepEqual([summarizeStaleParts(merged), summarizeBgp(merged)], [[], ['n1 one@10.0.0.7 all+a', N2]])
+  assert.deepEqual(merged.lastGood.bgp.newer, [])
 })
 
 test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
-  const { model } = after(START, [pool('b', ['x']), pool('c', ['10.1.0.0/24'])])
+  const { model } = applySteps(START, [buildPoolObject('b', ['x']), buildPoolObject('c', ['10.1.0.0/24'])])
   assert.deepEqual(
     model?.heldPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
     [['b'], ['c', '10.1.0.0/24']],
@@ -206,12 +244,14 @@ test('mergeLastGood exposes the latest specs of the pools whose changes are bloc
 
 test('mergeLastGood bounds its snapshots and falls back to the last valid one when errors arrive node by node', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
-  const all = names.map((name) => peer(name, { ...on(name), ...at(1) }))
-  const errors = names.map((name): Step => [peer(name, { ...on(name), ...at(2), bfdProfile: 'x' })])
-  const composition = after([...names.map((name) => node(name)), ...all], ...errors)
+  const all = names.map((name) => buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(1) }))
+  const errors = names.map(
+    (name): Step => [buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(2), bfdProfile: 'x' })],
+  )
+  const merged = applySteps([...names.map((name) => buildNodeObject(name)), ...all], ...errors)
   assert.deepEqual(
-    bgpOf(composition),
+    summarizeBgp(merged),
     names.toSorted().map((name) => `${name} ${name}@10.0.0.1`),
   )
-  assert.ok(composition.valid.bgp.newer.length <= 3)
+  assert.ok(merged.lastGood.bgp.newer.length <= 3)
 })

@@ -2,31 +2,31 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { load, metallb, peer } from '../../test/model/objects.ts'
+import { buildMetallbObject, buildPeerObject, loadTestConfig } from '../../test/model/objects.ts'
 import type { KubeObject } from '../lib/object.ts'
 import { CRD_SCHEMAS } from '../manifests/crd-schemas.generated.ts'
 import { validateStructure } from '../manifests/schema.ts'
-import { CONVERSION_DATA, convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from './convert-peer.ts'
+import { CONVERSION_DATA_ANNOTATION, convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from './convert-peer.ts'
 
 type Spec = Readonly<Record<string, unknown>>
 
-const old = (spec: Spec, annotations: Readonly<Record<string, string>> = {}): KubeObject => ({
-  ...metallb('BGPPeer', 'p', spec, { annotations }),
+const buildV1Beta1 = (spec: Spec, annotations: Readonly<Record<string, string>> = {}): KubeObject => ({
+  ...buildMetallbObject('BGPPeer', 'p', spec, { annotations }),
   apiVersion: PEER_V1BETA1,
 })
-const current = (spec: Spec): KubeObject => metallb('BGPPeer', 'p', spec)
-const down = (object: KubeObject) => convertPeer(object, PEER_V1BETA1)
-const up = (object: KubeObject) => convertPeer(object, PEER_V1BETA2)
-const specOf = ({ spec }: KubeObject): Spec => Object.fromEntries(Object.entries(spec ?? {}))
-const edited = (object: KubeObject, change: Spec): KubeObject => {
-  return { ...object, spec: { ...specOf(object), ...change } }
+const buildV1Beta2 = (spec: Spec): KubeObject => buildMetallbObject('BGPPeer', 'p', spec)
+const toV1Beta1 = (object: KubeObject) => convertBgpPeer(object, PEER_V1BETA1)
+const toV1Beta2 = (object: KubeObject) => convertBgpPeer(object, PEER_V1BETA2)
+const getSpec = ({ spec }: KubeObject): Spec => Object.fromEntries(Object.entries(spec ?? {}))
+const patchSpec = (object: KubeObject, change: Spec): KubeObject => {
+  return { ...object, spec: { ...getSpec(object), ...change } }
 }
 
 const BASE = { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' }
 const SELECTORS = [{ matchLabels: { rack: 'a' }, matchExpressions: [{ key: 'zone', operator: 'Exists' }] }, {}]
 
 /** Each case is [name, v1beta1 fields in addition to BASE, expected v1beta2 fields]. */
-const RAISED: readonly (readonly [string, Spec, Spec])[] = [
+const UPGRADE_CASES: readonly (readonly [string, Spec, Spec])[] = [
   ['a minimal spec without adding timers', {}, {}],
   ['holdTime', { holdTime: '90s' }, { holdTime: '90s' }],
   ['a holdTime of 0s unchanged', { holdTime: '0s' }, { holdTime: '0s' }],
@@ -41,14 +41,14 @@ const RAISED: readonly (readonly [string, Spec, Spec])[] = [
   ['bfdProfile', { bfdProfile: 'fast' }, { bfdProfile: 'fast' }],
   ['ebgpMultiHop', { ebgpMultiHop: true }, { ebgpMultiHop: true }],
 ]
-for (const [name, from, to] of RAISED) {
+for (const [name, from, to] of UPGRADE_CASES) {
   test(`convertBgpPeer to v1beta2 converts ${name}`, () => {
-    assert.deepEqual(up(old({ ...BASE, ...from })), current({ ...BASE, ...to }))
+    assert.deepEqual(toV1Beta2(buildV1Beta1({ ...BASE, ...from })), buildV1Beta2({ ...BASE, ...to }))
   })
 }
 
 /** Each field that only v1beta2 has, in a spec that includes any default that the API server adds. */
-const ONLY: readonly (readonly [string, Spec])[] = [
+const V1BETA2_ONLY_CASES: readonly (readonly [string, Spec])[] = [
   ['connectTime', { ...BASE, connectTime: '10s' }],
   ['disableMP', { ...BASE, disableMP: true }],
   ['dualStackAddressFamily', { ...BASE, dualStackAddressFamily: true }],
@@ -62,24 +62,24 @@ const ONLY: readonly (readonly [string, Spec])[] = [
   ['ttlSecurityHops', { ...BASE, ttlSecurityHops: 254 }],
   ['vrf', { ...BASE, vrf: 'red' }],
 ]
-for (const [field, spec] of ONLY) {
+for (const [field, spec] of V1BETA2_ONLY_CASES) {
   test(`convertBgpPeer preserves ${field} in a round trip through v1beta1`, () => {
-    const lowered = down(current(spec))
-    assert.equal(Object.hasOwn(specOf(lowered), field), false)
-    assert.deepEqual(validateStructure(lowered), { ok: true, object: lowered, problems: [] })
-    assert.deepEqual(up(lowered), current(spec))
+    const downgraded = toV1Beta1(buildV1Beta2(spec))
+    assert.equal(Object.hasOwn(getSpec(downgraded), field), false)
+    assert.deepEqual(validateStructure(downgraded), { ok: true, object: downgraded, problems: [] })
+    assert.deepEqual(toV1Beta2(downgraded), buildV1Beta2(spec))
   })
 }
 
-const fieldsOf = (version: string) => {
+const listSchemaFields = (version: string) => {
   return Object.keys(CRD_SCHEMAS['metallb.io']?.['BGPPeer']?.[version]?.properties?.['spec']?.properties ?? {})
 }
 
 test('the BGPPeer round-trip cases cover every field that only the v1beta2 schema has', () => {
-  const only = fieldsOf('v1beta2').filter((field) => !fieldsOf('v1beta1').includes(field))
+  const only = listSchemaFields('v1beta2').filter((field) => !listSchemaFields('v1beta1').includes(field))
   assert.deepEqual(
     only,
-    ONLY.map(([field]) => field),
+    V1BETA2_ONLY_CASES.map(([field]) => field),
   )
 })
 
@@ -118,12 +118,12 @@ const EDITS: readonly (readonly [string, Spec, Spec, Spec])[] = [
 ]
 for (const [name, spec, change, expected] of EDITS) {
   test(`after a v1beta1 edit, convertBgpPeer ${name}`, () => {
-    assert.deepEqual(up(edited(down(current(spec)), change)), current(expected))
+    assert.deepEqual(toV1Beta2(patchSpec(toV1Beta1(buildV1Beta2(spec)), change)), buildV1Beta2(expected))
   })
 }
 
 /** Annotation values that the conversion did not write. */
-const DATA: readonly (readonly [string, string])[] = [
+const INVALID_ANNOTATIONS: readonly (readonly [string, string])[] = [
   ['empty', ''],
   ['invalid JSON', '{'],
   ['null', 'null'],
@@ -137,32 +137,38 @@ const DATA: readonly (readonly [string, string])[] = [
   ['nested fields of the wrong type', '{"spec":{"gracefulRestart":{"enabled":"yes"},"passwordSecret":{"name":1}}}'],
   ['unknown nested fields', '{"spec":{"gracefulRestart":{"enabled":true,"x":{}},"passwordSecret":{"x":"y"}}}'],
 ]
-for (const [name, data] of DATA) {
+for (const [name, data] of INVALID_ANNOTATIONS) {
   test(`convertBgpPeer ignores an invalid conversion annotation: ${name}`, () => {
-    assert.deepEqual(up(old(BASE, { [CONVERSION_DATA]: data, mine: 'x' })), {
-      ...current(BASE),
-      metadata: { ...current(BASE).metadata, annotations: { mine: 'x' } },
+    assert.deepEqual(toV1Beta2(buildV1Beta1(BASE, { [CONVERSION_DATA_ANNOTATION]: data, mine: 'x' })), {
+      ...buildV1Beta2(BASE),
+      metadata: { ...buildV1Beta2(BASE).metadata, annotations: { mine: 'x' } },
     })
   })
 }
 
 test('convertBgpPeer writes the conversion annotation only when needed and preserves other annotations', () => {
-  const lowered = down({ ...old({}, { mine: 'x', [CONVERSION_DATA]: 'stale' }), apiVersion: PEER_V1BETA2, spec: BASE })
-  assert.deepEqual(lowered.metadata.annotations, { mine: 'x' })
-  assert.deepEqual(Object.keys(down(current({ ...BASE, vrf: 'red' })).metadata.annotations), [CONVERSION_DATA])
+  const downgraded = toV1Beta1({
+    ...buildV1Beta1({}, { mine: 'x', [CONVERSION_DATA_ANNOTATION]: 'stale' }),
+    apiVersion: PEER_V1BETA2,
+    spec: BASE,
+  })
+  assert.deepEqual(downgraded.metadata.annotations, { mine: 'x' })
+  assert.deepEqual(Object.keys(toV1Beta1(buildV1Beta2({ ...BASE, vrf: 'red' })).metadata.annotations), [
+    CONVERSION_DATA_ANNOTATION,
+  ])
   const bare = { apiVersion: PEER_V1BETA1, kind: 'BGPPeer', metadata: { name: 'p' }, spec: BASE }
-  assert.deepEqual(convertPeer(bare, PEER_V1BETA2), { ...bare, apiVersion: PEER_V1BETA2 })
+  assert.deepEqual(convertBgpPeer(bare, PEER_V1BETA2), { ...bare, apiVersion: PEER_V1BETA2 })
 })
 
 test('convertBgpPeer leaves an object of the target version or a malformed spec unchanged', () => {
-  const object = old(BASE, { [CONVERSION_DATA]: '{"spec":{"vrf":"red"}}' })
-  assert.equal(convertPeer(object, PEER_V1BETA1), object)
-  assert.deepEqual(up({ ...old({}), spec: 'x' }), { ...current({}), spec: 'x' })
+  const object = buildV1Beta1(BASE, { [CONVERSION_DATA_ANNOTATION]: '{"spec":{"vrf":"red"}}' })
+  assert.equal(convertBgpPeer(object, PEER_V1BETA1), object)
+  assert.deepEqual(toV1Beta2({ ...buildV1Beta1({}), spec: 'x' }), { ...buildV1Beta2({}), spec: 'x' })
 })
 
 test('loadConfig converts a v1beta1 BGPPeer as the API server would', () => {
-  const kept = down(peer('p', { vrf: 'red', connectTime: '7s' }))
-  const loaded = load(kept).model?.peers[0]
+  const kept = toV1Beta1(buildPeerObject('p', { vrf: 'red', connectTime: '7s' }))
+  const loaded = loadTestConfig(kept).model?.peers[0]
   assert.deepEqual([loaded?.vrf, loaded?.connectMs], ['red', 7000])
 })
 
@@ -211,12 +217,16 @@ const only = {
 
 test('property: converting a BGPPeer from v1beta2 to v1beta1 and back changes nothing, even with conflicting fields', () => {
   const specs = fc.record({ ...shared, ...only }, { requiredKeys: ['myASN'] }).map(asJson)
-  fc.assert(fc.property(specs, (spec) => assert.deepEqual(up(down(current(spec))), current(spec))))
+  fc.assert(
+    fc.property(specs, (spec) => assert.deepEqual(toV1Beta2(toV1Beta1(buildV1Beta2(spec))), buildV1Beta2(spec))),
+  )
 })
 
 test('property: converting a BGPPeer from v1beta1 to v1beta2 and back changes nothing', () => {
   const specs = fc.record(shared, { requiredKeys: ['myASN', 'peerASN', 'peerAddress'] }).map(asJson)
-  fc.assert(fc.property(specs, (spec) => assert.deepEqual(down(up(old(spec))), old(spec))))
+  fc.assert(
+    fc.property(specs, (spec) => assert.deepEqual(toV1Beta1(toV1Beta2(buildV1Beta1(spec))), buildV1Beta1(spec))),
+  )
 })
 
 test('property: every BGPPeer field that is edited in v1beta1 has that value in v1beta2', () => {
@@ -224,7 +234,7 @@ test('property: every BGPPeer field that is edited in v1beta1 has that value in 
   const changes = fc.record(shared, { requiredKeys: [] }).map(asJson)
   fc.assert(
     fc.property(specs, changes, (spec, change) => {
-      const after = specOf(up(edited(down(current(spec)), change)))
+      const after = getSpec(toV1Beta2(patchSpec(toV1Beta1(buildV1Beta2(spec)), change)))
       for (const [key, value] of Object.entries(change)) assert.deepEqual(after[key], value)
       for (const key of Object.keys(after)) assert.ok(Object.hasOwn(spec, key) || Object.hasOwn(change, key), key)
     }),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-const MS: Readonly<Record<string, number>> = {
+const MS_PER_UNIT: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
   µs: 1e-3, // U+00B5, micro sign
@@ -11,7 +11,7 @@ const MS: Readonly<Record<string, number>> = {
 }
 
 /** Maximum duration in milliseconds: the limit of an int64 of nanoseconds, about 292 years. */
-const LONGEST_MS = 2 ** 63 / 1e6
+const MAX_DURATION_MS = 2 ** 63 / 1e6
 /**
  * Matches one number with its unit. Digits can be split in only one way, because backtracking over a long run of them
  * would take minutes. The micro signs are escaped, because a single character beyond Latin-1 makes V8 store the whole
@@ -32,8 +32,8 @@ export function parseDuration(text: string): number | undefined {
   for (let at = 0; at < terms.length || at === 0; at = TERM.lastIndex) {
     const term = TERM.exec(terms)
     if (!term) return undefined
-    total += Number(term[1]) * (MS[term[2] ?? ''] ?? 0)
+    total += Number(term[1]) * (MS_PER_UNIT[term[2] ?? ''] ?? 0)
   }
   // Round to whole nanoseconds to remove floating-point errors.
-  return total > LONGEST_MS ? undefined : (sign * Math.round(total * 1e6)) / 1e6 || 0
+  return total > MAX_DURATION_MS ? undefined : (sign * Math.round(total * 1e6)) / 1e6 || 0
 }

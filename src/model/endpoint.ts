@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type KubeObject, refOf } from '../lib/object.ts'
-import { ObjectProblems, Section } from './read.ts'
+import { type KubeObject, toObjectRef } from '../lib/object.ts'
+import { FieldErrorCollector, FieldReader } from './read.ts'
 
 /** One endpoint of an EndpointSlice, with the fields that matter for announcements. */
 export type Endpoint = Readonly<{
@@ -27,19 +27,21 @@ export function parseEndpointSlice(object: KubeObject): { service: string; endpo
   const { namespace, labels } = object.metadata
   const name = Object.hasOwn(labels, SERVICE_LABEL) ? labels[SERVICE_LABEL] : undefined
   if (!name) return null
-  const given = Array.isArray(object.endpoints) ? object.endpoints : []
-  const endpoints = given.flatMap((value: unknown) => parseEndpoint(value, object) ?? [])
+  const rawEndpoints = Array.isArray(object.endpoints) ? object.endpoints : []
+  const endpoints = rawEndpoints.flatMap((value: unknown) => parseEndpoint(value, object) ?? [])
   return { service: `${namespace}/${name}`, endpoints }
 }
 
 function parseEndpoint(value: unknown, object: KubeObject): Endpoint | null {
-  const flaws = new ObjectProblems(refOf(object))
-  const endpoint = new Section(value ?? 'nothing', 'endpoints[]', flaws)
-  const conditions = endpoint.section('conditions')
-  const isReady = conditions.boolean('ready') ?? true
-  const canServe = isReady || (conditions.boolean('serving') ?? false)
-  const isTerminating = canServe && (!isReady || conditions.boolean('terminating') === true)
-  const nodeName = endpoint.string('nodeName') || null
-  const addresses = endpoint.strings('addresses').length
-  return flaws.problems.length === 0 ? { nodeName, canServe, addresses, ...(isTerminating && { isTerminating }) } : null
+  const collector = new FieldErrorCollector(toObjectRef(object))
+  const endpoint = new FieldReader(value ?? 'nothing', 'endpoints[]', collector)
+  const conditions = endpoint.getSection('conditions')
+  const isReady = conditions.getBoolean('ready') ?? true
+  const canServe = isReady || (conditions.getBoolean('serving') ?? false)
+  const isTerminating = canServe && (!isReady || conditions.getBoolean('terminating') === true)
+  const nodeName = endpoint.getString('nodeName') || null
+  const addresses = endpoint.getStrings('addresses').length
+  return collector.problems.length === 0
+    ? { nodeName, canServe, addresses, ...(isTerminating && { isTerminating }) }
+    : null
 }

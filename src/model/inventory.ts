@@ -2,7 +2,7 @@
 
 import type { KubeObject } from '../lib/object.ts'
 import { isApprovalList } from './approved-addresses.ts'
-import type { Report } from './report.ts'
+import type { ProblemCollector } from './report.ts'
 
 const CONFIGURATION_KINDS: ReadonlySet<string> = new Set([
   'IPAddressPool',
@@ -18,42 +18,42 @@ const NAMESPACED: ReadonlySet<string> = new Set(['Secret', 'ConfigMap'])
 /**
  * Configuration objects indexed by kind and sorted by name. A conflict is reported on the later object in this order.
  */
-export type Inventory = Readonly<{
-  of(kind: string): readonly KubeObject[]
-  named(kind: string, name: string): KubeObject | undefined
+export type ObjectsByKind = Readonly<{
+  list(kind: string): readonly KubeObject[]
+  get(kind: string, name: string): KubeObject | undefined
 }>
 
 /**
  * Indexes configuration objects by kind and name. metallb.io objects outside `namespace` are reported as errors and
  * omitted.
  */
-export function takeInventory(
+export function groupObjectsByKind(
   objects: Iterable<KubeObject>,
-  { namespace, report }: { namespace: string; report: Report },
-): Inventory {
+  { namespace, report }: { namespace: string; report: ProblemCollector },
+): ObjectsByKind {
   const kinds = new Map<string, Map<string, KubeObject>>()
   for (const object of objects) {
-    if (!isConfiguration(object, namespace)) continue
+    if (!isConfigObject(object, namespace)) continue
     const { kind, metadata } = object
     if (CONFIGURATION_KINDS.has(kind) && metadata.namespace !== namespace) {
-      reportNamespace(object, namespace, report)
+      reportWrongNamespace(object, namespace, report)
       continue
     }
     const byName = kinds.get(kind)
     if (byName) byName.set(metadata.name, object)
     else kinds.set(kind, new Map([[metadata.name, object]]))
   }
-  const sorted = new Map([...kinds].map(([kind, byName]) => [kind, [...byName.values()].toSorted(byObjectName)]))
+  const sorted = new Map([...kinds].map(([kind, byName]) => [kind, [...byName.values()].toSorted(compareByName)]))
   return {
-    of: (kind) => sorted.get(kind) ?? [],
-    named: (kind, name) => kinds.get(kind)?.get(name),
+    list: (kind) => sorted.get(kind) ?? [],
+    get: (kind, name) => kinds.get(kind)?.get(name),
   }
 }
 
 /**
  * Returns whether the object is an input to the configuration. This includes metallb.io objects in the wrong namespace.
  */
-export function isConfiguration(object: KubeObject, namespace: string): boolean {
+export function isConfigObject(object: KubeObject, namespace: string): boolean {
   const { apiVersion, kind, metadata } = object
   if (isApprovalList(object)) return false
   return apiVersion === 'v1'
@@ -61,12 +61,12 @@ export function isConfiguration(object: KubeObject, namespace: string): boolean 
     : apiVersion.startsWith('metallb.io/') && CONFIGURATION_KINDS.has(kind)
 }
 
-function reportNamespace({ kind, metadata }: KubeObject, namespace: string, report: Report): void {
+function reportWrongNamespace({ kind, metadata }: KubeObject, namespace: string, report: ProblemCollector): void {
   const { name } = metadata
   const message = `${kind} ${name} is in namespace ${metadata.namespace} but only counts in ${namespace}; create it there`
-  report.on({ kind, namespace: metadata.namespace, name }).error('wrongNamespace', 'metadata.namespace', message)
+  report.forObject({ kind, namespace: metadata.namespace, name }).error('wrongNamespace', 'metadata.namespace', message)
 }
 
-function byObjectName(a: KubeObject, b: KubeObject): number {
+function compareByName(a: KubeObject, b: KubeObject): number {
   return a.metadata.name < b.metadata.name ? -1 : 1
 }

@@ -2,139 +2,191 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  community,
-  core,
-  host,
-  load,
-  metallb,
+  buildBfdProfile,
+  buildCommunity,
+  buildCoreObject,
+  buildHostnameSelector,
+  buildMetallbObject,
+  buildNodeObject,
+  buildPeerObject,
+  loadTestConfig,
   NAMESPACE,
-  node,
-  peer,
-  profile,
-  summarize,
+  summarizeProblem,
 } from '../../test/model/objects.ts'
 import type { KubeObject } from '../lib/object.ts'
-import { draftModel } from './load.ts'
+import { loadConfig } from './load.ts'
 
-const base64 = (text: string) => Buffer.from(text).toString('base64')
-const secret = (sections: object) => core('Secret', 'bgp', { data: { password: base64('s3cret') }, ...sections })
-const withSecret = (passwordSecret: object, ...objects: KubeObject[]) => [peer('p', { passwordSecret }), ...objects]
-const one = (spec: object): KubeObject[] => [peer('p', spec)]
+const toBase64 = (text: string) => Buffer.from(text).toString('base64')
+const buildSecret = (sections: object) =>
+  buildCoreObject('Secret', 'bgp', { data: { password: toBase64('s3cret') }, ...sections })
+const withSecret = (passwordSecret: object, ...objects: KubeObject[]) => [
+  buildPeerObject('p', { passwordSecret }),
+  ...objects,
+]
+const buildPeerObjects = (spec: object): KubeObject[] => [buildPeerObject('p', spec)]
 const unset = undefined
 
 /** For each validation rule, an object that violates it and one that is just valid. */
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['loadConfig accepts a minimal BGPPeer', one({}), []],
-  ['loadConfig rejects a BGPPeer without myASN', one({ myASN: 0 }), ['spec.myASN missingMyAsn']],
-  ['loadConfig accepts the highest 32-bit ASN', one({ myASN: 4294967295 }), []],
+  ['loadConfig accepts a minimal BGPPeer', buildPeerObjects({}), []],
+  ['loadConfig rejects a BGPPeer without myASN', buildPeerObjects({ myASN: 0 }), ['spec.myASN missingMyAsn']],
+  ['loadConfig accepts the highest 32-bit ASN', buildPeerObjects({ myASN: 4294967295 }), []],
   [
     'loadConfig rejects a BGPPeer without peerASN or dynamicASN',
-    one({ peerASN: unset }),
+    buildPeerObjects({ peerASN: unset }),
     ['spec.peerASN missingPeerAsn'],
   ],
-  ['loadConfig rejects a peerASN of 0', one({ peerASN: 0 }), ['spec.peerASN missingPeerAsn']],
-  ['loadConfig accepts dynamicASN instead of peerASN', one({ peerASN: unset, dynamicASN: 'external' }), []],
+  ['loadConfig rejects a peerASN of 0', buildPeerObjects({ peerASN: 0 }), ['spec.peerASN missingPeerAsn']],
+  [
+    'loadConfig accepts dynamicASN instead of peerASN',
+    buildPeerObjects({ peerASN: unset, dynamicASN: 'external' }),
+    [],
+  ],
   [
     'loadConfig rejects peerASN together with dynamicASN',
-    one({ dynamicASN: 'internal' }),
+    buildPeerObjects({ dynamicASN: 'internal' }),
     ['spec.dynamicASN contradictingPeerAsn'],
   ],
   [
     'loadConfig rejects ebgpMultiHop for an iBGP peer',
-    one({ peerASN: 64500, ebgpMultiHop: true }),
+    buildPeerObjects({ peerASN: 64500, ebgpMultiHop: true }),
     ['spec.ebgpMultiHop multihopToInternalPeer'],
   ],
-  ['loadConfig accepts ebgpMultiHop for an eBGP peer', one({ ebgpMultiHop: true }), []],
+  ['loadConfig accepts ebgpMultiHop for an eBGP peer', buildPeerObjects({ ebgpMultiHop: true }), []],
   [
     'loadConfig rejects a BGPPeer without peerAddress or interface',
-    one({ peerAddress: unset }),
+    buildPeerObjects({ peerAddress: unset }),
     ['spec.peerAddress missingPeerAddress'],
   ],
-  ['loadConfig accepts interface instead of peerAddress', one({ peerAddress: unset, interface: 'eth0' }), []],
+  [
+    'loadConfig accepts interface instead of peerAddress',
+    buildPeerObjects({ peerAddress: unset, interface: 'eth0' }),
+    [],
+  ],
   [
     'loadConfig rejects peerAddress together with interface',
-    one({ interface: 'eth0' }),
+    buildPeerObjects({ interface: 'eth0' }),
     ['spec.interface contradictingPeerAddress'],
   ],
-  ['loadConfig rejects a hostname as peerAddress', one({ peerAddress: 'router1' }), ['spec.peerAddress invalidIp']],
-  ['loadConfig rejects a CIDR as peerAddress', one({ peerAddress: '192.0.2.254/24' }), ['spec.peerAddress invalidIp']],
-  ['loadConfig accepts an IPv6 peerAddress', one({ peerAddress: '2001:db8::1' }), []],
+  [
+    'loadConfig rejects a hostname as peerAddress',
+    buildPeerObjects({ peerAddress: 'router1' }),
+    ['spec.peerAddress invalidIp'],
+  ],
+  [
+    'loadConfig rejects a CIDR as peerAddress',
+    buildPeerObjects({ peerAddress: '192.0.2.254/24' }),
+    ['spec.peerAddress invalidIp'],
+  ],
+  ['loadConfig accepts an IPv6 peerAddress', buildPeerObjects({ peerAddress: '2001:db8::1' }), []],
   [
     'loadConfig rejects a malformed sourceAddress',
-    one({ sourceAddress: '192.0.2.256' }),
+    buildPeerObjects({ sourceAddress: '192.0.2.256' }),
     ['spec.sourceAddress invalidIp'],
   ],
-  ['loadConfig rejects a malformed routerID', one({ routerID: '1' }), ['spec.routerID invalidIp']],
-  ['loadConfig rejects an IPv6 routerID', one({ routerID: '2001:db8::1' }), ['spec.routerID invalidIp']],
-  ['loadConfig accepts an IPv4 routerID', one({ routerID: '10.0.0.1' }), []],
-  ['loadConfig rejects a holdTime without a unit', one({ holdTime: '90' }), ['spec.holdTime invalidDuration']],
+  ['loadConfig rejects a malformed routerID', buildPeerObjects({ routerID: '1' }), ['spec.routerID invalidIp']],
+  ['loadConfig rejects an IPv6 routerID', buildPeerObjects({ routerID: '2001:db8::1' }), ['spec.routerID invalidIp']],
+  ['loadConfig accepts an IPv4 routerID', buildPeerObjects({ routerID: '10.0.0.1' }), []],
+  [
+    'loadConfig rejects a holdTime without a unit',
+    buildPeerObjects({ holdTime: '90' }),
+    ['spec.holdTime invalidDuration'],
+  ],
   [
     'loadConfig rejects a malformed keepaliveTime',
-    one({ keepaliveTime: 'soon' }),
+    buildPeerObjects({ keepaliveTime: 'soon' }),
     ['spec.keepaliveTime invalidDuration'],
   ],
-  ['loadConfig rejects a holdTime just below 3 s', one({ holdTime: '2999ms' }), ['spec.holdTime invalidHoldTime']],
-  ['loadConfig accepts a holdTime of 3 s', one({ holdTime: '3s' }), []],
-  ['loadConfig accepts a holdTime of 0 s', one({ holdTime: '0s' }), []],
-  ['loadConfig accepts a holdTime of 500 ms, which is truncated to 0 s', one({ holdTime: '500ms' }), []],
-  ['loadConfig rejects a holdTime of -500 ms', one({ holdTime: '-500ms' }), ['spec.holdTime invalidHoldTime']],
-  ['loadConfig rejects a holdTime of -5 s', one({ holdTime: '-5s' }), ['spec.holdTime invalidHoldTime']],
-  ['loadConfig rejects a holdTime above 65535 s', one({ holdTime: '65536s' }), ['spec.holdTime invalidHoldTime']],
-  ['loadConfig accepts a holdTime of 65535 s', one({ holdTime: '65535s' }), []],
+  [
+    'loadConfig rejects a holdTime just below 3 s',
+    buildPeerObjects({ holdTime: '2999ms' }),
+    ['spec.holdTime invalidHoldTime'],
+  ],
+  ['loadConfig accepts a holdTime of 3 s', buildPeerObjects({ holdTime: '3s' }), []],
+  ['loadConfig accepts a holdTime of 0 s', buildPeerObjects({ holdTime: '0s' }), []],
+  ['loadConfig accepts a holdTime of 500 ms, which is truncated to 0 s', buildPeerObjects({ holdTime: '500ms' }), []],
+  [
+    'loadConfig rejects a holdTime of -500 ms',
+    buildPeerObjects({ holdTime: '-500ms' }),
+    ['spec.holdTime invalidHoldTime'],
+  ],
+  ['loadConfig rejects a holdTime of -5 s', buildPeerObjects({ holdTime: '-5s' }), ['spec.holdTime invalidHoldTime']],
+  [
+    'loadConfig rejects a holdTime above 65535 s',
+    buildPeerObjects({ holdTime: '65536s' }),
+    ['spec.holdTime invalidHoldTime'],
+  ],
+  ['loadConfig accepts a holdTime of 65535 s', buildPeerObjects({ holdTime: '65535s' }), []],
   [
     'loadConfig rejects a keepaliveTime that implies a hold time below 3 s',
-    one({ keepaliveTime: '900ms' }),
+    buildPeerObjects({ keepaliveTime: '900ms' }),
     ['spec.keepaliveTime invalidHoldTime'],
   ],
   [
     'loadConfig rejects a keepaliveTime above the holdTime',
-    one({ holdTime: '9s', keepaliveTime: '10s' }),
+    buildPeerObjects({ holdTime: '9s', keepaliveTime: '10s' }),
     ['spec.keepaliveTime invalidKeepaliveTime'],
   ],
-  ['loadConfig accepts a keepaliveTime equal to the holdTime', one({ holdTime: '9s', keepaliveTime: '9s' }), []],
+  [
+    'loadConfig accepts a keepaliveTime equal to the holdTime',
+    buildPeerObjects({ holdTime: '9s', keepaliveTime: '9s' }),
+    [],
+  ],
   [
     'loadConfig rejects a negative keepaliveTime',
-    one({ holdTime: '9s', keepaliveTime: '-1s' }),
+    buildPeerObjects({ holdTime: '9s', keepaliveTime: '-1s' }),
     ['spec.keepaliveTime invalidKeepaliveTime'],
   ],
-  ['loadConfig rejects a connectTime of 0 s', one({ connectTime: '0s' }), ['spec.connectTime invalidConnectTime']],
-  ['loadConfig accepts a connectTime of 1 s', one({ connectTime: '1s' }), []],
-  ['loadConfig accepts a connectTime of 65535 s', one({ connectTime: '65535s' }), []],
   [
-    'loadConfig rejects a connectTime of 65536 s',
-    one({ connectTime: '65536s' }),
+    'loadConfig rejects a connectTime of 0 s',
+    buildPeerObjects({ connectTime: '0s' }),
     ['spec.connectTime invalidConnectTime'],
   ],
-  ['loadConfig accepts a connectTime with a sub-millisecond remainder', one({ connectTime: '1000000001ns' }), []],
+  ['loadConfig accepts a connectTime of 1 s', buildPeerObjects({ connectTime: '1s' }), []],
+  ['loadConfig accepts a connectTime of 65535 s', buildPeerObjects({ connectTime: '65535s' }), []],
+  [
+    'loadConfig rejects a connectTime of 65536 s',
+    buildPeerObjects({ connectTime: '65536s' }),
+    ['spec.connectTime invalidConnectTime'],
+  ],
+  [
+    'loadConfig accepts a connectTime with a sub-millisecond remainder',
+    buildPeerObjects({ connectTime: '1000000001ns' }),
+    [],
+  ],
   [
     'loadConfig rejects a connectTime with fractional seconds',
-    one({ connectTime: '1500ms' }),
+    buildPeerObjects({ connectTime: '1500ms' }),
     ['spec.connectTime invalidConnectTime'],
   ],
   [
     'loadConfig rejects enableGracefulRestart that conflicts with gracefulRestart.enabled',
-    one({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
+    buildPeerObjects({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
     ['spec.gracefulRestart.enabled contradictingGracefulRestart'],
   ],
   [
     'loadConfig accepts enableGracefulRestart that matches gracefulRestart.enabled',
-    one({ enableGracefulRestart: true, gracefulRestart: { enabled: true } }),
+    buildPeerObjects({ enableGracefulRestart: true, gracefulRestart: { enabled: true } }),
     [],
   ],
   [
     'loadConfig rejects a restartTime below 1 s',
-    one({ gracefulRestart: { enabled: true, restartTime: '999ms' } }),
+    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '999ms' } }),
     ['spec.gracefulRestart.restartTime invalidRestartTime'],
   ],
-  ['loadConfig accepts a restartTime of 4095 s', one({ gracefulRestart: { enabled: true, restartTime: '4095s' } }), []],
+  [
+    'loadConfig accepts a restartTime of 4095 s',
+    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4095s' } }),
+    [],
+  ],
   [
     'loadConfig rejects a restartTime above 4095 s',
-    one({ gracefulRestart: { enabled: true, restartTime: '4096s' } }),
+    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4096s' } }),
     ['spec.gracefulRestart.restartTime invalidRestartTime'],
   ],
   [
     'loadConfig rejects password together with passwordSecret',
-    [peer('p', { password: 'x', passwordSecret: { name: 'bgp' } }), secret({})],
+    [buildPeerObject('p', { password: 'x', passwordSecret: { name: 'bgp' } }), buildSecret({})],
     ['spec.password contradictingPassword'],
   ],
   [
@@ -146,79 +198,85 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     'loadConfig treats a password Secret in another namespace as missing',
     withSecret(
       { name: 'bgp', namespace: 'x' },
-      { ...secret({}), metadata: { name: 'bgp', namespace: 'x', labels: {}, annotations: {} } },
+      { ...buildSecret({}), metadata: { name: 'bgp', namespace: 'x', labels: {}, annotations: {} } },
     ),
     ['transient spec.passwordSecret.name unknownSecret'],
   ],
   [
     'loadConfig accepts a password Secret of type basic-auth',
-    withSecret({ name: 'bgp' }, secret({ type: 'kubernetes.io/basic-auth' })),
+    withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/basic-auth' })),
     [],
   ],
-  ['loadConfig accepts a password Secret of type Opaque', withSecret({ name: 'bgp' }, secret({ type: 'Opaque' })), []],
+  [
+    'loadConfig accepts a password Secret of type Opaque',
+    withSecret({ name: 'bgp' }, buildSecret({ type: 'Opaque' })),
+    [],
+  ],
   [
     'loadConfig rejects a password Secret of another type',
-    withSecret({ name: 'bgp' }, secret({ type: 'kubernetes.io/tls' })),
+    withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/tls' })),
     ['spec.passwordSecret.name invalidSecret'],
   ],
   [
     'loadConfig rejects a password Secret without the referenced key',
-    withSecret({ name: 'bgp', key: 'pw' }, secret({})),
+    withSecret({ name: 'bgp', key: 'pw' }, buildSecret({})),
     ['spec.passwordSecret.key invalidSecret'],
   ],
   [
     'loadConfig rejects a password Secret with invalid base64',
-    withSecret({ name: 'bgp' }, secret({ data: { password: 's3cret!' } })),
+    withSecret({ name: 'bgp' }, buildSecret({ data: { password: 's3cret!' } })),
     ['spec.passwordSecret.key invalidSecret'],
   ],
   [
     'loadConfig rejects a password Secret whose data is a list',
-    withSecret({ name: 'bgp' }, secret({ data: ['x'] })),
+    withSecret({ name: 'bgp' }, buildSecret({ data: ['x'] })),
     ['spec.passwordSecret.key invalidSecret'],
   ],
   [
     'loadConfig reports a missing BFDProfile as transient',
-    one({ bfdProfile: 'fast' }),
+    buildPeerObjects({ bfdProfile: 'fast' }),
     ['transient spec.bfdProfile unknownBfdProfile'],
   ],
   [
     'loadConfig accepts a BGPPeer with an existing BFDProfile',
-    [peer('p', { bfdProfile: 'fast' }), profile('fast')],
+    [buildPeerObject('p', { bfdProfile: 'fast' }), buildBfdProfile('fast')],
     [],
   ],
   [
     'loadConfig rejects a duplicate node selector in a BGPPeer',
-    one({ nodeSelectors: [host('n1'), host('n2'), host('n1')] }),
+    buildPeerObjects({
+      nodeSelectors: [buildHostnameSelector('n1'), buildHostnameSelector('n2'), buildHostnameSelector('n1')],
+    }),
     ['spec.nodeSelectors[2] duplicateEntry'],
   ],
   [
     'loadConfig rejects an unknown selector operator',
-    one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Like', values: ['x'] }] }] }),
+    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Like', values: ['x'] }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
     'loadConfig rejects the operator In without values',
-    one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'In' }] }] }),
+    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'In' }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
     'loadConfig rejects the operator Exists with values',
-    one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: ['x'] }] }] }),
+    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: ['x'] }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
     'loadConfig rejects an invalid label value in a selector',
-    one({ nodeSelectors: [{ matchLabels: { a: 'x y' } }] }),
+    buildPeerObjects({ nodeSelectors: [{ matchLabels: { a: 'x y' } }] }),
     ['spec.nodeSelectors[0].matchLabels.a invalidSelector'],
   ],
   [
     'loadConfig rejects an invalid label key in a selector',
-    one({ nodeSelectors: [{ matchLabels: { 'a/b/c': 'x' } }] }),
+    buildPeerObjects({ nodeSelectors: [{ matchLabels: { 'a/b/c': 'x' } }] }),
     ['spec.nodeSelectors[0].matchLabels["a/b/c"] invalidSelector'],
   ],
   [
     'loadConfig rejects a duplicate match expression',
-    one({
+    buildPeerObjects({
       nodeSelectors: [
         {
           matchExpressions: [
@@ -232,17 +290,17 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
   ],
   [
     'loadConfig rejects a duplicate value in a match expression',
-    one({ nodeSelectors: [host('n1', 'n2', 'n1')] }),
+    buildPeerObjects({ nodeSelectors: [buildHostnameSelector('n1', 'n2', 'n1')] }),
     ['spec.nodeSelectors[0].matchExpressions[0].values[2] duplicateEntry'],
   ],
   [
     'loadConfig still validates a BGPPeer that sets disableMP',
-    one({ disableMP: true, myASN: 0 }),
+    buildPeerObjects({ disableMP: true, myASN: 0 }),
     ['spec.myASN missingMyAsn'],
   ],
   [
     'loadConfig reports every error in a BGPPeer',
-    one({ myASN: 0, peerASN: unset, peerAddress: unset, holdTime: '1s', routerID: 'x' }),
+    buildPeerObjects({ myASN: 0, peerASN: unset, peerAddress: unset, holdTime: '1s', routerID: 'x' }),
     [
       'spec.myASN missingMyAsn',
       'spec.peerASN missingPeerAsn',
@@ -254,9 +312,9 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
 ]
 for (const [name, objects, expected] of CASES) {
   test(name, () => {
-    const { model, problems } = load(node('n1'), ...objects)
+    const { model, problems } = loadTestConfig(buildNodeObject('n1'), ...objects)
     assert.deepEqual(
-      problems.map((problem) => summarize(problem).replace('BGPPeer/p ', '')),
+      problems.map((problem) => summarizeProblem(problem).replace('BGPPeer/p ', '')),
       expected,
     )
     assert.equal(model === null, expected.length > 0)
@@ -288,13 +346,13 @@ const PAIRS: readonly (readonly [string, object, object, readonly string[]])[] =
   ],
   [
     'loadConfig accepts two peers with the same address on different nodes',
-    { nodeSelectors: [host('n1')] },
-    { nodeSelectors: [host('n2')] },
+    { nodeSelectors: [buildHostnameSelector('n1')] },
+    { nodeSelectors: [buildHostnameSelector('n2')] },
     [],
   ],
   [
     'loadConfig rejects two peers with the same address on overlapping nodes',
-    { nodeSelectors: [host('n1')] },
+    { nodeSelectors: [buildHostnameSelector('n1')] },
     {},
     ['BGPPeer/b spec.peerAddress peersShareAddress'],
   ],
@@ -348,8 +406,8 @@ const PAIRS: readonly (readonly [string, object, object, readonly string[]])[] =
   ],
   [
     'loadConfig accepts different BFDProfiles on different nodes',
-    { bfdProfile: 'fast', nodeSelectors: [host('n1')] },
-    { bfdProfile: 'slow', peerPort: 1179, nodeSelectors: [host('n2')] },
+    { bfdProfile: 'fast', nodeSelectors: [buildHostnameSelector('n1')] },
+    { bfdProfile: 'slow', peerPort: 1179, nodeSelectors: [buildHostnameSelector('n2')] },
     [],
   ],
   ['loadConfig accepts two local ASNs on one node', { myASN: 1 }, { myASN: 2, peerAddress: '192.0.2.1' }, []],
@@ -362,20 +420,30 @@ const PAIRS: readonly (readonly [string, object, object, readonly string[]])[] =
 ]
 for (const [name, a, b, expected] of PAIRS) {
   test(name, () => {
-    const { problems } = load(node('n1'), node('n2'), profile('fast'), profile('slow'), peer('b', b), peer('a', a))
-    assert.deepEqual(problems.map(summarize), expected)
+    const { problems } = loadTestConfig(
+      buildNodeObject('n1'),
+      buildNodeObject('n2'),
+      buildBfdProfile('fast'),
+      buildBfdProfile('slow'),
+      buildPeerObject('b', b),
+      buildPeerObject('a', a),
+    )
+    assert.deepEqual(problems.map(summarizeProblem), expected)
   })
 }
 
 test('loadConfig names both peers, the endpoint and the node in a peer conflict', () => {
-  const { problems } = load(node('n1'), peer('a'), peer('b'))
+  const { problems } = loadTestConfig(buildNodeObject('n1'), buildPeerObject('a'), buildPeerObject('b'))
   const expected = 'BGPPeer b leads to 192.0.2.254 port 179 from node n1, and so does BGPPeer a; '
   assert.ok(problems[0]?.message.startsWith(expected), problems[0]?.message)
 })
 
 test('loadConfig assumes that peers share a node while no Node is known', () => {
   assert.deepEqual(
-    load(peer('a', { nodeSelectors: [host('n1')] }), peer('b', { nodeSelectors: [host('n2')] })).problems.length,
+    loadTestConfig(
+      buildPeerObject('a', { nodeSelectors: [buildHostnameSelector('n1')] }),
+      buildPeerObject('b', { nodeSelectors: [buildHostnameSelector('n2')] }),
+    ).problems.length,
     1,
   )
 })
@@ -393,15 +461,15 @@ const TIMERS: readonly (readonly [string, object, number | null, number | null])
 ]
 for (const [name, spec, holdMs, keepaliveMs] of TIMERS) {
   test(`loadConfig parses BGP timers: ${name}`, () => {
-    const loaded = load(peer('p', spec)).model?.peers[0]
+    const loaded = loadTestConfig(buildPeerObject('p', spec)).model?.peers[0]
     assert.deepEqual([loaded?.holdMs, loaded?.keepaliveMs], [holdMs, keepaliveMs])
   })
 }
 
 test('loadConfig leaves the timers of a v1beta1 BGPPeer unset and maps port 0 to 179', () => {
   const spec = { myASN: 1, peerASN: 2, peerAddress: '192.0.2.1', peerPort: 0, nodeSelectors: [{ matchLabels: {} }] }
-  const old = { ...metallb('BGPPeer', 'p', spec), apiVersion: 'metallb.io/v1beta1' }
-  const loaded = load(node('n1'), old).model?.peers[0]
+  const old = { ...buildMetallbObject('BGPPeer', 'p', spec), apiVersion: 'metallb.io/v1beta1' }
+  const loaded = loadTestConfig(buildNodeObject('n1'), old).model?.peers[0]
   assert.deepEqual([loaded?.holdMs, loaded?.keepaliveMs, loaded?.port], [null, null, 179])
   assert.deepEqual(loaded?.nodes, new Set(['n1']))
 })
@@ -414,7 +482,7 @@ const PASSWORDS: readonly (readonly [string, object, object, string | null])[] =
   [
     'from a custom Secret key',
     { passwordSecret: { name: 'bgp', key: 'k' } },
-    { data: { k: base64('other') } },
+    { data: { k: toBase64('other') } },
     'other',
   ],
   [
@@ -433,34 +501,39 @@ const PASSWORDS: readonly (readonly [string, object, object, string | null])[] =
   [
     'without the trailing newline from `echo`',
     { passwordSecret: { name: 'bgp' } },
-    { data: { password: base64('hunter2\n') } },
+    { data: { password: toBase64('hunter2\n') } },
     'hunter2',
   ],
   ['without a trailing CRLF', { passwordSecret: { name: 'bgp' } }, { stringData: { password: 'a\r\n' } }, 'a'],
   ['without the whitespace of a YAML block in spec.password', { password: ' open\n\n' }, {}, 'open'],
-  ['as unset if it is an empty line', { passwordSecret: { name: 'bgp' } }, { data: { password: base64('\n') } }, null],
+  [
+    'as unset if it is an empty line',
+    { passwordSecret: { name: 'bgp' } },
+    { data: { password: toBase64('\n') } },
+    null,
+  ],
 ]
 for (const [name, spec, sections, expected] of PASSWORDS) {
   test(`loadConfig reads the BGP password: ${name}`, () =>
-    assert.equal(load(peer('p', spec), secret(sections)).model?.peers[0]?.password, expected))
+    assert.equal(loadTestConfig(buildPeerObject('p', spec), buildSecret(sections)).model?.peers[0]?.password, expected))
 }
 
 /** A password of 80 bytes, and one of 81 bytes in 41 characters. */
-const [LONGEST, LONGER] = ['p'.repeat(80), `${'ü'.repeat(40)}p`]
+const [MAX_LENGTH_PASSWORD, TOO_LONG_PASSWORD] = ['p'.repeat(80), `${'ü'.repeat(40)}p`]
 const LENGTHS: readonly (readonly [string, object, object, readonly string[]])[] = [
-  ['80 bytes', { password: LONGEST }, {}, []],
-  ['81 bytes', { password: LONGER }, {}, ['warning BGPPeer/p spec.password passwordTooLong']],
+  ['80 bytes', { password: MAX_LENGTH_PASSWORD }, {}, []],
+  ['81 bytes', { password: TOO_LONG_PASSWORD }, {}, ['warning BGPPeer/p spec.password passwordTooLong']],
   [
     '81 bytes in a Secret',
     { passwordSecret: { name: 'bgp' } },
-    { data: { password: base64(LONGER) } },
+    { data: { password: toBase64(TOO_LONG_PASSWORD) } },
     ['warning BGPPeer/p spec.passwordSecret passwordTooLong'],
   ],
 ]
 for (const [name, spec, sections, expected] of LENGTHS) {
   test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a BGP password of ${name}`, () => {
-    const { problems } = load(peer('p', spec), secret(sections))
-    assert.deepEqual(problems.map(summarize), expected)
+    const { problems } = loadTestConfig(buildPeerObject('p', spec), buildSecret(sections))
+    assert.deepEqual(problems.map(summarizeProblem), expected)
     assert.doesNotMatch(JSON.stringify(problems), /üü/)
   })
 }
@@ -470,80 +543,81 @@ const LISTENING: readonly (readonly [string, { listens?: boolean }, readonly str
   ['speakers listen', { listens: true }, []],
   ['it is unknown whether speakers listen', {}, []],
 ]
-for (const [name, scope, expected] of LISTENING) {
+for (const [name, options, expected] of LISTENING) {
   test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a passive peer when ${name}`, () => {
-    const { problems } = draftModel([peer('p', { passive: true })], { namespace: NAMESPACE, ...scope })
-    assert.deepEqual(problems.map(summarize), expected)
+    const { problems } = loadConfig([buildPeerObject('p', { passive: true })], { namespace: NAMESPACE, ...options })
+    assert.deepEqual(problems.map(summarizeProblem), expected)
   })
 }
 
 test('loadConfig never includes Secret values in a message', () => {
   const data = { password: 'topsecret!', other: 'hidden' }
-  const { problems } = load(
-    ...withSecret({ name: 'bgp' }, secret({ data })),
-    peer('q', { passwordSecret: { name: 'bgp', key: 'x' } }),
+  const { problems } = loadTestConfig(
+    ...withSecret({ name: 'bgp' }, buildSecret({ data })),
+    buildPeerObject('q', { passwordSecret: { name: 'bgp', key: 'x' } }),
   )
   assert.equal(problems.length > 1, true)
   assert.doesNotMatch(JSON.stringify(problems), /topsecret|hidden/)
 })
 
-const restartOf = (spec: object) => load(peer('p', spec)).model?.peers[0]?.gracefulRestart
+const getGracefulRestart = (spec: object) => loadTestConfig(buildPeerObject('p', spec)).model?.peers[0]?.gracefulRestart
 
 test('loadConfig disables graceful restart by default and defaults restartTime to 120 s', () => {
-  assert.equal(restartOf({}), null)
-  assert.equal(restartOf({ gracefulRestart: { enabled: false, restartTime: '10s' } }), null)
-  assert.deepEqual(restartOf({ enableGracefulRestart: true }), { restartMs: 120_000 })
-  assert.deepEqual(restartOf({ gracefulRestart: { enabled: true, restartTime: '1m' } }), { restartMs: 60_000 })
+  assert.equal(getGracefulRestart({}), null)
+  assert.equal(getGracefulRestart({ gracefulRestart: { enabled: false, restartTime: '10s' } }), null)
+  assert.deepEqual(getGracefulRestart({ enableGracefulRestart: true }), { restartMs: 120_000 })
+  assert.deepEqual(getGracefulRestart({ gracefulRestart: { enabled: true, restartTime: '1m' } }), { restartMs: 60_000 })
 })
 
 /** Cases for Community objects. */
 const COMMUNITIES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
   [
     'accepts standard and large communities',
-    [community('c', { name: 'a', value: '65535:65535' }, { name: 'b', value: 'large:4294967295:0:1' })],
+    [buildCommunity('c', { name: 'a', value: '65535:65535' }, { name: 'b', value: 'large:4294967295:0:1' })],
     [],
   ],
   [
     'rejects a duplicate community name in one object',
-    [community('c', { name: 'a', value: '1:1' }, { name: 'a', value: '1:2' })],
+    [buildCommunity('c', { name: 'a', value: '1:1' }, { name: 'a', value: '1:2' })],
     ['Community/c spec.communities[1].name duplicateCommunity'],
   ],
   [
     'rejects the same community name in two objects',
-    [community('d', { name: 'a', value: '1:1' }), community('c', { name: 'a', value: '1:1' })],
+    [buildCommunity('d', { name: 'a', value: '1:1' }), buildCommunity('c', { name: 'a', value: '1:1' })],
     ['Community/d spec.communities[0].name duplicateCommunity'],
   ],
   [
     'rejects a standard community field above 16 bits',
-    [community('c', { name: 'a', value: '65536:1' })],
+    [buildCommunity('c', { name: 'a', value: '65536:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
     'rejects a large community field above 32 bits',
-    [community('c', { name: 'a', value: 'large:4294967296:0:1' })],
+    [buildCommunity('c', { name: 'a', value: 'large:4294967296:0:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
     'rejects a community prefix other than "large"',
-    [community('c', { name: 'a', value: 'huge:1:1:1' })],
+    [buildCommunity('c', { name: 'a', value: 'huge:1:1:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
     'rejects a community with one field',
-    [community('c', { name: 'a', value: '1' })],
+    [buildCommunity('c', { name: 'a', value: '1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
     'rejects a community with three fields',
-    [community('c', { name: 'a', value: '1:2:3' })],
+    [buildCommunity('c', { name: 'a', value: '1:2:3' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
     'rejects a community with five fields',
-    [community('c', { name: 'a', value: 'large:1:2:3:4' })],
+    [buildCommunity('c', { name: 'a', value: 'large:1:2:3:4' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
 ]
 for (const [name, objects, expected] of COMMUNITIES) {
-  test(`loadConfig ${name}`, () => assert.deepEqual(load(...objects).problems.map(summarize), expected))
+  test(`loadConfig ${name}`, () =>
+    assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }

@@ -6,7 +6,7 @@ import type { Pool } from './pool.ts'
 import type { PoolIndex } from './pool-index.ts'
 
 /** A validated MetalLB configuration. It is consistent, and all pool and node selectors are resolved. */
-export type Model = Readonly<{
+export type ConfigModel = Readonly<{
   /** Active pools sorted by name, which breaks ties. */
   pools: readonly Pool[]
   poolIndex: PoolIndex

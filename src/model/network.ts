@@ -2,15 +2,15 @@
 /** Defines the network information that a speaker reports about its node in the status of its ConfigurationState. */
 import { createHash } from 'node:crypto'
 import { formatIp, parseIp } from '../lib/ip.ts'
-import { type Cidr, contains, formatCidr, formatRange, parseCidr } from '../lib/prefix.ts'
-import { listAt, textAt } from '../lib/unchecked.ts'
+import { type Cidr, cidrContains, formatCidr, formatRange, parseCidr } from '../lib/prefix.ts'
+import { getNestedList, getNestedString } from '../lib/unchecked.ts'
 import type { Pool } from './pool.ts'
 
 /**
  * A network to which a speaker's node is attached: an entry of `status.networks`. All addresses are in canonical form
  * and inside `prefix`, and empty lists are omitted.
  */
-export type KnownNetwork = Readonly<{
+export type ReportedNetwork = Readonly<{
   prefix: string
   /** Addresses of the speaker's node, which the Node object may not list. */
   nodeAddresses?: readonly string[]
@@ -22,7 +22,7 @@ export type KnownNetwork = Readonly<{
  * A free address of a pool that answered a probe: an entry of `status.externalHosts`. `node` names the Node that has the MAC
  * address, if the speaker knows one.
  */
-export type Stranger = Readonly<{ address: string; mac: string; node?: string }>
+export type ExternalHost = Readonly<{ address: string; mac: string; node?: string }>
 
 /**
  * An address on an interface of the speaker's node that the Node object does not list: an entry of
@@ -31,17 +31,17 @@ export type Stranger = Readonly<{ address: string; mac: string; node?: string }>
 export type InterfaceAddress = Readonly<{ address: string; interface: string }>
 
 /** Everything that one speaker reports about the networks and hosts to which its node is connected. */
-export type Surrounding = Readonly<{
-  networks: readonly KnownNetwork[]
-  strangers: readonly Stranger[]
+export type NodeNetworkInfo = Readonly<{
+  networks: readonly ReportedNetwork[]
+  strangers: readonly ExternalHost[]
   interfaceAddresses: readonly InterfaceAddress[]
   /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
   probedNetworks: readonly string[]
-  /** IDs (see `identifyPool`) of the pools that this speaker has probed, most recent first. */
+  /** IDs (see `getPoolProbeId`) of the pools that this speaker has probed, most recent first. */
   probedPools: readonly string[]
 }>
 
-export const EMPTY_SURROUNDING: Surrounding = {
+export const EMPTY_NODE_NETWORK_INFO: NodeNetworkInfo = {
   networks: [],
   strangers: [],
   interfaceAddresses: [],
@@ -50,12 +50,12 @@ export const EMPTY_SURROUNDING: Surrounding = {
 }
 
 /** Limits on the entries that are read from one speaker's status, because its node may be compromised. */
-export const MOST_NETWORKS = 16
-const MOST_OF_A_ROLE = 8
-export const MOST_STRANGERS = 256
+export const MAX_REPORTED_NETWORKS = 16
+const MAX_ADDRESSES_PER_ROLE = 8
+export const MAX_EXTERNAL_HOSTS = 256
 export const MAX_INTERFACE_ADDRESSES = 64
 export const MAX_PROBED_POOLS = 64
-/** Maximum length of a reported name: the longest object name plus the hash that `identifyPool` appends. */
+/** Maximum length of a reported name: the longest object name plus the hash that `getPoolProbeId` appends. */
 const MAX_NAME_LENGTH = 270
 
 const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const
@@ -66,34 +66,40 @@ const MAC = /^[\da-f]{2}(:[\da-f]{2}){5}$/
  * Builds a `status.networks` entry from a prefix and the addresses of each role. Invalid addresses and addresses
  * outside the prefix are dropped.
  */
-export function knownNetwork(
+export function buildReportedNetwork(
   network: Cidr,
-  addressesOf: (role: (typeof ROLES)[number]) => readonly unknown[],
-): KnownNetwork {
+  getAddresses: (role: (typeof ROLES)[number]) => readonly unknown[],
+): ReportedNetwork {
   const lists = ROLES.flatMap((role) => {
-    const ips = addressesOf(role).flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
-    const inside = [...new Set(ips.filter((ip) => contains(network, ip)).map(formatIp))]
-    return inside.length === 0 ? [] : [[role, inside.slice(0, MOST_OF_A_ROLE)] as const]
+    const ips = getAddresses(role).flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
+    const inside = [...new Set(ips.filter((ip) => cidrContains(network, ip)).map(formatIp))]
+    return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
   })
   return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
 }
 
 /** Parses `status.networks` of a ConfigurationState. Malformed entries are skipped. */
-export function networksIn(status: unknown): readonly KnownNetwork[] {
-  return listAt(status, 'networks')
-    .slice(0, MOST_NETWORKS)
+export function parseReportedNetworks(status: unknown): readonly ReportedNetwork[] {
+  return getNestedList(status, 'networks')
+    .slice(0, MAX_REPORTED_NETWORKS)
     .flatMap((entry) => {
-      const network = parseCidr(textAt(entry, 'prefix'))
-      return network ? knownNetwork(network, (role) => listAt(entry, role).slice(0, MOST_OF_A_ROLE)) : []
+      const network = parseCidr(getNestedString(entry, 'prefix'))
+      return network
+        ? buildReportedNetwork(network, (role) => getNestedList(entry, role).slice(0, MAX_ADDRESSES_PER_ROLE))
+        : []
     })
 }
 
 /** Parses `status.externalHosts` of a ConfigurationState. Malformed entries are skipped. */
-export function strangersIn(status: unknown): readonly Stranger[] {
-  return listAt(status, 'externalHosts')
-    .slice(0, MOST_STRANGERS)
+export function parseExternalHosts(status: unknown): readonly ExternalHost[] {
+  return getNestedList(status, 'externalHosts')
+    .slice(0, MAX_EXTERNAL_HOSTS)
     .flatMap((entry) => {
-      const [ip, mac, node] = [parseIp(textAt(entry, 'address')), textAt(entry, 'mac'), textAt(entry, 'node')]
+      const [ip, mac, node] = [
+        parseIp(getNestedString(entry, 'address')),
+        getNestedString(entry, 'mac'),
+        getNestedString(entry, 'node'),
+      ]
       return ip && MAC.test(mac) ? { address: formatIp(ip), mac, ...(isName(node) && { node }) } : []
     })
 }
@@ -103,19 +109,19 @@ export function strangersIn(status: unknown): readonly Stranger[] {
  * with `(unknown)`.
  */
 export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddress[] {
-  return listAt(status, 'interfaceAddresses')
+  return getNestedList(status, 'interfaceAddresses')
     .slice(0, MAX_INTERFACE_ADDRESSES)
     .flatMap((entry) => {
-      const [ip, name] = [parseIp(textAt(entry, 'address')), textAt(entry, 'interface')]
+      const [ip, name] = [parseIp(getNestedString(entry, 'address')), getNestedString(entry, 'interface')]
       return ip ? { address: formatIp(ip), interface: INTERFACE_NAME.test(name) ? name : '(unknown)' } : []
     })
 }
 
 /** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */
-export function parseProbeProgress(status: unknown): Pick<Surrounding, 'probedNetworks' | 'probedPools'> {
+export function parseProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> {
   return {
-    probedNetworks: listAt(status, 'probedNetworks').slice(0, MOST_NETWORKS).filter(isName),
-    probedPools: listAt(status, 'probedPools').slice(0, MAX_PROBED_POOLS).filter(isName),
+    probedNetworks: getNestedList(status, 'probedNetworks').slice(0, MAX_REPORTED_NETWORKS).filter(isName),
+    probedPools: getNestedList(status, 'probedPools').slice(0, MAX_PROBED_POOLS).filter(isName),
   }
 }
 
@@ -123,7 +129,7 @@ export function parseProbeProgress(status: unknown): Pick<Surrounding, 'probedNe
  * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a pool is probed again when its
  * ranges change.
  */
-export function identifyPool({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
+export function getPoolProbeId({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
   const ranges = blocks.map(({ range }) => formatRange(range)).join()
   return `${name}/${createHash('sha256').update(ranges).digest('hex').slice(0, 8)}`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Ip, parseIp } from '../lib/ip.ts'
-import { type KubeObject, refOf } from '../lib/object.ts'
-import { ObjectProblems, Section } from './read.ts'
+import { type KubeObject, toObjectRef } from '../lib/object.ts'
+import { FieldErrorCollector, FieldReader } from './read.ts'
 import type { Labels } from './selector.ts'
 
 /** The fields of a Kubernetes Node that affect announcements. */
@@ -16,7 +16,7 @@ export type Node = Readonly<{
    * True if the Ready condition is Unknown, which means that the control plane has received no heartbeat from the node
    * for a while.
    */
-  isLost: boolean
+  isUnreachable: boolean
   /**
    * True if the node is not ready and has the node.kubernetes.io/out-of-service taint, which confirms that it is shut
    * down.
@@ -35,9 +35,9 @@ export type Node = Readonly<{
    */
   drain: string | null
   /**
-   * Value of the annotation `SETTLE_ANNOTATION`, or null if it is absent. Each new value ends the --l2-failback delay.
+   * Value of the annotation `FAILBACK_ANNOTATION`, or null if it is absent. Each new value ends the --l2-failback delay.
    */
-  settle: string | null
+  failbackRequest: string | null
   /** True if the Node is unschedulable (`kubectl cordon`). */
   cordoned: boolean
 }>
@@ -48,10 +48,10 @@ export type Node = Readonly<{
  */
 export const DRAIN_ANNOTATION = 'metallb.io/drain'
 
-const SETTLE_ANNOTATION = 'metallb.io/settle'
+const FAILBACK_ANNOTATION = 'metallb.io/settle'
 
 /** Node label that prevents the node from announcing any address. */
-export const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
+export const EXCLUDE_FROM_LB_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
 
 /** Taints that autoscalers set before they drain and delete a node, including the one that Karpenter used before v1. */
 const DELETION_TAINTS: ReadonlySet<string> = new Set([
@@ -70,7 +70,7 @@ export const OUT_OF_SERVICE_TAINT = 'node.kubernetes.io/out-of-service'
  * Text that a kubelet reports during graceful node shutdown, in the Ready condition's message or, according to its
  * documentation, in the reason.
  */
-const SHUTDOWN_WORDS = 'node is shutting down'
+const KUBELET_SHUTDOWN_MESSAGE = 'node is shutting down'
 
 /**
  * Parses a Kubernetes Node. Malformed status fields and taints are treated as absent, because the Node's labels still
@@ -78,29 +78,31 @@ const SHUTDOWN_WORDS = 'node is shutting down'
  */
 export function parseNode(object: KubeObject): Node {
   const { name, labels, annotations } = object.metadata
-  const status = new Section(object.status, 'status', new ObjectProblems(refOf(object)))
-  const addresses = status.sections('addresses').flatMap((address) => {
-    const ip = address.string('type') === 'InternalIP' ? parseIp(address.string('address') ?? '') : undefined
+  const status = new FieldReader(object.status, 'status', new FieldErrorCollector(toObjectRef(object)))
+  const addresses = status.getSections('addresses').flatMap((address) => {
+    const ip = address.getString('type') === 'InternalIP' ? parseIp(address.getString('address') ?? '') : undefined
     return ip ? [ip] : []
   })
-  const says = (type: string, word: string) =>
-    status.sections('conditions').some((one) => one.string('type') === type && one.string('status') === word)
-  const spec = new Section(object['spec'], 'spec', new ObjectProblems(refOf(object)))
+  const hasCondition = (type: string, value: string) =>
+    status
+      .getSections('conditions')
+      .some((item) => item.getString('type') === type && item.getString('status') === value)
+  const spec = new FieldReader(object['spec'], 'spec', new FieldErrorCollector(toObjectRef(object)))
   const drain = Object.hasOwn(annotations, DRAIN_ANNOTATION) ? annotations[DRAIN_ANNOTATION] : undefined
-  const taints = spec.sections('taints').map((taint) => taint.string('key') ?? '')
-  const isLost = says('Ready', 'Unknown')
+  const taints = spec.getSections('taints').map((taint) => taint.getString('key') ?? '')
+  const isUnreachable = hasCondition('Ready', 'Unknown')
   return {
     name,
     labels,
     addresses,
-    networkUnavailable: says('NetworkUnavailable', 'True'),
-    isLost,
-    outOfService: (isLost || says('Ready', 'False')) && taints.includes(OUT_OF_SERVICE_TAINT),
-    excluded: Object.hasOwn(labels, EXCLUDE_LABEL),
-    leaving: leavingOf(object, { taints, status }),
+    networkUnavailable: hasCondition('NetworkUnavailable', 'True'),
+    isUnreachable,
+    outOfService: (isUnreachable || hasCondition('Ready', 'False')) && taints.includes(OUT_OF_SERVICE_TAINT),
+    excluded: Object.hasOwn(labels, EXCLUDE_FROM_LB_LABEL),
+    leaving: getLeavingReason(object, { taints, status }),
     drain: drain === undefined || drain === 'false' ? null : drain,
-    settle: annotations[SETTLE_ANNOTATION] ?? null,
-    cordoned: spec.boolean('unschedulable') ?? false,
+    failbackRequest: annotations[FAILBACK_ANNOTATION] ?? null,
+    cordoned: spec.getBoolean('unschedulable') ?? false,
   }
 }
 
@@ -108,39 +110,39 @@ export function parseNode(object: KubeObject): Node {
  * Returns whether the node's speaker must hand its announcements over to other nodes. `onCordon` is the value of
  * --drain-on-cordon.
  */
-export function isDrained({ drain, cordoned }: Node, { onCordon }: Readonly<{ onCordon: boolean }>): boolean {
+export function isNodeDrained({ drain, cordoned }: Node, { onCordon }: Readonly<{ onCordon: boolean }>): boolean {
   return drain !== null || (onCordon && cordoned)
 }
 
 /** Returns the names of the nodes that are drained by annotation or, with `onCordon`, by a cordon. */
-export function drainedNodes(nodes: ReadonlyMap<string, Node>, { onCordon = false } = {}): ReadonlySet<string> {
-  const drained = nodes.values().filter((node) => isDrained(node, { onCordon }))
+export function listDrainedNodes(nodes: ReadonlyMap<string, Node>, { onCordon = false } = {}): ReadonlySet<string> {
+  const drained = nodes.values().filter((node) => isNodeDrained(node, { onCordon }))
   return new Set(drained.map(({ name }) => name))
 }
 
-function leavingOf(
+function getLeavingReason(
   object: KubeObject,
-  { taints, status }: Readonly<{ taints: readonly string[]; status: Section }>,
+  { taints, status }: Readonly<{ taints: readonly string[]; status: FieldReader }>,
 ): Node['leaving'] {
   if (object.metadata.deletionTimestamp !== undefined || taints.some((key) => DELETION_TAINTS.has(key)))
     return 'deleted'
-  const saysSo = status.sections('conditions').some((condition) => {
-    if (condition.string('type') !== 'Ready' || condition.string('status') !== 'False') return false
-    return ['reason', 'message'].some((key) => condition.string(key)?.includes(SHUTDOWN_WORDS))
+  const kubeletReportsShutdown = status.getSections('conditions').some((condition) => {
+    if (condition.getString('type') !== 'Ready' || condition.getString('status') !== 'False') return false
+    return ['reason', 'message'].some((key) => condition.getString(key)?.includes(KUBELET_SHUTDOWN_MESSAGE))
   })
-  return saysSo || taints.includes(SHUTDOWN_TAINT) ? 'shuttingDown' : null
+  return kubeletReportsShutdown || taints.includes(SHUTDOWN_TAINT) ? 'shuttingDown' : null
 }
 
-const CONTROL_PLANE = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
+const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
  * Returns whether all Nodes are control-plane nodes with the exclude label. kubeadm, Talos and k3s set that label, so
  * no node in such a cluster could announce anything.
  */
-export function excludesEverybody(nodes: ReadonlyMap<string, Node>): boolean {
+export function isExcludedControlPlaneOnly(nodes: ReadonlyMap<string, Node>): boolean {
   if (nodes.size === 0) return false
   return nodes.values().every(({ excluded, labels }) => {
-    return excluded && CONTROL_PLANE.some((role) => Object.hasOwn(labels, role))
+    return excluded && CONTROL_PLANE_LABELS.some((role) => Object.hasOwn(labels, role))
   })
 }
 
@@ -148,11 +150,15 @@ export function excludesEverybody(nodes: ReadonlyMap<string, Node>): boolean {
  * Returns whether the exclude-from-external-load-balancers label is ignored. `flag` is --ignore-exclude-lb; if it is
  * null, the label is ignored when all Nodes are excluded control-plane nodes.
  */
-export function ignoresExcludeLabel(given: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
-  return given ?? excludesEverybody(nodes)
+export function ignoresExcludeLabel(flag: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
+  return flag ?? isExcludedControlPlaneOnly(nodes)
 }
 
 /** Returns whether two sets of node names overlap. While no Node is known, they are assumed to overlap. */
-export function shareNode(a: ReadonlySet<string>, b: ReadonlySet<string>, nodes: ReadonlyMap<string, Node>): boolean {
+export function haveCommonNode(
+  a: ReadonlySet<string>,
+  b: ReadonlySet<string>,
+  nodes: ReadonlyMap<string, Node>,
+): boolean {
   return nodes.size === 0 || !a.isDisjointFrom(b)
 }

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject } from '../lib/object.ts'
-import type { Community } from './advertisement.ts'
-import type { Report } from './report.ts'
+import type { BgpCommunity } from './advertisement.ts'
+import type { ProblemCollector } from './report.ts'
 import type { CommunitySpec } from './resources.generated.ts'
-import { alternatives, quote } from './wording.ts'
+import { quote, suggestAlternatives } from './wording.ts'
 
 /** BGP communities by alias name, from all Community objects. Null marks an alias that is defined but invalid. */
-export type Aliases = ReadonlyMap<string, Community | null>
+export type CommunityAliases = ReadonlyMap<string, BgpCommunity | null>
 
 const MAX_16 = 0xffff
 const MAX_32 = 0xffff_ffff
 
 /** Parses all Community objects into a map of aliases, and reports invalid values and duplicate names. */
-export function parseAliases(objects: readonly KubeObject[], report: Report): Aliases {
-  const aliases = new Map<string, Community | null>()
+export function parseCommunityAliases(objects: readonly KubeObject[], report: ProblemCollector): CommunityAliases {
+  const aliases = new Map<string, BgpCommunity | null>()
   const definedAt = new Map<string, string>()
   for (const { kind, metadata, spec } of objects) {
-    const reporter = report.about(kind, metadata.name)
+    const reporter = report.forName(kind, metadata.name)
     for (const [index, { name = '', value = '' }] of ((spec ?? {}) as CommunitySpec).communities?.entries() ?? []) {
       const field = `spec.communities[${index}]`
       const community = parseCommunity(value)
@@ -24,7 +24,7 @@ export function parseAliases(objects: readonly KubeObject[], report: Report): Al
         reporter.error(
           'invalidCommunity',
           `${field}.value`,
-          `community ${quote(name)} is ${quote(value)}: ${FLAWS[community]}`,
+          `community ${quote(name)} is ${quote(value)}: ${COMMUNITY_ERROR_HINTS[community]}`,
         )
       }
       const first = definedAt.get(name)
@@ -45,7 +45,7 @@ export function parseAliases(objects: readonly KubeObject[], report: Report): Al
  * is reported on its Community object, and `value` for a literal with invalid numbers. Returns `format` if the text is
  * no literal, and thus probably an alias that does not exist yet.
  */
-export function lookUpCommunity(text: string, aliases: Aliases): Community | null | 'format' | 'value' {
+export function lookUpCommunity(text: string, aliases: CommunityAliases): BgpCommunity | null | 'format' | 'value' {
   const alias = aliases.get(text)
   return alias === undefined ? parseCommunity(text) : alias
 }
@@ -53,17 +53,17 @@ export function lookUpCommunity(text: string, aliases: Aliases): Community | nul
 /**
  * Returns the error message for an unknown community alias, with a suggestion. `names` are all defined aliases, sorted.
  */
-export function describeUnknown(text: string, names: readonly string[]): string {
-  const cure = alternatives(text, names, 'names in Community objects')
-  return `${quote(text)} is neither the name of a community nor a community such as 64512:100; ${cure}`
+export function describeUnknownCommunity(text: string, names: readonly string[]): string {
+  const remediation = suggestAlternatives(text, names, 'names in Community objects')
+  return `${quote(text)} is neither the name of a community nor a community such as 64512:100; ${remediation}`
 }
 
-export const FLAWS = {
+export const COMMUNITY_ERROR_HINTS = {
   format: 'write 64512:100 (16 bits each) or large:64512:100:200 (32 bits each)',
   value: 'a standard community is two numbers up to 65535, a large one is "large" and three up to 4294967295',
 } as const
 
-function parseCommunity(text: string): Community | 'format' | 'value' {
+function parseCommunity(text: string): BgpCommunity | 'format' | 'value' {
   const fields = text.split(':', 5)
   if (fields.length === 2) {
     const [high, low] = fields.map((field) => parseNumber(field, MAX_16))
@@ -76,7 +76,7 @@ function parseCommunity(text: string): Community | 'format' | 'value' {
   return { type: 'large', global, local1, local2, text: `${global}:${local1}:${local2}` }
 }
 
-function parseNumber(text: string, most: number): number | undefined {
+function parseNumber(text: string, max: number): number | undefined {
   const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
-  return value <= most ? value : undefined
+  return value <= max ? value : undefined
 }

@@ -2,42 +2,42 @@
 import type { KubeObject } from '../lib/object.ts'
 import type { AttachedAdvertisement, L2Advertisement } from './advertisement.ts'
 import type { Node } from './node.ts'
-import { parseSelector, parseSelectors } from './parse-selector.ts'
+import { parseLabelSelector, parseLabelSelectors } from './parse-selector.ts'
 import type { Pool } from './pool.ts'
-import type { Reporter } from './report.ts'
+import type { ProblemReporter } from './report.ts'
 import type { L2AdvertisementSpec } from './resources.generated.ts'
 import { selectNodes, selectPools } from './select.ts'
-import { matches, type Selector } from './selector.ts'
+import { matchesSelector, type Selector } from './selector.ts'
 
 /** The pools and Nodes against which an advertisement's selectors are resolved. */
-export type L2Context = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>
+export type AdvertisementContext = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>
 
 type Preference = Readonly<{ weight: number; selector: Selector }>
 
 /** Parses an L2Advertisement and resolves its pools, nodes and node preference scores. Problems go to `reporter`. */
 export function parseL2Advertisement(
   object: KubeObject,
-  { pools, nodes }: L2Context,
-  reporter: Reporter,
+  { pools, nodes }: AdvertisementContext,
+  reporter: ProblemReporter,
 ): AttachedAdvertisement<L2Advertisement> {
   const spec = (object.spec ?? {}) as L2AdvertisementSpec
-  const eligible = selectNodes(parseSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
+  const eligible = selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
   const preferences = (spec.preferredNodeSelectors ?? []).map(({ weight, preference }, index) => {
     const field = `spec.preferredNodeSelectors[${index}].preference`
-    return { weight, selector: parseSelector(preference, field, reporter) }
+    return { weight, selector: parseLabelSelector(preference, field, reporter) }
   })
   const advertisement = {
     name: object.metadata.name,
     nodes: eligible,
     interfaces: spec.interfaces ?? [],
-    serviceSelectors: parseSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
-    scores: score(preferences, eligible, nodes),
+    serviceSelectors: parseLabelSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
+    scores: scoreNodes(preferences, eligible, nodes),
   }
   return { advertisement, pools: selectPools(spec, pools, reporter) }
 }
 
 /** Returns the sum of the matching preference weights for each eligible node. Nodes without a match are omitted. */
-function score(
+function scoreNodes(
   preferences: readonly Preference[],
   eligible: ReadonlySet<string>,
   nodes: ReadonlyMap<string, Node>,
@@ -46,7 +46,10 @@ function score(
   if (preferences.length === 0) return scores
   for (const name of eligible) {
     const labels = nodes.get(name)?.labels ?? {}
-    const sum = preferences.reduce((total, { weight, selector }) => total + (matches(selector, labels) ? weight : 0), 0)
+    const sum = preferences.reduce(
+      (total, { weight, selector }) => total + (matchesSelector(selector, labels) ? weight : 0),
+      0,
+    )
     if (sum > 0) scores.set(name, sum)
   }
   return scores

@@ -2,20 +2,20 @@
 import { type Ip, parseIp } from '../lib/ip.ts'
 import type { KubeObject } from '../lib/object.ts'
 import type { BfdProfile } from './bfd-profile.ts'
-import { convertPeer, PEER_V1BETA2 } from './convert-peer.ts'
+import { convertBgpPeer, PEER_V1BETA2 } from './convert-peer.ts'
 import type { Node } from './node.ts'
-import { parsePassword } from './parse-password.ts'
-import { parseSelectors } from './parse-selector.ts'
-import { parseGracefulRestart, parseTimers } from './parse-timers.ts'
-import { MOST_PASSWORD_BYTES } from './password-copy.ts'
+import { parseBgpPassword } from './parse-password.ts'
+import { parseLabelSelectors } from './parse-selector.ts'
+import { parseBgpTimers, parseGracefulRestart } from './parse-timers.ts'
+import { MAX_BGP_PASSWORD_BYTES } from './password-copy.ts'
 import type { Peer } from './peer.ts'
-import type { Reporter } from './report.ts'
+import type { ProblemReporter } from './report.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
 import { selectNodes } from './select.ts'
-import { alternatives, quote, shorten } from './wording.ts'
+import { quote, suggestAlternatives, truncateName } from './wording.ts'
 
 /** The objects and settings that are needed to parse a BGPPeer. */
-export type PeerContext = Readonly<{
+export type BgpPeerContext = Readonly<{
   nodes: ReadonlyMap<string, Node>
   profiles: ReadonlyMap<string, BfdProfile>
   findSecret(name: string): KubeObject | undefined
@@ -26,16 +26,17 @@ export type PeerContext = Readonly<{
 type Spec = Partial<BGPPeerSpec>
 
 /** Message that explains why a passive peer has no session when the speaker does not accept incoming connections. */
-export const NOT_LISTENING = 'passive is true, and this speaker has no --bgp-listen, so nobody can begin the session'
+export const NOT_LISTENING_MESSAGE =
+  'passive is true, and this speaker has no --bgp-listen, so nobody can begin the session'
 
 /**
  * Parses a BGPPeer of either API version, converting v1beta1 as the API server does. Returns null, after reporting the
  * errors, if too little is known about the peer to compare it with others.
  */
-export function parsePeer(object: KubeObject, context: PeerContext, reporter: Reporter): Peer | null {
-  const spec = (convertPeer(object, PEER_V1BETA2).spec ?? {}) as Spec
+export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, reporter: ProblemReporter): Peer | null {
+  const spec = (convertBgpPeer(object, PEER_V1BETA2).spec ?? {}) as Spec
   const remoteAs = parseRemoteAs(spec, reporter)
-  const hasPlace = checkPlace(spec, reporter)
+  const hasEndpoint = checkEndpoint(spec, reporter)
   const address = spec.peerAddress ? readIp(spec.peerAddress, 'peerAddress', reporter) : null
   checkProfile(spec, context, reporter)
   const peer = {
@@ -46,10 +47,10 @@ export function parsePeer(object: KubeObject, context: PeerContext, reporter: Re
     interface: spec.interface || null,
     sourceAddress: spec.sourceAddress ? readIp(spec.sourceAddress, 'sourceAddress', reporter) : null,
     port: spec.peerPort ?? 179,
-    ...parseTimers(spec, reporter),
+    ...parseBgpTimers(spec, reporter),
     routerId: spec.routerID ? readRouterId(spec.routerID, reporter) : null,
-    nodes: selectNodes(parseSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
-    password: parsePassword(spec, context.findSecret, reporter),
+    nodes: selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
+    password: parseBgpPassword(spec, context.findSecret, reporter),
     bfdProfile: spec.bfdProfile || null,
     bfd: context.profiles.get(spec.bfdProfile ?? '') ?? null,
     gracefulRestart: parseGracefulRestart(spec, reporter),
@@ -60,14 +61,14 @@ export function parsePeer(object: KubeObject, context: PeerContext, reporter: Re
     ttlSecurityHops: spec.ttlSecurityHops ?? null,
   }
   checkSession(spec, { password: peer.password, listens: context.listens }, reporter)
-  const comparable = hasPlace && (address !== null || peer.interface !== null)
+  const comparable = hasEndpoint && (address !== null || peer.interface !== null)
   return remoteAs !== null && comparable ? { ...peer, remoteAs } : null
 }
 
 /** Returns the peer's ASN or dynamicASN mode, or null if it or myASN is missing. */
 function parseRemoteAs(
   { myASN, peerASN, dynamicASN, ebgpMultiHop }: Spec,
-  reporter: Reporter,
+  reporter: ProblemReporter,
 ): Peer['remoteAs'] | null {
   if (!myASN) reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing; set our own AS number')
   if (!peerASN && !dynamicASN) {
@@ -83,7 +84,7 @@ function parseRemoteAs(
 }
 
 /** Returns whether exactly one of peerAddress and interface is set, and reports an error otherwise. */
-function checkPlace({ peerAddress, interface: device }: Spec, reporter: Reporter): boolean {
+function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: ProblemReporter): boolean {
   if (!peerAddress && !device) {
     const message = 'neither peerAddress nor interface is set; set one of them'
     reporter.error('missingPeerAddress', 'spec.peerAddress', message)
@@ -101,26 +102,26 @@ function checkPlace({ peerAddress, interface: device }: Spec, reporter: Reporter
 function checkSession(
   { passive, passwordSecret }: Spec,
   { password, listens }: Readonly<{ password: string | null; listens: boolean }>,
-  reporter: Reporter,
+  reporter: ProblemReporter,
 ): void {
-  if (Buffer.byteLength(password ?? '') > MOST_PASSWORD_BYTES) {
+  if (Buffer.byteLength(password ?? '') > MAX_BGP_PASSWORD_BYTES) {
     const field = passwordSecret?.name ? 'spec.passwordSecret' : 'spec.password'
-    const message = `the password has more than ${MOST_PASSWORD_BYTES} bytes, which is what TCP MD5 takes, so there can be no session; use a shorter one, here and on the router`
+    const message = `the password has more than ${MAX_BGP_PASSWORD_BYTES} bytes, which is what TCP MD5 takes, so there can be no session; use a shorter one, here and on the router`
     reporter.warning('passwordTooLong', field, message)
   }
   if (passive && !listens) {
-    const message = `${NOT_LISTENING}; start speakers with --bgp-listen=:179, or remove passive`
+    const message = `${NOT_LISTENING_MESSAGE}; start speakers with --bgp-listen=:179, or remove passive`
     reporter.warning('notListening', 'spec.passive', message)
   }
 }
 
-function checkProfile({ bfdProfile }: Spec, { profiles }: PeerContext, reporter: Reporter): void {
+function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, reporter: ProblemReporter): void {
   if (!bfdProfile || profiles.has(bfdProfile)) return
-  const message = `there is no BFDProfile ${shorten(bfdProfile)}; ${alternatives(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
+  const message = `there is no BFDProfile ${truncateName(bfdProfile)}; ${suggestAlternatives(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
   reporter.transient('unknownBfdProfile', 'spec.bfdProfile', message)
 }
 
-function readIp(text: string, key: keyof Spec, reporter: Reporter): Ip | null {
+function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | null {
   const ip = parseIp(text)
   if (ip) return ip
   const message = `${quote(text)} is no IP address; write one, without prefix length, port or zone`
@@ -129,7 +130,7 @@ function readIp(text: string, key: keyof Spec, reporter: Reporter): Ip | null {
 }
 
 /** Parses spec.routerID, which must be an IPv4 address because the BGP Identifier has four octets (RFC 4271 §4.2). */
-function readRouterId(text: string, reporter: Reporter): Ip | null {
+function readRouterId(text: string, reporter: ProblemReporter): Ip | null {
   const ip = readIp(text, 'routerID', reporter)
   if (ip?.family !== 'ipv6') return ip
   const message = `${quote(text)} is an IPv6 address; a router ID is written as an IPv4 address`

@@ -3,15 +3,15 @@
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { KubeObject } from '../lib/object.ts'
-import { formatCidr, parseCidr, rangeOf, widestIn } from '../lib/prefix.ts'
-import type { ModelCode } from './codes.ts'
+import { cidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../lib/prefix.ts'
+import type { ConfigProblemCode } from './codes.ts'
 import { reportDuplicates } from './duplicates.ts'
 import { parseDuration } from './duration.ts'
-import { parseSelectors } from './parse-selector.ts'
-import type { AddressBlock, Allocation, Pool } from './pool.ts'
-import type { Reporter } from './report.ts'
+import { parseLabelSelectors } from './parse-selector.ts'
+import type { AddressBlock, Pool, ServiceAllocation } from './pool.ts'
+import type { ProblemReporter } from './report.ts'
 import type { IPAddressPoolSpec } from './resources.generated.ts'
-import { EVERYTHING, type Labels, matchesAny } from './selector.ts'
+import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from './selector.ts'
 import { quote } from './wording.ts'
 
 /**
@@ -20,7 +20,7 @@ import { quote } from './wording.ts'
  */
 export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[] }>
 
-type Flaw = Diagnostic<ModelCode>
+type ParseError = Diagnostic<ConfigProblemCode>
 
 /**
  * Parses an IPAddressPool. `namespaces` maps each Namespace name to its labels, or to null if the labels are unknown.
@@ -28,7 +28,7 @@ type Flaw = Diagnostic<ModelCode>
 export function parsePool(
   object: KubeObject,
   namespaces: ReadonlyMap<string, Labels | null>,
-  reporter: Reporter,
+  reporter: ProblemReporter,
 ): ParsedPool {
   const spec = (object.spec ?? {}) as Partial<IPAddressPoolSpec>
   const blocks: AddressBlock[] = []
@@ -47,7 +47,7 @@ export function parsePool(
     else {
       blocks.push(block)
       positions.push(index)
-      const hint = hostBitsIn(block)
+      const hint = checkHostBits(block)
       if (hint !== null) reporter.warning('hostBits', `spec.addresses[${index}]`, hint)
     }
   }
@@ -59,13 +59,13 @@ export function parsePool(
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
-    ...parseKeepFor(spec.keepFor ?? '0', reporter),
-    allocation: spec.serviceAllocation ? parseAllocation(spec.serviceAllocation, namespaces, reporter) : null,
+    ...parseRetainFor(spec.keepFor ?? '0', reporter),
+    allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
   return { pool, positions }
 }
 
-function parseKeepFor(text: string, reporter: Reporter): Pick<Pool, 'keepMs'> {
+function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 'retainMs'> {
   const ms = parseDuration(text) ?? -1
   if (ms < 0)
     reporter.error(
@@ -73,38 +73,38 @@ function parseKeepFor(text: string, reporter: Reporter): Pick<Pool, 'keepMs'> {
       'spec.keepFor',
       `${quote(text)} is no time to keep; write 30m, 24h, or 168h for a week`,
     )
-  return ms > 0 ? { keepMs: Math.ceil(ms / 1000) * 1000 } : {}
+  return ms > 0 ? { retainMs: Math.ceil(ms / 1000) * 1000 } : {}
 }
 
 /**
  * Parses one entry of spec.addresses: a CIDR, whose host bits are masked, or a range, which may have spaces around its
  * ends.
  */
-function parseBlock(text: string): AddressBlock | Flaw {
+function parseBlock(text: string): AddressBlock | ParseError {
   const dash = text.indexOf('-')
   if (dash >= 0) return parseRange(text, [text.slice(0, dash).trim(), text.slice(dash + 1).trim()])
   const cidr = parseCidr(text)
-  if (cidr) return { text, range: rangeOf(cidr) }
+  if (cidr) return { text, range: cidrToRange(cidr) }
   const ip = parseIp(text)
-  const cure = ip
+  const remediation = ip
     ? `for this one address write ${text}/${ip.family === 'ipv4' ? 32 : 128}`
     : 'write 192.0.2.0/24 or 192.0.2.10-192.0.2.20'
-  return { code: 'invalidAddress', message: `${quote(text)} is neither a prefix nor a range; ${cure}` }
+  return { code: 'invalidAddress', message: `${quote(text)} is neither a prefix nor a range; ${remediation}` }
 }
 
 /**
  * Returns a warning that shows the effective range, here and in MetalLB, of a CIDR with host bits set. Returns null if
  * no host bit is set.
  */
-function hostBitsIn({ text, range }: AddressBlock): string | null {
+function checkHostBits({ text, range }: AddressBlock): string | null {
   const { family, first, last } = range
   const start = text.includes('/') ? parseIp(text.slice(0, text.indexOf('/'))) : undefined
   if (!start || start.bits === first) return null
   const [from, to] = [first, last].map((bits) => formatIp({ family, bits }))
-  return `${quote(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: widestIn(range) })}, or a range where others are meant`
+  return `${quote(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range where others are meant`
 }
 
-function parseRange(text: string, [start, end]: readonly [string, string]): AddressBlock | Flaw {
+function parseRange(text: string, [start, end]: readonly [string, string]): AddressBlock | ParseError {
   const [first, last] = [parseIp(start), parseIp(end)]
   if (!first || !last) {
     const message = `${quote(first ? end : start)} in range ${quote(text)} is no IP address; write a range as 192.0.2.10-192.0.2.20`
@@ -124,20 +124,20 @@ function parseRange(text: string, [start, end]: readonly [string, string]): Addr
   return { text, range: { family, first: first.bits, last: last.bits } }
 }
 
-function parseAllocation(
+function parseServiceAllocation(
   spec: NonNullable<IPAddressPoolSpec['serviceAllocation']>,
   namespaces: ReadonlyMap<string, Labels | null>,
-  reporter: Reporter,
-): Allocation {
+  reporter: ProblemReporter,
+): ServiceAllocation {
   const path = 'spec.serviceAllocation'
   const names = spec.namespaces ?? []
   reportDuplicates(names, `${path}.namespaces`, { reporter, what: 'this namespace' })
-  const namespaceSelectors = parseSelectors(spec.namespaceSelectors, `${path}.namespaceSelectors`, reporter)
-  const serviceSelectors = parseSelectors(spec.serviceSelectors, `${path}.serviceSelectors`, reporter)
+  const namespaceSelectors = parseLabelSelectors(spec.namespaceSelectors, `${path}.namespaceSelectors`, reporter)
+  const serviceSelectors = parseLabelSelectors(spec.serviceSelectors, `${path}.serviceSelectors`, reporter)
   const selected =
     namespaceSelectors.length === 0
       ? []
-      : [...namespaces].filter(([, labels]) => labels !== null && matchesAny(namespaceSelectors, labels))
+      : [...namespaces].filter(([, labels]) => labels !== null && matchesAnySelector(namespaceSelectors, labels))
   const unknown =
     namespaceSelectors.length === 0
       ? []
@@ -149,6 +149,6 @@ function parseAllocation(
     priority: spec.priority ?? 0,
     namespaces: new Set([...names, ...selected.map(([name]) => name)]),
     ...(unknown.length > 0 && { unknownNamespaces: new Set(unknown) }),
-    serviceSelectors: unconditional ? [EVERYTHING] : serviceSelectors,
+    serviceSelectors: unconditional ? [MATCH_ALL_SELECTOR] : serviceSelectors,
   }
 }

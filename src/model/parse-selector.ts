@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { reportDuplicates } from './duplicates.ts'
-import type { Reporter } from './report.ts'
+import type { ProblemReporter } from './report.ts'
 import type { LabelSelector } from './resources.generated.ts'
-import type { Requirement, Selector } from './selector.ts'
+import type { LabelRequirement, Selector } from './selector.ts'
 import { quote } from './wording.ts'
 
 type Expression = NonNullable<LabelSelector['matchExpressions']>[number]
@@ -13,25 +13,25 @@ const NAME = /^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$/
 const PREFIX = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/
 
 /** Parses a list of label selectors and reports duplicates. `field` is the path of the list. */
-export function parseSelectors(
+export function parseLabelSelectors(
   selectors: readonly LabelSelector[] | undefined,
   field: string,
-  reporter: Reporter,
+  reporter: ProblemReporter,
 ): readonly Selector[] {
   const all = selectors ?? []
-  reportDuplicates(all.map(identity), field, { reporter, what: 'this selector' })
-  for (const [index, selector] of all.entries()) reportRepetitions(selector, `${field}[${index}]`, reporter)
-  return all.map((selector, index) => parseSelector(selector, `${field}[${index}]`, reporter))
+  reportDuplicates(all.map(getSelectorKey), field, { reporter, what: 'this selector' })
+  for (const [index, selector] of all.entries()) reportDuplicateExpressions(selector, `${field}[${index}]`, reporter)
+  return all.map((selector, index) => parseLabelSelector(selector, `${field}[${index}]`, reporter))
 }
 
 /** Parses one label selector. Invalid requirements are reported and omitted. */
-export function parseSelector(selector: LabelSelector, field: string, reporter: Reporter): Selector {
-  const requirements: Requirement[] = []
+export function parseLabelSelector(selector: LabelSelector, field: string, reporter: ProblemReporter): Selector {
+  const requirements: LabelRequirement[] = []
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
     const path = `${field}.matchLabels${/^[\w-]{1,64}$/.test(key) ? `.${key}` : `[${quote(key)}]`}`
-    const flaw = flawOfKey(key) ?? flawOfValue(value)
-    if (flaw === null) requirements.push({ key, operator: 'In', values: [value] })
-    else reporter.error('invalidSelector', path, flaw)
+    const error = validateLabelKey(key) ?? validateLabelValue(value)
+    if (error === null) requirements.push({ key, operator: 'In', values: [value] })
+    else reporter.error('invalidSelector', path, error)
   }
   for (const [index, expression] of (selector.matchExpressions ?? []).entries()) {
     const requirement = parseExpression(expression)
@@ -43,24 +43,25 @@ export function parseSelector(selector: LabelSelector, field: string, reporter: 
 }
 
 /** Parses one matchExpressions entry. Returns the requirement, or an error message. */
-function parseExpression({ key, operator: word, values = [] }: Expression): Requirement | string {
-  const operator = OPERATORS.find((known) => known === word)
-  if (operator === undefined) return `operator ${quote(word)} is none of ${OPERATORS.join(', ')}; use one of these`
+function parseExpression({ key, operator: rawOperator, values = [] }: Expression): LabelRequirement | string {
+  const operator = OPERATORS.find((known) => known === rawOperator)
+  if (operator === undefined)
+    return `operator ${quote(rawOperator)} is none of ${OPERATORS.join(', ')}; use one of these`
   const takesValues = operator === 'In' || operator === 'NotIn'
   if (takesValues && values.length === 0) return `operator ${operator} needs at least one value; add values`
   if (!takesValues && values.length > 0) return `operator ${operator} takes no values; remove them`
-  const flaw = flawOfKey(key) ?? values.map(flawOfValue).find((found) => found !== null)
-  return flaw ?? { key, operator, values }
+  const error = validateLabelKey(key) ?? values.map(validateLabelValue).find((found) => found !== null)
+  return error ?? { key, operator, values }
 }
 
-function flawOfKey(key: string): string | null {
+function validateLabelKey(key: string): string | null {
   const slash = key.indexOf('/')
   const validPrefix = slash < 0 || (slash <= 253 && PREFIX.test(key.slice(0, slash)))
   if (validPrefix && NAME.test(key.slice(slash + 1))) return null
   return `${quote(key)} is no label key; write letters, digits, - _ . and at most one prefix with /`
 }
 
-function flawOfValue(value: string): string | null {
+function validateLabelValue(value: string): string | null {
   if (value === '' || NAME.test(value)) return null
   return `${quote(value)} is no label value; write at most 63 letters, digits, - _ .`
 }
@@ -68,18 +69,22 @@ function flawOfValue(value: string): string | null {
 /**
  * Returns a key that is equal for selectors that MetalLB considers equal. The order of labels and of values is ignored.
  */
-function identity({ matchLabels = {}, matchExpressions = [] }: LabelSelector): string {
+function getSelectorKey({ matchLabels = {}, matchExpressions = [] }: LabelSelector): string {
   const labels = Object.entries(matchLabels).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  return JSON.stringify([labels, matchExpressions.map(expressionIdentity)])
+  return JSON.stringify([labels, matchExpressions.map(getExpressionKey)])
 }
 
-function expressionIdentity({ key, operator, values = [] }: Expression): string {
+function getExpressionKey({ key, operator, values = [] }: Expression): string {
   return JSON.stringify([key, operator, values.toSorted()])
 }
 
-function reportRepetitions({ matchExpressions = [] }: LabelSelector, path: string, reporter: Reporter): void {
+function reportDuplicateExpressions(
+  { matchExpressions = [] }: LabelSelector,
+  path: string,
+  reporter: ProblemReporter,
+): void {
   const field = `${path}.matchExpressions`
-  reportDuplicates(matchExpressions.map(expressionIdentity), field, { reporter, what: 'this expression' })
+  reportDuplicates(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })
   for (const [index, { values = [] }] of matchExpressions.entries()) {
     reportDuplicates(values, `${field}[${index}].values`, { reporter, what: 'this value' })
   }

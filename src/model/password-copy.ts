@@ -6,20 +6,20 @@
  * originals, including errors. Only values that are too long for a password are omitted.
  */
 import type { KubeObject, ObjectEvent } from '../lib/object.ts'
-import { type Fields, fieldAt, fieldsOf, parsedJson, textAt } from '../lib/unchecked.ts'
-import { asLine, DEFAULT_KEY, isPasswordType } from './parse-password.ts'
+import { asRecord, getNestedField, getNestedString, tryParseJson, type UnstructuredObject } from '../lib/unchecked.ts'
+import { DEFAULT_PASSWORD_KEY, isPasswordSecretType, trimPassword } from './parse-password.ts'
 
 /** Name of the Secret in MetalLB's namespace that holds the copied BGP passwords. */
-export const PASSWORDS = 'metallb-bgp-passwords'
+export const PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
 
 /** Maximum length of a BGP password in bytes, which is the TCP MD5 key limit. */
-export const MOST_PASSWORD_BYTES = 80
+export const MAX_BGP_PASSWORD_BYTES = 80
 /** Placeholder for a value that is too long for a password, such as a private key. It is rejected like the original. */
-const TOO_LONG = Buffer.alloc(MOST_PASSWORD_BYTES + 1, 'x').toString('base64')
+const TOO_LONG_PLACEHOLDER = Buffer.alloc(MAX_BGP_PASSWORD_BYTES + 1, 'x').toString('base64')
 
 /** Returns the name of the Secret that a BGPPeer references in passwordSecret, or '' if there is none. */
-export function passwordSecretOf(peer: KubeObject): string {
-  return textAt(peer['spec'], 'passwordSecret', 'name')
+export function getPasswordSecretName(peer: KubeObject): string {
+  return getNestedString(peer['spec'], 'passwordSecret', 'name')
 }
 
 /**
@@ -27,34 +27,37 @@ export function passwordSecretOf(peer: KubeObject): string {
  * its type and keys, or as null if it does not exist. A value is included only if a peer references its key and it is
  * short enough for a password.
  */
-export function copyPasswords(
+export function buildPasswordCopy(
   peers: Iterable<KubeObject>,
   findSecret: (name: string) => KubeObject | undefined,
 ): Readonly<Record<string, string>> {
   const keys = new Map<string, Set<string>>()
   for (const peer of peers) {
-    const name = passwordSecretOf(peer)
-    const key = textAt(peer['spec'], 'passwordSecret', 'key') || DEFAULT_KEY
+    const name = getPasswordSecretName(peer)
+    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_KEY
     if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
   }
-  const entries = [...keys].map(([name, wanted]) => {
+  const entries = [...keys].map(([name, referencedKeys]) => {
     // Never copy the copy itself, because it would grow with each write.
-    const secret = name === PASSWORDS ? undefined : findSecret(name)
-    return [name, encode(secret ? extractOf(secret, wanted) : null)]
+    const secret = name === PASSWORDS_SECRET_NAME ? undefined : findSecret(name)
+    return [name, encode(secret ? extractPasswords(secret, referencedKeys) : null)]
   })
   return Object.fromEntries(entries)
 }
 
-function extractOf({ type, data }: KubeObject, wanted: ReadonlySet<string>): unknown {
-  const entries = Object.entries(fieldsOf(data))
-  const isWanted = (key: string) => wanted.has(key) && isPasswordType(type)
-  return { type, data: Object.fromEntries(entries.map(([key, value]) => [key, isWanted(key) ? bounded(value) : ''])) }
+function extractPasswords({ type, data }: KubeObject, referencedKeys: ReadonlySet<string>): unknown {
+  const entries = Object.entries(asRecord(data))
+  const isReferenced = (key: string) => referencedKeys.has(key) && isPasswordSecretType(type)
+  return {
+    type,
+    data: Object.fromEntries(entries.map(([key, value]) => [key, isReferenced(key) ? limitPasswordLength(value) : ''])),
+  }
 }
 
-function bounded(value: unknown): unknown {
-  if (typeof value !== 'string' || Buffer.byteLength(value, 'base64') <= MOST_PASSWORD_BYTES) return value
-  const password = Buffer.from(asLine(Buffer.from(value, 'base64').toString()))
-  return password.length > MOST_PASSWORD_BYTES ? TOO_LONG : password.toString('base64')
+function limitPasswordLength(value: unknown): unknown {
+  if (typeof value !== 'string' || Buffer.byteLength(value, 'base64') <= MAX_BGP_PASSWORD_BYTES) return value
+  const password = Buffer.from(trimPassword(Buffer.from(value, 'base64').toString()))
+  return password.length > MAX_BGP_PASSWORD_BYTES ? TOO_LONG_PLACEHOLDER : password.toString('base64')
 }
 
 function encode(value: unknown): string {
@@ -65,23 +68,23 @@ function encode(value: unknown): string {
  * Parses the password copy into one event per referenced Secret. A `deleted` event means that the original Secret does
  * not exist.
  */
-export function readCopy({ data, metadata: { namespace } }: KubeObject): readonly ObjectEvent[] {
-  return Object.entries(fieldsOf(data)).flatMap(([name, text]): readonly ObjectEvent[] => {
-    const value = typeof text === 'string' ? parsedJson(Buffer.from(text, 'base64').toString()) : undefined
+export function parsePasswordCopy({ data, metadata: { namespace } }: KubeObject): readonly ObjectEvent[] {
+  return Object.entries(asRecord(data)).flatMap(([name, text]): readonly ObjectEvent[] => {
+    const value = typeof text === 'string' ? tryParseJson(Buffer.from(text, 'base64').toString()) : undefined
     if (value === undefined) return [] // The controller did not write this entry.
-    if (value === null) return [{ type: 'deleted', object: secretNamed(name, namespace) }]
-    const type = fieldAt(value, 'type')
+    if (value === null) return [{ type: 'deleted', object: buildSecret(name, namespace) }]
+    const type = getNestedField(value, 'type')
     if (type !== undefined && typeof type !== 'string') return []
-    const sections = { type, data: fieldAt(value, 'data') }
-    return [{ type: 'applied', object: secretNamed(name, namespace, sections) }]
+    const sections = { type, data: getNestedField(value, 'data') }
+    return [{ type: 'applied', object: buildSecret(name, namespace, sections) }]
   })
 }
 
 /** Returns a placeholder for a Secret that the controller has not copied yet. */
-export function awaitedSecret(name: string, namespace: string): KubeObject {
-  return secretNamed(name, namespace, { awaited: true })
+export function buildPendingSecret(name: string, namespace: string): KubeObject {
+  return buildSecret(name, namespace, { awaited: true })
 }
 
-function secretNamed(name: string, namespace: string, sections: Fields = {}): KubeObject {
+function buildSecret(name: string, namespace: string, sections: UnstructuredObject = {}): KubeObject {
   return { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace, labels: {}, annotations: {} }, ...sections }
 }

@@ -12,7 +12,7 @@ export type Peer = Readonly<{
    * Names of the peers that this peer overlaps because one replaces the other. A reference to any of them also selects
    * this peer.
    */
-  partners?: readonly string[]
+  overlapsWith?: readonly string[]
   myAsn: number
   /** The peer's ASN, or `internal` for the local AS, or `external` for any other AS. */
   remoteAs: number | 'internal' | 'external'
@@ -40,6 +40,6 @@ export type Peer = Readonly<{
 }>
 
 /** Returns whether the session is iBGP, that is, whether the peer is in the AS that this speaker presents to it. */
-export function isInternal({ remoteAs, localAsn, myAsn }: Peer): boolean {
+export function isIbgpPeer({ remoteAs, localAsn, myAsn }: Peer): boolean {
   return remoteAs === 'internal' || remoteAs === (localAsn ?? myAsn)
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { load, pool } from '../../test/model/objects.ts'
+import { buildPoolObject, loadTestConfig } from '../../test/model/objects.ts'
 import { parseIp } from '../lib/ip.ts'
 
-const { model } = load(
-  pool('low', ['192.0.2.0/28', '192.0.2.32-192.0.2.40', '::1/128']),
-  pool('high', ['192.0.2.16/28', '198.51.100.0/24', '2001:db8::/64']),
+const { model } = loadTestConfig(
+  buildPoolObject('low', ['192.0.2.0/28', '192.0.2.32-192.0.2.40', '::1/128']),
+  buildPoolObject('high', ['192.0.2.16/28', '198.51.100.0/24', '2001:db8::/64']),
 )
 
 const CASES: readonly (readonly [string, string | undefined])[] = [

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Family, Ip } from '../lib/ip.ts'
+import type { Ip, IpFamily } from '../lib/ip.ts'
 import type { Pool } from './pool.ts'
 
 type Entry = Readonly<{ first: bigint; last: bigint; pool: Pool }>
@@ -9,10 +9,10 @@ type Entry = Readonly<{ first: bigint; last: bigint; pool: Pool }>
  * overlap.
  */
 export class PoolIndex {
-  readonly #entries: Readonly<Record<Family, readonly Entry[]>>
+  readonly #entries: Readonly<Record<IpFamily, readonly Entry[]>>
 
   constructor(pools: readonly Pool[]) {
-    const entries: Record<Family, Entry[]> = { ipv4: [], ipv6: [] }
+    const entries: Record<IpFamily, Entry[]> = { ipv4: [], ipv6: [] }
     for (const pool of pools) {
       for (const { range } of pool.blocks) entries[range.family].push({ first: range.first, last: range.last, pool })
     }

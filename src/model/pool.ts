@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Cidr, overlap, type Range, rangeOf } from '../lib/prefix.ts'
+import { type Cidr, cidrToRange, type IpRange, rangesOverlap } from '../lib/prefix.ts'
 import type { Labels, Selector } from './selector.ts'
 
 /**
  * One entry of a pool's spec.addresses with its address range. If `entry` is set, the block is only a part of that
  * entry, and a replacing pool has the rest.
  */
-export type AddressBlock = Readonly<{ text: string; range: Range; entry?: string }>
+export type AddressBlock = Readonly<{ text: string; range: IpRange; entry?: string }>
 
 /**
  * Resolved spec.serviceAllocation of a pool. `namespaces` is the union of the listed names and the matches of
  * namespaceSelectors. A section without conditions has `EVERYTHING` as its only service selector. Both lists are empty
  * if the conditions match nothing.
  */
-export type Allocation = Readonly<{
+export type ServiceAllocation = Readonly<{
   /** Pool priority. Lower numbers come first; 0 means unset and comes last. */
   priority: number
   namespaces: ReadonlySet<string>
@@ -29,7 +29,7 @@ export type Pool = Readonly<{
    * Names of the pools that this pool overlaps because one replaces the other. A reference to any of them also selects
    * this pool.
    */
-  partners?: readonly string[]
+  overlapsWith?: readonly string[]
   labels: Labels
   blocks: readonly AddressBlock[]
   autoAssign: boolean
@@ -42,13 +42,13 @@ export type Pool = Readonly<{
   /**
    * How long the addresses of a deleted Service are retained for it, in milliseconds. Absent if they are not retained.
    */
-  keepMs?: number
+  retainMs?: number
   /** If set, the pool is pinned to the selected Services and is not automatically assigned to others. */
-  allocation: Allocation | null
+  allocation: ServiceAllocation | null
 }>
 
 /** Returns whether any address of the pool is inside the network. */
-export function isInNetwork({ blocks }: Pool, network: Cidr): boolean {
-  const whole = rangeOf(network)
-  return blocks.some(({ range }) => overlap(range, whole))
+export function poolOverlapsNetwork({ blocks }: Pool, network: Cidr): boolean {
+  const networkRange = cidrToRange(network)
+  return blocks.some(({ range }) => rangesOverlap(range, networkRange))
 }

@@ -8,60 +8,60 @@ import { quote } from './wording.ts'
  * Reads typed fields from one section of an unstructured Kubernetes object. A field of the wrong type is recorded as a
  * problem and treated as absent.
  */
-export class Section {
+export class FieldReader {
   readonly #fields: Readonly<Record<string, unknown>>
   readonly #path: string
-  readonly #flaws: ObjectProblems
+  readonly #errors: FieldErrorCollector
 
-  constructor(value: unknown, path: string, flaws: ObjectProblems) {
+  constructor(value: unknown, path: string, errors: FieldErrorCollector) {
     this.#fields = isRecord(value) ? value : {}
     this.#path = path
-    this.#flaws = flaws
-    if (!isRecord(value) && value !== undefined && value !== null) flaws.add(path, 'an object', value)
+    this.#errors = errors
+    if (!isRecord(value) && value !== undefined && value !== null) errors.add(path, 'an object', value)
   }
 
-  string(key: string): string | undefined {
+  getString(key: string): string | undefined {
     const value = this.#get(key)
-    return value === undefined || typeof value === 'string' ? value : this.#wrong(key, 'text', value)
+    return value === undefined || typeof value === 'string' ? value : this.#reportField(key, 'text', value)
   }
 
-  boolean(key: string): boolean | undefined {
+  getBoolean(key: string): boolean | undefined {
     const value = this.#get(key)
-    return value === undefined || typeof value === 'boolean' ? value : this.#wrong(key, 'true or false', value)
+    return value === undefined || typeof value === 'boolean' ? value : this.#reportField(key, 'true or false', value)
   }
 
   /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
-  oneOf<T extends string>(key: string, allowed: readonly T[]): T | undefined {
+  getEnum<T extends string>(key: string, allowed: readonly T[]): T | undefined {
     const value = this.#get(key)
     if (value === undefined || value === '') return undefined
-    return allowed.find((word) => word === value) ?? this.#wrong(key, allowed.join(' or '), value)
+    return allowed.find((candidate) => candidate === value) ?? this.#reportField(key, allowed.join(' or '), value)
   }
 
   /** Reads a TCP or UDP port from 1 to 65535. */
-  port(key: string): number | undefined {
-    return this.integer(key, { least: 1, most: 65535, what: 'a port' })
+  getPort(key: string): number | undefined {
+    return this.getInteger(key, { min: 1, max: 65535, what: 'a port' })
   }
 
   /** Reads an integer from `min` to `max`, inclusive. */
-  integer(
+  getInteger(
     key: string,
-    { least, most, what = 'a whole number' }: Readonly<{ least: number; most: number; what?: string }>,
+    { min, max, what = 'a whole number' }: Readonly<{ min: number; max: number; what?: string }>,
   ): number | undefined {
     const value = this.#get(key)
     if (value === undefined) return undefined
-    const valid = typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
-    return valid ? value : this.#wrong(key, `${what} from ${least} to ${most}`, value)
+    const valid = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
+    return valid ? value : this.#reportField(key, `${what} from ${min} to ${max}`, value)
   }
 
   /** Reads a port, returning null if the field is absent or 0, which Kubernetes uses for unset. */
-  optionalPort(key: string): number | null {
-    return this.#get(key) === 0 ? null : (this.port(key) ?? null)
+  getOptionalPort(key: string): number | null {
+    return this.#get(key) === 0 ? null : (this.getPort(key) ?? null)
   }
 
   /** Reads a required port. Records a problem and returns 0 if the field is missing or invalid. */
-  requiredPort(key: string): number {
-    if (this.#get(key) === undefined) this.#wrong(key, 'a port from 1 to 65535', undefined)
-    return this.port(key) ?? 0
+  getRequiredPort(key: string): number {
+    if (this.#get(key) === undefined) this.#reportField(key, 'a port from 1 to 65535', undefined)
+    return this.getPort(key) ?? 0
   }
 
   /** Returns whether the field is set, even if its value is invalid. */
@@ -69,44 +69,44 @@ export class Section {
     return this.#get(key) !== undefined
   }
 
-  labels(key: string): Labels {
+  getLabels(key: string): Labels {
     const value = this.#get(key)
     if (value === undefined) return {}
     if (isLabels(value)) return value
-    this.#wrong(key, 'a map of text to text', value)
+    this.#reportField(key, 'a map of text to text', value)
     return {}
   }
 
-  strings(key: string): readonly string[] {
-    return this.#items(key).flatMap((value, index) => {
+  getStrings(key: string): readonly string[] {
+    return this.#getItems(key).flatMap((value, index) => {
       if (typeof value === 'string') return [value]
-      this.#flaws.add(`${this.#path}.${key}[${index}]`, 'text', value)
+      this.#errors.add(`${this.#path}.${key}[${index}]`, 'text', value)
       return []
     })
   }
 
-  section(key: string): Section {
-    return new Section(this.#get(key), `${this.#path}.${key}`, this.#flaws)
+  getSection(key: string): FieldReader {
+    return new FieldReader(this.#get(key), `${this.#path}.${key}`, this.#errors)
   }
 
-  sections(key: string): readonly Section[] {
-    return this.#items(key).flatMap((value, index) => {
+  getSections(key: string): readonly FieldReader[] {
+    return this.#getItems(key).flatMap((value, index) => {
       const path = `${this.#path}.${key}[${index}]`
-      if (isRecord(value)) return [new Section(value, path, this.#flaws)]
-      this.#flaws.add(path, 'an object', value)
+      if (isRecord(value)) return [new FieldReader(value, path, this.#errors)]
+      this.#errors.add(path, 'an object', value)
       return []
     })
   }
 
   /** Records that a field of the right type has an invalid value. */
-  refuse(key: string, expected: string, value: string): void {
-    this.#wrong(key, expected, value)
+  reportInvalid(key: string, expected: string, value: string): void {
+    this.#reportField(key, expected, value)
   }
 
-  #items(key: string): readonly unknown[] {
+  #getItems(key: string): readonly unknown[] {
     const value = this.#get(key)
     if (value === undefined) return []
-    return Array.isArray(value) ? value : (this.#wrong(key, 'a list', value) ?? [])
+    return Array.isArray(value) ? value : (this.#reportField(key, 'a list', value) ?? [])
   }
 
   /**
@@ -117,13 +117,13 @@ export class Section {
     return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined
   }
 
-  #wrong(key: string, expected: string, value: unknown): undefined {
-    this.#flaws.add(`${this.#path}.${key}`, expected, value)
+  #reportField(key: string, expected: string, value: unknown): undefined {
+    this.#errors.add(`${this.#path}.${key}`, expected, value)
   }
 }
 
 /** Collects the field validation errors of one Kubernetes object. */
-export class ObjectProblems {
+export class FieldErrorCollector {
   readonly problems: Problem[] = []
   readonly #object: ObjectRef
 
@@ -133,7 +133,7 @@ export class ObjectProblems {
 
   /** Records a schema error for a field whose value is not what `expected` describes. */
   add(field: string, expected: string, value: unknown): void {
-    this.error('schema', field, `this is ${describe(value)}, expected ${expected}; correct it`)
+    this.error('schema', field, `this is ${describeValue(value)}, expected ${expected}; correct it`)
   }
 
   error(code: string, field: string, message: string): void {
@@ -147,7 +147,7 @@ function isLabels(value: unknown): value is Labels {
   return true
 }
 
-function describe(value: unknown): string {
+function describeValue(value: unknown): string {
   if (value === undefined || value === null) return 'empty'
   if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'an object'
   return typeof value === 'string' ? `the text ${quote(value)}` : JSON.stringify(value)

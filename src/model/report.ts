@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-import { keyOfRef } from '../lib/object.ts'
-import { compareTexts } from '../lib/order.ts'
+import { getRefKey } from '../lib/object.ts'
+import { compareStrings } from '../lib/order.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import type { ModelCode } from './codes.ts'
+import type { ConfigProblemCode } from './codes.ts'
 
 /**
  * Reports the configuration problems of one object. `field` is the path as a user would write it, or '' if no field
  * applies.
  */
-export type Reporter = Readonly<{
-  error(code: ModelCode, field: string, message: string): void
+export type ProblemReporter = Readonly<{
+  error(code: ConfigProblemCode, field: string, message: string): void
   /** Reports an error that would be resolved by another object that may not have been created yet. */
-  transient(code: ModelCode, field: string, message: string): void
-  warning(code: ModelCode, field: string, message: string): void
+  transient(code: ConfigProblemCode, field: string, message: string): void
+  warning(code: ConfigProblemCode, field: string, message: string): void
 }>
 
 /** Collects all problems of a configuration, so that a user sees them all at once. */
-export class Report {
+export class ProblemCollector {
   readonly #namespace: string
   readonly #problems: Problem[] = []
 
@@ -25,9 +25,9 @@ export class Report {
     this.#namespace = namespace
   }
 
-  on(object: ObjectRef): Reporter {
+  forObject(object: ObjectRef): ProblemReporter {
     const add =
-      (severity: Problem['severity'], transient: boolean): Reporter['error'] =>
+      (severity: Problem['severity'], transient: boolean): ProblemReporter['error'] =>
       (code, field, message) => {
         this.#problems.push({ severity, object, field, code, message, transient })
       }
@@ -35,12 +35,12 @@ export class Report {
   }
 
   /** Returns a reporter for the object of this kind and name in the configuration's namespace. */
-  about(kind: string, name: string): Reporter {
-    return this.on({ kind, namespace: this.#namespace, name })
+  forName(kind: string, name: string): ProblemReporter {
+    return this.forObject({ kind, namespace: this.#namespace, name })
   }
 
   /** Returns all problems sorted by object. The problems of one object are in the order in which they were found. */
-  problems(): readonly Problem[] {
-    return this.#problems.toSorted((a, b) => compareTexts(keyOfRef(a.object), keyOfRef(b.object)))
+  list(): readonly Problem[] {
+    return this.#problems.toSorted((a, b) => compareStrings(getRefKey(a.object), getRefKey(b.object)))
   }
 }

@@ -2,16 +2,16 @@
 /**
  * Parses AddressReservations, the only place that records which Service has or had an address
  * (docs/dev/decisions/0025-addresses-that-stay.md). An object that an administrator creates has a spec and is a
- * `Reservation`. An object that the controller creates has only a status and is a `AddressNote`.
+ * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
 import { formatIp, parseIp } from '../lib/ip.ts'
-import { isNote, type KubeObject, refOf } from '../lib/object.ts'
+import { isRetentionRecord, type KubeObject, toObjectRef } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
+import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unchecked.ts'
 import { quote } from './wording.ts'
 
 /** Service annotation that names the AddressReservation to bind. */
-export const BINDS = 'ipam.metallb.io/reservation'
+export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
 
 /** A parsed AddressReservation that an administrator created. */
 export type Reservation = Readonly<{
@@ -39,24 +39,24 @@ export type Reservation = Readonly<{
    * Validation error in the spec, or null. The addresses of an invalid reservation stay reserved, and no Service gets
    * them.
    */
-  flaw: Readonly<{ field: string; message: string }> | null
+  error: Readonly<{ field: string; message: string }> | null
 }>
 
 /**
  * Record of the addresses that a Service has or had, which the controller stores as an AddressReservation without a
  * spec.
  */
-export type AddressNote = Readonly<{
+export type RetentionRecord = Readonly<{
   service: string
   addresses: readonly string[]
   /**
-   * `InUse` means that the Service has the addresses, `Kept` that they are retained for it, and `Remembered` that it
+   * `InUse` means that the Service has the addresses, `ConversionData` that they are retained for it, and `Remembered` that it
    * gets them again if they are still free.
    */
   state: 'InUse' | 'Kept' | 'Remembered'
   /** Time at which the current state began, in milliseconds since the Unix epoch. */
   sinceMs: number
-  keepMs: number
+  retainMs: number
   /** Sharing parameters of the Service (ipam/sharing.ts). All are empty if it does not share its addresses. */
   sharingKey: string
   backendKey: string
@@ -66,7 +66,7 @@ export type AddressNote = Readonly<{
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
 /** Returns the name of the AddressReservation that stores the retention record of a Service (`namespace/name`). */
-export function noteName(service: string): string {
+export function getRetentionRecordName(service: string): string {
   return `service.${service.replace('/', '.')}`
 }
 
@@ -76,7 +76,7 @@ export function parseNamespace(service: string): string {
 }
 
 /** Returns the key of the Service that the retention record with this object name belongs to. */
-export function serviceOfNote(name: string): string {
+export function parseRetentionRecordName(name: string): string {
   return name.split('.').slice(1).join('/')
 }
 
@@ -86,20 +86,20 @@ export function serviceOfNote(name: string): string {
  */
 export function parseReservation(object: KubeObject): Reservation {
   const { metadata, spec, status } = object
-  const given = textsAt(spec, 'addresses')
-  const addresses = canonical(given.length > 0 ? given : textsAt(status, 'addresses'))
+  const given = getStrings(spec, 'addresses')
+  const addresses = pickOnePerFamily(given.length > 0 ? given : getStrings(status, 'addresses'))
   // The history no longer applies once the administrator has replaced an address.
-  const isAboutThese = textsAt(status, 'addresses').every((address) => addresses.includes(address))
+  const isHistoryCurrent = getStrings(status, 'addresses').every((address) => addresses.includes(address))
   return {
-    ...parseHistory(isAboutThese ? status : {}),
+    ...parseReservationHistory(isHistoryCurrent ? status : {}),
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
-    pool: textAt(spec, 'pool'),
+    pool: getNestedString(spec, 'pool'),
     addresses,
-    namespaces: textsAt(spec, 'namespaces'),
-    service: textAt(spec, 'service'),
-    takeFrom: textAt(spec, 'takeFrom'),
-    flaw: flawOf(spec),
+    namespaces: getStrings(spec, 'namespaces'),
+    service: getNestedString(spec, 'service'),
+    takeFrom: getNestedString(spec, 'takeFrom'),
+    error: validateSpec(spec),
   }
 }
 
@@ -107,31 +107,35 @@ export function parseReservation(object: KubeObject): Reservation {
 export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
 /** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
-export function parseHistory(status: unknown): ReservationHistory {
-  const [movedFrom, movedTo] = [textAt(status, 'movedFrom'), textAt(status, 'movedTo')]
-  return { movedFrom, movedTo, boundServices: textsAt(status, 'boundServices') }
+export function parseReservationHistory(status: unknown): ReservationHistory {
+  const [movedFrom, movedTo] = [getNestedString(status, 'movedFrom'), getNestedString(status, 'movedTo')]
+  return { movedFrom, movedTo, boundServices: getStrings(status, 'boundServices') }
 }
 
-function wrongAt(field: string, message: string): Reservation['flaw'] {
+function createSpecError(field: string, message: string): Reservation['error'] {
   return { field: `spec.${field}`, message }
 }
 
-function flawOf(spec: unknown): Reservation['flaw'] {
-  const given = textsAt(spec, 'addresses')
-  const wrong = given.find((text) => !parseIp(text))
-  if (wrong !== undefined) return wrongAt('addresses', `${quote(wrong)} is no IP address; write it as 192.0.2.10`)
+function validateSpec(spec: unknown): Reservation['error'] {
+  const given = getStrings(spec, 'addresses')
+  const invalid = given.find((text) => !parseIp(text))
+  if (invalid !== undefined)
+    return createSpecError('addresses', `${quote(invalid)} is no IP address; write it as 192.0.2.10`)
   if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
-    return wrongAt('addresses', 'two addresses are of the same family; write one address, or one of each family')
-  if (given.length === 0 && textAt(spec, 'pool') === '')
-    return wrongAt('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
+    return createSpecError(
+      'addresses',
+      'two addresses are of the same family; write one address, or one of each family',
+    )
+  if (given.length === 0 && getNestedString(spec, 'pool') === '')
+    return createSpecError('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
   for (const field of ['service', 'takeFrom']) {
-    const key = textAt(spec, field)
+    const key = getNestedString(spec, field)
     if (key !== '' && !SERVICE_KEY.test(key))
-      return wrongAt(field, `${quote(key)} names no Service; write NAMESPACE/NAME`)
+      return createSpecError(field, `${quote(key)} names no Service; write NAMESPACE/NAME`)
   }
-  const from = textAt(spec, 'takeFrom')
-  if (from !== '' && (given.length === 0 || ['', from].includes(textAt(spec, 'service'))))
-    return wrongAt('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
+  const from = getNestedString(spec, 'takeFrom')
+  if (from !== '' && (given.length === 0 || ['', from].includes(getNestedString(spec, 'service'))))
+    return createSpecError('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
   return null
 }
 
@@ -139,19 +143,23 @@ function flawOf(spec: unknown): Reservation['flaw'] {
  * Validates an AddressReservation on its own, without other objects. `namespace` is the namespace in which reservations
  * take effect.
  */
-export function reservationProblems(object: KubeObject, namespace: string): readonly Problem[] {
-  const ref = refOf(object)
-  const error = (code: string, field: string, message: string): Problem[] => [
+export function validateReservationObject(object: KubeObject, namespace: string): readonly Problem[] {
+  const ref = toObjectRef(object)
+  const toProblems = (code: string, field: string, message: string): Problem[] => [
     { severity: 'error', object: ref, field, code, message, transient: false },
   ]
   if (ref.namespace !== namespace)
-    return error('wrongNamespace', 'metadata.namespace', `an ${ref.kind} only counts in ${namespace}; create it there`)
-  if (!isNote(ref)) {
-    const flaw = flawOf(object['spec'])
-    return flaw ? error('invalidReservation', flaw.field, flaw.message) : []
+    return toProblems(
+      'wrongNamespace',
+      'metadata.namespace',
+      `an ${ref.kind} only counts in ${namespace}; create it there`,
+    )
+  if (!isRetentionRecord(ref)) {
+    const specError = validateSpec(object['spec'])
+    return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }
   if (object['spec'] === undefined) return []
-  return error(
+  return toProblems(
     'invalidReservation',
     'metadata.name',
     'names that begin with "service." are those of the controller; choose another',
@@ -162,21 +170,24 @@ export function reservationProblems(object: KubeObject, namespace: string): read
  * Parses the status of the AddressReservation with this name as a retention record. Returns null if it is not a valid
  * record.
  */
-export function parseNote(name: string, status: unknown): AddressNote | null {
-  const [service, state] = [serviceOfNote(name), textAt(status, 'state')]
-  const [addresses, sinceMs] = [canonical(textsAt(status, 'addresses')), Date.parse(textAt(status, 'since'))]
-  const keepSeconds = fieldAt(status, 'keepSeconds')
+export function parseRetentionRecord(name: string, status: unknown): RetentionRecord | null {
+  const [service, state] = [parseRetentionRecordName(name), getNestedString(status, 'state')]
+  const [addresses, sinceMs] = [
+    pickOnePerFamily(getStrings(status, 'addresses')),
+    Date.parse(getNestedString(status, 'since')),
+  ]
+  const keepSeconds = getNestedField(status, 'keepSeconds')
   if (state !== 'InUse' && state !== 'Kept' && state !== 'Remembered') return null
-  if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < LATEST_MS)) return null
+  if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
   return {
     service,
     addresses,
     state,
     sinceMs,
-    keepMs: typeof keepSeconds === 'number' && keepSeconds > 0 ? Math.min(keepSeconds * 1000, LATEST_MS) : 0,
-    sharingKey: textAt(status, 'sharingKey'),
-    backendKey: textAt(status, 'backends'),
-    ports: textsAt(status, 'ports'),
+    retainMs: typeof keepSeconds === 'number' && keepSeconds > 0 ? Math.min(keepSeconds * 1000, MAX_TIME_MS) : 0,
+    sharingKey: getNestedString(status, 'sharingKey'),
+    backendKey: getNestedString(status, 'backends'),
+    ports: getStrings(status, 'ports'),
   }
 }
 
@@ -184,18 +195,18 @@ export function parseNote(name: string, status: unknown): AddressNote | null {
  * Upper bound in milliseconds for timestamps and retainFor periods. It exceeds any real value, and the sum of two is
  * still a valid date.
  */
-const LATEST_MS = 1e14
+const MAX_TIME_MS = 1e14
 
-/** Serializes a retention record into the AddressReservation status that `parseNote` reads. */
-export function statusOfNote(note: AddressNote): Fields {
-  const { service, addresses, state, sinceMs, keepMs, sharingKey, backendKey, ports } = note
+/** Serializes a retention record into the AddressReservation status that `parseRetentionRecord` reads. */
+export function buildRetentionStatus(record: RetentionRecord): UnstructuredObject {
+  const { service, addresses, state, sinceMs, retainMs, sharingKey, backendKey, ports } = record
   return {
     addresses,
     service,
     state,
     since: new Date(sinceMs).toISOString(),
-    message: state === 'Kept' ? `until ${untilOf(note)}` : '',
-    keepSeconds: keepMs / 1000,
+    message: state === 'Kept' ? `until ${formatRetentionExpiry(record)}` : '',
+    keepSeconds: retainMs / 1000,
     sharingKey,
     backends: backendKey,
     ports,
@@ -203,16 +214,18 @@ export function statusOfNote(note: AddressNote): Fields {
 }
 
 /** Returns the time at which a retained address becomes free, in RFC 3339 format with whole seconds. */
-export function untilOf({ sinceMs, keepMs }: AddressNote): string {
-  return new Date(sinceMs + keepMs).toISOString().replace(/\.\d+/, '')
+export function formatRetentionExpiry({ sinceMs, retainMs }: RetentionRecord): string {
+  return new Date(sinceMs + retainMs).toISOString().replace(/\.\d+/, '')
 }
 
-function textsAt(section: unknown, field: string): readonly string[] {
-  return listAt(section, field).filter((entry) => typeof entry === 'string')
+function getStrings(section: unknown, field: string): readonly string[] {
+  return getNestedList(section, field).filter((entry) => typeof entry === 'string')
 }
 
 /** Returns the first valid address of each IP family in canonical form, IPv4 first. */
-function canonical(texts: readonly string[]): readonly string[] {
+function pickOnePerFamily(texts: readonly string[]): readonly string[] {
   const ips = texts.flatMap((text) => parseIp(text) ?? [])
-  return ['ipv4', 'ipv6'].flatMap((wanted) => ips.find(({ family }) => family === wanted) ?? []).map(formatIp)
+  return ['ipv4', 'ipv6']
+    .flatMap((wantedFamily) => ips.find(({ family }) => family === wantedFamily) ?? [])
+    .map(formatIp)
 }

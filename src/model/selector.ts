@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 export type Labels = Readonly<Record<string, string>>
 
-export type Requirement = Readonly<{
+export type LabelRequirement = Readonly<{
   key: string
   operator: 'In' | 'NotIn' | 'Exists' | 'DoesNotExist'
   values: readonly string[]
@@ -11,23 +11,23 @@ export type Requirement = Readonly<{
  * A parsed LabelSelector, in which matchLabels are `In` requirements with one value. Without requirements it matches
  * everything.
  */
-export type Selector = Readonly<{ requirements: readonly Requirement[] }>
+export type Selector = Readonly<{ requirements: readonly LabelRequirement[] }>
 
-export const EVERYTHING: Selector = { requirements: [] }
+export const MATCH_ALL_SELECTOR: Selector = { requirements: [] }
 
 /** Returns whether the labels satisfy every requirement of the selector. */
-export function matches(selector: Selector, labels: Labels): boolean {
+export function matchesSelector(selector: Selector, labels: Labels): boolean {
   return selector.requirements.every((requirement) => satisfies(requirement, labels))
 }
 
 /**
  * Returns whether the labels match any of the selectors. An empty list matches everything, as everywhere in metallb.io.
  */
-export function matchesAny(selectors: readonly Selector[], labels: Labels): boolean {
-  return selectors.length === 0 || selectors.some((selector) => matches(selector, labels))
+export function matchesAnySelector(selectors: readonly Selector[], labels: Labels): boolean {
+  return selectors.length === 0 || selectors.some((selector) => matchesSelector(selector, labels))
 }
 
-function satisfies({ key, operator, values }: Requirement, labels: Labels): boolean {
+function satisfies({ key, operator, values }: LabelRequirement, labels: Labels): boolean {
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined
   switch (operator) {
     case 'In':

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
-import type { Family } from '../lib/ip.ts'
+import type { IpFamily } from '../lib/ip.ts'
 import type { LimitedField } from '../lib/object-limits.ts'
 import type { Labels } from './selector.ts'
 
@@ -45,12 +45,12 @@ export type Service = AnnouncedService &
     version: string
     ipFamilyPolicy: 'SingleStack' | 'PreferDualStack' | 'RequireDualStack'
     /** spec.ipFamilies as written; the first one is the primary family. */
-    ipFamilies: readonly Family[]
+    ipFamilies: readonly IpFamily[]
     /**
      * The IP families of spec.clusterIPs in order, or those that the API server would assign. Empty if none is assigned
      * yet.
      */
-    clusterFamilies: readonly Family[]
+    clusterFamilies: readonly IpFamily[]
     /** Whether spec.clusterIP is `None`. */
     headless: boolean
     /**

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject, ObjectMeta } from '../lib/object.ts'
-import { annotation, hasAnnotation } from './annotations.ts'
-import { handles, keptBySpeaker, parseService, type Service } from './service.ts'
+import { getAnnotation, hasAnnotation } from './annotations.ts'
+import { isHandledClass, parseService, type Service, trimServiceForSpeaker } from './service.ts'
 
-function object(spec: unknown, status: unknown = {}, given: Partial<ObjectMeta> = {}): KubeObject {
+function buildService(spec: unknown, status: unknown = {}, given: Partial<ObjectMeta> = {}): KubeObject {
   const metadata = { name: 'web', namespace: 'default', labels: { app: 'web' }, annotations: { note: 'x' } }
   return {
     apiVersion: 'v1',
@@ -16,8 +16,8 @@ function object(spec: unknown, status: unknown = {}, given: Partial<ObjectMeta> 
   }
 }
 
-function parsed(spec: unknown, fillDefaults = true): Service {
-  const result = parseService(object(spec), { fillDefaults })
+function parseSpec(spec: unknown, fillDefaults = true): Service {
+  const result = parseService(buildService(spec), { fillDefaults })
   assert.ok(result.ok, JSON.stringify(result))
   return result.service
 }
@@ -38,7 +38,7 @@ test('parseService parses a Service as the API server returns it', () => {
   }
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1', ipMode: 'VIP' }, { hostname: 'lb.example.com' }] } }
   const given = { creationTimestamp: '2026-01-02T03:04:05Z', resourceVersion: '1234' }
-  assert.deepEqual(parseService(object(spec, status, given), { fillDefaults: false }), {
+  assert.deepEqual(parseService(buildService(spec, status, given), { fillDefaults: false }), {
     ok: true,
     service: {
       key: 'default/web',
@@ -66,18 +66,18 @@ test('parseService parses a Service as the API server returns it', () => {
 })
 
 test('parseService treats a healthCheckNodePort of 0 as unset', () => {
-  assert.equal(parsed({ healthCheckNodePort: 0 }).healthCheckNodePort, null)
+  assert.equal(parseSpec({ healthCheckNodePort: 0 }).healthCheckNodePort, null)
 })
 
 test('parseService applies defaults to unset fields', () => {
-  const service = parsed(undefined, false)
+  const service = parseSpec(undefined, false)
   assert.deepEqual(
     [service.type, service.externalTrafficPolicy, service.ipFamilyPolicy, service.loadBalancerClass, service.createdMs],
     ['ClusterIP', 'Cluster', 'SingleStack', null, 0],
   )
   assert.deepEqual([service.ports, service.ingress, service.podSelector, service.clusterFamilies], [[], [], {}, []])
-  assert.deepEqual(parsed({ ports: [{ port: 80 }] }).ports, [{ protocol: 'TCP', port: 80 }])
-  assert.equal(parsed({ selector: null, type: '' }).type, 'ClusterIP')
+  assert.deepEqual(parseSpec({ ports: [{ port: 80 }] }).ports, [{ protocol: 'TCP', port: 80 }])
+  assert.equal(parseSpec({ selector: null, type: '' }).type, 'ClusterIP')
 })
 
 /** Each case expects the cluster IP families for a Service from a file, and for a Service from the API server. */
@@ -113,19 +113,19 @@ const FAMILIES: readonly (readonly [string, object, readonly string[], readonly 
 ]
 for (const [name, spec, fromFile, inCluster] of FAMILIES) {
   test(`parseService derives the cluster IP families: ${name}`, () => {
-    assert.deepEqual(parsed(spec).clusterFamilies, fromFile)
-    assert.deepEqual(parsed(spec, false).clusterFamilies, inCluster)
-    assert.equal(parsed(spec).headless, name.startsWith('headless'))
+    assert.deepEqual(parseSpec(spec).clusterFamilies, fromFile)
+    assert.deepEqual(parseSpec(spec, false).clusterFamilies, inCluster)
+    assert.equal(parseSpec(spec).headless, name.startsWith('headless'))
   })
 }
 
 test('parseService infers RequireDualStack from two IP families, as Kubernetes does', () => {
-  assert.equal(parsed({ ipFamilies: ['IPv4', 'IPv6'] }).ipFamilyPolicy, 'RequireDualStack')
-  assert.equal(parsed({ clusterIPs: ['10.0.0.1', 'fd00::1'] }, false).ipFamilyPolicy, 'RequireDualStack')
+  assert.equal(parseSpec({ ipFamilies: ['IPv4', 'IPv6'] }).ipFamilyPolicy, 'RequireDualStack')
+  assert.equal(parseSpec({ clusterIPs: ['10.0.0.1', 'fd00::1'] }, false).ipFamilyPolicy, 'RequireDualStack')
 })
 
 /** Each case is a spec and a status with one invalid field, and the path of that field. */
-const WRONG: readonly (readonly [unknown, unknown, string])[] = [
+const INVALID_FIELD_CASES: readonly (readonly [unknown, unknown, string])[] = [
   ['x', {}, 'spec'],
   [[], {}, 'spec'],
   [{ type: 7 }, {}, 'spec.type'],
@@ -158,9 +158,9 @@ const WRONG: readonly (readonly [unknown, unknown, string])[] = [
   [{}, { loadBalancer: { ingress: ['192.0.2.1'] } }, 'status.loadBalancer.ingress[0]'],
   [{}, { loadBalancer: { ingress: [{ ip: 1 }] } }, 'status.loadBalancer.ingress[0].ip'],
 ]
-for (const [spec, status, field] of WRONG) {
+for (const [spec, status, field] of INVALID_FIELD_CASES) {
   test(`parseService rejects ${JSON.stringify({ spec, status })}`, () => {
-    const result = parseService(object(spec, status), { fillDefaults: true })
+    const result = parseService(buildService(spec, status), { fillDefaults: true })
     assert.ok(!result.ok)
     assert.deepEqual(
       result.problems.map((problem) => [problem.field, problem.code, problem.severity]),
@@ -181,22 +181,24 @@ test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknow
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
   const annotations = { 'metallb.io/allow-shared-ip': 'k', 'fleet.metallb.io/rank': '1', 'metallb.io/new': 'x' }
   const dropped = { 'metallb.io/address-pool': 'a', 'example.com/long': 'x' }
-  const whole = object(
+  const full = buildService(
     { ...spec, ports: [{ port: 80 }], selector: { app: 'web' }, clusterIPs: ['10.0.0.7'] },
     { ...status, conditions: [{ type: 'metallb.io/x' }] },
     { annotations: { ...annotations, ...dropped } },
   )
-  assert.deepEqual(keptBySpeaker(whole), object(spec, status, { annotations }))
+  assert.deepEqual(trimServiceForSpeaker(full), buildService(spec, status, { annotations }))
 })
 
 test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {
   const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
-  assert.deepEqual(keptBySpeaker(object({ ports }), { keepsPorts: true }).spec, { ports: ports.slice(5, 105) })
+  assert.deepEqual(trimServiceForSpeaker(buildService({ ports }), { keepsPorts: true }).spec, {
+    ports: ports.slice(5, 105),
+  })
 })
 
 test('parseService ignores inherited properties', () => {
   const spec: unknown = JSON.parse('{"__proto__": {"type": "LoadBalancer"}, "selector": {"__proto__": "x"}}')
-  assert.equal(parsed(spec).type, 'ClusterIP')
+  assert.equal(parseSpec(spec).type, 'ClusterIP')
 })
 
 /** Each case is the value of --lb-class, the class of the Service, and whether the Service is handled. */
@@ -215,7 +217,7 @@ const CLASSES: readonly (readonly [readonly string[], string | undefined, boolea
 ]
 for (const [classes, loadBalancerClass, expected] of CLASSES) {
   test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'ours' : 'foreign'}`, () => {
-    assert.equal(handles(classes, parsed({ loadBalancerClass })), expected)
+    assert.equal(isHandledClass(classes, parseSpec({ loadBalancerClass })), expected)
   })
 }
 
@@ -233,13 +235,13 @@ const ANNOTATIONS: readonly (readonly [string, Record<string, string>, string | 
 ]
 for (const [name, annotations, expected] of ANNOTATIONS) {
   test(`getAnnotation ${name}`, () => {
-    assert.equal(annotation({ annotations }, 'address-pool'), expected)
+    assert.equal(getAnnotation({ annotations }, 'address-pool'), expected)
     assert.equal(hasAnnotation({ annotations }, 'address-pool'), expected !== undefined)
   })
 }
 
 test('parseService parses 10,000 Services in under 300 ms', () => {
-  const one = object({
+  const serviceObject = buildService({
     type: 'LoadBalancer',
     clusterIPs: ['10.96.0.1'],
     selector: { app: 'web' },
@@ -248,7 +250,7 @@ test('parseService parses 10,000 Services in under 300 ms', () => {
   // Measure CPU time, which excludes other processes. They still slow this one down, so use the best of five rounds.
   const rounds = [1, 2, 3, 4, 5].map(() => {
     const before = process.threadCpuUsage()
-    for (let i = 0; i < 10_000; i++) parseService(one, { fillDefaults: false })
+    for (let i = 0; i < 10_000; i++) parseService(serviceObject, { fillDefaults: false })
     return process.threadCpuUsage(before).user
   })
   assert.ok(Math.min(...rounds) < 300_000)

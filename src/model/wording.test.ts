@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alternatives, join, list, quote } from './wording.ts'
+import { formatList, joinClauses, quote, suggestAlternatives } from './wording.ts'
 
 const LISTS: readonly (readonly [readonly string[], string])[] = [
   [[], ''],
@@ -11,7 +11,7 @@ const LISTS: readonly (readonly [readonly string[], string])[] = [
   [['a', 'b', 'c', 'd', 'e'], 'a, b, c and 2 more'],
 ]
 for (const [names, expected] of LISTS) {
-  test(`formatList formats a list of ${names.length} names`, () => assert.equal(list(names), expected))
+  test(`formatList formats a list of ${names.length} names`, () => assert.equal(formatList(names), expected))
 }
 
 const CLAUSES: readonly (readonly [readonly string[], string, string])[] = [
@@ -20,9 +20,9 @@ const CLAUSES: readonly (readonly [readonly string[], string, string])[] = [
   [['a', 'b', 'c'], ' or ', 'a or b or c'],
   [['a', 'b', 'c', 'd', 'e'], '; ', 'a; b; c; 2 more'],
 ]
-for (const [clauses, joiner, expected] of CLAUSES) {
-  test(`joinClauses joins ${clauses.length} clauses with "${joiner}"`, () =>
-    assert.equal(join(clauses, joiner), expected))
+for (const [clauses, separator, expected] of CLAUSES) {
+  test(`joinClauses joins ${clauses.length} clauses with "${separator}"`, () =>
+    assert.equal(joinClauses(clauses, separator), expected))
 }
 
 const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = [
@@ -36,7 +36,7 @@ const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = 
 ]
 for (const [name, known, expected] of ALTERNATIVES) {
   test(`suggestAlternatives returns a hint for ${name} given ${known.join(', ') || 'nothing'}`, () => {
-    assert.equal(alternatives(name, known, 'peers'), expected)
+    assert.equal(suggestAlternatives(name, known, 'peers'), expected)
   })
 }
 
@@ -47,6 +47,6 @@ test('quote escapes line breaks and truncates long input', () => {
 
 test('formatList keeps a name of maximum length and truncates a longer one', () => {
   const longest = 'a'.repeat(253)
-  assert.equal(list([longest]), longest)
-  assert.ok(list(['x'.repeat(10_000), 'b']).length < 80)
+  assert.equal(formatList([longest]), longest)
+  assert.ok(formatList(['x'.repeat(10_000), 'b']).length < 80)
 })

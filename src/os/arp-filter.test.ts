@@ -2,11 +2,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { passes as passesFilter } from '../../test/sim/packet-filter.ts'
+import { runBpfFilter as passesFilter } from '../../test/sim/packet-filter.ts'
 import { fromHex } from '../lib/bytes.ts'
-import { arpFilter, cover, encodeFilter, type Instruction, JUMP_EQUAL } from './neighbor-filter.ts'
+import {
+  BPF_JUMP_EQUAL,
+  type BpfInstruction,
+  buildArpFilter,
+  computePrefixCover,
+  encodeBpfProgram,
+} from './neighbor-filter.ts'
 
-function frameOf(sender: number, target: number): Uint8Array {
+function buildFrame(sender: number, target: number): Uint8Array {
   const bytes = new Uint8Array(42)
   const view = new DataView(bytes.buffer)
   view.setUint16(12, 0x0806)
@@ -16,8 +22,8 @@ function frameOf(sender: number, target: number): Uint8Array {
 }
 
 const sorted = (addresses: Iterable<number>) => Uint32Array.from(new Set(addresses)).toSorted()
-const passes = (program: Instruction[], sender: number, target: number) =>
-  passesFilter(program, frameOf(sender, target))
+const passes = (program: BpfInstruction[], sender: number, target: number) =>
+  passesFilter(program, buildFrame(sender, target))
 /** Only a few bits vary, so that both hits and near misses are frequent. */
 const address = fc.oneof(
   fc.integer({ min: 0, max: 0x3ff }).map((low) => (0xc633_6400 + low) >>> 0),
@@ -28,7 +34,7 @@ test('ARP socket filter passes exactly the frames whose target or sender is clai
   fc.assert(
     fc.property(fc.array(address, { maxLength: 256 }), fc.array(address, { maxLength: 20 }), (claimed, others) => {
       const ips = sorted(claimed)
-      const program = arpFilter(cover(ips, 256))
+      const program = buildArpFilter(computePrefixCover(ips, 256))
       const known = new Set(ips)
       for (const a of [...others, ...claimed.slice(0, 5), 0, 0xffff_ffff]) {
         for (const b of others) assert.equal(passes(program, a, b), known.has(a) || known.has(b))
@@ -46,30 +52,31 @@ test('ARP socket filter passes exactly the frames within a covering prefix when 
       address,
       (claimed, limit, other) => {
         const ips = sorted(claimed)
-        const { prefixBits, values } = cover(ips, limit)
-        const program = arpFilter({ prefixBits, values })
-        const under = (ip: number) => claimed.some((c) => prefixBits === 0 || (c ^ ip) >>> (32 - prefixBits) === 0)
+        const { prefixBits, values } = computePrefixCover(ips, limit)
+        const program = buildArpFilter({ prefixBits, values })
+        const isCovered = (ip: number) => claimed.some((c) => prefixBits === 0 || (c ^ ip) >>> (32 - prefixBits) === 0)
         for (const ip of ips) assert.ok(passes(program, 0, ip) && passes(program, ip, 0))
-        assert.equal(passes(program, other, other), under(other))
+        assert.equal(passes(program, other, other), isCovered(other))
       },
     ),
     { seed: 826, numRuns: 300 },
   )
 })
 
-const row = (count: number, step: number) => Uint32Array.from({ length: count }, (_, i) => 0x0a00_0000 + i * step)
+const buildAddressRange = (count: number, step: number) =>
+  Uint32Array.from({ length: count }, (_, i) => 0x0a00_0000 + i * step)
 const COVERS: [string, Uint32Array, number, number, number][] = [
-  ['no addresses', row(0, 1), 256, 32, 0],
-  ['exactly as many addresses as the limit', row(256, 7), 256, 32, 256],
-  ['one address more than the limit', row(257, 1), 256, 31, 129],
-  ['10,000 consecutive addresses', row(10_000, 1), 256, 26, 157],
-  ['a limit of 1', row(10, 1), 1, 28, 1],
-  ['a limit of 0', row(10, 1), 0, 0, 1],
+  ['no addresses', buildAddressRange(0, 1), 256, 32, 0],
+  ['exactly as many addresses as the limit', buildAddressRange(256, 7), 256, 32, 256],
+  ['one address more than the limit', buildAddressRange(257, 1), 256, 31, 129],
+  ['10,000 consecutive addresses', buildAddressRange(10_000, 1), 256, 26, 157],
+  ['a limit of 1', buildAddressRange(10, 1), 1, 28, 1],
+  ['a limit of 0', buildAddressRange(10, 1), 0, 0, 1],
   ['the lowest and highest IPv4 address with a limit of 1', Uint32Array.of(0, 0xffff_ffff), 1, 0, 1],
 ]
 for (const [name, ips, limit, prefixBits, count] of COVERS) {
   test(`computePrefixCover returns ${count} prefixes of length ${prefixBits} for ${name}`, () => {
-    const { prefixBits: bits, values } = cover(ips, limit)
+    const { prefixBits: bits, values } = computePrefixCover(ips, limit)
     assert.deepEqual([bits, values.length], [prefixBits, count])
   })
 }
@@ -100,15 +107,18 @@ const ARP_FRAMES: [string, string, boolean][] = [
 ]
 for (const [name, hex, expected] of ARP_FRAMES) {
   test(`ARP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
-    assert.equal(passesFilter(arpFilter(cover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)), expected)
+    assert.equal(
+      passesFilter(buildArpFilter(computePrefixCover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)),
+      expected,
+    )
   })
 }
 
 test('ARP socket filter for 256 addresses stays well below the smallest common kernel limit of 841 instructions', () => {
-  assert.ok(arpFilter(cover(row(256, 7), 256)).length <= 700)
+  assert.ok(buildArpFilter(computePrefixCover(buildAddressRange(256, 7), 256)).length <= 700)
 })
 
 test('encodeBpfProgram encodes an instruction as struct sock_filter', () => {
-  const bytes = encodeFilter([{ code: JUMP_EQUAL, jt: 1, jf: 2, k: 0xc633_6401 }])
+  const bytes = encodeBpfProgram([{ code: BPF_JUMP_EQUAL, jt: 1, jf: 2, k: 0xc633_6401 }])
   assert.deepEqual(bytes, fromHex('15 00 01 02 01 64 33 c6'))
 })

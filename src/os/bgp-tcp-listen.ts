@@ -6,113 +6,130 @@
  * kernel saved.
  */
 import { createServer, type Server, type Socket } from 'node:net'
-import { Fault } from '../lib/fault.ts'
-import { type Family, WIDTH } from '../lib/ip.ts'
-import type { PeerAccess, PeerListen, PeerListener } from '../lib/peer-sockets.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { ADDRESS_BITS, type IpFamily } from '../lib/ip.ts'
+import type { BgpListenOptions, BgpListenSocket, BgpPeerSecurity } from '../lib/peer-sockets.ts'
 import { formatCidr } from '../lib/prefix.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import { type Keys, keysOf, type PeerRule, type PeerRules, readPeers, ruleFor } from './bgp-tcp-peers.ts'
-import { descriptorOf } from './descriptor.ts'
-import { loadNative } from './native.ts'
-import { listening } from './network.ts'
-import { networkFault, placeOf } from './network-fault.ts'
-import { holdBackRushes } from './rush.ts'
-import { bindTo, type Hops, openDescriptor, parseScoped, setDevice, setHops, setKey } from './tcp-options.ts'
-import { type Ends, endsOf, TcpStream } from './tcp-stream.ts'
+import {
+  collectMd5Keys,
+  findPeerRule,
+  type PeerAccessRule,
+  type PeerAccessRules,
+  parsePeerRules,
+  type TcpMd5Keys,
+} from './bgp-tcp-peers.ts'
+import { getSocketDescriptor } from './descriptor.ts'
+import { loadNativeAddon } from './native.ts'
+import { startListening } from './network.ts'
+import { formatSocketAddress, toNetworkError } from './network-fault.ts'
+import { limitAcceptRate } from './rush.ts'
+import {
+  bindToAddress,
+  bindToDevice,
+  openTcpDescriptor,
+  parseScopedAddress,
+  setTcpMd5Key,
+  setTtlOptions,
+  type TtlSettings,
+} from './tcp-options.ts'
+import { getSocketEndpoints, type SocketEndpoints, TcpStream } from './tcp-stream.ts'
 
 /**
  * Options of a BGP listener. `peers` may also contain prefixes, of which the most specific applies. `ttl` is the TTL of
  * sent packets, which is 255 unless a test simulates a distant peer. `minTtl` applies to all peers: the kernel drops
  * packets with a lower TTL (GTSM, RFC 5082).
  */
-export type TcpListen = PeerListen & Readonly<{ ttl?: number; minTtl?: number }>
+export type TcpListenOptions = BgpListenOptions & Readonly<{ ttl?: number; minTtl?: number }>
 
 /** Maximum number of connections waiting to be accepted. A peer whose connection is dropped retries. */
 const BACKLOG = 128
-const MOST_SYN_BYTES = 128
+const MAX_SYN_BYTES = 128
 
 /**
- * Opens a TCP listener for BGP peers. Rejects with an OperationalError with code `addressInUse`, `noAddress`,
+ * Opens a TCP listener for BGP peers. Rejects with an OperationalError with code `addressInUse`, `createInvalidAddressError`,
  * `noCapability`, `noLink`, `badPassword`, `noMd5`, `tooManyKeys` or `system`.
  */
-export async function listenTcp(listen: TcpListen): Promise<TcpListener> {
-  const action = `listen on TCP ${placeOf(listen.local)}`
-  const { ip } = parseScoped(listen.local.address)
-  const rules = readPeers(listen.peers)
-  const fd = openDescriptor(ip.family, action)
+export async function listenTcp(options: TcpListenOptions): Promise<BgpTcpListener> {
+  const action = `listen on TCP ${formatSocketAddress(options.local)}`
+  const { ip } = parseScopedAddress(options.local.address)
+  const rules = parsePeerRules(options.peers)
+  const fd = openTcpDescriptor(ip.family, action)
   const server = createServer({ allowHalfOpen: true, noDelay: true })
-  holdBackRushes(server)
-  const listener = new TcpListener({ fd, server, listen })
+  limitAcceptRate(server)
+  const listener = new BgpTcpListener({ fd, server, options })
   try {
-    loadNative().tcpPrepare(fd, true)
-    if (listen.device !== undefined) setDevice(fd, listen.device, action)
-    setHops(fd, hopsOf(listen))
+    loadNativeAddon().tcpPrepare(fd, true)
+    if (options.device !== undefined) bindToDevice(fd, options.device, action)
+    setTtlOptions(fd, getTtlSettings(options))
     listener.setRules(rules)
-    bindTo(fd, listen.local, action)
+    bindToAddress(fd, options.local, action)
   } catch (thrown) {
-    loadNative().tcpClose(fd)
+    loadNativeAddon().tcpClose(fd)
     throw thrown
   }
   // From here on, the server owns the descriptor, even after an error.
-  await listening(server, { fd, backlog: BACKLOG }, action)
-  server.on('error', (error) => listen.onFault(networkFault(error, `accept on TCP ${placeOf(listen.local)}`)))
+  await startListening(server, { fd, backlog: BACKLOG }, action)
+  server.on('error', (error) =>
+    options.onError(toNetworkError(error, `accept on TCP ${formatSocketAddress(options.local)}`)),
+  )
   return listener
 }
 
-function hopsOf({ ttl = 255, minTtl = 0 }: TcpListen): Hops {
+function getTtlSettings({ ttl = 255, minTtl = 0 }: TcpListenOptions): TtlSettings {
   return { ttl, minTtl }
 }
 
 /** A listening TCP socket that enforces the MD5 password and TTL limit of each BGP peer. */
-export class TcpListener implements PeerListener {
+export class BgpTcpListener implements BgpListenSocket {
   readonly #fd: number
   readonly #server: Server
-  readonly #listen: TcpListen
-  #rules: PeerRules = new Map()
+  readonly #options: TcpListenOptions
+  #rules: PeerAccessRules = new Map()
   /** The TCP MD5 keys that are installed in the kernel. */
-  readonly #keys: Keys = new Map()
+  readonly #keys: TcpMd5Keys = new Map()
   #isClosed = false
 
-  constructor({ fd, server, listen }: Readonly<{ fd: number; server: Server; listen: TcpListen }>) {
+  constructor({ fd, server, options }: Readonly<{ fd: number; server: Server; options: TcpListenOptions }>) {
     this.#fd = fd
     this.#server = server
-    this.#listen = listen
+    this.#options = options
     server.on('connection', (socket) => this.#onConnection(socket))
   }
 
   /** Returns the bound address, with the actual port if port 0 was requested. */
   get local(): SocketAddress {
-    const { address, port } = this.#listen.local
+    const { address, port } = this.#options.local
     const bound = this.#server.address()
     return { address, port: bound === null || typeof bound === 'string' ? port : bound.port }
   }
 
   /**
    * Sets the peer rules for new connections; existing connections are unaffected. Throws an OperationalError with code
-   * `noAddress` or `badPassword` without changing anything. After `tooManyKeys`, connections from the peers whose keys
+   * `createInvalidAddressError` or `badPassword` without changing anything. After `tooManyKeys`, connections from the peers whose keys
    * did not fit are reset until a later call succeeds.
    */
-  setPeers(peers: ReadonlyMap<string, PeerAccess>): void {
-    this.setRules(readPeers(peers))
+  setPeers(peers: ReadonlyMap<string, BgpPeerSecurity>): void {
+    this.setRules(parsePeerRules(peers))
   }
 
-  setRules(rules: PeerRules): void {
+  setRules(rules: PeerAccessRules): void {
     if (this.#isClosed) return // The descriptor number may have been reused by another socket.
     this.#rules = rules
-    const has = this.#keys
-    const wanted = keysOf(rules, familiesHeard(this.#listen.local))
+    const installed = this.#keys
+    const desired = collectMd5Keys(rules, getListeningFamilies(this.#options.local))
     // Remove old keys first to free socket memory for new ones. Connections that arrive meanwhile are checked when they
     // are accepted.
-    for (const [name, { cidr }] of has) {
-      if (wanted.has(name)) continue
-      setKey(this.#fd, cidr, null)
-      has.delete(name)
+    for (const [name, { cidr }] of installed) {
+      if (desired.has(name)) continue
+      setTcpMd5Key(this.#fd, cidr, null)
+      installed.delete(name)
     }
-    for (const [name, entry] of wanted) {
-      const old = has.get(name)
+    for (const [name, entry] of desired) {
+      const old = installed.get(name)
       if (old && Buffer.compare(old.key, entry.key) === 0) continue
-      setKey(this.#fd, entry.cidr, entry.key)
-      has.set(name, entry)
+      setTcpMd5Key(this.#fd, entry.cidr, entry.key)
+      installed.set(name, entry)
     }
   }
 
@@ -124,23 +141,23 @@ export class TcpListener implements PeerListener {
   }
 
   #onConnection(socket: Socket): void {
-    const ends = endsOf(socket)
-    if (ends && this.#admits(socket, ends)) this.#listen.onStream(new TcpStream(socket, ends))
+    const endpoints = getSocketEndpoints(socket)
+    if (endpoints && this.#admits(socket, endpoints)) this.#options.onStream(new TcpStream(socket, endpoints))
     else {
       socket.on('error', () => undefined) // Errors on a rejected connection are irrelevant.
       socket.resetAndDestroy()
     }
   }
 
-  #admits(socket: Socket, { remote }: Ends): boolean {
-    const rule = ruleFor(this.#rules, remote.address)
-    const fd = descriptorOf(socket)
+  #admits(socket: Socket, { remote }: SocketEndpoints): boolean {
+    const rule = findPeerRule(this.#rules, remote.address)
+    const fd = getSocketDescriptor(socket)
     if (!rule || fd === null) return false
     try {
-      return this.#apply(rule, fd, remote)
+      return this.#applyRule(rule, fd, remote)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      this.#listen.onFault(thrown)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#options.onError(thrown)
       return false
     }
   }
@@ -149,36 +166,36 @@ export class TcpListener implements PeerListener {
    * Applies a peer's rule to an accepted connection. Returns false if the connection violates the rule and must be
    * reset.
    */
-  #apply({ cidr, key, minTtl }: PeerRule, fd: number, remote: SocketAddress): boolean {
-    const syn = synOf(fd)
-    const hops = hopsOf(this.#listen)
+  #applyRule({ cidr, key, minTtl }: PeerAccessRule, fd: number, remote: SocketAddress): boolean {
+    const syn = readSavedSyn(fd)
+    const hops = getTtlSettings(this.#options)
     if (minTtl > hops.minTtl) {
       if (syn === null || syn.ttl < minTtl) return false
-      setHops(fd, { ttl: hops.ttl, minTtl })
+      setTtlOptions(fd, { ttl: hops.ttl, minTtl })
     }
     if (key === null) return true
     // The kernel saves the SYN except during a SYN flood. Even then, it verifies the keys that are installed.
     if (syn === null ? !this.#keys.has(formatCidr(cidr)) : !syn.isSigned) return false
-    const { family, bits } = parseScoped(remote.address).ip
-    setKey(fd, { family, first: bits, prefixBits: WIDTH[family] }, key)
+    const { family, bits } = parseScopedAddress(remote.address).ip
+    setTcpMd5Key(fd, { family, first: bits, prefixBits: ADDRESS_BITS[family] }, key)
     return true
   }
 }
 
-function synOf(fd: number): Syn | null {
-  const bytes = new Uint8Array(MOST_SYN_BYTES)
-  const length = loadNative().tcpSyn(fd, bytes)
-  return length > 0 ? readSyn(bytes.subarray(0, length)) : null
+function readSavedSyn(fd: number): SynInfo | null {
+  const bytes = new Uint8Array(MAX_SYN_BYTES)
+  const length = loadNativeAddon().tcpSyn(fd, bytes)
+  return length > 0 ? parseSyn(bytes.subarray(0, length)) : null
 }
 
 /** Returns the IP families that a listener accepts. A socket bound to `::` accepts both. */
-function familiesHeard({ address }: SocketAddress): readonly Family[] {
-  const { ip } = parseScoped(address)
+function getListeningFamilies({ address }: SocketAddress): readonly IpFamily[] {
+  const { ip } = parseScopedAddress(address)
   return ip.family === 'ipv6' && ip.bits === 0n ? ['ipv4', 'ipv6'] : [ip.family]
 }
 
 /** Security-relevant properties of the SYN packet that opened a TCP connection. */
-export type Syn = Readonly<{
+export type SynInfo = Readonly<{
   /** TTL or hop limit on arrival. */
   ttl: number
   /**
@@ -197,7 +214,7 @@ const OPTION_MD5 = 19
  * Parses the IP and TCP headers of a saved SYN packet. Returns null for anything else, including IPv6 with extension
  * headers.
  */
-export function readSyn(bytes: Uint8Array): Syn | null {
+export function parseSyn(bytes: Uint8Array): SynInfo | null {
   const version = (bytes[0] ?? 0) >> 4
   if (version !== 4 && version !== 6) return null
   const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 15) * 4 : 40

@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex } from '../lib/bytes.ts'
-import { readSyn, type Syn } from './bgp-tcp-listen.ts'
+import { parseSyn, type SynInfo } from './bgp-tcp-listen.ts'
 
 const hex = (text: string) => fromHex(text.replaceAll(/\s/g, ''))
 
 const IPV4 = '45c0 0040 0000 4000 ff06 3cb6 7f000001 7f000001'
 const IPV4_LONG = '46c0 0044 0000 4000 fe06 3cb6 7f000001 7f000001 94040000'
 const IPV6 = `60000000 002c 06 01 ${'20010db8000000000000000000000001'.repeat(2)}`
-const tcp = (words: string) => `b0c4 00b3 00000001 00000000 ${words}02 faf0 0000 0000`
+const tcp = (headerWords: string) => `b0c4 00b3 00000001 00000000 ${headerWords}02 faf0 0000 0000`
 const MSS = '0204ffd7'
 const SIGNED = `0101 1312 ${'ab'.repeat(16)}`
 
-const HEADERS: readonly (readonly [string, string, Syn | null])[] = [
+const HEADERS: readonly (readonly [string, string, SynInfo | null])[] = [
   ['parseSyn parses an IPv4 SYN without TCP options', `${IPV4} ${tcp('50')}`, { ttl: 255, isSigned: false }],
   ['parseSyn parses an unsigned IPv4 SYN', `${IPV4} ${tcp('60')} ${MSS}`, { ttl: 255, isSigned: false }],
   ['parseSyn detects the MD5 signature of an IPv4 SYN', `${IPV4} ${tcp('a0')} ${SIGNED}`, { ttl: 255, isSigned: true }],
@@ -55,9 +55,9 @@ const HEADERS: readonly (readonly [string, string, Syn | null])[] = [
 for (const [name, text, expected] of HEADERS) {
   test(name, () => {
     const bytes = hex(text)
-    assert.deepEqual(readSyn(bytes), expected)
+    assert.deepEqual(parseSyn(bytes), expected)
     for (let length = 0; length < bytes.length; length++)
-      assert.equal(readSyn(bytes.subarray(0, length)), null, `${length}`)
+      assert.equal(parseSyn(bytes.subarray(0, length)), null, `${length}`)
   })
 }
 
@@ -68,7 +68,7 @@ test('parseSyn never throws on randomly mutated headers', () => {
   for (let round = 0; round < 20_000; round++) {
     const bytes = vectors[round % vectors.length]?.slice() ?? new Uint8Array()
     for (let i = random(4); i >= 0; i--) bytes[random(bytes.length)] = random(256)
-    const syn = readSyn(bytes)
+    const syn = parseSyn(bytes)
     if (syn) assert.ok(syn.ttl >= 0 && syn.ttl < 256)
   }
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { after, test } from 'node:test'
-import { peerUserOf } from './descriptor.ts'
+import { getPeerUid } from './descriptor.ts'
 
 const server = createServer()
 const path = `\0metallb-test-${process.pid}`
@@ -18,9 +18,9 @@ test("getPeerUid returns the peer's user ID on both ends of a Unix socket", asyn
   const connected = once(client, 'connect')
   const accepted = await arrived.promise
   await connected
-  assert.equal(peerUserOf(accepted), process.getuid?.())
-  assert.equal(peerUserOf(client), process.getuid?.())
+  assert.equal(getPeerUid(accepted), process.getuid?.())
+  assert.equal(getPeerUid(client), process.getuid?.())
   client.destroy()
   accepted.destroy()
-  assert.equal(peerUserOf(accepted), null, 'a closed socket has no peer')
+  assert.equal(getPeerUid(accepted), null, 'a closed socket has no peer')
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { getSystemErrorName } from 'node:util'
-import { Fault } from '../lib/fault.ts'
+import { OperationalError } from '../lib/fault.ts'
 
-export type OsFault = Readonly<{
+export type OsError = Readonly<{
   /** Error code. `system` covers any other kernel error, whose errno name appears in the message. */
   code: 'noAddon' | 'noCapability' | 'noLink' | 'linkDown' | 'system'
 }>
@@ -17,21 +17,21 @@ const ENETDOWN = 100
  * Creates an OperationalError for a negative errno. `action` completes the message "cannot …" and should name the
  * interface, if there is one.
  */
-export function systemFault(result: number, action: string): Fault<OsFault> {
+export function createSystemError(result: number, action: string): OperationalError<OsError> {
   switch (-result) {
     case EPERM:
     case EACCES:
-      return new Fault(
+      return new OperationalError(
         { code: 'noCapability' },
         `cannot ${action}: this process lacks CAP_NET_RAW; run it as root, or grant the capability ` +
           "(containers: securityContext.capabilities.add: ['NET_RAW'])",
       )
     case ENODEV:
     case ENXIO:
-      return new Fault({ code: 'noLink' }, `cannot ${action}: there is no such interface`)
+      return new OperationalError({ code: 'noLink' }, `cannot ${action}: there is no such interface`)
     case ENETDOWN:
-      return new Fault({ code: 'linkDown' }, `cannot ${action}: the interface is down`)
+      return new OperationalError({ code: 'linkDown' }, `cannot ${action}: the interface is down`)
     default:
-      return new Fault({ code: 'system' }, `cannot ${action}: the kernel says ${getSystemErrorName(result)}`)
+      return new OperationalError({ code: 'system' }, `cannot ${action}: the kernel says ${getSystemErrorName(result)}`)
   }
 }

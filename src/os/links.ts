@@ -3,21 +3,21 @@
  * Monitors the network interfaces of this network namespace through netlink, and re-reads them whenever the kernel
  * reports a change. Needs no capability.
  */
-import { Fault } from '../lib/fault.ts'
-import type { KernelRoute, Link, Links, RouteQuery } from '../lib/net.ts'
-import { systemFault } from './fault.ts'
+import { OperationalError } from '../lib/fault.ts'
+import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../lib/net.ts'
+import { createSystemError } from './fault.ts'
 import { isVrrpRunning } from './kernel-readings.ts'
-import { type Handle, loadNative } from './native.ts'
+import { loadNativeAddon, type NativeHandle } from './native.ts'
 import { decodeLinks } from './netlink.ts'
 import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
 /** Minimum interval between two reads of the link list during a burst of changes. */
-const PAUSE_MS = 20
+const MIN_READ_INTERVAL_MS = 20
 /**
  * Delay after a read as a multiple of its duration, so that reading a very large list takes at most a quarter of the
  * time.
  */
-const PAUSE_PER_READ = 3
+const READ_BACKOFF_FACTOR = 3
 /** Retry interval after a failed read. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
 
@@ -26,26 +26,26 @@ const RETRY_MS = 1000
  * unavailable. If a later read fails, the last list stays in use, the read is retried every second, and the callback
  * receives the first error.
  */
-export function openLinks(onFault: (fault: Error) => void = () => {}): Links {
-  return new LinuxLinks(onFault)
+export function startLinkMonitor(onError: (error: Error) => void = () => {}): LinkMonitor {
+  return new LinuxLinkMonitor(onError)
 }
 
-class LinuxLinks implements Links {
-  readonly #native = loadNative()
-  readonly #watch: Handle
+class LinuxLinkMonitor implements LinkMonitor {
+  readonly #native = loadNativeAddon()
+  readonly #watch: NativeHandle
   readonly #listeners: (() => void)[] = []
   #links: readonly Link[]
   #closed = false
-  readonly #onFault: (fault: Error) => void
+  readonly #onError: (error: Error) => void
   #timer: NodeJS.Timeout | undefined
   #isFailing = false
   #notBeforeMs = 0
 
-  constructor(onFault: (fault: Error) => void) {
-    this.#onFault = onFault
+  constructor(onError: (error: Error) => void) {
+    this.#onError = onError
     // Subscribe before reading, so that a change during the read triggers another read.
-    const watch = this.#native.linksWatch(() => this.#hear())
-    if (typeof watch === 'number') throw systemFault(watch, 'watch the network interfaces')
+    const watch = this.#native.linksWatch(() => this.#onKernelEvent())
+    if (typeof watch === 'number') throw createSystemError(watch, 'watch the network interfaces')
     this.#watch = watch
     this.#links = this.#read()
   }
@@ -71,7 +71,7 @@ class LinuxLinks implements Links {
 
   #read(): Link[] {
     const dump = this.#native.linksDump()
-    if (typeof dump === 'number') throw systemFault(dump, 'list the network interfaces')
+    if (typeof dump === 'number') throw createSystemError(dump, 'list the network interfaces')
     const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
     const routes = dumpDirectRoutes()
     return routes ? addOnLinkPrefixes(links, routes) : links
@@ -81,7 +81,7 @@ class LinuxLinks implements Links {
    * Handles a change notification. The first change is read immediately; changes during the backoff are read together
    * when it ends.
    */
-  #hear(): void {
+  #onKernelEvent(): void {
     const waitMs = this.#notBeforeMs - performance.now()
     if (waitMs <= 0) this.#reread()
     else if (!this.#timer || this.#isFailing) this.#rereadAfter(waitMs)
@@ -103,7 +103,7 @@ class LinuxLinks implements Links {
     const startedMs = performance.now()
     const links = this.#readOrRetry()
     const endedMs = performance.now()
-    this.#notBeforeMs = endedMs + Math.max(PAUSE_MS, PAUSE_PER_READ * (endedMs - startedMs))
+    this.#notBeforeMs = endedMs + Math.max(MIN_READ_INTERVAL_MS, READ_BACKOFF_FACTOR * (endedMs - startedMs))
     if (!links || JSON.stringify(links) === JSON.stringify(this.#links)) return
     this.#links = links
     for (const listener of this.#listeners) listener()
@@ -115,8 +115,8 @@ class LinuxLinks implements Links {
       this.#isFailing = false
       return links
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      if (!this.#isFailing) this.#onFault(thrown)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (!this.#isFailing) this.#onError(thrown)
       this.#isFailing = true
       this.#rereadAfter(RETRY_MS)
       return null

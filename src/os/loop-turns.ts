@@ -4,11 +4,11 @@
  * per iteration and causes no wakeups, whereas perf_hooks.monitorEventLoopDelay wakes an idle process 50 times per
  * second.
  */
-import { bytesOf } from '../lib/bytes.ts'
-import { loadNative } from './native.ts'
+import { asByteView } from '../lib/bytes.ts'
+import { loadNativeAddon } from './native.ts'
 
-export type LoopTurns = Readonly<{
-  longestMs: number
+export type EventLoopStats = Readonly<{
+  maxMs: number
   totalMs: number
   /**
    * Non-cumulative histogram of iteration durations. Each count covers the range above the previous bound and up to its
@@ -21,13 +21,13 @@ export type LoopTurns = Readonly<{
  * Starts measuring event-loop iterations with the given histogram bounds. Returns a function that reads the statistics
  * collected since then. Throws an OperationalError with code `noAddon`.
  */
-export function watchLoopTurns(boundsMs: readonly number[]): () => LoopTurns {
-  const native = loadNative()
-  const turns = native.turnsWatch(bytesOf(Float64Array.from(boundsMs)))
+export function monitorEventLoop(boundsMs: readonly number[]): () => EventLoopStats {
+  const native = loadNativeAddon()
+  const handle = native.turnsWatch(asByteView(Float64Array.from(boundsMs)))
   return () => {
     const values = new Float64Array(boundsMs.length + 3)
-    native.turnsRead(turns, bytesOf(values))
+    native.turnsRead(handle, asByteView(values))
     const [longestMs = 0, totalMs = 0, ...counts] = values
-    return { longestMs, totalMs, counts }
+    return { maxMs: longestMs, totalMs, counts }
   }
 }

@@ -2,39 +2,39 @@
 /** Declares the functions of the native addon (src/os/native/addon-*.c) and loads its binary. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { Fault } from '../lib/fault.ts'
-import type { OsFault } from './fault.ts'
+import { OperationalError } from '../lib/fault.ts'
+import type { OsError } from './fault.ts'
 
 declare const handle: unique symbol
 /** An opaque reference to an object owned by the native addon. */
-export type Handle = { readonly [handle]: true }
+export type NativeHandle = { readonly [handle]: true }
 
 /**
  * Functions exported by the native addon. Unless noted otherwise, a numeric result is 0 or a negative errno. Numeric
  * arrays are passed as their bytes.
  */
-export type Native = Readonly<{
+export type NativeAddon = Readonly<{
   neighborOpen(
     pauseMs: number,
     listener: (kind: number, pausedMs: number, key: Uint8Array, index: number, mac: Uint8Array) => void,
-  ): Handle | number
-  neighborAttach(reflex: Handle, protocol: number, index: number, mac: Uint8Array, filter: Uint8Array): number
+  ): NativeHandle | number
+  neighborAttach(fastPath: NativeHandle, protocol: number, index: number, mac: Uint8Array, filter: Uint8Array): number
   /** Detaches an interface from the fast path and returns its descriptor, which the caller must close. */
-  neighborDetach(reflex: Handle, protocol: number, index: number): number
-  neighborFilter(reflex: Handle, protocol: number, index: number, filter: Uint8Array): number
+  neighborDetach(fastPath: NativeHandle, protocol: number, index: number): number
+  neighborFilter(fastPath: NativeHandle, protocol: number, index: number, filter: Uint8Array): number
   neighborSwap(
-    reflex: Handle,
+    fastPath: NativeHandle,
     protocol: number,
     keys: Uint8Array,
     firsts: Uint8Array,
     counts: Uint8Array,
     indexes: Uint8Array,
   ): number
-  neighborSend(reflex: Handle, protocol: number, index: number, frame: Uint8Array): number
-  neighborConfirm(reflex: Handle): void
-  neighborRead(reflex: Handle, protocol: number, counts: Uint8Array, drops: Uint8Array): number
-  neighborBeat(reflex: Handle, withinMs: number): void
-  neighborClose(reflex: Handle): void
+  neighborSend(fastPath: NativeHandle, protocol: number, index: number, frame: Uint8Array): number
+  neighborConfirm(fastPath: NativeHandle): void
+  neighborRead(fastPath: NativeHandle, protocol: number, counts: Uint8Array, drops: Uint8Array): number
+  neighborBeat(fastPath: NativeHandle, withinMs: number): void
+  neighborClose(fastPath: NativeHandle): void
   /**
    * Opens a non-blocking packet socket for one EtherType on one interface. Returns a descriptor that the caller reads,
    * writes and closes.
@@ -57,11 +57,11 @@ export type Native = Readonly<{
       from: Uint8Array,
       bytes: Uint8Array,
     ) => void,
-  ): Handle | number
-  bfdOpenSocket(reflex: Handle, local: Uint8Array, ttl: number, device: Uint8Array): number
-  bfdCloseSocket(reflex: Handle, socket: number): void
+  ): NativeHandle | number
+  bfdOpenSocket(fastPath: NativeHandle, local: Uint8Array, ttl: number, device: Uint8Array): number
+  bfdCloseSocket(fastPath: NativeHandle, socket: number): void
   bfdOpenSession(
-    reflex: Handle,
+    fastPath: NativeHandle,
     socket: number,
     to: Uint8Array,
     remotePort: number,
@@ -71,38 +71,44 @@ export type Native = Readonly<{
     device: Uint8Array,
     keys: Uint8Array,
   ): number
-  bfdOrder(reflex: Handle, session: number, numbers: Uint8Array, packet: Uint8Array, expected: Uint8Array): number
-  bfdOrderEcho(reflex: Handle, session: number, numbers: Uint8Array): number
+  bfdOrder(
+    fastPath: NativeHandle,
+    session: number,
+    numbers: Uint8Array,
+    packet: Uint8Array,
+    expected: Uint8Array,
+  ): number
+  bfdOrderEcho(fastPath: NativeHandle, session: number, numbers: Uint8Array): number
   /**
    * Returns a descriptor that the BFD thread no longer uses and the caller must close, or a negative number if there is
    * none.
    */
-  bfdUnused(reflex: Handle): number
-  bfdSend(reflex: Handle, session: number, packet: Uint8Array): number
-  bfdCloseSession(reflex: Handle, session: number): void
+  bfdUnused(fastPath: NativeHandle): number
+  bfdSend(fastPath: NativeHandle, session: number, packet: Uint8Array): number
+  bfdCloseSession(fastPath: NativeHandle, session: number): void
   /** Returns 1 if the interface to which the BFD session is bound was deleted. */
-  bfdIsCutOff(reflex: Handle, session: number): number
-  bfdRead(reflex: Handle, counts: Uint8Array): void
-  bfdReadSession(reflex: Handle, session: number, counts: Uint8Array): void
-  bfdBeat(reflex: Handle, withinMs: number): void
-  bfdClose(reflex: Handle): void
+  bfdIsCutOff(fastPath: NativeHandle, session: number): number
+  bfdRead(fastPath: NativeHandle, counts: Uint8Array): void
+  bfdReadSession(fastPath: NativeHandle, session: number, counts: Uint8Array): void
+  bfdBeat(fastPath: NativeHandle, withinMs: number): void
+  bfdClose(fastPath: NativeHandle): void
   linksDump(): Uint8Array | number
   /** Sends one netlink request and returns the replies; see `netlink_request` in netlink.h. */
   netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
-  linksWatch(listener: () => void): Handle | number
-  linksUnwatch(watch: Handle): void
+  linksWatch(listener: () => void): NativeHandle | number
+  linksUnwatch(watch: NativeHandle): void
   /** Opens a router discovery socket. The listener is called once initially, and once for each `routersArm`. */
-  routersOpen(index: number, name: Uint8Array, listener: () => void): Handle | number
-  routersArm(routers: Handle): void
+  routersOpen(index: number, name: Uint8Array, listener: () => void): NativeHandle | number
+  routersArm(routers: NativeHandle): void
   /**
    * Reads one message into `out`: sender (16 bytes), hop limit (1 byte) and ICMPv6 message. Returns the total length,
    * or 0 if no message is waiting.
    */
-  routersRead(routers: Handle, out: Uint8Array): number
-  routersSend(routers: Handle, from: Uint8Array, to: Uint8Array, message: Uint8Array): number
-  routersClose(routers: Handle): void
-  turnsWatch(boundsMs: Uint8Array): Handle
-  turnsRead(turns: Handle, out: Uint8Array): void
+  routersRead(routers: NativeHandle, out: Uint8Array): number
+  routersSend(routers: NativeHandle, from: Uint8Array, to: Uint8Array, message: Uint8Array): number
+  routersClose(routers: NativeHandle): void
+  turnsWatch(boundsMs: Uint8Array): NativeHandle
+  turnsRead(monitor: NativeHandle, out: Uint8Array): void
   peerUser(fd: number): number
   /** Opens a TCP socket. Returns a descriptor to close with `tcpClose`, unless Node has taken ownership of it. */
   tcpOpen(version: 4 | 6): number
@@ -125,14 +131,14 @@ export type Native = Readonly<{
   tcpClose(fd: number): void
 }>
 
-let loaded: Native | undefined
+let loaded: NativeAddon | undefined
 
 /**
  * Loads the native addon, once per process. Throws an OperationalError with code `noAddon` if it is missing or was
  * built for another platform.
  */
-export function loadNative(): Native {
-  loaded ??= load(addonPath())
+export function loadNativeAddon(): NativeAddon {
+  loaded ??= load(getAddonPath())
   return loaded
 }
 
@@ -140,15 +146,15 @@ export function loadNative(): Native {
  * Returns the path of the addon: next to the bundle, which is CommonJS and has no import.meta, or the build output
  * directory in a checkout.
  */
-function addonPath(): string {
+function getAddonPath(): string {
   return typeof __dirname === 'string'
     ? join(__dirname, 'metallb.node')
     : join(import.meta.dirname, '../../build/native/metallb.node')
 }
 
-function load(path: string): Native {
+function load(path: string): NativeAddon {
   if (!existsSync(path)) {
-    throw new Fault<OsFault>(
+    throw new OperationalError<OsError>(
       { code: 'noAddon' },
       `the native part is missing at ${path}: run 'make setup' in the checkout`,
     )
@@ -158,8 +164,8 @@ function load(path: string): Native {
     process.dlopen(module, path)
   } catch (error) {
     const message = `the native part at ${path} does not load on this machine: run 'make clean setup'`
-    throw new Fault<OsFault>({ code: 'noAddon' }, message, error)
+    throw new OperationalError<OsError>({ code: 'noAddon' }, message, error)
   }
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: addon-*.c exports these functions
-  return module.exports as Native
+  return module.exports as NativeAddon
 }

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { passes } from '../../test/sim/packet-filter.ts'
-import { cover, ndpFilter, ndpNumber } from './neighbor-filter.ts'
-import { keyOf } from './neighbor-protocol.ts'
+import { runBpfFilter } from '../../test/sim/packet-filter.ts'
+import { buildNdpFilter, computePrefixCover, toNdpFilterKey } from './neighbor-filter.ts'
+import { parseAddressKey } from './neighbor-protocol.ts'
 
-const MINE = keyOf('2001:db8::1')
+const CLAIMED = parseAddressKey('2001:db8::1')
 
 /** Builds a frame that contains only the fields that the filter reads. */
-function frameOf(target: Uint8Array, type = 135): Uint8Array {
+function buildFrame(target: Uint8Array, type = 135): Uint8Array {
   const frame = new Uint8Array(86)
   frame.set([0x86, 0xdd, 0x60], 12)
   frame[20] = 58
@@ -18,43 +18,52 @@ function frameOf(target: Uint8Array, type = 135): Uint8Array {
   return frame
 }
 const withByte = (at: number, value: number) => {
-  const frame = frameOf(MINE)
+  const frame = buildFrame(CLAIMED)
   frame[at] = value
   return frame
 }
-const numbersOf = (keys: readonly Uint8Array[]) => Uint32Array.from(keys, ndpNumber).toSorted()
-const filterFor = (keys: readonly Uint8Array[], limit = 256) => ndpFilter(cover(numbersOf(keys), limit))
+const toFilterKeys = (keys: readonly Uint8Array[]) => Uint32Array.from(keys, toNdpFilterKey).toSorted()
+const buildFilter = (keys: readonly Uint8Array[], limit = 256) =>
+  buildNdpFilter(computePrefixCover(toFilterKeys(keys), limit))
 
 const FRAMES: [string, Uint8Array, boolean][] = [
-  ['a solicitation for a claimed address', frameOf(MINE), true],
-  ['an advertisement of a claimed address', frameOf(MINE, 136), true],
-  ['a router solicitation', frameOf(MINE, 133), false],
-  ['a redirect', frameOf(MINE, 137), false],
-  ['an echo request', frameOf(MINE, 128), false],
-  ['a solicitation for another address', frameOf(keyOf('2001:db8::2')), false],
-  ['a solicitation for another address in the same multicast group', frameOf(keyOf('2001:db8::1:0:1')), false],
-  ['an address whose 32-bit words are a permutation of a claimed one', frameOf(keyOf('0:1:2001:db8::')), true],
+  ['a solicitation for a claimed address', buildFrame(CLAIMED), true],
+  ['an advertisement of a claimed address', buildFrame(CLAIMED, 136), true],
+  ['a router solicitation', buildFrame(CLAIMED, 133), false],
+  ['a redirect', buildFrame(CLAIMED, 137), false],
+  ['an echo request', buildFrame(CLAIMED, 128), false],
+  ['a solicitation for another address', buildFrame(parseAddressKey('2001:db8::2')), false],
+  [
+    'a solicitation for another address in the same multicast group',
+    buildFrame(parseAddressKey('2001:db8::1:0:1')),
+    false,
+  ],
+  [
+    'an address whose 32-bit words are a permutation of a claimed one',
+    buildFrame(parseAddressKey('0:1:2001:db8::')),
+    true,
+  ],
   ['UDP', withByte(20, 17), false],
   ['a frame with a hop-by-hop options header', withByte(20, 0), false],
   ['IPv4', withByte(12, 0x08), false],
   ['a frame with a wrong hop limit, which the fast path counts as a drop,', withByte(21, 64), true],
-  ['a frame truncated within the target address', frameOf(MINE).subarray(0, 77), false],
-  ['a frame truncated after the target address', frameOf(MINE).subarray(0, 78), true],
+  ['a frame truncated within the target address', buildFrame(CLAIMED).subarray(0, 77), false],
+  ['a frame truncated after the target address', buildFrame(CLAIMED).subarray(0, 78), true],
   ['nothing', new Uint8Array(0), false],
 ]
 for (const [name, frame, expected] of FRAMES) {
   test(`NDP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
-    assert.equal(passes(filterFor([MINE]), frame), expected)
+    assert.equal(runBpfFilter(buildFilter([CLAIMED]), frame), expected)
   })
 }
 
 test('NDP socket filter drops solicitations if no address is claimed', () =>
-  assert.equal(passes(filterFor([]), frameOf(MINE)), false))
+  assert.equal(runBpfFilter(buildFilter([]), buildFrame(CLAIMED)), false))
 
 /** Only a few bits vary, so that both hits and near misses are frequent. */
 const address = fc
   .tuple(fc.constantFrom('2001:db8::', '2001:db8:0:1::', 'fd00::'), fc.integer({ min: 0, max: 0x3ff }))
-  .map(([prefix, low]) => keyOf(`${prefix}${low.toString(16)}`))
+  .map(([prefix, low]) => parseAddressKey(`${prefix}${low.toString(16)}`))
 
 test('NDP socket filter passes every claimed address at any prefix limit', () => {
   fc.assert(
@@ -62,21 +71,21 @@ test('NDP socket filter passes every claimed address at any prefix limit', () =>
       fc.array(address, { minLength: 1, maxLength: 400 }),
       fc.integer({ min: 0, max: 300 }),
       (keys, limit) => {
-        const program = filterFor(keys, limit)
-        for (const key of keys) assert.ok(passes(program, frameOf(key)))
+        const program = buildFilter(keys, limit)
+        for (const key of keys) assert.ok(runBpfFilter(program, buildFrame(key)))
       },
     ),
     { seed: 4861, numRuns: 100 },
   )
 })
 
-const key = (number: number) => keyOf(`2001:db8::${number.toString(16)}`)
+const key = (number: number) => parseAddressKey(`2001:db8::${number.toString(16)}`)
 
 test('NDP socket filter distinguishes up to 256 claimed addresses from all others in their subnet', () => {
   const low = fc.integer({ min: 0, max: 0xfff })
   fc.assert(
     fc.property(fc.uniqueArray(low, { maxLength: 256 }), low, (claimed, other) => {
-      assert.equal(passes(filterFor(claimed.map(key)), frameOf(key(other))), claimed.includes(other))
+      assert.equal(runBpfFilter(buildFilter(claimed.map(key)), buildFrame(key(other))), claimed.includes(other))
     }),
     { seed: 4861, numRuns: 200 },
   )
@@ -84,12 +93,12 @@ test('NDP socket filter distinguishes up to 256 claimed addresses from all other
 
 test('NDP socket filter for 256 addresses stays well below the smallest common kernel limit of 841 instructions', () => {
   const keys = Array.from({ length: 256 }, (_, i) => key(7 * i))
-  assert.ok(filterFor(keys).length <= 400)
+  assert.ok(buildFilter(keys).length <= 400)
 })
 
 test('NDP socket filter covers 10,000 consecutive addresses with prefixes', () => {
   const keys = Array.from({ length: 10_000 }, (_, i) => key(i))
-  const program = filterFor(keys)
+  const program = buildFilter(keys)
   assert.ok(program.length <= 400)
-  assert.equal(passes(program, frameOf(keyOf('2001:db8::1:0'))), false)
+  assert.equal(runBpfFilter(program, buildFrame(parseAddressKey('2001:db8::1:0'))), false)
 })

@@ -3,10 +3,10 @@
  * Manages membership in the solicited-node multicast groups (RFC 4291 §2.7.1) of claimed IPv6 addresses, on every link
  * where they are announced. Addresses with the same last three bytes share a group.
  */
-import type { LinkChoice } from '../lib/neighbors.ts'
+import type { LinkSelection } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
-import { systemFault } from './fault.ts'
-import type { Native } from './native.ts'
+import { createSystemError } from './fault.ts'
+import type { NativeAddon } from './native.ts'
 
 const ENOMEM = -12
 const ENODEV = -19
@@ -16,19 +16,19 @@ const RETRY_MS = 1000
  * Maximum number of groups joined or left per event-loop iteration. This takes about 3 ms, because the kernel searches
  * all memberships each time.
  */
-const CHANGES_PER_TURN = 64
+const MAX_CHANGES_PER_TICK = 64
 
 /** The solicited-node prefix ff02::1:ff00:0, and the number of trailing bytes that are copied from the address. */
-const GROUP = Uint8Array.of(0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 0)
-const OWN_BYTES = 3
+const SOLICITED_NODE_PREFIX = Uint8Array.of(0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 0)
+const ADDRESS_SUFFIX_BYTES = 3
 
-export class NdpGroups {
-  readonly #native: Native
+export class NdpMulticastGroups {
+  readonly #native: NativeAddon
   readonly #links = new Map<number, LinkGroups>()
-  #retrying: NodeJS.Timeout | undefined
-  #working: NodeJS.Immediate | undefined
+  #retryTimer: NodeJS.Timeout | undefined
+  #immediate: NodeJS.Immediate | undefined
 
-  constructor(native: Native) {
+  constructor(native: NativeAddon) {
     this.#native = native
   }
 
@@ -36,16 +36,16 @@ export class NdpGroups {
    * Joins the groups of the claimed addresses on a link, in batches. Throws an OperationalError if the first batch
    * fails.
    */
-  attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkChoice]>): void {
+  attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkSelection]>): void {
     const groups = new LinkGroups(this.#native, link.index)
-    for (const [key, reach] of claimed) if (reaches(reach, link.index)) groups.add(key)
-    groups.work(CHANGES_PER_TURN)
+    for (const [key, links] of claimed) if (includesLink(links, link.index)) groups.add(key)
+    groups.processChanges(MAX_CHANGES_PER_TICK)
     if (groups.failure < 0) {
       groups.close()
-      throw systemFault(groups.failure, `join multicast groups on interface ${link.name}`)
+      throw createSystemError(groups.failure, `join multicast groups on interface ${link.name}`)
     }
     this.#links.set(link.index, groups)
-    this.#workLater()
+    this.#scheduleProcessing()
   }
 
   detach(index: number): void {
@@ -56,14 +56,14 @@ export class NdpGroups {
   /** Rejoins the groups of a link that went down or was deleted, because it may have come back with the same index. */
   renew(index: number): void {
     this.#links.get(index)?.renew()
-    this.work()
+    this.processChanges()
   }
 
   /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `work`. */
-  change(key: Uint8Array, before: LinkChoice | null, after: LinkChoice | null): void {
+  change(key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null): void {
     for (const [index, groups] of this.#links) {
-      if (reaches(after, index) && !reaches(before, index)) groups.add(key)
-      if (!reaches(after, index) && reaches(before, index)) groups.remove(key)
+      if (includesLink(after, index) && !includesLink(before, index)) groups.add(key)
+      if (!includesLink(after, index) && includesLink(before, index)) groups.remove(key)
     }
   }
 
@@ -71,73 +71,73 @@ export class NdpGroups {
    * Joins and leaves one batch of changed groups, and schedules the rest for later iterations. Failed joins are
    * retried.
    */
-  work(): void {
-    let left = CHANGES_PER_TURN
-    for (const groups of this.#links.values()) left -= groups.work(left)
-    this.#workLater()
+  processChanges(): void {
+    let remaining = MAX_CHANGES_PER_TICK
+    for (const groups of this.#links.values()) remaining -= groups.processChanges(remaining)
+    this.#scheduleProcessing()
     this.#retryLater()
   }
 
-  #workLater(): void {
-    if (this.#working || ![...this.#links.values()].some(({ isBehind }) => isBehind)) return
-    this.#working = setImmediate(() => {
-      this.#working = undefined
-      this.work()
+  #scheduleProcessing(): void {
+    if (this.#immediate || ![...this.#links.values()].some(({ hasPendingChanges }) => hasPendingChanges)) return
+    this.#immediate = setImmediate(() => {
+      this.#immediate = undefined
+      this.processChanges()
     })
   }
 
   close(): void {
     for (const groups of this.#links.values()) groups.close()
     this.#links.clear()
-    clearTimeout(this.#retrying)
-    clearImmediate(this.#working)
+    clearTimeout(this.#retryTimer)
+    clearImmediate(this.#immediate)
   }
 
   #retryLater(): void {
     const failed = [...this.#links.values()].filter(({ failure }) => failure < 0)
-    if (failed.length === 0 || this.#retrying) return
-    this.#retrying = setTimeout(() => {
-      this.#retrying = undefined
+    if (failed.length === 0 || this.#retryTimer) return
+    this.#retryTimer = setTimeout(() => {
+      this.#retryTimer = undefined
       for (const groups of this.#links.values()) groups.retry()
       this.#retryLater()
     }, RETRY_MS).unref()
   }
 }
 
-function reaches(reach: LinkChoice | null, index: number): boolean {
-  return reach === 'all' || (reach?.includes(index) ?? false)
+function includesLink(links: LinkSelection | null, index: number): boolean {
+  return links === 'all' || (links?.includes(index) ?? false)
 }
 
 class LinkGroups {
-  readonly #native: Native
+  readonly #native: NativeAddon
   readonly #index: number
   /** Number of claimed addresses in each group, and the socket that has joined it. */
   readonly #counts = new Map<number, number>()
-  readonly #socketOf = new Map<number, number>()
+  readonly #socketByGroup = new Map<number, number>()
   /** Sockets that hold the memberships, newest first. The older ones are full. */
   #sockets: number[] = []
   /** The socket that receives all multicast groups. It is set only if joining individual groups failed. */
-  #everything: number | undefined
+  #allMulticastSocket: number | undefined
   readonly #missing = new Set<number>()
   /** Groups to join or leave, depending on `#counts`. */
   readonly #changed = new Set<number>()
   /** Negative errno if some groups could not be joined even with the fallback, otherwise 0. */
   failure = 0
 
-  constructor(native: Native, index: number) {
+  constructor(native: NativeAddon, index: number) {
     this.#native = native
     this.#index = index
   }
 
   add(key: Uint8Array): void {
-    const number = numberOf(key)
+    const number = getGroupId(key)
     const count = this.#counts.get(number) ?? 0
     this.#counts.set(number, count + 1)
     if (count === 0) this.#changed.add(number)
   }
 
   remove(key: Uint8Array): void {
-    const number = numberOf(key)
+    const number = getGroupId(key)
     const count = this.#counts.get(number) ?? 0
     if (count > 1) {
       this.#counts.set(number, count - 1)
@@ -147,34 +147,34 @@ class LinkGroups {
     this.#changed.add(number)
   }
 
-  get isBehind(): boolean {
+  get hasPendingChanges(): boolean {
     return this.#changed.size > 0
   }
 
   /** Joins or leaves up to `limit` groups and returns how many were processed. */
-  work(limit: number): number {
+  processChanges(limit: number): number {
     let done = 0
     for (const number of this.#changed) {
       if (done === limit) break
       done++
       this.#changed.delete(number)
       if (!this.#counts.has(number)) this.#leave(number)
-      else if (!this.#socketOf.has(number)) this.#join(number)
+      else if (!this.#socketByGroup.has(number)) this.#join(number)
     }
     return done
   }
 
   #leave(number: number): void {
     this.#missing.delete(number)
-    const socket = this.#socketOf.get(number)
+    const socket = this.#socketByGroup.get(number)
     // The memberships of a deleted link are already gone.
-    if (socket !== undefined) this.#native.multicastLeave(socket, groupOf(number), this.#index)
-    this.#socketOf.delete(number)
+    if (socket !== undefined) this.#native.multicastLeave(socket, toGroupAddress(number), this.#index)
+    this.#socketByGroup.delete(number)
   }
 
   renew(): void {
     this.close()
-    this.#socketOf.clear()
+    this.#socketByGroup.clear()
     this.failure = 0
     for (const number of this.#counts.keys()) this.#changed.add(number)
   }
@@ -187,24 +187,24 @@ class LinkGroups {
 
   close(): void {
     for (const socket of this.#sockets) this.#native.multicastClose(socket)
-    if (this.#everything !== undefined) this.#native.multicastClose(this.#everything)
+    if (this.#allMulticastSocket !== undefined) this.#native.multicastClose(this.#allMulticastSocket)
     this.#sockets = []
-    this.#everything = undefined
+    this.#allMulticastSocket = undefined
   }
 
   #join(number: number): void {
-    const group = groupOf(number)
+    const group = toGroupAddress(number)
     let result = ENOMEM
     for (const socket of this.#sockets) {
-      result = this.#joinBy(socket, group)
+      result = this.#joinWithSocket(socket, group)
       if (result !== ENOMEM) break
     }
     if (result === ENOMEM) {
       const socket = this.#native.multicastOpen()
       if (socket >= 0) this.#sockets.unshift(socket)
-      result = socket < 0 ? socket : this.#joinBy(socket, group)
+      result = socket < 0 ? socket : this.#joinWithSocket(socket, group)
     }
-    if (result === 0 || result === ENODEV || this.#joinEverything()) {
+    if (result === 0 || result === ENODEV || this.#joinAllMulticast()) {
       this.#missing.delete(number)
       return
     }
@@ -212,9 +212,9 @@ class LinkGroups {
     this.failure = result
   }
 
-  #joinBy(socket: number, group: Uint8Array): number {
+  #joinWithSocket(socket: number, group: Uint8Array): number {
     const result = this.#native.multicastJoin(socket, group, this.#index)
-    if (result === 0) this.#socketOf.set(numberOf(group), socket)
+    if (result === 0) this.#socketByGroup.set(getGroupId(group), socket)
     return result
   }
 
@@ -222,20 +222,20 @@ class LinkGroups {
    * Falls back to receiving all multicast groups on the link. A switch with MLD snooping may still filter the
    * solicitations.
    */
-  #joinEverything(): boolean {
-    if (this.#everything !== undefined) return true
+  #joinAllMulticast(): boolean {
+    if (this.#allMulticastSocket !== undefined) return true
     const socket = this.#native.multicastJoinAll(this.#index)
-    if (socket >= 0) this.#everything = socket
+    if (socket >= 0) this.#allMulticastSocket = socket
     return socket >= 0 || socket === ENODEV // A deleted link needs no groups.
   }
 }
 
-function numberOf(key: Uint8Array): number {
-  return key.subarray(-OWN_BYTES).reduce((number, byte) => (number << 8) | byte, 0)
+function getGroupId(key: Uint8Array): number {
+  return key.subarray(-ADDRESS_SUFFIX_BYTES).reduce((number, byte) => (number << 8) | byte, 0)
 }
 
-function groupOf(number: number): Uint8Array {
-  const group = GROUP.slice()
-  group.set([number >>> 16, (number >>> 8) & 255, number & 255], group.length - OWN_BYTES)
+function toGroupAddress(number: number): Uint8Array {
+  const group = SOLICITED_NODE_PREFIX.slice()
+  group.set([number >>> 16, (number >>> 8) & 255, number & 255], group.length - ADDRESS_SUFFIX_BYTES)
   return group
 }

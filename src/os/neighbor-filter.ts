@@ -7,35 +7,35 @@
  */
 
 /** One BPF instruction: struct sock_filter of <linux/filter.h>. Jumps are the number of instructions to skip. */
-export type Instruction = Readonly<{ code: number; jt: number; jf: number; k: number }>
+export type BpfInstruction = Readonly<{ code: number; jt: number; jf: number; k: number }>
 
 /**
  * A set of equal-length prefixes that covers a set of 32-bit keys. A key matches if its first `prefixBits` bits equal
  * those of one of `values`, which are ascending and have all other bits zero.
  */
-export type Cover = Readonly<{ prefixBits: number; values: readonly number[] }>
+export type PrefixCover = Readonly<{ prefixBits: number; values: readonly number[] }>
 
-export const LOAD_BYTE = 0x30
-export const LOAD_HALF = 0x28
-export const LOAD_WORD = 0x20
-export const AND = 0x54
+export const BPF_LOAD_BYTE = 0x30
+export const BPF_LOAD_HALF = 0x28
+export const BPF_LOAD_WORD = 0x20
+export const BPF_AND = 0x54
 /** BPF opcodes that use the index register X. */
-export const XOR_INDEX = 0xac
-export const TO_INDEX = 0x07
-export const JUMP = 0x05
-export const JUMP_EQUAL = 0x15
-export const JUMP_GREATER_OR_EQUAL = 0x35
-export const RETURN = 0x06
+export const BPF_XOR_X = 0xac
+export const BPF_TAX = 0x07
+export const BPF_JUMP = 0x05
+export const BPF_JUMP_EQUAL = 0x15
+export const BPF_JUMP_GREATER_OR_EQUAL = 0x35
+export const BPF_RETURN = 0x06
 
-const ETHER_TYPE_AT = 12
+const ETHER_TYPE_OFFSET = 12
 /** Byte offsets in an ARP frame. */
-const SENDER_IP_AT = 28
-const TARGET_IP_AT = 38
+const SENDER_IP_OFFSET = 28
+const TARGET_IP_OFFSET = 38
 const ETHER_TYPE_ARP = 0x0806
 /** Byte offsets in an NDP frame. */
-const NEXT_HEADER_AT = 20
-const TYPE_AT = 54
-const TARGET_AT = 62
+const NEXT_HEADER_OFFSET = 20
+const ICMP_TYPE_OFFSET = 54
+const NDP_TARGET_OFFSET = 62
 const ETHER_TYPE_IPV6 = 0x86dd
 const ICMPV6 = 58
 const SOLICITATION = 135
@@ -45,26 +45,26 @@ const WHOLE_FRAME = 0xffff_ffff
  * Maximum number of values compared sequentially. Longer lists are split by binary search. This affects program size
  * more than speed.
  */
-const CHAIN = 16
+const MAX_LINEAR_COMPARISONS = 16
 /** Maximum distance of a conditional jump, because jt and jf are single bytes. */
-const REACH = 255
+const MAX_CONDITIONAL_JUMP = 255
 
-export const EMPTY_COVER: Cover = { prefixBits: 32, values: [] }
+export const EMPTY_PREFIX_COVER: PrefixCover = { prefixBits: 32, values: [] }
 
 /**
  * Returns the longest prefixes of which at most `limit` cover all 32-bit keys. The keys must be ascending and may
  * repeat. For up to `limit` keys the cover is exact (32 bits). With a limit of 0 it matches everything.
  */
-export function cover(numbers: Uint32Array, limit: number): Cover {
+export function computePrefixCover(numbers: Uint32Array, limit: number): PrefixCover {
   for (let prefixBits = 32; prefixBits > 0; prefixBits--) {
-    const values = prefixes(numbers, prefixBits, limit)
+    const values = listPrefixes(numbers, prefixBits, limit)
     if (values) return { prefixBits, values }
   }
   return { prefixBits: 0, values: [0] }
 }
 
 /** Returns whether two prefix covers produce the same filter. */
-export function sameCover(a: Cover, b: Cover): boolean {
+export function isSamePrefixCover(a: PrefixCover, b: PrefixCover): boolean {
   return (
     a.prefixBits === b.prefixBits &&
     a.values.length === b.values.length &&
@@ -72,8 +72,8 @@ export function sameCover(a: Cover, b: Cover): boolean {
   )
 }
 
-function prefixes(numbers: Uint32Array, prefixBits: number, limit: number): number[] | undefined {
-  const mask = maskOf(prefixBits)
+function listPrefixes(numbers: Uint32Array, prefixBits: number, limit: number): number[] | undefined {
+  const mask = toPrefixMask(prefixBits)
   const values: number[] = []
   for (const number of numbers) {
     const value = (number & mask) >>> 0
@@ -88,7 +88,7 @@ function prefixes(numbers: Uint32Array, prefixBits: number, limit: number): numb
  * Returns the mask of a prefix length as an unsigned number. Length 0 is a special case, because JavaScript treats a
  * shift by 32 as a shift by 0.
  */
-function maskOf(prefixBits: number): number {
+function toPrefixMask(prefixBits: number): number {
   return prefixBits === 0 ? 0 : (-1 << (32 - prefixBits)) >>> 0
 }
 
@@ -96,52 +96,52 @@ function maskOf(prefixBits: number): number {
  * Returns BPF instructions that drop frames with any other EtherType. In all filters, a load beyond the end of the
  * frame also drops it.
  */
-export function onlyEtherType(etherType: number): Instruction[] {
-  return [statement(LOAD_HALF, ETHER_TYPE_AT), ...onlyEqual(etherType)]
+export function requireEtherType(etherType: number): BpfInstruction[] {
+  return [bpfStatement(BPF_LOAD_HALF, ETHER_TYPE_OFFSET), ...requireOneOf(etherType)]
 }
 
 /** Returns BPF instructions that drop the frame unless the accumulator has one of the given values. */
-export function onlyEqual(...allowed: readonly number[]): Instruction[] {
-  const pass = (k: number, i: number): Instruction => ({ code: JUMP_EQUAL, jt: allowed.length - i, jf: 0, k })
-  return [...allowed.map(pass), statement(RETURN, 0)]
+export function requireOneOf(...allowed: readonly number[]): BpfInstruction[] {
+  const pass = (k: number, i: number): BpfInstruction => ({ code: BPF_JUMP_EQUAL, jt: allowed.length - i, jf: 0, k })
+  return [...allowed.map(pass), bpfStatement(BPF_RETURN, 0)]
 }
 
 /**
  * Returns BPF instructions that accept the frame if the accumulator matches the prefix cover. Needs at most 3
  * instructions per value.
  */
-export function passCovered({ prefixBits, values }: Cover): Instruction[] {
-  const mask = prefixBits === 32 ? [] : [statement(AND, maskOf(prefixBits))]
-  return [...mask, ...lookup(values, 0)]
+export function acceptIfCovered({ prefixBits, values }: PrefixCover): BpfInstruction[] {
+  const mask = prefixBits === 32 ? [] : [bpfStatement(BPF_AND, toPrefixMask(prefixBits))]
+  return [...mask, ...buildLookup(values, 0)]
 }
 
 /**
  * Returns BPF instructions that accept the frame if the accumulator is one of `values`, and otherwise skip `after`
  * instructions past this block.
  */
-function lookup(values: readonly number[], after: number): Instruction[] {
-  if (values.length <= CHAIN) {
-    const found = (value: number, i: number): Instruction => ({
-      code: JUMP_EQUAL,
+function buildLookup(values: readonly number[], after: number): BpfInstruction[] {
+  if (values.length <= MAX_LINEAR_COMPARISONS) {
+    const found = (value: number, i: number): BpfInstruction => ({
+      code: BPF_JUMP_EQUAL,
       jt: values.length - i,
       jf: 0,
       k: value,
     })
-    return [...values.map(found), statement(JUMP, after + 1), statement(RETURN, WHOLE_FRAME)]
+    return [...values.map(found), bpfStatement(BPF_JUMP, after + 1), bpfStatement(BPF_RETURN, WHOLE_FRAME)]
   }
   const middle = values.length >>> 1
-  const upper = lookup(values.slice(middle), after)
-  const lower = lookup(values.slice(0, middle), after + upper.length)
+  const upper = buildLookup(values.slice(middle), after)
+  const lower = buildLookup(values.slice(0, middle), after + upper.length)
   const k = values[middle] ?? 0
-  if (lower.length <= REACH) {
-    return [{ code: JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k }, ...lower, ...upper]
+  if (lower.length <= MAX_CONDITIONAL_JUMP) {
+    return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k }, ...lower, ...upper]
   }
-  const far = statement(JUMP, lower.length)
-  return [{ code: JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
+  const far = bpfStatement(BPF_JUMP, lower.length)
+  return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
 }
 
 /** Returns the 32-bit BPF filter key of an IPv4 address, which is the address itself. */
-export function arpNumber(address: Uint8Array): number {
+export function toArpFilterKey(address: Uint8Array): number {
   return new DataView(address.buffer, address.byteOffset).getUint32(0)
 }
 
@@ -149,16 +149,16 @@ export function arpNumber(address: Uint8Array): number {
  * Returns a BPF program that accepts only ARP frames whose target or sender address is claimed. A claimed sender
  * address indicates a conflict. For 256 addresses it stays far below the kernel's limit of 4,096 instructions.
  */
-export function arpFilter(covered: Cover): Instruction[] {
-  if (covered.values.length === 0) return [statement(RETURN, 0)]
-  const pass = passCovered(covered)
+export function buildArpFilter(covered: PrefixCover): BpfInstruction[] {
+  if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
+  const pass = acceptIfCovered(covered)
   return [
-    ...onlyEtherType(ETHER_TYPE_ARP),
-    statement(LOAD_WORD, TARGET_IP_AT),
+    ...requireEtherType(ETHER_TYPE_ARP),
+    bpfStatement(BPF_LOAD_WORD, TARGET_IP_OFFSET),
     ...pass,
-    statement(LOAD_WORD, SENDER_IP_AT),
+    bpfStatement(BPF_LOAD_WORD, SENDER_IP_OFFSET),
     ...pass,
-    statement(RETURN, 0),
+    bpfStatement(BPF_RETURN, 0),
   ]
 }
 
@@ -167,33 +167,33 @@ export function arpFilter(covered: Cover): Instruction[] {
  * than that for ARP. Addresses that differ only in their low 32 bits, as in a pool, stay close together, so prefixes
  * cover their keys as well as they would cover the addresses.
  */
-export function ndpNumber(address: Uint8Array): number {
+export function toNdpFilterKey(address: Uint8Array): number {
   const view = new DataView(address.buffer, address.byteOffset)
   return (view.getUint32(0) ^ view.getUint32(4) ^ view.getUint32(8) ^ view.getUint32(12)) >>> 0
 }
 
 /** Returns a BPF program that accepts only neighbour solicitations and advertisements for claimed addresses. */
-export function ndpFilter(covered: Cover): Instruction[] {
-  if (covered.values.length === 0) return [statement(RETURN, 0)]
+export function buildNdpFilter(covered: PrefixCover): BpfInstruction[] {
+  if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
   return [
-    ...onlyEtherType(ETHER_TYPE_IPV6),
-    statement(LOAD_BYTE, NEXT_HEADER_AT),
-    ...onlyEqual(ICMPV6),
-    statement(LOAD_BYTE, TYPE_AT),
-    ...onlyEqual(SOLICITATION, ADVERTISEMENT),
-    statement(LOAD_WORD, TARGET_AT),
+    ...requireEtherType(ETHER_TYPE_IPV6),
+    bpfStatement(BPF_LOAD_BYTE, NEXT_HEADER_OFFSET),
+    ...requireOneOf(ICMPV6),
+    bpfStatement(BPF_LOAD_BYTE, ICMP_TYPE_OFFSET),
+    ...requireOneOf(SOLICITATION, ADVERTISEMENT),
+    bpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET),
     ...[4, 8, 12].flatMap((at) => [
-      statement(TO_INDEX, 0),
-      statement(LOAD_WORD, TARGET_AT + at),
-      statement(XOR_INDEX, 0),
+      bpfStatement(BPF_TAX, 0),
+      bpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET + at),
+      bpfStatement(BPF_XOR_X, 0),
     ]),
-    ...passCovered(covered),
-    statement(RETURN, 0),
+    ...acceptIfCovered(covered),
+    bpfStatement(BPF_RETURN, 0),
   ]
 }
 
 /** Returns a BPF instruction without conditional jump offsets, like the BPF_STMT macro. */
-export function statement(code: number, k: number): Instruction {
+export function bpfStatement(code: number, k: number): BpfInstruction {
   return { code, jt: 0, jf: 0, k }
 }
 
@@ -201,7 +201,7 @@ export function statement(code: number, k: number): Instruction {
  * Encodes a BPF program for the kernel as an array of little-endian struct sock_filter { u16 code; u8 jt; u8 jf; u32 k;
  * }.
  */
-export function encodeFilter(program: readonly Instruction[]): Uint8Array {
+export function encodeBpfProgram(program: readonly BpfInstruction[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(program.length * 8))
   for (const [i, { code, jt, jf, k }] of program.entries()) {
     view.setUint16(8 * i, code, true)

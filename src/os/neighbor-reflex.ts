@@ -5,23 +5,23 @@
  */
 import { formatMac } from '../lib/bytes.ts'
 import {
-  ARP_DROPS,
-  type Attachment,
-  type LinkChoice,
-  NDP_DROPS,
+  type AddressUpdate,
+  ARP_DROP_REASONS,
+  type FrameSendResult,
+  getNeighborProtocol,
+  type LinkAttachment,
+  type LinkSelection,
+  NDP_DROP_REASONS,
   type NeighborCounters,
-  type NeighborListener,
+  type NeighborFastPath,
+  type NeighborFastPathListener,
   type NeighborProtocol,
-  type NeighborReflex,
-  protocolOf,
-  type ReachChange,
-  type SendResult,
 } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
-import { systemFault } from './fault.ts'
-import { type Handle, loadNative } from './native.ts'
-import { NdpGroups } from './ndp-groups.ts'
-import { keyOf, LinuxProtocol, textOf } from './neighbor-protocol.ts'
+import { createSystemError } from './fault.ts'
+import { loadNativeAddon, type NativeHandle } from './native.ts'
+import { NdpMulticastGroups } from './ndp-groups.ts'
+import { formatAddressKey, NeighborTableSync, parseAddressKey } from './neighbor-protocol.ts'
 
 const ECANCELED = -125
 /** Event kinds of the native neighbour thread. The values must match its C enum. */
@@ -32,32 +32,32 @@ const EVENT_LINK_DOWN = 2
  * Starts the native thread that replies to ARP and NDP. After a process pause longer than `pauseMs`, it stops replying
  * until `confirm` is called; 0 disables this. Throws an OperationalError with code `noCapability` or `noAddon`.
  */
-export function openNeighborReflex({ pauseMs }: { pauseMs: number }): NeighborReflex {
-  return new LinuxNeighborReflex(pauseMs)
+export function startNeighborFastPath({ pauseMs }: { pauseMs: number }): NeighborFastPath {
+  return new LinuxNeighborFastPath(pauseMs)
 }
 
-class LinuxNeighborReflex implements NeighborReflex {
-  readonly #native = loadNative()
-  readonly #handle: Handle
-  readonly #protocols: Readonly<Record<NeighborProtocol, LinuxProtocol>>
-  readonly #groups = new NdpGroups(this.#native)
-  #listener: NeighborListener | undefined
+class LinuxNeighborFastPath implements NeighborFastPath {
+  readonly #native = loadNativeAddon()
+  readonly #handle: NativeHandle
+  readonly #protocols: Readonly<Record<NeighborProtocol, NeighborTableSync>>
+  readonly #groups = new NdpMulticastGroups(this.#native)
+  #listener: NeighborFastPathListener | undefined
 
   constructor(pauseMs: number) {
     const opened = this.#native.neighborOpen(pauseMs, (kind, pausedMs, key, index, mac) => {
       if (kind === EVENT_SUSPENDED) this.#listener?.onSuspended(pausedMs)
       else if (kind === EVENT_LINK_DOWN) this.#groups.renew(index)
-      else this.#listener?.onConflict({ ip: textOf(key), index, mac: formatMac(mac) })
+      else this.#listener?.onConflict({ ip: formatAddressKey(key), index, mac: formatMac(mac) })
     })
-    if (typeof opened === 'number') throw systemFault(opened, 'open a packet socket')
+    if (typeof opened === 'number') throw createSystemError(opened, 'open a packet socket')
     this.#handle = opened
     this.#protocols = {
-      arp: new LinuxProtocol(this.#native, opened, 'arp'),
-      ndp: new LinuxProtocol(this.#native, opened, 'ndp'),
+      arp: new NeighborTableSync(this.#native, opened, 'arp'),
+      ndp: new NeighborTableSync(this.#native, opened, 'ndp'),
     }
   }
 
-  listen(listener: NeighborListener): void {
+  listen(listener: NeighborFastPathListener): void {
     this.#listener = listener
   }
 
@@ -72,29 +72,29 @@ class LinuxNeighborReflex implements NeighborReflex {
     }
   }
 
-  detach({ protocol, index }: Attachment): void {
+  detach({ protocol, index }: LinkAttachment): void {
     this.#protocols[protocol].detach(index)
     if (protocol === 'ndp') this.#groups.detach(index)
   }
 
-  update(changes: readonly ReachChange[]): void {
-    const changed = new Set<LinuxProtocol>()
-    const moves: (readonly [key: Uint8Array, before: LinkChoice | null, after: LinkChoice | null])[] = []
-    for (const { ip, reach } of changes) {
-      const name = protocolOf(ip)
+  update(changes: readonly AddressUpdate[]): void {
+    const changed = new Set<NeighborTableSync>()
+    const groupChanges: (readonly [key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null])[] = []
+    for (const { ip, links } of changes) {
+      const name = getNeighborProtocol(ip)
       const protocol = this.#protocols[name]
-      const key = keyOf(ip)
-      if (name === 'ndp') moves.push([key, protocol.table.get(key), reach])
-      protocol.set(key, reach)
+      const key = parseAddressKey(ip)
+      if (name === 'ndp') groupChanges.push([key, protocol.table.get(key), links])
+      protocol.set(key, links)
       changed.add(protocol)
     }
     // Update the tables first, because joining thousands of multicast groups takes the kernel a tenth of a second.
     for (const protocol of changed) protocol.swap()
-    for (const move of moves) this.#groups.change(...move)
-    if (moves.length > 0) this.#groups.work()
+    for (const groupChange of groupChanges) this.#groups.change(...groupChange)
+    if (groupChanges.length > 0) this.#groups.processChanges()
   }
 
-  send({ protocol, index }: Attachment, frame: Uint8Array): SendResult {
+  send({ protocol, index }: LinkAttachment, frame: Uint8Array): FrameSendResult {
     const result = this.#protocols[protocol].send(index, frame)
     if (result === 0) return 'sent'
     return result === ECANCELED ? 'suspended' : 'lost'
@@ -104,7 +104,7 @@ class LinuxNeighborReflex implements NeighborReflex {
     this.#native.neighborConfirm(this.#handle)
   }
 
-  beat(withinMs: number): void {
+  heartbeat(withinMs: number): void {
     this.#native.neighborBeat(this.#handle, withinMs)
   }
 
@@ -113,7 +113,7 @@ class LinuxNeighborReflex implements NeighborReflex {
     const ndp = this.#protocols.ndp.read()
     return {
       addresses: [...arp.addresses, ...ndp.addresses],
-      drops: { arp: named(ARP_DROPS, arp.drops), ndp: named(NDP_DROPS, ndp.drops) },
+      drops: { arp: mapDropsByName(ARP_DROP_REASONS, arp.drops), ndp: mapDropsByName(NDP_DROP_REASONS, ndp.drops) },
     }
   }
 
@@ -124,7 +124,7 @@ class LinuxNeighborReflex implements NeighborReflex {
 }
 
 /** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
-function named<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
+function mapDropsByName<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: one entry for each name
   return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>
 }

@@ -4,15 +4,15 @@
  * by address, plus the keys for the BPF filter. A change moves memory without allocating, so it takes microseconds even
  * with thousands of addresses.
  */
-import type { LinkChoice } from '../lib/neighbors.ts'
+import type { LinkSelection } from '../lib/neighbors.ts'
 
 /** Marks an address that is announced on all links (NEIGHBOR_EVERYWHERE in C). */
-const EVERYWHERE = 0xffff_ffff
+const ALL_LINKS = 0xffff_ffff
 /** Unused link lists are removed once all lists together have more entries than this. */
-const COMPACT_ABOVE = 4096
-const FIRST_CAPACITY = 64
+const COMPACTION_THRESHOLD = 4096
+const INITIAL_CAPACITY = 64
 
-export type NeighborArrays = Readonly<{
+export type NeighborTableArrays = Readonly<{
   keys: Uint8Array
   firsts: Uint32Array
   counts: Uint32Array
@@ -26,54 +26,54 @@ export type NeighborArrays = Readonly<{
 
 export class NeighborTable {
   readonly #keyBytes: number
-  readonly #numberOf: (key: Uint8Array) => number
+  readonly #toFilterKey: (key: Uint8Array) => number
   #length = 0
   #keys: Uint8Array
-  #firsts = new Uint32Array(FIRST_CAPACITY)
-  #counts = new Uint32Array(FIRST_CAPACITY)
-  #numbers = new Uint32Array(FIRST_CAPACITY)
+  #firsts = new Uint32Array(INITIAL_CAPACITY)
+  #counts = new Uint32Array(INITIAL_CAPACITY)
+  #numbers = new Uint32Array(INITIAL_CAPACITY)
   #indexes: number[] = []
-  #firstOf = new Map<string, number>()
+  #offsetByLinkList = new Map<string, number>()
 
   /**
    * Creates a table for addresses of `keyBytes` bytes. The given function computes the BPF filter key of an address.
    */
-  constructor(keyBytes: number, numberOf: (key: Uint8Array) => number) {
+  constructor(keyBytes: number, toFilterKey: (key: Uint8Array) => number) {
     this.#keyBytes = keyBytes
-    this.#numberOf = numberOf
-    this.#keys = new Uint8Array(FIRST_CAPACITY * keyBytes)
+    this.#toFilterKey = toFilterKey
+    this.#keys = new Uint8Array(INITIAL_CAPACITY * keyBytes)
   }
 
   /** Claims an address or changes its links; null releases it. Returns whether the set of addresses changed. */
-  set(key: Uint8Array, reach: LinkChoice | null): boolean {
+  set(key: Uint8Array, links: LinkSelection | null): boolean {
     const at = this.#find(key)
-    const there = at < this.#length && this.#compare(at, key) === 0
-    if (reach === null) {
-      if (there) this.#remove(at)
-      return there
+    const exists = at < this.#length && this.#compare(at, key) === 0
+    if (links === null) {
+      if (exists) this.#remove(at)
+      return exists
     }
-    if (!there) this.#insert(at, key)
-    this.#firsts[at] = reach === 'all' ? EVERYWHERE : this.#intern(reach)
-    this.#counts[at] = reach === 'all' ? 0 : reach.length
-    return !there
+    if (!exists) this.#insert(at, key)
+    this.#firsts[at] = links === 'all' ? ALL_LINKS : this.#intern(links)
+    this.#counts[at] = links === 'all' ? 0 : links.length
+    return !exists
   }
 
   /** Returns the links on which an address is announced, or null if it is not claimed. */
-  get(key: Uint8Array): LinkChoice | null {
+  get(key: Uint8Array): LinkSelection | null {
     const at = this.#find(key)
-    return at < this.#length && this.#compare(at, key) === 0 ? this.#reach(at) : null
+    return at < this.#length && this.#compare(at, key) === 0 ? this.#getLinks(at) : null
   }
 
   /** Yields each address with its links. The address bytes are valid until the next change. */
-  *[Symbol.iterator](): Generator<readonly [key: Uint8Array, reach: LinkChoice]> {
+  *[Symbol.iterator](): Generator<readonly [key: Uint8Array, reach: LinkSelection]> {
     for (let at = 0; at < this.#length; at++) {
-      yield [this.#keys.subarray(at * this.#keyBytes, (at + 1) * this.#keyBytes), this.#reach(at)]
+      yield [this.#keys.subarray(at * this.#keyBytes, (at + 1) * this.#keyBytes), this.#getLinks(at)]
     }
   }
 
   /** Returns views of the current arrays, valid until the next change. */
-  arrays(): NeighborArrays {
-    if (this.#indexes.length > COMPACT_ABOVE) this.#compact()
+  getArrays(): NeighborTableArrays {
+    if (this.#indexes.length > COMPACTION_THRESHOLD) this.#compact()
     return {
       keys: this.#keys.subarray(0, this.#length * this.#keyBytes),
       firsts: this.#firsts.subarray(0, this.#length),
@@ -83,14 +83,14 @@ export class NeighborTable {
     }
   }
 
-  #reach(at: number): LinkChoice {
-    const first = this.#firsts[at] ?? EVERYWHERE
-    return first === EVERYWHERE ? 'all' : this.#indexes.slice(first, first + (this.#counts[at] ?? 0))
+  #getLinks(at: number): LinkSelection {
+    const first = this.#firsts[at] ?? ALL_LINKS
+    return first === ALL_LINKS ? 'all' : this.#indexes.slice(first, first + (this.#counts[at] ?? 0))
   }
 
   /** Returns the index of the first address that is not below `key`. */
   #find(key: Uint8Array): number {
-    return firstNot((i) => this.#compare(i, key) < 0, this.#length)
+    return findLowerBound((i) => this.#compare(i, key) < 0, this.#length)
   }
 
   #compare(at: number, key: Uint8Array): number {
@@ -103,11 +103,11 @@ export class NeighborTable {
   }
 
   #findNumber(number: number): number {
-    return firstNot((i) => (this.#numbers[i] ?? 0) < number, this.#length)
+    return findLowerBound((i) => (this.#numbers[i] ?? 0) < number, this.#length)
   }
 
   #insert(at: number, key: Uint8Array): void {
-    const number = this.#numberOf(key)
+    const number = this.#toFilterKey(key)
     const numberAt = this.#findNumber(number)
     if (this.#length === this.#firsts.length) this.#grow()
     this.#move(at, at + 1)
@@ -119,7 +119,7 @@ export class NeighborTable {
 
   #remove(at: number): void {
     const bytes = this.#keyBytes
-    const numberAt = this.#findNumber(this.#numberOf(this.#keys.subarray(at * bytes, (at + 1) * bytes)))
+    const numberAt = this.#findNumber(this.#toFilterKey(this.#keys.subarray(at * bytes, (at + 1) * bytes)))
     this.#move(at + 1, at)
     this.#numbers.copyWithin(numberAt, numberAt + 1, this.#length)
     this.#length--
@@ -137,35 +137,35 @@ export class NeighborTable {
     const keys = new Uint8Array(2 * this.#keys.length)
     keys.set(this.#keys)
     this.#keys = keys
-    this.#firsts = grown(this.#firsts)
-    this.#counts = grown(this.#counts)
-    this.#numbers = grown(this.#numbers)
+    this.#firsts = doubleCapacity(this.#firsts)
+    this.#counts = doubleCapacity(this.#counts)
+    this.#numbers = doubleCapacity(this.#numbers)
   }
 
   /** Returns the offset of a link list in `#indexes`, adding it if necessary. Equal lists share one offset. */
   #intern(links: readonly number[]): number {
     const key = links.join()
-    const known = this.#firstOf.get(key)
+    const known = this.#offsetByLinkList.get(key)
     if (known !== undefined) return known
     const first = this.#indexes.length
     this.#indexes.push(...links)
-    this.#firstOf.set(key, first)
+    this.#offsetByLinkList.set(key, first)
     return first
   }
 
   #compact(): void {
     const before = this.#indexes
     this.#indexes = []
-    this.#firstOf = new Map()
+    this.#offsetByLinkList = new Map()
     for (let i = 0; i < this.#length; i++) {
-      const first = this.#firsts[i] ?? EVERYWHERE
-      if (first !== EVERYWHERE) this.#firsts[i] = this.#intern(before.slice(first, first + (this.#counts[i] ?? 0)))
+      const first = this.#firsts[i] ?? ALL_LINKS
+      if (first !== ALL_LINKS) this.#firsts[i] = this.#intern(before.slice(first, first + (this.#counts[i] ?? 0)))
     }
   }
 }
 
 /** Finds the first index below `length` for which `isBelow` is false, by binary search; `length` if there is none. */
-function firstNot(isBelow: (index: number) => boolean, length: number): number {
+function findLowerBound(isBelow: (index: number) => boolean, length: number): number {
   let low = 0
   let high = length
   while (low < high) {
@@ -176,7 +176,7 @@ function firstNot(isBelow: (index: number) => boolean, length: number): number {
   return low
 }
 
-function grown(array: Uint32Array): Uint32Array<ArrayBuffer> {
+function doubleCapacity(array: Uint32Array): Uint32Array<ArrayBuffer> {
   const larger = new Uint32Array(2 * array.length)
   larger.set(array)
   return larger

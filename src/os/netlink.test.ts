@@ -27,8 +27,8 @@ const attribute = (type: number, hex: string) => {
 }
 const textHex = (text: string) => toHex(new TextEncoder().encode(`${text}\0`))
 /** Encodes IFLA_LINKINFO with IFLA_INFO_KIND and, for a member link, IFLA_INFO_SLAVE_KIND. */
-const kind = (own: string, memberOf = '') =>
-  attribute(18, (own && attribute(1, textHex(own))) + (memberOf && attribute(4, textHex(memberOf))))
+const kind = (linkKind: string, memberOf = '') =>
+  attribute(18, (linkKind && attribute(1, textHex(linkKind))) + (memberOf && attribute(4, textHex(memberOf))))
 const linkMessage = (index: string, flags: string, attributes: string) => {
   const length = (32 + fromHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${length}000000`, '1000')} ${info('0100', index, flags)} ${attributes}`
@@ -157,7 +157,7 @@ for (const [title, hex, linkLocal] of ADDRESSES) {
 }
 
 /** Address messages for ETH0, each with the expected addresses other than IPv6 link-local. */
-const OTHERS: [string, string, readonly (readonly [string, number])[]][] = [
+const OTHER_ADDRESS_CASES: [string, string, readonly (readonly [string, number])[]][] = [
   ['none', '', []],
   ['IPv4', address4('18', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000201')}`), [['192.0.2.1', 24]]],
   ['includes a secondary IPv4 address', address4('18', '81', ip4('0200', 'c0000201')), [['192.0.2.1', 24]]],
@@ -206,7 +206,7 @@ const OTHERS: [string, string, readonly (readonly [string, number])[]][] = [
     ],
   ],
 ]
-for (const [title, hex, expected] of OTHERS) {
+for (const [title, hex, expected] of OTHER_ADDRESS_CASES) {
   test(`decodeLinks address list: ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.deepEqual(
@@ -256,7 +256,7 @@ test('decodeLinks ignores a truncated link message without throwing', () => {
 })
 
 /** Encodes struct ifa_cacheinfo with a one-byte creation time in hundredths of a second. */
-const createdAt = (hex: string) => `1400 0600 ffffffff ffffffff ${hex}000000 ${hex}000000`
+const encodeCacheInfo = (hex: string) => `1400 0600 ffffffff ffffffff ${hex}000000 ${hex}000000`
 
 for (const { title, hex, hasVrrp = false, expected } of [
   {
@@ -267,7 +267,7 @@ for (const { title, hex, hasVrrp = false, expected } of [
   },
   {
     title: 'prefers the older link-local address',
-    hex: `${address('80', 'fd', `${ip6('0100', FE80_1)} ${createdAt('09')}`)} ${address('80', 'fd', `${ip6('0100', FE80_2)} ${createdAt('01')}`)}`,
+    hex: `${address('80', 'fd', `${ip6('0100', FE80_1)} ${encodeCacheInfo('09')}`)} ${address('80', 'fd', `${ip6('0100', FE80_2)} ${encodeCacheInfo('01')}`)}`,
     expected: { linkLocal: 'fe80::2' },
   },
   {

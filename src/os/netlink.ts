@@ -9,10 +9,10 @@
  *   rtattr     u16 length · u16 type · value, padded to 4 bytes
  */
 import { formatMac } from '../lib/bytes.ts'
-import { type Family, formatIp, type Ip, WIDTH } from '../lib/ip.ts'
-import { readIp } from '../lib/ip-bytes.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../lib/ip.ts'
+import { ipFromBytes } from '../lib/ip-bytes.ts'
 import type { Link, LinkAddress } from '../lib/net.ts'
-import { isLinkLocal, mask } from '../lib/prefix.ts'
+import { isLinkLocal, maskIp } from '../lib/prefix.ts'
 
 const NEWLINK = 16
 const NEWADDR = 20
@@ -37,8 +37,8 @@ const FLAG_MULTICAST = 1 << 12
 const FLAG_LOWER_UP = 1 << 16
 
 /** The kernel's address family numbers, AF_INET and AF_INET6. */
-export const FAMILY_NUMBERS = { ipv4: 2, ipv6: 10 } as const
-export const FAMILIES = new Map<number | undefined, Family>([
+export const ADDRESS_FAMILY_NUMBERS = { ipv4: 2, ipv6: 10 } as const
+export const FAMILIES_BY_NUMBER = new Map<number | undefined, IpFamily>([
   [2, 'ipv4'],
   [10, 'ipv6'],
 ])
@@ -46,7 +46,7 @@ const ADDR_ADDRESS = 1
 const ADDR_LOCAL = 2
 const ADDR_CACHE_INFO = 6
 /** Offset of `cstamp` in struct ifa_cacheinfo: when the address was added, in hundredths of a second since boot. */
-const CREATED_AT = 8
+const CREATED_OFFSET = 8
 const ADDR_FLAGS = 8
 /** IFA_F_NODAD. keepalived sets it, so that an address works as soon as it has moved. */
 const NO_DAD = 0x02
@@ -63,15 +63,15 @@ const NOT_USABLE = 0x08 | 0x40
  */
 export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[] {
   const links: Link[] = []
-  const found = new Map<number, Addresses>()
-  for (const { type, body } of splitMessages(bytes)) {
+  const addressesByLink = new Map<number, Addresses>()
+  for (const { type, body } of splitNetlinkMessages(bytes)) {
     if (type === NEWLINK) {
       const link = decodeLink(body)
       if (link) links.push(link)
-    } else if (type === NEWADDR) noteAddress(body, found, hasVrrp)
+    } else if (type === NEWADDR) collectAddress(body, addressesByLink, hasVrrp)
   }
   return links.map((link) => {
-    const addresses = found.get(link.index)
+    const addresses = addressesByLink.get(link.index)
     if (!addresses) return link
     const { linkLocal, others } = addresses
     const floating = hasVrrp && linkLocal?.skipsDad && { linkLocalMayFloat: true }
@@ -80,7 +80,7 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
 }
 
 /** Yields the type and body of each netlink message. Skips a truncated final message. */
-export function* splitMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
+export function* splitNetlinkMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
     const length = view.getUint32(at, true)
@@ -91,12 +91,12 @@ export function* splitMessages(bytes: Uint8Array): Generator<Readonly<{ type: nu
 }
 
 /** Encodes a netlink request from its fixed header and its attributes, whose lengths must be multiples of 4 bytes. */
-export function encodeRequest(
+export function encodeNetlinkRequest(
   { type, isDump }: Readonly<{ type: number; isDump: boolean }>,
   header: Uint8Array,
   attributes: ReadonlyMap<number, Uint8Array> = new Map(),
 ): Uint8Array {
-  const parts = [...attributes].flatMap(([kind, value]) => [encodeNumber((kind << 16) | (4 + value.length)), value])
+  const parts = [...attributes].flatMap(([kind, value]) => [encodeUint32((kind << 16) | (4 + value.length)), value])
   const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
   message.writeUInt32LE(message.length)
   message.writeUInt16LE(type, 4)
@@ -105,38 +105,38 @@ export function encodeRequest(
 }
 
 /** Encodes an unsigned 32-bit number in host byte order. */
-export function encodeNumber(value: number): Uint8Array {
+export function encodeUint32(value: number): Uint8Array {
   return new Uint8Array(Uint32Array.of(value).buffer)
 }
 
 type LinkLocal = Readonly<{ ip: Ip; skipsDad: boolean; createdCs: number }>
 type Addresses = { linkLocal: LinkLocal | null; readonly others: LinkAddress[] }
 
-function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>, hasVrrp: boolean): void {
-  const family = FAMILIES.get(bytes[0])
+function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresses>, hasVrrp: boolean): void {
+  const family = FAMILIES_BY_NUMBER.get(bytes[0])
   if (bytes.length < ADDR_BYTES || !family) return
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const attributes = decodeAttributes(bytes.subarray(ADDR_BYTES))
+  const attributes = decodeNetlinkAttributes(bytes.subarray(ADDR_BYTES))
   // With a peer (ip address add A peer B), IFA_ADDRESS is the peer's address and IFA_LOCAL the local one. Otherwise
   // either may be missing.
-  const [address, local] = [ADDR_ADDRESS, ADDR_LOCAL].map((type) => ipOf(attributes.get(type), family))
-  const own = local ?? address
+  const [address, local] = [ADDR_ADDRESS, ADDR_LOCAL].map((type) => readIpAttribute(attributes.get(type), family))
+  const localIp = local ?? address
   // The header holds only the low eight flag bits, and kernels before 3.14 send only those.
-  const flags = readNumber(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
-  if (!own || (flags & NOT_USABLE) !== 0) return
+  const flags = readUint32(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
+  if (!localIp || (flags & NOT_USABLE) !== 0) return
   const index = view.getUint32(4, true)
-  const addresses = found.get(index) ?? { linkLocal: null, others: [] }
-  found.set(index, addresses)
-  if (isLinkLocal(own)) {
-    const createdCs = readNumber(attributes.get(ADDR_CACHE_INFO)?.subarray(CREATED_AT, CREATED_AT + 4)) ?? 0
-    const candidate = { ip: own, skipsDad: (flags & NO_DAD) !== 0, createdCs }
+  const addresses = addressesByLink.get(index) ?? { linkLocal: null, others: [] }
+  addressesByLink.set(index, addresses)
+  if (isLinkLocal(localIp)) {
+    const createdCs = readUint32(attributes.get(ADDR_CACHE_INFO)?.subarray(CREATED_OFFSET, CREATED_OFFSET + 4)) ?? 0
+    const candidate = { ip: localIp, skipsDad: (flags & NO_DAD) !== 0, createdCs }
     if (!addresses.linkLocal || isPreferred(candidate, addresses.linkLocal)) addresses.linkLocal = candidate
     return
   }
   const mayFloat = (flags & DEPRECATED) !== 0 || (hasVrrp && (flags & NO_LIFETIME) !== 0)
   addresses.others.push({
-    address: formatIp(own),
-    prefixBits: sharedBits({ own, theirs: address ?? own }, view.getUint8(1)),
+    address: formatIp(localIp),
+    prefixBits: getLocalPrefixBits({ localIp, peerIp: address ?? localIp }, view.getUint8(1)),
     ...(mayFloat && { mayFloat }),
   })
 }
@@ -155,21 +155,21 @@ function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
  * Returns the prefix length of the local address. The kernel reports that of the peer, whose prefix may not contain the
  * local address; the result is then a host prefix.
  */
-function sharedBits({ own, theirs }: Readonly<{ own: Ip; theirs: Ip }>, bits: number): number {
-  const width = WIDTH[own.family]
-  return bits <= width && mask(own, bits).bits === mask(theirs, bits).bits ? bits : width
+function getLocalPrefixBits({ localIp, peerIp }: Readonly<{ localIp: Ip; peerIp: Ip }>, bits: number): number {
+  const width = ADDRESS_BITS[localIp.family]
+  return bits <= width && maskIp(localIp, bits).bits === maskIp(peerIp, bits).bits ? bits : width
 }
 
 /** Reads an IP address from a netlink attribute. Returns null if the attribute is missing or has the wrong length. */
-export function ipOf(bytes: Uint8Array | undefined, family: Family): Ip | null {
-  return bytes && bytes.length * 8 === WIDTH[family] ? readIp(bytes, family) : null
+export function readIpAttribute(bytes: Uint8Array | undefined, family: IpFamily): Ip | null {
+  return bytes && bytes.length * 8 === ADDRESS_BITS[family] ? ipFromBytes(bytes, family) : null
 }
 
 /**
  * Reads an unsigned 32-bit number from a netlink attribute. Returns null if the attribute is missing or has the wrong
  * length.
  */
-export function readNumber(bytes: Uint8Array | undefined): number | null {
+export function readUint32(bytes: Uint8Array | undefined): number | null {
   return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true) : null
 }
 
@@ -177,12 +177,12 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   if (bytes.length < INFO_BYTES) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const flags = view.getUint32(8, true)
-  const attributes = decodeAttributes(bytes.subarray(INFO_BYTES))
+  const attributes = decodeNetlinkAttributes(bytes.subarray(INFO_BYTES))
   const name = attributes.get(ATTRIBUTE_NAME)
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
   const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
-  const kind = decodeAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array()).get(LINK_INFO_KIND)
+  const kind = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array()).get(LINK_INFO_KIND)
   return {
     ...(kind && new TextDecoder().decode(kind) === 'vrf\0' && { isVrf: true }),
     index: view.getInt32(4, true),
@@ -192,17 +192,17 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
     carrier: (flags & FLAG_LOWER_UP) !== 0,
     broadcast: (flags & FLAG_BROADCAST) !== 0,
     noArp: (flags & FLAG_NOARP) !== 0,
-    mtu: readNumber(attributes.get(ATTRIBUTE_MTU)) ?? 0,
+    mtu: readUint32(attributes.get(ATTRIBUTE_MTU)) ?? 0,
     multicast: (flags & FLAG_MULTICAST) !== 0,
     hasMaster: attributes.has(ATTRIBUTE_MASTER),
-    master: readNumber(attributes.get(ATTRIBUTE_MASTER)),
+    master: readUint32(attributes.get(ATTRIBUTE_MASTER)),
     linkLocal: null,
     addresses: [],
   }
 }
 
 /** Decodes a sequence of netlink attributes into a map from type to value. */
-export function decodeAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
+export function decodeNetlinkAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const attributes = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + 4 <= bytes.length; ) {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import { Fault, reasonOf } from '../lib/fault.ts'
-import type { NetworkFault, SocketAddress } from '../lib/sockets.ts'
+import { getErrorMessage, OperationalError } from '../lib/fault.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../lib/sockets.ts'
 
 /** Error code and human-readable description for each socket errno. */
-const MEANINGS: Readonly<Record<string, readonly [NetworkFault['code'], string]>> = {
+const ERRNO_DESCRIPTIONS: Readonly<Record<string, readonly [NetworkErrorDetails['code'], string]>> = {
   EADDRINUSE: ['addressInUse', 'something else on this machine listens there'],
   EADDRNOTAVAIL: ['noAddress', 'this machine has no such address'],
   EACCES: ['system', 'the kernel does not permit it; ports below 1024 take the capability NET_BIND_SERVICE'],
@@ -21,13 +21,16 @@ const MEANINGS: Readonly<Record<string, readonly [NetworkFault['code'], string]>
  * Converts a socket error to an OperationalError. `action` completes the message "cannot …" and should name the
  * address.
  */
-export function networkFault(thrown: unknown, action: string): Fault<NetworkFault> {
+export function toNetworkError(thrown: unknown, action: string): OperationalError<NetworkErrorDetails> {
   const name: unknown = Reflect.get(Object(thrown), 'code')
-  const [code, words] = (typeof name === 'string' && MEANINGS[name]) || ['system', reasonOf(thrown)]
-  return new Fault({ code }, `cannot ${action}: ${words}`, thrown)
+  const [code, description] = (typeof name === 'string' && ERRNO_DESCRIPTIONS[name]) || [
+    'system',
+    getErrorMessage(thrown),
+  ]
+  return new OperationalError({ code }, `cannot ${action}: ${description}`, thrown)
 }
 
 /** Formats a socket address for messages, for example `10.0.0.1 port 7946`. */
-export function placeOf({ address, port }: SocketAddress): string {
+export function formatSocketAddress({ address, port }: SocketAddress): string {
   return `${address} port ${port}`
 }

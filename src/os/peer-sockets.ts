@@ -3,14 +3,14 @@
  * TCP sockets to and from BGP peers. Packets are sent with TTL 255, which peers with GTSM require and all others
  * accept.
  */
-import type { PeerSockets } from '../lib/peer-sockets.ts'
-import { openTcp } from './bgp-tcp.ts'
+import type { BgpSockets } from '../lib/peer-sockets.ts'
+import { dialTcp } from './bgp-tcp.ts'
 import { listenTcp } from './bgp-tcp-listen.ts'
 
 /**
- * Returns the functions that dial and listen for BGP peers. They reject with the errors of `openTcp` and `listenTcp`.
+ * Returns the functions that dial and listen for BGP peers. They reject with the errors of `dialTcp` and `listenTcp`.
  * No socket is opened until one of them is called.
  */
-export function openPeerSockets(): PeerSockets {
-  return { dial: openTcp, listen: listenTcp }
+export function createBgpSocketFactory(): BgpSockets {
+  return { dial: dialTcp, listen: listenTcp }
 }

@@ -3,30 +3,30 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
 import type { RouterMessage } from '../lib/router-advertisement.ts'
-import { RouterLink } from './router-link.ts'
+import { RouterDiscoverySession } from './router-link.ts'
 
 const FRR: RouterMessage = { type: 'advertisement', lifetimeS: 30, linkLayer: null }
-const ASKED: RouterMessage = { type: 'solicitation', linkLayer: null }
+const SOLICITATION: RouterMessage = { type: 'solicitation', linkLayer: null }
 
 function setUp(random = 0) {
   const clock = new SimClock()
   const sent: string[] = []
-  const told: string[] = []
-  const link = new RouterLink({
+  const changes: string[] = []
+  const link = new RouterDiscoverySession({
     clock,
     random: () => random,
     send: (type) => sent.push(`${type === 'advertisement' ? 'A' : 'S'}${clock.monotonicMs() / 1000}`),
-    onChange: () => told.push(link.neighbours.join(' ')),
+    onChange: () => changes.push(link.neighbours.join(' ')),
   })
-  return { clock, link, told, sent: () => sent.splice(0).join(' ') }
+  return { clock, link, changes, sent: () => sent.splice(0).join(' ') }
 }
 
 test('RouterDiscoverySession sends three initial messages of each type, then advertises every 10 s and solicits every 3 s', async () => {
-  const { clock, sent, told } = setUp()
+  const { clock, sent, changes } = setUp()
   assert.equal(sent(), 'A0 S0')
   await clock.advance(25_000)
   assert.equal(sent(), 'A1 S1 A2 S2 S5 S8 S11 A12 S14 S17 S20 A22 S23')
-  assert.deepEqual(told, [])
+  assert.deepEqual(changes, [])
 })
 
 test('RouterDiscoverySession shortens the advertisement interval by up to a quarter as jitter', async () => {
@@ -36,16 +36,16 @@ test('RouterDiscoverySession shortens the advertisement interval by up to a quar
 })
 
 test('RouterDiscoverySession records a new router, advertises to it immediately, and stops soliciting', async () => {
-  const { clock, link, sent, told } = setUp()
+  const { clock, link, sent, changes } = setUp()
   await clock.advance(5000)
   sent()
-  link.heard('fe80::1', FRR)
-  assert.deepEqual([told, sent()], [['fe80::1'], 'A5'])
+  link.handleMessage('fe80::1', FRR)
+  assert.deepEqual([changes, sent()], [['fe80::1'], 'A5'])
   for (let round = 0; round < 6; round++) {
     await clock.advance(10_000)
-    link.heard('fe80::1', FRR)
+    link.handleMessage('fe80::1', FRR)
   }
-  assert.deepEqual(told, ['fe80::1'])
+  assert.deepEqual(changes, ['fe80::1'])
   assert.doesNotMatch(sent(), /S/)
 })
 
@@ -53,7 +53,7 @@ test('RouterDiscoverySession delays its reply to a new router until 1 s after th
   const { clock, link, sent } = setUp()
   await clock.advance(12_400)
   sent()
-  link.heard('fe80::1', FRR)
+  link.handleMessage('fe80::1', FRR)
   assert.equal(sent(), '')
   await clock.advance(2000)
   assert.equal(sent(), 'A13')
@@ -64,7 +64,7 @@ test('RouterDiscoverySession replies to a solicitation flood at most once per se
   await clock.advance(5000)
   sent()
   for (let i = 0; i < 3000; i++) {
-    link.heard('fe80::2', ASKED)
+    link.handleMessage('fe80::2', SOLICITATION)
     await clock.advance(1)
   }
   assert.equal(sent(), 'A5 A6 A7 A8 S8')
@@ -72,10 +72,10 @@ test('RouterDiscoverySession replies to a solicitation flood at most once per se
 })
 
 /** An advertisement from a router: its time, sender and router lifetime. */
-type Heard = readonly [atS: number, router: string, lifetimeS?: number]
+type ReceivedAdvertisement = readonly [atS: number, router: string, lifetimeS?: number]
 
-const FULL: readonly Heard[] = ['a', 'b', 'c', 'd'].map((router) => [0, router])
-const CASES: [string, readonly Heard[], readonly string[]][] = [
+const FULL: readonly ReceivedAdvertisement[] = ['a', 'b', 'c', 'd'].map((router) => [0, router])
+const CASES: [string, readonly ReceivedAdvertisement[], readonly string[]][] = [
   ['records a router that advertises a lifetime of 0', [[0, 'a', 0]], ['a']],
   [
     'keeps a router despite a forged lifetime of 1 s',
@@ -94,19 +94,19 @@ const CASES: [string, readonly Heard[], readonly string[]][] = [
   ],
   [
     'tracks only four of 10,000 routers',
-    Array.from({ length: 10_000 }, (_, at): Heard => [at / 1000, `${at}`]),
+    Array.from({ length: 10_000 }, (_, at): ReceivedAdvertisement => [at / 1000, `${at}`]),
     ['0', '0 1', '0 1 2', '0 1 2 3'],
   ],
 ]
-for (const [name, heard, expected] of CASES) {
+for (const [name, advertisements, expected] of CASES) {
   test(`RouterDiscoverySession ${name}`, async () => {
-    const { clock, link, told } = setUp()
-    for (const [atS, router, lifetimeS = 1800] of heard) {
+    const { clock, link, changes } = setUp()
+    for (const [atS, router, lifetimeS = 1800] of advertisements) {
       await clock.advance(1000 * atS - clock.monotonicMs())
-      link.heard(router, { ...FRR, lifetimeS })
+      link.handleMessage(router, { ...FRR, lifetimeS })
     }
     await clock.advance(1_000_000)
-    assert.deepEqual(told, expected)
+    assert.deepEqual(changes, expected)
   })
 }
 
@@ -115,5 +115,5 @@ test('RouterDiscoverySession sends nothing after close', async () => {
   sent()
   link.close()
   await clock.advance(60_000)
-  assert.deepEqual([sent(), clock.waiting], ['', 0])
+  assert.deepEqual([sent(), clock.pendingTimerCount], ['', 0])
 })

@@ -12,30 +12,30 @@ import type { RouterMessage } from '../lib/router-advertisement.ts'
  * Interval between router advertisements, the same as FRR's for an unnumbered peer. Jitter shortens it by up to a
  * quarter, so that nodes do not synchronize.
  */
-const ADVERTISE_EVERY_MS = 10_000
+const ADVERTISE_INTERVAL_MS = 10_000
 const JITTER = 0.25
 /**
  * Number and interval of the initial messages. Several are sent, because one may be lost or arrive before the router
  * listens.
  */
-const QUICK = 3
-const QUICK_EVERY_MS = 1000
+const INITIAL_MESSAGE_COUNT = 3
+const INITIAL_INTERVAL_MS = 1000
 /**
  * Minimum time between an advertisement and the next solicited one. RFC 4861 §6.2.6 specifies three seconds, but a BGP
  * session is waiting for it.
  */
-const ANSWER_AFTER_MS = 1000
+const MIN_ADVERTISE_GAP_MS = 1000
 /**
  * Interval between router solicitations. They continue until a router is found, because it may still be starting (RFC
  * 7559 §2).
  */
-const ASK_EVERY_MS = 3000
+const SOLICIT_INTERVAL_MS = 3000
 /** Maximum number of routers tracked per link, because any host on the link can forge advertisements. */
-const MOST_ROUTERS = 4
+const MAX_ROUTERS = 4
 /** Time without an advertisement after which a router may be evicted to make space for a new one. */
-const SILENT_MS = 30_000
+const STALE_ROUTER_MS = 30_000
 
-export type RouterLinkOptions = Readonly<{
+export type RouterDiscoverySessionOptions = Readonly<{
   clock: Clock
   /** Returns a number in [0, 1). */
   random: () => number
@@ -44,20 +44,20 @@ export type RouterLinkOptions = Readonly<{
   onChange(): void
 }>
 
-export class RouterLink {
-  readonly #options: RouterLinkOptions
+export class RouterDiscoverySession {
+  readonly #options: RouterDiscoverySessionOptions
   /** Time of each router's last advertisement, by address. */
-  readonly #heardMs = new Map<string, number>()
+  readonly #lastSeenMs = new Map<string, number>()
   readonly #startedMs: number
-  #quickLeft = QUICK
+  #initialRemaining = INITIAL_MESSAGE_COUNT
   #advertisedMs = Number.NEGATIVE_INFINITY
   #advertiseMs: number
-  #askMs: number
+  #solicitMs: number
   #timer: Timer | undefined
 
-  constructor(options: RouterLinkOptions) {
+  constructor(options: RouterDiscoverySessionOptions) {
     this.#options = options
-    this.#startedMs = this.#advertiseMs = this.#askMs = options.clock.monotonicMs()
+    this.#startedMs = this.#advertiseMs = this.#solicitMs = options.clock.monotonicMs()
     this.#run()
   }
 
@@ -66,14 +66,14 @@ export class RouterLink {
    * default router, and any host on the link can forge them.
    */
   get neighbours(): readonly string[] {
-    return [...this.#heardMs.keys()]
+    return [...this.#lastSeenMs.keys()]
   }
 
   /** Handles a validated router solicitation or advertisement from the given address. */
-  heard(from: string, message: RouterMessage): void {
+  handleMessage(from: string, message: RouterMessage): void {
     const nowMs = this.#options.clock.monotonicMs()
     // A newly discovered router may not have received an advertisement from this node yet.
-    if (message.type === 'solicitation' || this.#isNew(from, nowMs)) this.#answer(nowMs)
+    if (message.type === 'solicitation' || this.#recordRouter(from, nowMs)) this.#scheduleReply(nowMs)
     this.#run()
   }
 
@@ -82,20 +82,20 @@ export class RouterLink {
     this.#timer?.cancel()
   }
 
-  #isNew(router: string, nowMs: number): boolean {
-    const isNew = !this.#heardMs.has(router)
-    if (isNew && this.#heardMs.size >= MOST_ROUTERS) {
-      const silent = this.neighbours.find((one) => nowMs - (this.#heardMs.get(one) ?? 0) >= SILENT_MS)
-      if (silent === undefined) return false
-      this.#heardMs.delete(silent)
+  #recordRouter(router: string, nowMs: number): boolean {
+    const isNew = !this.#lastSeenMs.has(router)
+    if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {
+      const stale = this.neighbours.find((one) => nowMs - (this.#lastSeenMs.get(one) ?? 0) >= STALE_ROUTER_MS)
+      if (stale === undefined) return false
+      this.#lastSeenMs.delete(stale)
     }
-    this.#heardMs.set(router, nowMs)
+    this.#lastSeenMs.set(router, nowMs)
     if (isNew) this.#options.onChange()
     return isNew
   }
 
-  #answer(nowMs: number): void {
-    this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + ANSWER_AFTER_MS))
+  #scheduleReply(nowMs: number): void {
+    this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + MIN_ADVERTISE_GAP_MS))
   }
 
   /** Sends the messages that are due and arms the timer for the next one. */
@@ -104,23 +104,23 @@ export class RouterLink {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
     if (this.#advertiseMs <= nowMs) this.#advertise(nowMs)
-    const isAlone = this.#heardMs.size === 0
-    if (isAlone && this.#askMs <= nowMs) this.#ask(nowMs)
-    const nextMs = isAlone ? Math.min(this.#advertiseMs, this.#askMs) : this.#advertiseMs
+    const hasNoRouter = this.#lastSeenMs.size === 0
+    if (hasNoRouter && this.#solicitMs <= nowMs) this.#solicit(nowMs)
+    const nextMs = hasNoRouter ? Math.min(this.#advertiseMs, this.#solicitMs) : this.#advertiseMs
     this.#timer = clock.after(Math.max(1, nextMs - nowMs), () => this.#run())
   }
 
   #advertise(nowMs: number): void {
-    this.#quickLeft = Math.max(0, this.#quickLeft - 1)
+    this.#initialRemaining = Math.max(0, this.#initialRemaining - 1)
     this.#advertisedMs = nowMs
-    const everyMs = ADVERTISE_EVERY_MS * (1 - JITTER * this.#options.random())
-    this.#advertiseMs = nowMs + (this.#quickLeft > 0 ? QUICK_EVERY_MS : everyMs)
+    const intervalMs = ADVERTISE_INTERVAL_MS * (1 - JITTER * this.#options.random())
+    this.#advertiseMs = nowMs + (this.#initialRemaining > 0 ? INITIAL_INTERVAL_MS : intervalMs)
     this.#options.send('advertisement')
   }
 
-  #ask(nowMs: number): void {
-    const isStarting = nowMs - this.#startedMs < (QUICK - 1) * QUICK_EVERY_MS
-    this.#askMs = nowMs + (isStarting ? QUICK_EVERY_MS : ASK_EVERY_MS)
+  #solicit(nowMs: number): void {
+    const isStarting = nowMs - this.#startedMs < (INITIAL_MESSAGE_COUNT - 1) * INITIAL_INTERVAL_MS
+    this.#solicitMs = nowMs + (isStarting ? INITIAL_INTERVAL_MS : SOLICIT_INTERVAL_MS)
     this.#options.send('solicitation')
   }
 }

@@ -5,54 +5,54 @@
  */
 import type { Timer } from '../lib/clock.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
-import { ipBytes, readIp, UNSPECIFIED } from '../lib/ip-bytes.ts'
+import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes } from '../lib/ip-bytes.ts'
 import type { Link } from '../lib/net.ts'
 import { decodeRouterMessage, encodeRouterMessage, type RouterMessage } from '../lib/router-advertisement.ts'
-import { systemFault } from './fault.ts'
-import { type Handle, loadNative } from './native.ts'
-import { RouterLink, type RouterLinkOptions } from './router-link.ts'
+import { createSystemError } from './fault.ts'
+import { loadNativeAddon, type NativeHandle } from './native.ts'
+import { RouterDiscoverySession, type RouterDiscoverySessionOptions } from './router-link.ts'
 
 const ADDRESS_BYTES = 16
-const HEAD_BYTES = ADDRESS_BYTES + 1
+const HEADER_BYTES = ADDRESS_BYTES + 1
 /**
  * Size of the receive buffer. Longer messages are truncated, but no router sends one that exceeds an Ethernet frame.
  */
-const ROOM_BYTES = HEAD_BYTES + 1500
+const BUFFER_BYTES = HEADER_BYTES + 1500
 /**
  * Maximum number of messages read before backing off. Messages that overflow the socket buffer meanwhile are dropped.
  */
-const MOST_AT_ONCE = 16
-const PAUSE_MS = 50
+const MAX_MESSAGES_PER_READ = 16
+const READ_BACKOFF_MS = 50
 const ALL_NODES = 'ff02::1'
 const ALL_ROUTERS = 'ff02::2'
 const DESTINATIONS = { advertisement: ALL_NODES, solicitation: ALL_ROUTERS } as const
 
-export type RouterPortOptions = Omit<RouterLinkOptions, 'send'> &
+export type RouterDiscoverySocketOptions = Omit<RouterDiscoverySessionOptions, 'send'> &
   Readonly<{
     /** Returns whether an address belongs to this machine, two of whose links may be on the same network. */
-    isOwn(address: string): boolean
+    isLocalAddress(address: string): boolean
   }>
 
-export class RouterPort {
-  readonly #native = loadNative()
+export class RouterDiscoverySocket {
+  readonly #native = loadNativeAddon()
   readonly #link: Link
-  readonly #options: RouterPortOptions
-  readonly #handle: Handle
-  readonly #discovery: RouterLink
-  readonly #room = new Uint8Array(ROOM_BYTES)
-  #pause: Timer | undefined
+  readonly #options: RouterDiscoverySocketOptions
+  readonly #handle: NativeHandle
+  readonly #discovery: RouterDiscoverySession
+  readonly #buffer = new Uint8Array(BUFFER_BYTES)
+  #backoffTimer: Timer | undefined
 
   /**
    * Opens the socket and starts router discovery. Throws an OperationalError with code `noCapability`, `noLink`,
    * `linkDown` or `system`.
    */
-  constructor(link: Link, options: RouterPortOptions) {
+  constructor(link: Link, options: RouterDiscoverySocketOptions) {
     this.#link = link
     this.#options = options
     const handle = this.#native.routersOpen(link.index, new TextEncoder().encode(link.name), () => this.#read())
-    if (typeof handle === 'number') throw systemFault(handle, `listen for routers on ${link.name}`)
+    if (typeof handle === 'number') throw createSystemError(handle, `listen for routers on ${link.name}`)
     this.#handle = handle
-    this.#discovery = new RouterLink({ ...options, send: (type) => this.#send(type) })
+    this.#discovery = new RouterDiscoverySession({ ...options, send: (type) => this.#send(type) })
   }
 
   get neighbours(): readonly string[] {
@@ -62,13 +62,13 @@ export class RouterPort {
   /**
    * Returns whether the link still has the index, link-local address and MAC address for which the socket was opened.
    */
-  isFor({ index, linkLocal, mac }: Link): boolean {
+  matchesLink({ index, linkLocal, mac }: Link): boolean {
     return index === this.#link.index && linkLocal === this.#link.linkLocal && mac === this.#link.mac
   }
 
   /** Stops router discovery and closes the socket. Must be called exactly once. */
   close(): void {
-    this.#pause?.cancel()
+    this.#backoffTimer?.cancel()
     this.#discovery.close()
     this.#native.routersClose(this.#handle)
   }
@@ -79,31 +79,31 @@ export class RouterPort {
    */
   #send(type: RouterMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link
-    const from = ipBytes(parseIp(linkLocal ?? '') ?? UNSPECIFIED)
+    const from = ipToBytes(parseIp(linkLocal ?? '') ?? IPV6_UNSPECIFIED)
     const message = encodeRouterMessage(
       type === 'advertisement' ? { type, lifetimeS: 0, linkLayer } : { type, linkLayer },
     )
-    this.#native.routersSend(this.#handle, from, ipBytes(parseIp(DESTINATIONS[type]) ?? UNSPECIFIED), message)
+    this.#native.routersSend(this.#handle, from, ipToBytes(parseIp(DESTINATIONS[type]) ?? IPV6_UNSPECIFIED), message)
   }
 
   #read(): void {
-    for (let left = MOST_AT_ONCE; left > 0; left--) {
-      const length = this.#native.routersRead(this.#handle, this.#room)
+    for (let remaining = MAX_MESSAGES_PER_READ; remaining > 0; remaining--) {
+      const length = this.#native.routersRead(this.#handle, this.#buffer)
       if (length < 0) break // For example, the interface is down. The link monitor reports a deletion.
       if (length === 0) {
         this.#native.routersArm(this.#handle)
         return
       }
-      this.#take(this.#room.subarray(0, length))
+      this.#handlePacket(this.#buffer.subarray(0, length))
     }
-    this.#pause = this.#options.clock.after(PAUSE_MS, () => this.#native.routersArm(this.#handle))
+    this.#backoffTimer = this.#options.clock.after(READ_BACKOFF_MS, () => this.#native.routersArm(this.#handle))
   }
 
-  #take(received: Uint8Array): void {
-    const from = formatIp(readIp(received, 'ipv6'))
+  #handlePacket(received: Uint8Array): void {
+    const from = formatIp(ipFromBytes(received, 'ipv6'))
     const hopLimit = received[ADDRESS_BYTES] ?? 0
-    const message = decodeRouterMessage({ bytes: received.subarray(HEAD_BYTES), from, hopLimit })
-    if ('malformed' in message || this.#options.isOwn(from)) return
-    this.#discovery.heard(from, message)
+    const message = decodeRouterMessage({ bytes: received.subarray(HEADER_BYTES), from, hopLimit })
+    if ('malformed' in message || this.#options.isLocalAddress(from)) return
+    this.#discovery.handleMessage(from, message)
   }
 }

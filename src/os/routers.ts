@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** IPv6 router discovery for unnumbered BGP peers, with one raw socket for each watched link that is usable. */
 import type { Clock, Timer } from '../lib/clock.ts'
-import { Fault } from '../lib/fault.ts'
-import { hasVirtualMac, type Link, type Links } from '../lib/net.ts'
-import type { Routers } from '../lib/routers.ts'
-import { RouterPort } from './router-port.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { hasVirtualMac, type Link, type LinkMonitor } from '../lib/net.ts'
+import type { RouterDiscovery } from '../lib/routers.ts'
+import { RouterDiscoverySocket } from './router-port.ts'
 
 /** Retry interval after a socket failed to open, for example without a free descriptor or without CAP_NET_RAW. */
 const RETRY_MS = 10_000
 
-export type RoutersOptions = Readonly<{
+export type RouterDiscoveryOptions = Readonly<{
   /** The link monitor, which the caller owns and closes. */
-  links: Links
+  links: LinkMonitor
   clock: Clock
   /** Returns a number in [0, 1). */
   random: () => number
@@ -19,39 +19,39 @@ export type RoutersOptions = Readonly<{
    * Called once when a link's socket fails to open. Opening is retried, and the callback is not repeated until it has
    * succeeded.
    */
-  onFault(fault: Error): void
+  onError(error: Error): void
 }>
 
 /**
  * Creates the router discovery service. No socket is opened until `watch` is called. Throws an OperationalError with
  * code `noAddon`. Sockets need CAP_NET_RAW; without it, the error callback is called.
  */
-export function openRouters(options: RoutersOptions): Routers {
-  return new LinuxRouters(options)
+export function createRouterDiscovery(options: RouterDiscoveryOptions): RouterDiscovery {
+  return new LinuxRouterDiscovery(options)
 }
 
-class LinuxRouters implements Routers {
-  readonly #options: RoutersOptions
+class LinuxRouterDiscovery implements RouterDiscovery {
+  readonly #options: RouterDiscoveryOptions
   readonly #listeners: (() => void)[] = []
-  readonly #ports = new Map<string, RouterPort>()
-  #wanted: ReadonlySet<string> = new Set()
+  readonly #sockets = new Map<string, RouterDiscoverySocket>()
+  #watchedLinks: ReadonlySet<string> = new Set()
   readonly #failing = new Set<string>()
   #retry: Timer | undefined
-  #hasNews = false
+  #isNotifyPending = false
   #isClosed = false
 
-  constructor(options: RoutersOptions) {
+  constructor(options: RouterDiscoveryOptions) {
     this.#options = options
-    options.links.onChange(() => this.#adjust())
+    options.links.onChange(() => this.#reconcile())
   }
 
   watch(links: readonly string[]): void {
-    this.#wanted = new Set(links)
-    this.#adjust()
+    this.#watchedLinks = new Set(links)
+    this.#reconcile()
   }
 
-  neighbours(link: string): readonly string[] {
-    return this.#ports.get(link)?.neighbours ?? []
+  listRouters(link: string): readonly string[] {
+    return this.#sockets.get(link)?.neighbours ?? []
   }
 
   onChange(listener: () => void): void {
@@ -61,54 +61,54 @@ class LinuxRouters implements Routers {
   close(): void {
     this.#isClosed = true
     this.#retry?.cancel()
-    for (const port of this.#ports.values()) port.close()
-    this.#ports.clear()
+    for (const socket of this.#sockets.values()) socket.close()
+    this.#sockets.clear()
   }
 
   /** Opens and closes sockets, so that exactly the watched links that are usable have one. */
-  #adjust(): void {
+  #reconcile(): void {
     if (this.#isClosed) return
     this.#retry?.cancel()
     const links = new Map(this.#options.links.list().map((link) => [link.name, link]))
-    for (const [name, port] of this.#ports) {
+    for (const [name, socket] of this.#sockets) {
       const link = links.get(name)
-      if (link && this.#wanted.has(name) && isUsable(link) && port.isFor(link)) continue
-      if (port.neighbours.length > 0) this.#tell()
-      port.close()
-      this.#ports.delete(name)
+      if (link && this.#watchedLinks.has(name) && isUsable(link) && socket.matchesLink(link)) continue
+      if (socket.neighbours.length > 0) this.#notify()
+      socket.close()
+      this.#sockets.delete(name)
     }
-    for (const name of this.#wanted) {
+    for (const name of this.#watchedLinks) {
       const link = links.get(name)
       if (!link || !isUsable(link)) this.#failing.delete(name)
-      else if (!this.#ports.has(name)) this.#open(link)
+      else if (!this.#sockets.has(name)) this.#open(link)
     }
-    if (this.#failing.size > 0) this.#retry = this.#options.clock.after(RETRY_MS, () => this.#adjust())
+    if (this.#failing.size > 0) this.#retry = this.#options.clock.after(RETRY_MS, () => this.#reconcile())
   }
 
   #open(link: Link): void {
-    const { links, clock, random, onFault } = this.#options
+    const { links, clock, random, onError } = this.#options
     try {
-      const port = new RouterPort(link, {
+      const socket = new RouterDiscoverySocket(link, {
         clock,
         random,
-        isOwn: (address) => links.list().some(({ linkLocal }) => linkLocal === address),
-        onChange: () => this.#tell(),
+        isLocalAddress: (address) => links.list().some(({ linkLocal }) => linkLocal === address),
+        onChange: () => this.#notify(),
       })
-      this.#ports.set(link.name, port)
+      this.#sockets.set(link.name, socket)
       this.#failing.delete(link.name)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      if (!this.#failing.has(link.name)) onFault(thrown)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (!this.#failing.has(link.name)) onError(thrown)
       this.#failing.add(link.name)
     }
   }
 
   /** Notifies the listeners in a microtask, once for all changes made until then. */
-  #tell(): void {
-    if (this.#hasNews) return
-    this.#hasNews = true
+  #notify(): void {
+    if (this.#isNotifyPending) return
+    this.#isNotifyPending = true
     queueMicrotask(() => {
-      this.#hasNews = false
+      this.#isNotifyPending = false
       if (!this.#isClosed) for (const listener of this.#listeners) listener()
     })
   }

@@ -5,20 +5,20 @@
  *   rtmsg  u8 family · u8 destination length · u8 source length · u8 TOS · u8 table · u8 protocol · u8 scope ·
  *          u8 type · u32 flags
  */
-import { type Family, formatIp, parseIp, WIDTH } from '../lib/ip.ts'
-import { ipBytes } from '../lib/ip-bytes.ts'
+import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../lib/ip.ts'
+import { ipToBytes } from '../lib/ip-bytes.ts'
 import type { KernelRoute, Link, RouteQuery } from '../lib/net.ts'
 import { type Cidr, formatCidr, isLinkLocal } from '../lib/prefix.ts'
-import { loadNative } from './native.ts'
+import { loadNativeAddon } from './native.ts'
 import {
-  decodeAttributes,
-  encodeNumber,
-  encodeRequest,
-  FAMILIES,
-  FAMILY_NUMBERS,
-  ipOf,
-  readNumber,
-  splitMessages,
+  ADDRESS_FAMILY_NUMBERS,
+  decodeNetlinkAttributes,
+  encodeNetlinkRequest,
+  encodeUint32,
+  FAMILIES_BY_NUMBER,
+  readIpAttribute,
+  readUint32,
+  splitNetlinkMessages,
 } from './netlink.ts'
 
 const NETLINK_ROUTE = 0
@@ -52,27 +52,27 @@ export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
  */
 export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Link[]): KernelRoute | null {
   const header = new Uint8Array(RTMSG_BYTES)
-  header.set([FAMILY_NUMBERS[to.family], WIDTH[to.family], from ? WIDTH[from.family] : 0])
-  const attributes = new Map([[RTA_DST, ipBytes(to)]])
-  if (from) attributes.set(RTA_SRC, ipBytes(from))
+  header.set([ADDRESS_FAMILY_NUMBERS[to.family], ADDRESS_BITS[to.family], from ? ADDRESS_BITS[from.family] : 0])
+  const attributes = new Map([[RTA_DST, ipToBytes(to)]])
+  if (from) attributes.set(RTA_SRC, ipToBytes(from))
   if (device !== null) {
     const link = links.find(({ name }) => name === device)
     if (!link) return null
-    attributes.set(RTA_OIF, encodeNumber(link.index))
+    attributes.set(RTA_OIF, encodeUint32(link.index))
   }
-  const request = encodeRequest({ type: RTM_GETROUTE, isDump: false }, header, attributes)
-  const reply = loadNative().netlinkRequest(NETLINK_ROUTE, request)
-  const [message] = typeof reply === 'number' ? [] : splitMessages(reply)
+  const request = encodeNetlinkRequest({ type: RTM_GETROUTE, isDump: false }, header, attributes)
+  const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, request)
+  const [message] = typeof reply === 'number' ? [] : splitNetlinkMessages(reply)
   const type = message?.body[TYPE_OFFSET]
   if (!message || (type !== RTN_UNICAST && type !== RTN_LOCAL)) return null
-  const found = decodeAttributes(message.body.subarray(RTMSG_BYTES))
-  const link = links.find(({ index }) => index === readNumber(found.get(RTA_OIF)))
+  const routeAttributes = decodeNetlinkAttributes(message.body.subarray(RTMSG_BYTES))
+  const link = links.find(({ index }) => index === readUint32(routeAttributes.get(RTA_OIF)))
   if (!link) return null
-  const nextHop = ipOf(found.get(RTA_GATEWAY), to.family) ?? to
-  const source = from ?? ipOf(found.get(RTA_PREFSRC), to.family)
+  const nextHop = readIpAttribute(routeAttributes.get(RTA_GATEWAY), to.family) ?? to
+  const source = from ?? readIpAttribute(routeAttributes.get(RTA_PREFSRC), to.family)
   return {
     link: link.name,
-    isOnLink: nextHop.bits === to.bits && !found.has(RTA_VIA),
+    isOnLink: nextHop.bits === to.bits && !routeAttributes.has(RTA_VIA),
     source: source && formatIp(source),
   }
 }
@@ -85,21 +85,21 @@ export function dumpDirectRoutes(): readonly DirectRoute[] | null {
   const routes: DirectRoute[] = []
   for (const family of ['ipv4', 'ipv6'] as const) {
     const header = new Uint8Array(RTMSG_BYTES)
-    header[0] = FAMILY_NUMBERS[family]
+    header[0] = ADDRESS_FAMILY_NUMBERS[family]
     header[TYPE_OFFSET] = RTN_UNICAST
-    const request = encodeRequest({ type: RTM_GETROUTE, isDump: true }, header)
-    const reply = loadNative().netlinkRequest(NETLINK_ROUTE, request)
+    const request = encodeNetlinkRequest({ type: RTM_GETROUTE, isDump: true }, header)
+    const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, request)
     if (typeof reply === 'number') return null
-    for (const { body } of splitMessages(reply)) routes.push(...decodeDirectRoute(body, family))
+    for (const { body } of splitNetlinkMessages(reply)) routes.push(...decodeDirectRoute(body, family))
   }
   return routes
 }
 
-function decodeDirectRoute(body: Uint8Array, family: Family): readonly DirectRoute[] {
+function decodeDirectRoute(body: Uint8Array, family: IpFamily): readonly DirectRoute[] {
   // A kernel without IPv6 responds to a request for that family with the routes of all families.
-  if (FAMILIES.get(body[0]) !== family) return []
-  const attributes = decodeAttributes(body.subarray(RTMSG_BYTES))
-  const [first, index] = [ipOf(attributes.get(RTA_DST), family), readNumber(attributes.get(RTA_OIF))]
+  if (FAMILIES_BY_NUMBER.get(body[0]) !== family) return []
+  const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
+  const [first, index] = [readIpAttribute(attributes.get(RTA_DST), family), readUint32(attributes.get(RTA_OIF))]
   return first && index !== null ? [{ prefix: { family, first: first.bits, prefixBits: body[1] ?? 0 }, index }] : []
 }
 
@@ -117,7 +117,7 @@ export function addOnLinkPrefixes(links: readonly Link[], routes: readonly Direc
       .map(({ prefix }) => prefix)
       // CNI plugins add a route for each Pod to a link that has no address.
       .filter((prefix) => families.has(prefix.family) && isNetworkOfLink(prefix))
-      .toSorted((a, b) => WIDTH[b.family] - b.prefixBits - (WIDTH[a.family] - a.prefixBits))
+      .toSorted((a, b) => ADDRESS_BITS[b.family] - b.prefixBits - (ADDRESS_BITS[a.family] - a.prefixBits))
     return { ...link, onLinkPrefixes: [...new Set(prefixes.map(formatCidr))].slice(0, MAX_PREFIXES_PER_LINK) }
   })
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { encodeFilter } from './neighbor-filter.ts'
-import { Rush, rushFilter } from './rush.ts'
+import { encodeBpfProgram } from './neighbor-filter.ts'
+import { AcceptRateLimiter, buildThrottleFilter } from './rush.ts'
 
 /** Each case gives a name, the connections as (source, count, time in ms), and the sources that must be throttled. */
 const CASES: readonly (readonly [string, readonly (readonly [string, number, number])[], readonly string[]])[] = [
@@ -26,28 +26,31 @@ const CASES: readonly (readonly [string, readonly (readonly [string, number, num
     ['a', 'c'],
   ],
 ]
-for (const [name, comings, expected] of CASES) {
+for (const [name, connections, expected] of CASES) {
   test(`AcceptRateLimiter ${name}`, () => {
-    const rush = new Rush()
-    for (const [source, count, atMs] of comings) for (let i = 0; i < count; i++) rush.came(source, atMs)
-    assert.deepEqual(rush.sources(1000), expected)
+    const limiter = new AcceptRateLimiter()
+    for (const [source, count, atMs] of connections)
+      for (let i = 0; i < count; i++) limiter.recordConnection(source, atMs)
+    assert.deepEqual(limiter.listThrottledSources(1000), expected)
   })
 }
 
 test('AcceptRateLimiter stops throttling a source 10 s after it last exceeded the limit', () => {
-  const rush = new Rush()
-  const come = (atMs: number) => Array.from({ length: 128 }, () => rush.came('a', atMs)).filter(Boolean).length
-  assert.deepEqual([come(0), come(5000)], [1, 0])
-  assert.deepEqual([rush.sources(14_999), rush.sources(15_000)], [['a'], []])
+  const limiter = new AcceptRateLimiter()
+  const connectBurst = (atMs: number) =>
+    Array.from({ length: 128 }, () => limiter.recordConnection('a', atMs)).filter(Boolean).length
+  assert.deepEqual([connectBurst(0), connectBurst(5000)], [1, 0])
+  assert.deepEqual([limiter.listThrottledSources(14_999), limiter.listThrottledSources(15_000)], [['a'], []])
 })
 
 test('AcceptRateLimiter evicts the oldest source when more than 32 are throttled', () => {
-  const rush = new Rush()
-  for (let source = 0; source < 40; source++) for (let i = 0; i < 128; i++) rush.came(`2001:db8:0:${source}::`, 0)
-  const sources = rush.sources(0)
+  const limiter = new AcceptRateLimiter()
+  for (let source = 0; source < 40; source++)
+    for (let i = 0; i < 128; i++) limiter.recordConnection(`2001:db8:0:${source}::`, 0)
+  const sources = limiter.listThrottledSources(0)
   assert.deepEqual([sources.length, sources[0]], [32, '2001:db8:0:8::'])
   assert.ok(
-    encodeFilter(rushFilter(sources)).length <= 4096 * 8,
+    encodeBpfProgram(buildThrottleFilter(sources)).length <= 4096 * 8,
     "the filter must fit the kernel's limit of 4,096 instructions",
   )
 })

@@ -10,20 +10,20 @@
  */
 import type { Server, Socket } from 'node:net'
 import { parseIp } from '../lib/ip.ts'
-import { remember } from '../lib/remember.ts'
-import { sourceOf } from '../lib/room.ts'
-import { descriptorOf } from './descriptor.ts'
-import { loadNative } from './native.ts'
+import { setBounded } from '../lib/remember.ts'
+import { getSourceKey } from '../lib/room.ts'
+import { getSocketDescriptor } from './descriptor.ts'
+import { loadNativeAddon } from './native.ts'
 import {
-  AND,
-  encodeFilter,
-  type Instruction,
-  JUMP_EQUAL,
-  JUMP_GREATER_OR_EQUAL,
-  LOAD_BYTE,
-  LOAD_WORD,
-  RETURN,
-  statement,
+  BPF_AND,
+  BPF_JUMP_EQUAL,
+  BPF_JUMP_GREATER_OR_EQUAL,
+  BPF_LOAD_BYTE,
+  BPF_LOAD_WORD,
+  BPF_RETURN,
+  type BpfInstruction,
+  bpfStatement,
+  encodeBpfProgram,
 } from './neighbor-filter.ts'
 
 const WINDOW_MS = 1000
@@ -31,69 +31,70 @@ const WINDOW_MS = 1000
  * Number of connections per window at which a source is throttled. It exceeds the needs of a busy API server or a
  * memberlist member.
  */
-const MANY = 128
-const SLOWED_MS = 10_000
-const ONE_IN = 4
+const MAX_CONNECTIONS_PER_WINDOW = 128
+const THROTTLE_DURATION_MS = 10_000
+const ACCEPT_ONE_IN = 4
 /** Maximum number of throttled sources. A new source replaces the oldest. */
-const MOST_SOURCES = 32
+const MAX_THROTTLED_SOURCES = 32
 
 /**
  * Special BPF offsets of the IP header and of a random number (linux/filter.h). Ordinary offsets address the TCP
  * payload.
  */
-const NETWORK = 0xfff0_0000
-const CHANCE = 0xffff_f038
-const VERSION = 0xf0
-const MOST_HOPS = 255
+const SKF_NET_OFF = 0xfff0_0000
+const SKF_RANDOM_OFF = 0xffff_f038
+const IP_VERSION_MASK = 0xf0
+const MAX_TTL = 255
 /** Return values of the filter, which select the listener that receives the connection (see `tcpChoose`). */
 const SERVER = 0
-const PIT = 1
+const SINK = 1
 
 /**
  * Applies the per-source accept rate limit to a server. Call it before the server listens. Unix sockets are exempt,
  * because they check the peer's user ID.
  */
-export function holdBackRushes(server: Server): void {
-  const rush = new Rush()
-  const drop = dropperOf(server)
+export function limitAcceptRate(server: Server): void {
+  const limiter = new AcceptRateLimiter()
+  const throttle = createThrottler(server)
   let timer: NodeJS.Timeout | undefined
   const update = () => {
     clearTimeout(timer)
-    const sources = rush.sources(performance.now())
-    drop(sources)
+    const sources = limiter.listThrottledSources(performance.now())
+    throttle(sources)
     if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
   }
   server.on('connection', ({ remoteAddress }: Socket) => {
-    if (remoteAddress !== undefined && rush.came(sourceOf(remoteAddress), performance.now())) update()
+    if (remoteAddress !== undefined && limiter.recordConnection(getSourceKey(remoteAddress), performance.now()))
+      update()
   })
   server.once('close', () => {
     clearTimeout(timer)
-    drop([])
+    throttle([])
   })
 }
 
 /** Counts connections per source and identifies the sources that exceed the rate limit. */
-export class Rush {
+export class AcceptRateLimiter {
   readonly #counts = new Map<string, number>()
   readonly #untilMs = new Map<string, number>()
   #windowMs = 0
 
   /** Records a connection. Returns true if its source becomes throttled as a result. */
-  came(source: string, nowMs: number): boolean {
+  recordConnection(source: string, nowMs: number): boolean {
     if (nowMs - this.#windowMs >= WINDOW_MS) {
       this.#counts.clear()
       this.#windowMs = nowMs
     }
     const count = (this.#counts.get(source) ?? 0) + 1
     this.#counts.set(source, count)
-    if (count < MANY) return false
+    if (count < MAX_CONNECTIONS_PER_WINDOW) return false
     const isNew = !this.#untilMs.has(source)
-    remember(this.#untilMs, { key: source, value: nowMs + SLOWED_MS, most: MOST_SOURCES })
+    setBounded(this.#untilMs, { key: source, value: nowMs + THROTTLE_DURATION_MS, maxSize: MAX_THROTTLED_SOURCES })
     return isNew
   }
 
   /** Returns the sources that are currently throttled. */
-  sources(nowMs: number): readonly string[] {
+  listThrottledSources(nowMs: number): readonly string[] {
     for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
     return [...this.#untilMs.keys()]
   }
@@ -103,17 +104,17 @@ export class Rush {
  * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
  * all connections pass.
  */
-function dropperOf(server: Server): (sources: readonly string[]) => void {
-  let pit = -1
+function createThrottler(server: Server): (sources: readonly string[]) => void {
+  let sink = -1
   return (sources) => {
-    const native = loadNative()
-    const fd = descriptorOf(server)
+    const native = loadNativeAddon()
+    const fd = getSocketDescriptor(server)
     if (fd !== null && sources.length > 0) {
-      if (pit < 0) pit = native.tcpPit(fd)
-      if (pit < 0 || native.tcpChoose(fd, encodeFilter(rushFilter(sources))) === 0) return
+      if (sink < 0) sink = native.tcpPit(fd)
+      if (sink < 0 || native.tcpChoose(fd, encodeBpfProgram(buildThrottleFilter(sources))) === 0) return
     }
-    if (pit >= 0) native.tcpClose(pit)
-    pit = -1
+    if (sink >= 0) native.tcpClose(sink)
+    sink = -1
   }
 }
 
@@ -121,33 +122,36 @@ function dropperOf(server: Server): (sources: readonly string[]) => void {
  * Returns a BPF program that diverts three of four connections from the given sources to a listener that never accepts
  * them. An IPv6 source is a /64.
  */
-export function rushFilter(sources: readonly string[]): Instruction[] {
-  return [...sources.flatMap(slow), statement(RETURN, SERVER)]
+export function buildThrottleFilter(sources: readonly string[]): BpfInstruction[] {
+  return [...sources.flatMap(buildSourceFilter), bpfStatement(BPF_RETURN, SERVER)]
 }
 
-function slow(source: string): readonly Instruction[] {
+function buildSourceFilter(source: string): readonly BpfInstruction[] {
   const ip = parseIp(source)
   if (ip === undefined) return []
   const word = (shift: bigint) => Number(BigInt.asUintN(32, ip.bits >> shift))
   return ip.family === 'ipv4'
-    ? whereAll([isVersion(4), isWord(12, word(0n))], chance(8))
-    : whereAll([isVersion(6), isWord(8, word(96n)), isWord(12, word(64n))], chance(7))
+    ? guardWithConditions([matchIpVersion(4), matchWord(12, word(0n))], buildRandomDrop(8))
+    : guardWithConditions([matchIpVersion(6), matchWord(8, word(96n)), matchWord(12, word(64n))], buildRandomDrop(7))
 }
 
-type Test = Readonly<{ load: readonly Instruction[]; k: number }>
+type BpfCondition = Readonly<{ load: readonly BpfInstruction[]; k: number }>
 
-function isVersion(version: 4 | 6): Test {
-  return { load: [statement(LOAD_BYTE, NETWORK), statement(AND, VERSION)], k: version << 4 }
+function matchIpVersion(version: 4 | 6): BpfCondition {
+  return { load: [bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF), bpfStatement(BPF_AND, IP_VERSION_MASK)], k: version << 4 }
 }
 
-function isWord(at: number, k: number): Test {
-  return { load: [statement(LOAD_WORD, NETWORK + at)], k }
+function matchWord(at: number, k: number): BpfCondition {
+  return { load: [bpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
 }
 
 /** Returns BPF instructions that run `decide` if all conditions match, and otherwise continue after it. */
-function whereAll(tests: readonly Test[], decide: readonly Instruction[]): readonly Instruction[] {
-  return tests.reduceRight(
-    (rest, { load, k }) => [...load, { code: JUMP_EQUAL, jt: 0, jf: rest.length, k }, ...rest],
+function guardWithConditions(
+  conditions: readonly BpfCondition[],
+  decide: readonly BpfInstruction[],
+): readonly BpfInstruction[] {
+  return conditions.reduceRight(
+    (rest, { load, k }) => [...load, { code: BPF_JUMP_EQUAL, jt: 0, jf: rest.length, k }, ...rest],
     decide,
   )
 }
@@ -156,13 +160,13 @@ function whereAll(tests: readonly Test[], decide: readonly Instruction[]): reado
  * Returns BPF instructions that accept packets with TTL 255 and one in four of the others. The parameter is the offset
  * of the TTL or hop limit in the IP header.
  */
-function chance(hopsAt: number): readonly Instruction[] {
+function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
   return [
-    statement(LOAD_BYTE, NETWORK + hopsAt),
-    { code: JUMP_EQUAL, jt: 2, jf: 0, k: MOST_HOPS },
-    statement(LOAD_WORD, CHANCE),
-    { code: JUMP_GREATER_OR_EQUAL, jt: 1, jf: 0, k: 2 ** 32 / ONE_IN },
-    statement(RETURN, SERVER),
-    statement(RETURN, PIT),
+    bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF + ttlOffset),
+    { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: MAX_TTL },
+    bpfStatement(BPF_LOAD_WORD, SKF_RANDOM_OFF),
+    { code: BPF_JUMP_GREATER_OR_EQUAL, jt: 1, jf: 0, k: 2 ** 32 / ACCEPT_ONE_IN },
+    bpfStatement(BPF_RETURN, SERVER),
+    bpfStatement(BPF_RETURN, SINK),
   ]
 }

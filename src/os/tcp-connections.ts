@@ -11,14 +11,19 @@
  */
 import { fstatSync, readdirSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
-import { Fault } from '../lib/fault.ts'
-import { type Family, formatIp, type Ip, WIDTH } from '../lib/ip.ts'
-import { fromIpv6, ipBytes, readIp } from '../lib/ip-bytes.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../lib/ip.ts'
+import { ipFromBytes, ipToBytes, unmapIpv4 } from '../lib/ip-bytes.ts'
 import type { ForeignConnection } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
-import type { OsFault } from './fault.ts'
-import { loadNative } from './native.ts'
-import { decodeAttributes, encodeRequest, FAMILY_NUMBERS, splitMessages } from './netlink.ts'
+import type { OsError } from './fault.ts'
+import { loadNativeAddon } from './native.ts'
+import {
+  ADDRESS_FAMILY_NUMBERS,
+  decodeNetlinkAttributes,
+  encodeNetlinkRequest,
+  splitNetlinkMessages,
+} from './netlink.ts'
 
 const NETLINK_SOCK_DIAG = 4
 const SOCK_DIAG_BY_FAMILY = 20
@@ -44,30 +49,30 @@ type SocketEntry = ForeignConnection & Readonly<{ inode: number }>
 export function listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[] {
   if (remotes.length === 0) return []
   // An IPv6 socket may carry IPv4, so IPv6 sockets are always listed.
-  const families: Family[] = remotes.some(({ family }) => family === 'ipv4') ? ['ipv4', 'ipv6'] : ['ipv6']
+  const families: IpFamily[] = remotes.some(({ family }) => family === 'ipv4') ? ['ipv4', 'ipv6'] : ['ipv6']
   // A connection that no process has accepted yet has no inode, and carries no session.
   const sockets = families.flatMap((family) => dumpSockets(family, remotes)).filter(({ inode }) => inode !== 0)
   if (sockets.length === 0) return []
-  const inodes = listOwnInodes()
-  const own = sockets.filter(({ inode }) => inodes.has(inode))
+  const inodes = listProcessSocketInodes()
+  const localSockets = sockets.filter(({ inode }) => inodes.has(inode))
   // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
-  const isFarEnd = ({ local, remote }: SocketEntry) =>
-    own.some((one) => isSameEnd(one.local, remote) && isSameEnd(one.remote, local))
+  const isPeerOfLocalSocket = ({ local, remote }: SocketEntry) =>
+    localSockets.some((one) => isSameEndpoint(one.local, remote) && isSameEndpoint(one.remote, local))
   return sockets.flatMap((socket) => {
     const { inode, ...connection } = socket
-    return inodes.has(inode) || isFarEnd(socket) ? [] : connection
+    return inodes.has(inode) || isPeerOfLocalSocket(socket) ? [] : connection
   })
 }
 
-function dumpSockets(family: Family, remotes: readonly Ip[]): readonly SocketEntry[] {
+function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketEntry[] {
   const header = Buffer.alloc(REQUEST_BYTES)
-  header.set([FAMILY_NUMBERS[family], IPPROTO_TCP, (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))])
+  header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))])
   header.writeUInt32LE(1 << TCP_ESTABLISHED, 4)
   const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
-  const request = encodeRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
-  const reply = loadNative().netlinkRequest(NETLINK_SOCK_DIAG, request)
-  if (typeof reply === 'number') throw createFault(`sock_diag fails with ${getSystemErrorName(reply)}`)
-  return [...splitMessages(reply)].flatMap(({ body }) =>
+  const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
+  const reply = loadNativeAddon().netlinkRequest(NETLINK_SOCK_DIAG, request)
+  if (typeof reply === 'number') throw createListError(`sock_diag fails with ${getSystemErrorName(reply)}`)
+  return [...splitNetlinkMessages(reply)].flatMap(({ body }) =>
     body.length < MESSAGE_BYTES ? [] : decodeSocket(body, family),
   )
 }
@@ -79,10 +84,10 @@ function dumpSockets(family: Family, remotes: readonly Ip[]): readonly SocketEnt
  */
 function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   return remotes.reduce((rest, ip) => {
-    const condition = Buffer.concat([new Uint8Array(12), ipBytes(ip)])
+    const condition = Buffer.concat([new Uint8Array(12), ipToBytes(ip)])
     condition.set([INET_DIAG_BC_D_COND, condition.length])
     condition.writeUInt16LE(condition.length + 4, 2)
-    condition.set([FAMILY_NUMBERS[ip.family], WIDTH[ip.family]], 4)
+    condition.set([ADDRESS_FAMILY_NUMBERS[ip.family], ADDRESS_BITS[ip.family]], 4)
     condition.writeInt32LE(ANY_PORT, 8)
     if (rest.length === 0) return condition
     const accept = Buffer.of(INET_DIAG_BC_JMP, 4, 0, 0)
@@ -91,14 +96,14 @@ function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   }, Buffer.alloc(0))
 }
 
-function decodeSocket(body: Uint8Array, family: Family): SocketEntry {
+function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   const readAddress = (at: number) => {
-    const ip = readIp(body.subarray(at, at + WIDTH[family] / 8), family)
-    return family === 'ipv6' ? fromIpv6(ip) : ip
+    const ip = ipFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
+    return family === 'ipv6' ? unmapIpv4(ip) : ip
   }
   const remote = readAddress(24)
-  const attributes = decodeAttributes(body.subarray(MESSAGE_BYTES))
+  const attributes = decodeNetlinkAttributes(body.subarray(MESSAGE_BYTES))
   const [trafficClass = 0] = attributes.get(remote.family === 'ipv4' ? INET_DIAG_TOS : INET_DIAG_TCLASS) ?? []
   return {
     local: { address: formatIp(readAddress(8)), port: view.getUint16(4) },
@@ -109,12 +114,12 @@ function decodeSocket(body: Uint8Array, family: Family): SocketEntry {
   }
 }
 
-function listOwnInodes(): ReadonlySet<number> {
+function listProcessSocketInodes(): ReadonlySet<number> {
   let descriptors: readonly string[]
   try {
     descriptors = readdirSync('/proc/self/fd')
   } catch (error) {
-    throw createFault(`/proc/self/fd cannot be read (${String(Reflect.get(Object(error), 'code'))})`)
+    throw createListError(`/proc/self/fd cannot be read (${String(Reflect.get(Object(error), 'code'))})`)
   }
   return new Set(descriptors.flatMap((name) => readSocketInode(Number(name)) ?? []))
 }
@@ -128,10 +133,10 @@ function readSocketInode(fd: number): number | null {
   }
 }
 
-function isSameEnd(a: SocketAddress, b: SocketAddress): boolean {
+function isSameEndpoint(a: SocketAddress, b: SocketAddress): boolean {
   return a.address === b.address && a.port === b.port
 }
 
-function createFault(why: string): Fault<OsFault> {
-  return new Fault({ code: 'system' }, `cannot list the TCP connections of this node: ${why}`)
+function createListError(reason: string): OperationalError<OsError> {
+  return new OperationalError({ code: 'system' }, `cannot list the TCP connections of this node: ${reason}`)
 }

@@ -5,43 +5,43 @@
  * `action` completes the message "cannot …".
  */
 import { getSystemErrorName } from 'node:util'
-import { Fault } from '../lib/fault.ts'
-import { type Family, type Ip, parseIp } from '../lib/ip.ts'
-import { asIpv6, ipBytes } from '../lib/ip-bytes.ts'
+import { OperationalError } from '../lib/fault.ts'
+import { type Ip, type IpFamily, parseIp } from '../lib/ip.ts'
+import { ipToBytes, mapToIpv6 } from '../lib/ip-bytes.ts'
 import type { Cidr } from '../lib/prefix.ts'
-import type { NetworkFault, SocketAddress } from '../lib/sockets.ts'
-import { type OsFault, systemFault } from './fault.ts'
-import { loadNative } from './native.ts'
-import { networkFault } from './network-fault.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../lib/sockets.ts'
+import { createSystemError, type OsError } from './fault.ts'
+import { loadNativeAddon } from './native.ts'
+import { toNetworkError } from './network-fault.ts'
 
 /**
  * Error codes of TCP operations. `badPassword`: the password is not a valid TCP MD5 key. `noMd5`: the kernel does not
  * support TCP MD5. `tooManyKeys`: the socket has no memory for another key.
  */
-export type TcpFault = NetworkFault | OsFault | Readonly<{ code: 'badPassword' | 'noMd5' | 'tooManyKeys' }>
+export type TcpError = NetworkErrorDetails | OsError | Readonly<{ code: 'badPassword' | 'noMd5' | 'tooManyKeys' }>
 
-export type Hops = Readonly<{
+export type TtlSettings = Readonly<{
   /** TTL of sent packets; a peer with GTSM requires 255 (RFC 5082 §3). */
   ttl: number
   /** Minimum TTL of received packets, below which the kernel drops them. 0 disables the check. */
   minTtl: number
 }>
 
-const KEY_BYTES = 80
+const MAX_MD5_KEY_BYTES = 80
 const ENOMEM = 12
 const ENODEV = 19
 const EINVAL = 22
 const NO_SUCH_OPTION = new Set([92, 95]) // ENOPROTOOPT, EOPNOTSUPP
 const NO_MEMORY = new Set([ENOMEM, 105]) // ENOBUFS
-const ADDRESS_FAULTS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'])
+const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'])
 
 /**
  * Opens an unbound TCP socket and returns its descriptor. The caller must close it with `tcpClose` unless Node takes
  * ownership.
  */
-export function openDescriptor(family: Family, action: string): number {
-  const fd = loadNative().tcpOpen(family === 'ipv6' ? 6 : 4)
-  if (fd < 0) throw systemFault(fd, action)
+export function openTcpDescriptor(family: IpFamily, action: string): number {
+  const fd = loadNativeAddon().tcpOpen(family === 'ipv6' ? 6 : 4)
+  if (fd < 0) throw createSystemError(fd, action)
   return fd
 }
 
@@ -49,75 +49,76 @@ export function openDescriptor(family: Family, action: string): number {
  * Encodes a password as a TCP MD5 key. Throws an OperationalError with code `badPassword` if it is empty or longer than
  * 80 bytes.
  */
-export function keyOf(password: string): Uint8Array {
+export function encodeMd5Key(password: string): Uint8Array {
   const key = new TextEncoder().encode(password)
-  if (key.length > 0 && key.length <= KEY_BYTES) return key
-  const words = key.length === 0 ? 'it is empty' : `it has ${key.length} bytes, and TCP MD5 takes ${KEY_BYTES} at most`
-  throw new Fault<TcpFault>({ code: 'badPassword' }, `the password cannot be used: ${words}`)
+  if (key.length > 0 && key.length <= MAX_MD5_KEY_BYTES) return key
+  const reason =
+    key.length === 0 ? 'it is empty' : `it has ${key.length} bytes, and TCP MD5 takes ${MAX_MD5_KEY_BYTES} at most`
+  throw new OperationalError<TcpError>({ code: 'badPassword' }, `the password cannot be used: ${reason}`)
 }
 
 /**
  * Sets the TCP MD5 key with which segments to and from hosts in a prefix are signed and verified. A null key removes
  * the prefix's key.
  */
-export function setKey(fd: number, { family, first, prefixBits }: Cidr, key: Uint8Array | null): void {
-  const result = loadNative().tcpSetKey(
+export function setTcpMd5Key(fd: number, { family, first, prefixBits }: Cidr, key: Uint8Array | null): void {
+  const result = loadNativeAddon().tcpSetKey(
     fd,
-    ipBytes(asIpv6({ family, bits: first })),
+    ipToBytes(mapToIpv6({ family, bits: first })),
     prefixBits,
     key ?? new Uint8Array(0),
   )
-  if (result < 0) throw keyFault(result)
+  if (result < 0) throw createMd5KeyError(result)
 }
 
-function keyFault(result: number): Fault<TcpFault> {
+function createMd5KeyError(result: number): OperationalError<TcpError> {
   const action = 'use a TCP MD5 password'
   if (NO_SUCH_OPTION.has(-result))
-    return new Fault({ code: 'noMd5' }, `cannot ${action}: the kernel is built without CONFIG_TCP_MD5SIG`)
+    return new OperationalError({ code: 'noMd5' }, `cannot ${action}: the kernel is built without CONFIG_TCP_MD5SIG`)
   if (NO_MEMORY.has(-result)) {
-    const words = 'the memory of the socket for keys is full; raise the sysctl net.core.optmem_max'
-    return new Fault({ code: 'tooManyKeys' }, `cannot ${action}: ${words}`)
+    const reason = 'the memory of the socket for keys is full; raise the sysctl net.core.optmem_max'
+    return new OperationalError({ code: 'tooManyKeys' }, `cannot ${action}: ${reason}`)
   }
-  return systemFault(result, action)
+  return createSystemError(result, action)
 }
 
-export function setHops(fd: number, { ttl, minTtl }: Hops): void {
-  const result = loadNative().tcpSetHops(fd, ttl, minTtl)
-  if (result < 0) throw systemFault(result, `send with TTL ${ttl} and receive from ${minTtl} on`)
+export function setTtlOptions(fd: number, { ttl, minTtl }: TtlSettings): void {
+  const result = loadNativeAddon().tcpSetHops(fd, ttl, minTtl)
+  if (result < 0) throw createSystemError(result, `send with TTL ${ttl} and receive from ${minTtl} on`)
 }
 
 /** Binds the socket to an interface, or to the interfaces of a VRF. */
-export function setDevice(fd: number, name: string, action: string): void {
-  const result = loadNative().tcpSetDevice(fd, new TextEncoder().encode(name))
-  if (result < 0) throw systemFault(result, `${action}: for the interface ${name}`)
+export function bindToDevice(fd: number, name: string, action: string): void {
+  const result = loadNativeAddon().tcpSetDevice(fd, new TextEncoder().encode(name))
+  if (result < 0) throw createSystemError(result, `${action}: for the interface ${name}`)
 }
 
 /**
- * Binds the socket to a local address. Throws an OperationalError with code `noAddress`, `addressInUse`, `noLink` or
+ * Binds the socket to a local address. Throws an OperationalError with code `createInvalidAddressError`, `addressInUse`, `noLink` or
  * `system`.
  */
-export function bindTo(fd: number, { address, port }: SocketAddress, action: string): void {
-  const { ip, scope } = parseScoped(address)
-  const result = loadNative().tcpBind(fd, ipBytes(asIpv6(ip)), port, new TextEncoder().encode(scope ?? ''))
+export function bindToAddress(fd: number, { address, port }: SocketAddress, action: string): void {
+  const { ip, scope } = parseScopedAddress(address)
+  const result = loadNativeAddon().tcpBind(fd, ipToBytes(mapToIpv6(ip)), port, new TextEncoder().encode(scope ?? ''))
   if (result >= 0) return
   // The kernel returns EINVAL for a link-local address without an interface.
   if (result === -EINVAL && scope === null)
-    throw new Fault<TcpFault>(
+    throw new OperationalError<TcpError>(
       { code: 'noAddress' },
       `cannot ${action}: ${address} needs its interface, as in fe80::1%eth0`,
     )
   const code = getSystemErrorName(result)
-  if (result === -ENODEV || !ADDRESS_FAULTS.has(code)) throw systemFault(result, action)
-  throw networkFault(Object.assign(new Error(code), { code }), action)
+  if (result === -ENODEV || !ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
+  throw toNetworkError(Object.assign(new Error(code), { code }), action)
 }
 
 /**
  * Splits an address such as `fe80::1%eth0` into the IP address and its zone. Throws an OperationalError with code
- * `noAddress` if it is not an IP address.
+ * `createInvalidAddressError` if it is not an IP address.
  */
-export function parseScoped(address: string): { ip: Ip; scope: string | null } {
+export function parseScopedAddress(address: string): { ip: Ip; scope: string | null } {
   const percent = address.indexOf('%')
   const ip = parseIp(percent < 0 ? address : address.slice(0, percent))
-  if (!ip) throw new Fault<TcpFault>({ code: 'noAddress' }, `'${address}' is no IP address`)
+  if (!ip) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${address}' is no IP address`)
   return { ip, scope: percent < 0 ? null : address.slice(percent + 1) }
 }

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { formatIp } from '../lib/ip.ts'
 import type { ByteStream, SocketAddress, StreamListener } from '../lib/sockets.ts'
-import { descriptorOf } from './descriptor.ts'
-import { loadNative } from './native.ts'
-import { networkFault, placeOf } from './network-fault.ts'
-import { parseScoped } from './tcp-options.ts'
+import { getSocketDescriptor } from './descriptor.ts'
+import { loadNativeAddon } from './native.ts'
+import { formatSocketAddress, toNetworkError } from './network-fault.ts'
+import { parseScopedAddress } from './tcp-options.ts'
 
 /** Number of queued bytes at which `write` returns false to signal backpressure. */
-const GOOD_BYTES = 64 * 1024
+const HIGH_WATER_MARK_BYTES = 64 * 1024
 /** Maximum number of bytes that Node reads at once. */
-const READ_BYTES = 64 * 1024
+const READ_CHUNK_BYTES = 64 * 1024
 
-export type Ends = Readonly<{ local: SocketAddress; remote: SocketAddress }>
+export type SocketEndpoints = Readonly<{ local: SocketAddress; remote: SocketAddress }>
 
 /**
  * Adapts a connected TCP socket to `ByteStream`. Before `listen` is called, Node buffers up to 64 KiB, and further data
@@ -26,27 +26,27 @@ export class TcpStream implements ByteStream {
   readonly remote: SocketAddress
   readonly #socket: Socket
   #listener: StreamListener | null = null
-  #fault: Error | null = null
-  #isOver = false
+  #error: Error | null = null
+  #isClosed = false
 
-  constructor(socket: Socket, { local, remote }: Ends) {
+  constructor(socket: Socket, { local, remote }: SocketEndpoints) {
     this.#socket = socket
     this.local = local
     this.remote = remote
     socket.on('error', (error) => {
-      this.#fault ??= networkFault(error, `go on with ${placeOf(remote)}`)
+      this.#error ??= toNetworkError(error, `go on with ${formatSocketAddress(remote)}`)
     })
     socket.once('close', () => {
-      this.#isOver = true
-      this.#listener?.onClose(this.#fault)
+      this.#isClosed = true
+      this.#listener?.onClose(this.#error)
     })
   }
 
   listen(listener: StreamListener): void {
     assert.equal(this.#listener, null, 'a stream has one listener')
     this.#listener = listener
-    if (this.#isOver) {
-      setImmediate(() => listener.onClose(this.#fault))
+    if (this.#isClosed) {
+      setImmediate(() => listener.onClose(this.#error))
       return
     }
     this.#socket.once('end', () => listener.onEnd())
@@ -55,7 +55,7 @@ export class TcpStream implements ByteStream {
       if (!this.#socket.destroyed) listener.onData(bytes)
       // libuv keeps reading as long as each read fills its buffer. Yield after a full read, so that one fast sender
       // cannot starve the event loop.
-      if (bytes.length < READ_BYTES) return
+      if (bytes.length < READ_CHUNK_BYTES) return
       this.#socket.pause()
       setImmediate(() => this.#socket.resume())
     })
@@ -64,7 +64,7 @@ export class TcpStream implements ByteStream {
   write(bytes: Uint8Array): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return false
     if (bytes.length > 0) this.#socket.write(bytes)
-    return this.#socket.writableLength < GOOD_BYTES
+    return this.#socket.writableLength < HIGH_WATER_MARK_BYTES
   }
 
   get bufferedBytes(): number {
@@ -76,14 +76,14 @@ export class TcpStream implements ByteStream {
    * kernel rejects this, the peer detects the end of the connection through its timers.
    */
   keepSource(): void {
-    const fd = descriptorOf(this.#socket)
-    if (fd !== null) loadNative().tcpKeepSource(fd)
+    const fd = getSocketDescriptor(this.#socket)
+    if (fd !== null) loadNativeAddon().tcpKeepSource(fd)
   }
 
   /** Returns whether the kernel is retransmitting data that the peer has not acknowledged. */
-  isUnanswered(): boolean {
-    const fd = descriptorOf(this.#socket)
-    return fd !== null && loadNative().tcpRetransmits(fd) > 0
+  isRetransmitting(): boolean {
+    const fd = getSocketDescriptor(this.#socket)
+    return fd !== null && loadNativeAddon().tcpRetransmits(fd) > 0
   }
 
   end(): void {
@@ -101,12 +101,17 @@ export class TcpStream implements ByteStream {
 }
 
 /** Returns the local and remote address of a socket, or null if the connection is already closed. */
-export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): Ends | null {
+export function getSocketEndpoints({
+  localAddress,
+  localPort,
+  remoteAddress,
+  remotePort,
+}: Socket): SocketEndpoints | null {
   if (localAddress === undefined || localPort === undefined) return null
   if (remoteAddress === undefined || remotePort === undefined) return null
   return {
-    local: { address: canonical(localAddress), port: localPort },
-    remote: { address: canonical(remoteAddress), port: remotePort },
+    local: { address: canonicalizeSocketAddress(localAddress), port: localPort },
+    remote: { address: canonicalizeSocketAddress(remoteAddress), port: remotePort },
   }
 }
 
@@ -114,7 +119,7 @@ export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: S
  * Returns an address in canonical form, keeping its zone. This also converts the IPv4-mapped addresses that dual-stack
  * sockets report.
  */
-export function canonical(address: string): string {
-  const { ip, scope } = parseScoped(address)
+export function canonicalizeSocketAddress(address: string): string {
+  const { ip, scope } = parseScopedAddress(address)
   return scope === null ? formatIp(ip) : `${formatIp(ip)}%${scope}`
 }

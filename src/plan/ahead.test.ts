@@ -4,58 +4,78 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { l2Ad, node, ready, service, world } from '../../test/plan/sample-world.ts'
+import {
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/plan/sample-world.ts'
 import { parseCidr } from '../lib/prefix.ts'
-import { dutiesOf } from './asker.ts'
+import { assignProbeTargets } from './asker.ts'
 import { electL2, planL2 } from './l2.ts'
-import { NodeNetworks } from './networks.ts'
-import type { World } from './world.ts'
+import { NodeSubnetIndex } from './networks.ts'
+import type { ClusterState } from './world.ts'
 
 const NAMES = Array.from({ length: 24 }, (_, at) => `n${at}`)
 const NETWORK = parseCidr('10.0.0.0/24') ?? assert.fail()
-const few = fc.uniqueArray(fc.constantFrom(...NAMES), { maxLength: 5 })
+const smallSubset = fc.uniqueArray(fc.constantFrom(...NAMES), { maxLength: 5 })
 /** Generates no nodes, a few nodes, or all but a few. */
-const some = fc
+const nodeSubset = fc
   .oneof(
     fc.constant([]),
-    few,
-    few.map((but) => NAMES.filter((name) => !but.includes(name))),
+    smallSubset,
+    smallSubset.map((but) => NAMES.filter((name) => !but.includes(name))),
   )
   .map((names) => new Set<string>(names))
-const sets = { preferred: some, drained: some, unaware: some, failing: some, far: some, mute: some, waiting: some }
+const sets = {
+  preferred: nodeSubset,
+  drained: nodeSubset,
+  legacySpeakers: nodeSubset,
+  failing: nodeSubset,
+  offSubnet: nodeSubset,
+  l2Disabled: nodeSubset,
+  waiting: nodeSubset,
+}
 
-const rings = fc.record({ ...sets, dead: few }).map(({ preferred, failing, far, dead, waiting, ...rest }): World => {
-  const seniority = new Map(NAMES.map((name, at) => [name, { turn: at % 5, waits: waiting.has(name) }]))
-  const scores = new Map([...preferred].map((name) => [name, 1]))
-  return world(
-    { nodes: NAMES.map((name) => node(name)), l2: [l2Ad(NAMES, { scores })] },
-    {
-      ...rest,
-      seniority: rest.unaware.size === 0 ? seniority : undefined,
-      speakers: new Set(NAMES.filter((name) => !dead.includes(name))),
-      failing: { get: () => failing },
-      networks: new NodeNetworks(new Map(NAMES.map((name) => [name, far.has(name) ? [] : [NETWORK]]))),
-    },
-  )
-})
+const clusterStates = fc
+  .record({ ...sets, dead: smallSubset })
+  .map(({ preferred, failing, offSubnet, dead, waiting, ...rest }): ClusterState => {
+    const failback = new Map(NAMES.map((name, at) => [name, { epoch: at % 5, holdDown: waiting.has(name) }]))
+    const scores = new Map([...preferred].map((name) => [name, 1]))
+    return buildClusterState(
+      { nodes: NAMES.map((name) => buildNode(name)), l2: [buildL2Advertisement(NAMES, { scores })] },
+      {
+        ...rest,
+        failback: rest.legacySpeakers.size === 0 ? failback : undefined,
+        speakers: new Set(NAMES.filter((name) => !dead.includes(name))),
+        failingHealthChecks: { get: () => failing },
+        networks: new NodeSubnetIndex(new Map(NAMES.map((name) => [name, offSubnet.has(name) ? [] : [NETWORK]]))),
+      },
+    )
+  })
 const services = fc.tuple(fc.integer({ min: 1, max: 254 }), fc.boolean()).map(([last, isLocal]) => {
   const local = { externalTrafficPolicy: 'Local', healthCheckNodePort: 30_000 } as const
-  return service({
+  return buildService({
     ips: [`10.0.0.${last}`],
     annotations: { 'metallb.io/healthCheckNodePort': '8080' },
     ...(isLocal && local),
   })
 })
-const ENDPOINTS = NAMES.slice(3).map(ready)
+const ENDPOINTS = NAMES.slice(3).map(buildReadyEndpoint)
 
 test('with the election shortcut, only the winner of the full election announces and exactly one node probes its address', () => {
   fc.assert(
-    fc.property(rings, services, (given, asked) => {
-      const { owner } = electL2(asked, ENDPOINTS, given)
-      const sites = [...given.speakers].map((name) => ({ world: given, node: name }))
-      const announcers = sites.filter((site) => planL2(asked, ENDPOINTS, site).announce).map((site) => site.node)
+    fc.property(clusterStates, services, (clusterState, svc) => {
+      const { owner } = electL2(svc, ENDPOINTS, clusterState)
+      const contexts = [...clusterState.speakers].map((name) => ({ clusterState, node: name }))
+      const announcers = contexts
+        .filter((context) => planL2(svc, ENDPOINTS, context).announce)
+        .map((context) => context.node)
       assert.deepEqual(announcers, owner === null ? [] : [owner])
-      const owners = sites.flatMap((site) => dutiesOf(asked, ENDPOINTS, site)).map((duty) => duty.owner)
+      const owners = contexts
+        .flatMap((context) => assignProbeTargets(svc, ENDPOINTS, context))
+        .map((target) => target.owner)
       assert.deepEqual(owners, announcers)
     }),
     { numRuns: 400 },
@@ -64,12 +84,15 @@ test('with the election shortcut, only the winner of the full election announces
 
 test('planL2 on the successor names the owner as the outranking node, so the address is replanned first when the owner fails', () => {
   fc.assert(
-    fc.property(rings, services, (given, asked) => {
-      const { owner } = electL2(asked, ENDPOINTS, given)
-      const heir = electL2(asked, ENDPOINTS, { ...given, speakers: given.speakers.difference(new Set([owner])) }).owner
-      if (heir === null) return
-      const plan = planL2(asked, ENDPOINTS, { world: given, node: heir })
-      assert.equal(!plan.announce && plan.ahead, owner)
+    fc.property(clusterStates, services, (clusterState, svc) => {
+      const { owner } = electL2(svc, ENDPOINTS, clusterState)
+      const successor = electL2(svc, ENDPOINTS, {
+        ...clusterState,
+        speakers: clusterState.speakers.difference(new Set([owner])),
+      }).owner
+      if (successor === null) return
+      const plan = planL2(svc, ENDPOINTS, { clusterState, node: successor })
+      assert.equal(!plan.announce && plan.outrankedBy, owner)
     }),
     { numRuns: 400 },
   )
@@ -77,13 +100,18 @@ test('planL2 on the successor names the owner as the outranking node, so the add
 
 test('planL2 elects the same owner as MetalLB for 150 addresses among 60 nodes', () => {
   const names = Array.from({ length: 60 }, (_, at) => `node-${at}`)
-  const given = world({ nodes: names.map((name) => node(name)), l2: [l2Ad(names)] })
+  const clusterState = buildClusterState({
+    nodes: names.map((name) => buildNode(name)),
+    l2: [buildL2Advertisement(names)],
+  })
   for (let last = 1; last <= 150; last++) {
     const ip = `10.0.0.${last}`
     const digests = new Map(names.map((name) => [createHash('sha256').update(`${name}#${ip}`).digest(), name]))
     const [lowest] = [...digests].toSorted(([a], [b]) => Buffer.compare(a, b))
-    const asked = service({ ips: [ip] })
-    const announcers = names.filter((name) => planL2(asked, [ready('node-0')], { world: given, node: name }).announce)
+    const svc = buildService({ ips: [ip] })
+    const announcers = names.filter(
+      (name) => planL2(svc, [buildReadyEndpoint('node-0')], { clusterState, node: name }).announce,
+    )
     assert.deepEqual(announcers, [lowest?.[1]])
   }
 })

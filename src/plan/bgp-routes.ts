@@ -1,40 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the BGP routes of one Service for one peer from the Service's BGPAdvertisements. */
-import type { Route } from '../bgp/route.ts'
-import type { Family, Ip } from '../lib/ip.ts'
-import { type Cidr, mask, sameCidr } from '../lib/prefix.ts'
-import type { BgpAdvertisement, Community } from '../model/advertisement.ts'
-import { isInternal, type Peer } from '../model/peer.ts'
+import type { BgpRoute } from '../bgp/route.ts'
+import type { Ip, IpFamily } from '../lib/ip.ts'
+import { type Cidr, isSameCidr, maskIp } from '../lib/prefix.ts'
+import type { BgpAdvertisement, BgpCommunity } from '../model/advertisement.ts'
+import { isIbgpPeer, type Peer } from '../model/peer.ts'
 
 /**
  * Input for building a Service's BGP routes on one node: its conflict-free advertisements and its addresses. `rank` is
  * this cluster's priority among several clusters that announce the addresses; if it is null or absent, the
  * advertisements set the attributes.
  */
-export type Offer = Readonly<{ ads: readonly BgpAdvertisement[]; ips: readonly Ip[]; rank?: number | null }>
+export type ServiceRouteInput = Readonly<{ ads: readonly BgpAdvertisement[]; ips: readonly Ip[]; rank?: number | null }>
 
 /**
  * Builds one BGP route for each prefix that an advertisement sends to the given peer, limited to the address families
  * of the session.
  */
-export function routesFor(peer: Peer, { ads, ips, rank = null }: Offer): Route[] {
+export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRouteInput): BgpRoute[] {
   const groups: { prefix: Cidr; ads: BgpAdvertisement[] }[] = []
   for (const ip of ips) {
-    if (!carries(peer, ip.family)) continue
+    if (!supportsFamily(peer, ip.family)) continue
     for (const ad of ads) {
-      if (!admits(ad, peer)) continue
-      const prefix = aggregateOf(ip, ad)
-      const group = groups.find((known) => sameCidr(known.prefix, prefix))
+      if (!targetsPeer(ad, peer)) continue
+      const prefix = getAggregatePrefix(ip, ad)
+      const group = groups.find((known) => isSameCidr(known.prefix, prefix))
       if (group) group.ads.push(ad)
       else groups.push({ prefix, ads: [ad] })
     }
   }
-  const routes = groups.map((group) => routeOf(group.prefix, group.ads, peer))
-  return rank === null ? routes : routes.map((route) => ({ ...route, ...preferenceOf(rank, peer) }))
+  const routes = groups.map((group) => buildMergedRoute(group.prefix, group.ads, peer))
+  return rank === null ? routes : routes.map((route) => ({ ...route, ...buildRankAttributes(rank, peer) }))
 }
 
 /** Reports whether a BGPAdvertisement applies to a peer. An advertisement without spec.peers applies to all peers. */
-export function admits({ peers }: BgpAdvertisement, { name }: Peer): boolean {
+export function targetsPeer({ peers }: BgpAdvertisement, { name }: Peer): boolean {
   return peers.size === 0 || peers.has(name)
 }
 
@@ -42,54 +42,54 @@ export function admits({ peers }: BgpAdvertisement, { name }: Peer): boolean {
  * Reports whether a BGP session carries an address family: the family of the peer's address, or both for
  * dualStackAddressFamily and unnumbered peers.
  */
-function carries({ address, dualStackAddressFamily }: Peer, family: Family): boolean {
+function supportsFamily({ address, dualStackAddressFamily }: Peer, family: IpFamily): boolean {
   return address === null || dualStackAddressFamily || address.family === family
 }
 
-function aggregateOf(ip: Ip, { aggregationLength, aggregationLengthV6 }: BgpAdvertisement): Cidr {
+function getAggregatePrefix(ip: Ip, { aggregationLength, aggregationLengthV6 }: BgpAdvertisement): Cidr {
   const prefixBits = ip.family === 'ipv4' ? aggregationLength : aggregationLengthV6
-  return { family: ip.family, first: mask(ip, prefixBits).bits, prefixBits }
+  return { family: ip.family, first: maskIp(ip, prefixBits).bits, prefixBits }
 }
 
 /**
  * Merges the advertisements for one prefix into a route with all communities, the lowest MED and the longest prepend.
- * Their localPref values are equal, because otherwise the Service would not be announced (`localPrefsClash`).
+ * Their localPref values are equal, because otherwise the Service would not be announced (`hasLocalPrefConflict`).
  */
-function routeOf(prefix: Cidr, ads: readonly BgpAdvertisement[], peer: Peer): Route {
+function buildMergedRoute(prefix: Cidr, ads: readonly BgpAdvertisement[], peer: Peer): BgpRoute {
   const meds = ads.flatMap(({ med }) => med ?? [])
   return {
     prefix,
     localPref: ads[0]?.localPref ?? null,
-    ...communitiesOf(ads.flatMap(({ communities }) => communities)),
+    ...mergeCommunities(ads.flatMap(({ communities }) => communities)),
     med: meds.length === 0 ? null : Math.min(...meds),
     // RFC 4271 §5.1.2: AS_PATH is not modified towards an internal peer.
-    prepend: isInternal(peer) ? [] : prependOf(ads, peer),
+    prepend: isIbgpPeer(peer) ? [] : selectAsPathPrepend(ads, peer),
   }
 }
 
 /** LOCAL_PREF of rank 0, which is the default that routers assume. */
-const BEST_LOCAL_PREF = 100
+const DEFAULT_LOCAL_PREF = 100
 
 /**
  * Returns the LOCAL_PREF, MED and AS_PATH prepend that make routers in any AS prefer the cluster with the lowest rank.
  */
-function preferenceOf(rank: number, peer: Peer): Pick<Route, 'localPref' | 'med' | 'prepend'> {
-  const prepend = isInternal(peer) ? [] : Array.from({ length: rank }, () => asnFor(peer))
-  return { localPref: BEST_LOCAL_PREF - rank, med: rank, prepend }
+function buildRankAttributes(rank: number, peer: Peer): Pick<BgpRoute, 'localPref' | 'med' | 'prepend'> {
+  const prepend = isIbgpPeer(peer) ? [] : Array.from({ length: rank }, () => getEffectiveLocalAsn(peer))
+  return { localPref: DEFAULT_LOCAL_PREF - rank, med: rank, prepend }
 }
 
 /**
  * Returns the local AS number as the peer sees it. Prepending myASN instead of localASN could insert the peer's AS
  * number, and the peer would drop the route as a loop.
  */
-function asnFor({ localAsn, myAsn }: Peer): number {
+function getEffectiveLocalAsn({ localAsn, myAsn }: Peer): number {
   return localAsn ?? myAsn
 }
 
-function communitiesOf(all: readonly Community[]): Pick<Route, 'communities' | 'largeCommunities'> {
+function mergeCommunities(all: readonly BgpCommunity[]): Pick<BgpRoute, 'communities' | 'largeCommunities'> {
   if (all.length === 0) return { communities: [], largeCommunities: [] }
-  const standard = all.flatMap((one) => (one.type === 'standard' ? one.value : []))
-  const large = all.filter((one) => one.type === 'large')
+  const standard = all.flatMap((item) => (item.type === 'standard' ? item.value : []))
+  const large = all.filter((item) => item.type === 'large')
   large.sort((a, b) => a.global - b.global || a.local1 - b.local1 || a.local2 - b.local2)
   return {
     communities: [...new Set(standard)].toSorted((a, b) => a - b),
@@ -101,12 +101,12 @@ function communitiesOf(all: readonly Community[]): Pick<Route, 'communities' | '
  * Returns the longest AS_PATH prepend of the advertisements. Ties go to the lower AS number, so that the order of
  * advertisements does not matter.
  */
-function prependOf(ads: readonly BgpAdvertisement[], peer: Peer): readonly number[] {
+function selectAsPathPrepend(ads: readonly BgpAdvertisement[], peer: Peer): readonly number[] {
   let best = { count: 0, asn: 0 }
   for (const { asPrepend } of ads) {
     if (!asPrepend) continue
     const { count } = asPrepend
-    const asn = asPrepend.asn ?? asnFor(peer)
+    const asn = asPrepend.asn ?? getEffectiveLocalAsn(peer)
     if (count > best.count || (count === best.count && asn < best.asn)) best = { count, asn }
   }
   return Array.from({ length: best.count }, () => best.asn)

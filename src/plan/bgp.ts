@@ -4,23 +4,23 @@
  * balance across them (ECMP).
  */
 import type { PeerRoute } from '../bgp/rib-offers.ts'
-import { sameIp } from '../lib/ip.ts'
+import { isSameIp } from '../lib/ip.ts'
 import type { BgpAdvertisement } from '../model/advertisement.ts'
 import type { Endpoint } from '../model/endpoint.ts'
-import { localPrefsClash } from '../model/local-pref.ts'
-import type { Model } from '../model/model.ts'
+import { hasLocalPrefConflict } from '../model/local-pref.ts'
+import type { ConfigModel } from '../model/model.ts'
 import type { Peer } from '../model/peer.ts'
-import { matchesAny } from '../model/selector.ts'
+import { matchesAnySelector } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { join, list } from '../model/wording.ts'
-import { admits, routesFor } from './bgp-routes.ts'
-import { clusterRouteOf, withdrawn } from './clusters.ts'
-import { failsGate, type HeldAddresses, holdingOf } from './eligibility.ts'
-import { gateOf } from './gate.ts'
-import { ALL_NODES } from './grounds.ts'
-import { type Silence, silence } from './silence.ts'
+import { formatList, joinClauses } from '../model/wording.ts'
+import { buildPeerRoutes, targetsPeer } from './bgp-routes.ts'
+import { buildClusterWithdrawnResult, resolveFleetRoute } from './clusters.ts'
+import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } from './eligibility.ts'
+import { parseServiceHealthCheck } from './gate.ts'
+import { DEPENDS_ON_ALL_NODES } from './grounds.ts'
+import { buildSkippedPlan, type SkippedPlan } from './silence.ts'
 import { findTerminatingNodes } from './terminating.ts'
-import type { Site, World } from './world.ts'
+import type { ClusterState, PlanContext } from './world.ts'
 
 export type { PeerRoute } from '../bgp/rib-offers.ts'
 
@@ -28,53 +28,54 @@ export type { PeerRoute } from '../bgp/rib-offers.ts'
  * A node's BGP routes for a Service, or the reason why it announces none. There is at most one route per peer and
  * prefix, in the order of the configured peers.
  */
-export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }> | Silence
+export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }> | SkippedPlan
 
 /** Returns the BGP routes that a node announces for a Service and their peers, or the reason why it announces none. */
-export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): BgpPlan {
-  const holding = holdingOf(service, site.world.model)
-  if (!holding.ok) return holding.silence
-  const cluster = clusterRouteOf(service, holding, site.world)
-  if (!cluster.announces) return withdrawn(service)
-  const known = site.world.model.bgpByPool.get(holding.pool.name) ?? []
-  const here = known.filter(({ nodes }) => nodes.has(site.node))
-  const ads = here.filter(({ serviceSelectors }) => matchesAny(serviceSelectors, service.labels))
-  if (ads.length === 0) return nothingToSay(service, holding, { here, node: site.node })
+export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[], context: PlanContext): BgpPlan {
+  const assigned = resolveAssignedAddresses(service, context.clusterState.model)
+  if (!assigned.ok) return assigned.skipped
+  const fleetRoute = resolveFleetRoute(service, assigned, context.clusterState)
+  if (!fleetRoute.announces) return buildClusterWithdrawnResult(service)
+  const poolAds = context.clusterState.model.bgpByPool.get(assigned.pool.name) ?? []
+  const nodeAds = poolAds.filter(({ nodes }) => nodes.has(context.node))
+  const ads = nodeAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
+  if (ads.length === 0) return explainNoAdvertisement(service, assigned, { nodeAds, node: context.node })
   const forbidden =
-    conflictOf(ads, service, holding) ??
-    unfit(site) ??
-    outdone(service, endpoints, { ...site, known, holding }) ??
-    unserved(service, endpoints, site)
+    checkLocalPrefConflict(ads, service, assigned) ??
+    checkNodeEligible(context) ??
+    checkBetterAnnouncer(service, endpoints, { ...context, poolAds, assigned }) ??
+    checkServingEndpoints(service, endpoints, context)
   if (forbidden) return forbidden
 
-  const peers = site.world.model.peers.filter(({ nodes }) => nodes.has(site.node))
-  const offer = { ads, ips: [...holding.ips.values()], rank: cluster.rank }
-  const routes = peers.flatMap((peer) => routesFor(peer, offer).map((route) => ({ peer: peer.name, route })))
-  return routes.length > 0 ? { announce: true, routes } : noPeer(ads, peers, site)
+  const peers = context.clusterState.model.peers.filter(({ nodes }) => nodes.has(context.node))
+  const routeInput = { ads, ips: [...assigned.ips.values()], rank: fleetRoute.rank }
+  const routes = peers.flatMap((peer) => buildPeerRoutes(peer, routeInput).map((route) => ({ peer: peer.name, route })))
+  return routes.length > 0 ? { announce: true, routes } : explainNoPeer(ads, peers, context)
 }
 
 /**
  * Removes from a BGP plan the routes to peers with which the local node cannot have a session. `unusablePeers` maps
  * BGPPeer names to reasons. If no peer remains, the Service is not announced.
  */
-export function heardBgp(plan: BgpPlan, deaf: ReadonlyMap<string, string>): BgpPlan {
-  if (!plan.announce || deaf.size === 0) return plan
-  const routes = plan.routes.filter(({ peer }) => !deaf.has(peer))
+export function filterUsablePeers(plan: BgpPlan, unusablePeers: ReadonlyMap<string, string>): BgpPlan {
+  if (!plan.announce || unusablePeers.size === 0) return plan
+  const routes = plan.routes.filter(({ peer }) => !unusablePeers.has(peer))
   if (routes.length > 0) return { announce: true, routes }
-  const whys = new Map(
-    plan.routes.map(({ peer }) => [peer, `BGPPeer ${peer} hears nothing from here: ${deaf.get(peer)}`]),
+  const reasons = new Map(
+    plan.routes.map(({ peer }) => [peer, `BGPPeer ${peer} hears nothing from here: ${unusablePeers.get(peer)}`]),
   )
-  return silence('noPeer', join([...whys.values()], '; '))
+  return buildSkippedPlan('noPeer', joinClauses([...reasons.values()], '; '))
 }
 
-function nothingToSay(
+function explainNoAdvertisement(
   { key }: AnnouncedService,
-  { pool }: HeldAddresses,
-  { here, node }: Readonly<{ here: readonly BgpAdvertisement[]; node: string }>,
-): Silence {
-  const names = list(here.map(({ name }) => name))
-  if (names === '') return silence('notOwner', `no BGPAdvertisement for pool ${pool.name} selects node ${node}`)
-  return silence(
+  { pool }: AssignedAddresses,
+  { nodeAds, node }: Readonly<{ nodeAds: readonly BgpAdvertisement[]; node: string }>,
+): SkippedPlan {
+  const names = formatList(nodeAds.map(({ name }) => name))
+  if (names === '')
+    return buildSkippedPlan('notOwner', `no BGPAdvertisement for pool ${pool.name} selects node ${node}`)
+  return buildSkippedPlan(
     'noMatchingAdvertisement',
     `no serviceSelectors of ${names} (BGPAdvertisements for pool ${pool.name} on node ${node}) select ${key}`,
   )
@@ -84,16 +85,16 @@ function nothingToSay(
  * Checks the advertisements for conflicting localPref values. Configuration validation applies the same rule; this
  * check also covers advertisements with serviceSelectors.
  */
-function conflictOf(
+function checkLocalPrefConflict(
   ads: readonly BgpAdvertisement[],
   { key }: AnnouncedService,
-  { pool }: HeldAddresses,
-): Silence | null {
+  { pool }: AssignedAddresses,
+): SkippedPlan | null {
   for (const [at, ad] of ads.entries()) {
-    const other = ads.slice(at + 1).find((later) => localPrefsClash(ad, later, pool))
+    const other = ads.slice(at + 1).find((later) => hasLocalPrefConflict(ad, later, pool))
     if (!other) continue
     const [a, b] = [ad, other].map(({ name, localPref }) => `${name} (localPref ${localPref ?? 'unset'})`)
-    return silence(
+    return buildSkippedPlan(
       'conflictingAdvertisements',
       `BGPAdvertisements ${a} and ${b} send the same prefix of ${key} to the same peers; give them one localPref, ` +
         'or different peers, nodes or aggregation lengths',
@@ -103,14 +104,14 @@ function conflictOf(
 }
 
 /** Returns the reason why a node cannot announce any Service regardless of the other nodes, or null if it can. */
-function unfit({ world, node }: Site): Silence | null {
-  const state = world.model.nodes.get(node)
+function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | null {
+  const state = clusterState.model.nodes.get(node)
   if (state?.networkUnavailable) {
-    return silence('nodeNetworkUnavailable', `node ${node} has the condition NetworkUnavailable`)
+    return buildSkippedPlan('nodeNetworkUnavailable', `node ${node} has the condition NetworkUnavailable`)
   }
-  if (world.draining) return null
-  if (state?.excluded && !world.ignoreExcludeLabel) {
-    return silence(
+  if (clusterState.draining) return null
+  if (state?.excluded && !clusterState.ignoreExcludeLabel) {
+    return buildSkippedPlan(
       'nodeLabeledExcludeBalancers',
       `node ${node} carries the label node.kubernetes.io/exclude-from-external-load-balancers`,
     )
@@ -124,53 +125,58 @@ function unfit({ world, node }: Site): Silence | null {
  * leaving node still serves, so it ranks above a failing one. Terminating endpoints weigh most, because the health
  * check detects them only seconds later.
  */
-function outdone(
+function checkBetterAnnouncer(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
   {
-    world,
+    clusterState,
     node,
-    restsOn,
-    known,
-    holding,
-  }: Site & Readonly<{ known: readonly BgpAdvertisement[]; holding: HeldAddresses }>,
-): Silence | null {
-  const { model, speakers, draining = false } = world
-  const gate = gateOf(service)
-  const leavingOf = (name: string) => (draining && name === node ? null : whyLeaving(name, world))
-  const terminating = findTerminatingNodes(service, endpoints, world)
-  const flawsOf = (name: string) =>
-    (terminating.has(name) ? 4 : 0) + (gate && failsGate(name, gate, world) ? 2 : 0) + (leavingOf(name) ? 1 : 0)
-  const flaws = flawsOf(node)
-  if (flaws === 0) return null
-  restsOn?.(ALL_NODES)
-  const ads = known.filter(({ serviceSelectors }) => matchesAny(serviceSelectors, service.labels))
-  const settled = { ...world, draining: false }
-  const sessions = model.peers.map((peer) => ({ peer, nodes: nodesWith(peer, model) }))
-  const offer = { ips: [...holding.ips.values()] }
+    dependsOn,
+    poolAds,
+    assigned,
+  }: PlanContext & Readonly<{ poolAds: readonly BgpAdvertisement[]; assigned: AssignedAddresses }>,
+): SkippedPlan | null {
+  const { model, speakers, draining = false } = clusterState
+  const healthCheck = parseServiceHealthCheck(service)
+  const getLeavingReason = (name: string) =>
+    draining && name === node ? null : describeNodeLeaving(name, clusterState)
+  const terminating = findTerminatingNodes(service, endpoints, clusterState)
+  const getPenalty = (name: string) =>
+    (terminating.has(name) ? 4 : 0) +
+    (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 2 : 0) +
+    (getLeavingReason(name) ? 1 : 0)
+  const penalty = getPenalty(node)
+  if (penalty === 0) return null
+  dependsOn?.(DEPENDS_ON_ALL_NODES)
+  const ads = poolAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
+  const nonDraining = { ...clusterState, draining: false }
+  const sessions = model.peers.map((peer) => ({ peer, nodes: findPeerNodes(peer, model) }))
+  const routeInput = { ips: [...assigned.ips.values()] }
   const isBetter = (other: string) => {
-    if (flawsOf(other) >= flaws || world.unheard?.has(other)) return false
-    if (unfit({ world: settled, node: other })) return false
-    if (unserved(service, endpoints, { world, node: other })) return false
-    const theirs = ads.filter(({ nodes }) => nodes.has(other))
-    if (conflictOf(theirs, service, holding)) return false
-    return sessions.some(({ peer, nodes }) => nodes.has(other) && routesFor(peer, { ...offer, ads: theirs }).length > 0)
+    if (getPenalty(other) >= penalty || clusterState.noBgpSession?.has(other)) return false
+    if (checkNodeEligible({ clusterState: nonDraining, node: other })) return false
+    if (checkServingEndpoints(service, endpoints, { clusterState, node: other })) return false
+    const otherAds = ads.filter(({ nodes }) => nodes.has(other))
+    if (checkLocalPrefConflict(otherAds, service, assigned)) return false
+    return sessions.some(
+      ({ peer, nodes }) => nodes.has(other) && buildPeerRoutes(peer, { ...routeInput, ads: otherAds }).length > 0,
+    )
   }
   if (!speakers.values().some(isBetter)) return null
-  const leaving = leavingOf(node)
-  if (leaving) return silence('nodeLeaving', `node ${node} is ${leaving}, and others announce ${service.key}`)
+  const leaving = getLeavingReason(node)
+  if (leaving) return buildSkippedPlan('nodeLeaving', `node ${node} is ${leaving}, and others announce ${service.key}`)
   if (terminating.has(node)) {
-    return silence(
+    return buildSkippedPlan(
       'noLocalEndpoints',
       `node ${node} has only terminating endpoints, and others announce ${service.key}`,
     )
   }
-  const message = `node ${node} fails the health check of ${service.key} on port ${gate?.port}, which others pass`
-  return silence('healthCheckFailing', message)
+  const message = `node ${node} fails the health check of ${service.key} on port ${healthCheck?.port}, which others pass`
+  return buildSkippedPlan('healthCheckFailing', message)
 }
 
 /** Returns why a node is leaving ("being deleted", "shutting down" or "drained"), or null if it is not. */
-function whyLeaving(node: string, { model, drained }: World): string | null {
+function describeNodeLeaving(node: string, { model, drained }: ClusterState): string | null {
   const leaving = model.nodes.get(node)?.leaving
   if (leaving) return leaving === 'deleted' ? 'being deleted' : 'shutting down'
   return drained?.has(node) ? 'drained' : null
@@ -180,9 +186,9 @@ function whyLeaving(node: string, { model, drained }: World): string | null {
  * Returns the nodes that may have a BGP session with a peer. A sourceAddress that belongs to a Node restricts the peer
  * to that node.
  */
-export function nodesWith({ nodes, sourceAddress }: Peer, model: Model): ReadonlySet<string> {
+export function findPeerNodes({ nodes, sourceAddress }: Peer, model: ConfigModel): ReadonlySet<string> {
   if (sourceAddress === null) return nodes
-  const owners = [...model.nodes.values()].filter((node) => node.addresses.some((ip) => sameIp(ip, sourceAddress)))
+  const owners = [...model.nodes.values()].filter((node) => node.addresses.some((ip) => isSameIp(ip, sourceAddress)))
   return owners.length === 0 ? nodes : nodes.intersection(new Set(owners.map(({ name }) => name)))
 }
 
@@ -190,44 +196,44 @@ export function nodesWith({ nodes, sourceAddress }: Peer, model: Model): Readonl
  * Returns a skip reason if no endpoint can serve the traffic that arrives at the node. Endpoints without an address are
  * ignored, and each is evaluated independently of other EndpointSlices.
  */
-function unserved(
+function checkServingEndpoints(
   { key, externalTrafficPolicy }: AnnouncedService,
   endpoints: readonly Endpoint[],
-  { node }: Site,
-): Silence | null {
+  { node }: PlanContext,
+): SkippedPlan | null {
   const serving = endpoints.filter(({ canServe, addresses }) => canServe && addresses > 0)
   if (externalTrafficPolicy === 'Local' && !serving.some(({ nodeName }) => nodeName === node)) {
-    return silence(
+    return buildSkippedPlan(
       'noLocalEndpoints',
       `${key} has externalTrafficPolicy Local and no endpoint that can serve on ${node}`,
     )
   }
-  return serving.length > 0 ? null : withoutEndpoints(key)
+  return serving.length > 0 ? null : buildNoEndpointsResult(key)
 }
 
 /**
  * Builds the `noEndpoints` skip result for the Service `key`, which no node should announce because no endpoint can
  * serve.
  */
-export function withoutEndpoints(key: string): Silence {
-  return silence('noEndpoints', `${key} has no endpoint that can serve, on any node`)
+export function buildNoEndpointsResult(key: string): SkippedPlan {
+  return buildSkippedPlan('noEndpoints', `${key} has no endpoint that can serve, on any node`)
 }
 
-function noPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[], { node }: Site): Silence {
+function explainNoPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[], { node }: PlanContext): SkippedPlan {
   if (peers.length === 0)
-    return silence('noPeer', `no BGPPeer selects node ${node}, so there is no session to announce on`)
-  const admitted = peers.filter((peer) => ads.some((ad) => admits(ad, peer)))
-  if (admitted.length === 0) {
-    const wanted = list([...new Set(ads.flatMap((ad) => [...ad.peers]))].toSorted())
-    const found = list(peers.map(({ name }) => name))
-    return silence(
+    return buildSkippedPlan('noPeer', `no BGPPeer selects node ${node}, so there is no session to announce on`)
+  const targeted = peers.filter((peer) => ads.some((ad) => targetsPeer(ad, peer)))
+  if (targeted.length === 0) {
+    const wanted = formatList([...new Set(ads.flatMap((ad) => [...ad.peers]))].toSorted())
+    const found = formatList(peers.map(({ name }) => name))
+    return buildSkippedPlan(
       'noPeer',
       `the BGPAdvertisements ask for peers ${wanted}, but node ${node} has sessions with ${found}`,
     )
   }
-  return silence(
+  return buildSkippedPlan(
     'noPeer',
-    `no session of node ${node} (${list(admitted.map(({ name }) => name))}) carries the addresses' family; ` +
+    `no session of node ${node} (${formatList(targeted.map(({ name }) => name))}) carries the addresses' family; ` +
       'set dualStackAddressFamily, or add a BGPPeer of that family',
   )
 }

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { l2Ad } from '../../test/plan/sample-world.ts'
-import { rankingOf, winnerOf } from './election.ts'
+import { buildL2Advertisement } from '../../test/plan/sample-world.ts'
+import { electWinner, rankCandidates } from './election.ts'
 
 // Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.
 const VECTORS: [string, Record<string, number>, string, string[]][] = [
@@ -35,20 +35,21 @@ const VECTORS: [string, Record<string, number>, string, string[]][] = [
 for (const [name, scores, ip, order] of VECTORS) {
   test(`rankCandidates matches MetalLB's order for ${name}`, () => {
     const nodes = Object.keys(scores)
-    const ads = [l2Ad(nodes, { scores: new Map(Object.entries(scores)) })]
+    const ads = [buildL2Advertisement(nodes, { scores: new Map(Object.entries(scores)) })]
     for (const candidates of [nodes, nodes.toReversed()]) {
-      assert.deepEqual(rankingOf({ candidates, ads, ip }), order)
-      assert.equal(winnerOf({ candidates, ads, ip }), order[0] ?? null)
+      assert.deepEqual(rankCandidates({ candidates, ads, ip }), order)
+      assert.equal(electWinner({ candidates, ads, ip }), order[0] ?? null)
     }
   })
 }
 
-const preferring = (node: string, weight: number) => l2Ad(['a', 'b'], { scores: new Map([[node, weight]]) })
+const buildPreferenceAd = (node: string, weight: number) =>
+  buildL2Advertisement(['a', 'b'], { scores: new Map([[node, weight]]) })
 test('electWinner adds up the scores of several advertisements', () => {
-  const ballot = { candidates: ['a', 'b'], ip: '10.0.0.1' }
-  const lead = [preferring('a', 60), preferring('b', 50), preferring('b', 20)]
-  assert.equal(winnerOf({ ...ballot, ads: lead }), 'b')
-  assert.equal(winnerOf({ ...ballot, ads: lead.slice(0, 2) }), 'a')
+  const input = { candidates: ['a', 'b'], ip: '10.0.0.1' }
+  const ads = [buildPreferenceAd('a', 60), buildPreferenceAd('b', 50), buildPreferenceAd('b', 20)]
+  assert.equal(electWinner({ ...input, ads }), 'b')
+  assert.equal(electWinner({ ...input, ads: ads.slice(0, 2) }), 'a')
 })
 
 const nodeNames = fc.uniqueArray(fc.stringMatching(/^[a-z]{1,3}$/), { minLength: 1, maxLength: 8 })
@@ -57,18 +58,18 @@ const elections = fc.record({
   weights: fc.array(fc.integer({ min: 0, max: 2 }), { minLength: 8, maxLength: 8 }),
   ip: fc.ipV4(),
 })
-const ballotOf = ({ candidates, weights, ip }: { candidates: string[]; weights: number[]; ip: string }) => {
+const buildElectionInput = ({ candidates, weights, ip }: { candidates: string[]; weights: number[]; ip: string }) => {
   const scores = new Map(candidates.map((node, at) => [node, weights[at] ?? 0]))
-  return { candidates, ads: [l2Ad(candidates, { scores })], ip }
+  return { candidates, ads: [buildL2Advertisement(candidates, { scores })], ip }
 }
 
 test('electWinner returns the top-ranked node regardless of the order of candidates', () => {
   fc.assert(
     fc.property(elections, (election) => {
-      const ballot = ballotOf(election)
-      const winner = winnerOf(ballot)
-      assert.equal(rankingOf(ballot)[0], winner)
-      assert.equal(winnerOf({ ...ballot, candidates: ballot.candidates.toReversed() }), winner)
+      const input = buildElectionInput(election)
+      const winner = electWinner(input)
+      assert.equal(rankCandidates(input)[0], winner)
+      assert.equal(electWinner({ ...input, candidates: input.candidates.toReversed() }), winner)
     }),
   )
 })
@@ -76,11 +77,11 @@ test('electWinner returns the top-ranked node regardless of the order of candida
 test('rankCandidates keeps the order of the remaining nodes when any node leaves', () => {
   fc.assert(
     fc.property(elections, fc.nat(), (election, pick) => {
-      const ballot = ballotOf(election)
-      const leaver = ballot.candidates[pick % ballot.candidates.length]
-      const stay = (node: string) => node !== leaver
-      const after = rankingOf({ ...ballot, candidates: ballot.candidates.filter(stay) })
-      assert.deepEqual(after, rankingOf(ballot).filter(stay))
+      const input = buildElectionInput(election)
+      const removed = input.candidates[pick % input.candidates.length]
+      const isRemaining = (node: string) => node !== removed
+      const after = rankCandidates({ ...input, candidates: input.candidates.filter(isRemaining) })
+      assert.deepEqual(after, rankCandidates(input).filter(isRemaining))
     }),
   )
 })

@@ -14,48 +14,50 @@
  */
 import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement.ts'
-import type { World } from './world.ts'
+import type { ClusterState } from './world.ts'
 
 /**
  * Input of the Layer 2 election: the candidate nodes, the advertisements, and the Service's first address in canonical
  * form.
  */
-export type Ballot = Pick<World, 'drained' | 'unaware'> &
+export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
   Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
 
 /**
  * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
  * `rankCandidates`, but avoids sorting.
  */
-export function winnerOf(ballot: Ballot): string | null {
-  const first = firstOf(ballot)
-  if (first === null || !ballot.drained?.has(first)) return first
-  return firstOf({ ...ballot, candidates: ballot.candidates.filter((node) => mayInherit(node, ballot)) }) ?? first
+export function electWinner(input: ElectionInput): string | null {
+  const first = findTopCandidate(input)
+  if (first === null || !input.drained?.has(first)) return first
+  return (
+    findTopCandidate({ ...input, candidates: input.candidates.filter((node) => canTakeOver(node, input)) }) ?? first
+  )
 }
 
 /** Reports whether a node may take over from a drained node. */
-function mayInherit(node: string, { drained, unaware }: Ballot): boolean {
-  return !drained?.has(node) && !unaware?.has(node)
+function canTakeOver(node: string, { drained, legacySpeakers }: ElectionInput): boolean {
+  return !drained?.has(node) && !legacySpeakers?.has(node)
 }
 
-function withBestScore(ballot: Ballot): string[] {
+function filterByBestScore(input: ElectionInput): string[] {
   let best = -Infinity
   let tied: string[] = []
-  for (const node of ballot.candidates) {
-    const score = scoreOf(node, ballot)
+  for (const node of input.candidates) {
+    const score = getPreferenceScore(node, input)
     if (score > best) [best, tied] = [score, [node]]
     else if (score === best) tied.push(node)
   }
   return tied
 }
 
-function firstOf(ballot: Ballot): string | null {
-  const { ip } = ballot
-  const [first, ...rest] = withBestScore(ballot)
+function findTopCandidate(input: ElectionInput): string | null {
+  const { ip } = input
+  const [first, ...rest] = filterByBestScore(input)
   if (first === undefined || rest.length === 0) return first ?? null
-  let winner = { node: first, digest: digestOf(first, ip) }
+  let winner = { node: first, digest: hashCandidate(first, ip) }
   for (const node of rest) {
-    const digest = digestOf(node, ip)
+    const digest = hashCandidate(node, ip)
     if (digest < winner.digest) winner = { node, digest }
   }
   return winner.node
@@ -65,31 +67,34 @@ function firstOf(ballot: Ballot): string | null {
  * Returns all candidates of a Layer 2 election in order: the first announces, and the others are its successors on
  * failover.
  */
-export function rankingOf(ballot: Ballot): string[] {
-  const entries = ballot.candidates.map((node) => {
-    return { node, score: scoreOf(node, ballot), digest: digestOf(node, ballot.ip) }
+export function rankCandidates(input: ElectionInput): string[] {
+  const entries = input.candidates.map((node) => {
+    return { node, score: getPreferenceScore(node, input), digest: hashCandidate(node, input.ip) }
   })
   entries.sort((a, b) => b.score - a.score || (a.digest < b.digest ? -1 : 1))
   const order = entries.map(({ node }) => node)
-  const firstDrained = order.findIndex((node) => ballot.drained?.has(node))
-  const heirs =
-    firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => mayInherit(node, ballot))]
-  return [...new Set([...heirs, ...order])]
+  const firstDrained = order.findIndex((node) => input.drained?.has(node))
+  const successors =
+    firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => canTakeOver(node, input))]
+  return [...new Set([...successors, ...order])]
 }
 
 /**
  * Returns a predicate that reports whether another node outranks `node` by score and hash. Each call computes at most
  * one hash.
  */
-export function comesBefore(node: string, ballot: Pick<Ballot, 'ads' | 'ip'>): (other: string) => boolean {
-  const [score, digest] = [scoreOf(node, ballot), digestOf(node, ballot.ip)]
+export function createOutranksPredicate(
+  node: string,
+  input: Pick<ElectionInput, 'ads' | 'ip'>,
+): (other: string) => boolean {
+  const [score, digest] = [getPreferenceScore(node, input), hashCandidate(node, input.ip)]
   return (other) => {
-    const theirs = scoreOf(other, ballot)
-    return theirs === score ? digestOf(other, ballot.ip) < digest : theirs > score
+    const otherScore = getPreferenceScore(other, input)
+    return otherScore === score ? hashCandidate(other, input.ip) < digest : otherScore > score
   }
 }
 
-function scoreOf(node: string, { ads }: Pick<Ballot, 'ads'>): number {
+function getPreferenceScore(node: string, { ads }: Pick<ElectionInput, 'ads'>): number {
   let score = 0
   for (const { scores } of ads) score += scores.get(node) ?? 0
   return score
@@ -99,6 +104,6 @@ function scoreOf(node: string, { ads }: Pick<Ballot, 'ads'>): number {
  * Returns the election hash of a node and an address in hexadecimal, which sorts like the bytes and which node:crypto
  * produces four times faster than a Buffer.
  */
-function digestOf(node: string, ip: string): string {
+function hashCandidate(node: string, ip: string): string {
   return hash('sha256', `${node}#${ip}`, 'hex')
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Gate, gateKey, gateOf } from './gate.ts'
+import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './gate.ts'
 
-const CASES: [string, Record<string, string>, number | null, Gate | null][] = [
+const CASES: [string, Record<string, string>, number | null, NodeHealthCheck | null][] = [
   ['none', {}, null, null],
   ['returns the annotated port', { 'metallb.io/healthCheckNodePort': '8080' }, null, { port: 8080, path: '/' }],
   [
@@ -27,7 +27,7 @@ const CASES: [string, Record<string, string>, number | null, Gate | null][] = [
   ['ignores spec.healthCheckNodePort without the annotation', {}, 32_100, null],
   ['accepts the highest port', { 'metallb.io/healthCheckNodePort': '65535' }, null, { port: 65_535, path: '/' }],
   ...['0', '65536', '080', '-1', '8080 ', 'http', '', '1e3', '99999'].map(
-    (value): [string, Record<string, string>, number | null, Gate | null] => [
+    (value): [string, Record<string, string>, number | null, NodeHealthCheck | null] => [
       `rejects the invalid port "${value}"`,
       { 'metallb.io/healthCheckNodePort': value },
       null,
@@ -37,10 +37,10 @@ const CASES: [string, Record<string, string>, number | null, Gate | null][] = [
 ]
 for (const [name, annotations, healthCheckNodePort, expected] of CASES) {
   test(`parseServiceHealthCheck ${name}`, () =>
-    assert.deepEqual(gateOf({ annotations, healthCheckNodePort }), expected))
+    assert.deepEqual(parseServiceHealthCheck({ annotations, healthCheckNodePort }), expected))
 }
 
 test('formatHealthCheckKey joins the port and the path', () => {
-  assert.equal(gateKey({ port: 8080, path: '/' }), '8080/')
-  assert.equal(gateKey({ port: 32_100, path: '/healthz' }), '32100/healthz')
+  assert.equal(formatHealthCheckKey({ port: 8080, path: '/' }), '8080/')
+  assert.equal(formatHealthCheckKey({ port: 32_100, path: '/healthz' }), '32100/healthz')
 })

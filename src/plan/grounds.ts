@@ -6,41 +6,41 @@
  * plans.
  */
 import { crc32 } from 'node:zlib'
-import type { GroundTest, World } from './world.ts'
+import type { ClusterState, PlanDependencyPredicate } from './world.ts'
 
 /** Dependency of a plan that a change of any node may invalidate. */
-export const ALL_NODES: GroundTest = () => true
+export const DEPENDS_ON_ALL_NODES: PlanDependencyPredicate = () => true
 
 /** Up to this number of speakers, the full election is as cheap as the shortcut, and it also identifies the owner. */
-export const FEW_SPEAKERS = 16
+export const MAX_FULL_ELECTION_SPEAKERS = 16
 
 /**
  * Reports whether plan dependencies capture every effect of a membership change. They do not in small clusters, nor
  * while a node is drained and some speakers do not support draining, because a third node then decides which of two
  * others ranks first.
  */
-export function hasGrounds({ speakers, drained, unaware }: World): boolean {
-  return speakers.size > FEW_SPEAKERS && !(drained?.size && unaware?.size)
+export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
+  return speakers.size > MAX_FULL_ELECTION_SPEAKERS && !(drained?.size && legacySpeakers?.size)
 }
 
-const listed = new WeakMap<ReadonlySet<string>, readonly string[]>()
+const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()
 
 /**
  * Returns up to `count` nodes that match a predicate. The search starts at a position derived from `seed`, such as an
  * address, so that each node is found for few Services and its failure affects only those.
  */
-export function findAround(
+export function findNodesFromSeed(
   nodes: ReadonlySet<string>,
   { seed, count }: Readonly<{ seed: string; count: number }>,
-  isWanted: (node: string) => boolean,
+  predicate: (node: string) => boolean,
 ): string[] {
-  const all = listed.get(nodes) ?? [...nodes]
-  listed.set(nodes, all)
+  const all = nodeArrayCache.get(nodes) ?? [...nodes]
+  nodeArrayCache.set(nodes, all)
   const start = crc32(seed)
   const found: string[] = []
   for (let step = 0; step < all.length && found.length < count; step++) {
     const node = all[(start + step) % all.length]
-    if (node !== undefined && isWanted(node)) found.push(node)
+    if (node !== undefined && predicate(node)) found.push(node)
   }
   return found
 }

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { l2Ad, node, ready, service, world } from '../../test/plan/sample-world.ts'
+import {
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/plan/sample-world.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import { electL2, planL2 } from './l2.ts'
 
@@ -9,7 +15,7 @@ import { electL2, planL2 } from './l2.ts'
 const NODES = ['node-a', 'node-b', 'node-c']
 const DUAL_STACK = ['10.0.0.1', '2001:db8::1']
 const ETH0 = { name: 'eth0', master: '', replacement: '', isNodeWide: false }
-const PORT: UnusableInterface = { ...ETH0, protocol: 'arp', reason: 'port', master: 'br0', replacement: 'br0' }
+const BRIDGE_PORT: UnusableInterface = { ...ETH0, protocol: 'arp', reason: 'port', master: 'br0', replacement: 'br0' }
 const NO_IPV6: UnusableInterface = { ...ETH0, protocol: 'ndp', reason: 'noLinkLocal' }
 
 type Case = Readonly<{
@@ -29,21 +35,31 @@ type Case = Readonly<{
 const CASES: readonly Case[] = [
   {
     name: "node-b's advertised interface is a bridge port",
-    unusable: PORT,
+    unusable: BRIDGE_PORT,
     owner: 'node-a',
     message: /node-b .*eth0 is a port of br0; name br0/,
   },
   {
     name: 'node-b has a bridge port and a usable advertised interface',
-    unusable: PORT,
+    unusable: BRIDGE_PORT,
     interfaces: ['eth0', 'br0'],
     owner: 'node-b',
   },
-  { name: "node-b's bridge port is not named by the advertisement", unusable: PORT, interfaces: [], owner: 'node-b' },
-  { name: 'node-b has no usable interface', unusable: { ...PORT, isNodeWide: true }, interfaces: [], owner: 'node-a' },
+  {
+    name: "node-b's bridge port is not named by the advertisement",
+    unusable: BRIDGE_PORT,
+    interfaces: [],
+    owner: 'node-b',
+  },
+  {
+    name: 'node-b has no usable interface',
+    unusable: { ...BRIDGE_PORT, isNodeWide: true },
+    interfaces: [],
+    owner: 'node-a',
+  },
   {
     name: 'the advertised interface is a bridge port on all nodes',
-    unusable: PORT,
+    unusable: BRIDGE_PORT,
     on: NODES,
     owner: null,
     message: /on node-b, eth0 is a port of br0/,
@@ -80,13 +96,13 @@ const CASES: readonly Case[] = [
 ]
 for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.0.0.1'], ...rest } of CASES) {
   test(`electL2 elects ${rest.owner ?? 'no node'} if ${name}`, () => {
-    const cluster = world(
-      { nodes: NODES.map((each) => node(each)), l2: [l2Ad(NODES, { interfaces })] },
+    const cluster = buildClusterState(
+      { nodes: NODES.map((each) => buildNode(each)), l2: [buildL2Advertisement(NODES, { interfaces })] },
       { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },
     )
-    const web = service({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
-    assert.equal(electL2(web, [ready('node-c')], cluster).owner, rest.owner)
-    const plan = planL2(web, [ready('node-c')], { world: cluster, node: 'node-b' })
+    const web = buildService({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
+    assert.equal(electL2(web, [buildReadyEndpoint('node-c')], cluster).owner, rest.owner)
+    const plan = planL2(web, [buildReadyEndpoint('node-c')], { clusterState: cluster, node: 'node-b' })
     assert.equal(plan.announce, rest.owner === 'node-b')
     if (rest.message) assert.match(plan.announce ? '' : plan.message, rest.message)
   })

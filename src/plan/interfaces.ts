@@ -6,12 +6,12 @@ import type { L2Advertisement } from '../model/advertisement.ts'
 import type { Pool } from '../model/pool.ts'
 
 /** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */
-export function listProtocols({ blocks }: Pool): readonly NeighborProtocol[] {
+export function listPoolNeighborProtocols({ blocks }: Pool): readonly NeighborProtocol[] {
   return [...new Set(blocks.map(({ range }) => (range.family === 'ipv4' ? 'arp' : 'ndp')))].toSorted()
 }
 
 /** Returns those of a node's unusable interfaces that an L2Advertisement would use for one of the given protocols. */
-export function filterUnusable(
+export function filterUnusableInterfaces(
   unusable: readonly UnusableInterface[],
   { interfaces }: Pick<L2Advertisement, 'interfaces'>,
   protocols: readonly NeighborProtocol[],

@@ -1,11 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService as service,
+} from '../../test/plan/sample-world.ts'
 import { parseCidr } from '../lib/prefix.ts'
 import type { Node } from '../model/node.ts'
 import { planBgpDuringOutage, planL2DuringOutage } from './link-outage.ts'
-import type { LinkOutage, Site } from './world.ts'
+import type { LinkOutage, PlanContext } from './world.ts'
 
 const NAMES = ['a', 'b']
 const OUTAGE: LinkOutage = {
@@ -16,10 +24,10 @@ const OUTAGE: LinkOutage = {
   withholdsRoutes: false,
 }
 const ISOLATED = { peers: 'unreachable', intactLinks: 'all' } as const
-const LOST_PEER = [node('a'), node('b', { isLost: true })]
+const LOST_PEER = [buildNode('a'), buildNode('b', { isUnreachable: true })]
 
 /** Node `a` is the only speaker in its memberlist, so it wins each election. */
-type Setup = Readonly<{
+type OutageCase = Readonly<{
   title: string
   outage?: Partial<LinkOutage>
   nodes?: readonly Node[]
@@ -29,20 +37,30 @@ type Setup = Readonly<{
   ip?: string
 }>
 
-function buildSite({ outage, nodes = NAMES.map((name) => node(name)), interfaces = [], isDrained }: Setup): Site {
-  const sketch = { nodes, l2: [l2Ad(NAMES, { interfaces })], bgp: [bgpAd(NAMES)], peers: [peer('router', NAMES)] }
+function buildPlanContext({
+  outage,
+  nodes = NAMES.map((name) => buildNode(name)),
+  interfaces = [],
+  isDrained,
+}: OutageCase): PlanContext {
+  const spec = {
+    nodes,
+    l2: [buildL2Advertisement(NAMES, { interfaces })],
+    bgp: [buildBgpAdvertisement(NAMES)],
+    peers: [buildPeer('router', NAMES)],
+  }
   const fields = { speakers: new Set(['a']), drained: new Set(isDrained ? ['a'] : []) }
-  return { node: 'a', world: world(sketch, { ...fields, linkOutage: { ...OUTAGE, ...outage } }) }
+  return { node: 'a', clusterState: buildClusterState(spec, { ...fields, linkOutage: { ...OUTAGE, ...outage } }) }
 }
 
-function buildService({ ip = '10.0.0.1', isLocal }: Setup) {
+function buildService({ ip = '10.0.0.1', isLocal }: OutageCase) {
   return service({ ips: [ip], externalTrafficPolicy: isLocal ? 'Local' : 'Cluster' })
 }
 
 const listNetworks = (cidr: string) => [parseCidr(cidr) ?? assert.fail(cidr)]
 
 /** `answersOn` is null if the node announces nothing. */
-const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all' | null }>)[] = [
+const L2_CASES: readonly (OutageCase & Readonly<{ answersOn: readonly string[] | 'all' | null }>)[] = [
   { title: 'keeps an address on the intact links', answersOn: ['eth1', 'eth2'] },
   { title: 'keeps only the advertised links that are intact', interfaces: ['eth0', 'eth1'], answersOn: ['eth1'] },
   { title: 'withdraws an address if no link is intact', outage: { intactLinks: [] }, answersOn: null },
@@ -77,18 +95,18 @@ const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all
   {
     title: 'does not restrict a single-node cluster',
     outage: { intactLinks: [] },
-    nodes: [node('a')],
+    nodes: [buildNode('a')],
     answersOn: 'all',
   },
 ]
-for (const setup of L2_CASES) {
-  test(`planL2DuringOutage ${setup.title}`, () => {
-    const plan = planL2DuringOutage(buildService(setup), [ready('a')], buildSite(setup))
-    assert.deepEqual(plan.announce ? plan.claims[0]?.interfaces : null, setup.answersOn)
+for (const testCase of L2_CASES) {
+  test(`planL2DuringOutage ${testCase.title}`, () => {
+    const plan = planL2DuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase))
+    assert.deepEqual(plan.announce ? plan.claims[0]?.interfaces : null, testCase.answersOn)
   })
 }
 
-const BGP_CASES: readonly (Setup & Readonly<{ announces: boolean }>)[] = [
+const BGP_CASES: readonly (OutageCase & Readonly<{ announces: boolean }>)[] = [
   { title: 'keeps the routes of a session that survives', announces: true },
   { title: 'keeps the routes after a takeover on Layer 2', outage: { peers: 'announcing' }, announces: true },
   { title: 'withholds routes until the rejoin', outage: { withholdsRoutes: true }, announces: false },
@@ -104,12 +122,15 @@ const BGP_CASES: readonly (Setup & Readonly<{ announces: boolean }>)[] = [
   {
     title: 'does not restrict a single-node cluster',
     outage: { withholdsRoutes: true },
-    nodes: [node('a')],
+    nodes: [buildNode('a')],
     announces: true,
   },
 ]
-for (const setup of BGP_CASES) {
-  test(`planBgpDuringOutage ${setup.title}`, () => {
-    assert.equal(planBgpDuringOutage(buildService(setup), [ready('a')], buildSite(setup)).announce, setup.announces)
+for (const testCase of BGP_CASES) {
+  test(`planBgpDuringOutage ${testCase.title}`, () => {
+    assert.equal(
+      planBgpDuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase)).announce,
+      testCase.announces,
+    )
   })
 }

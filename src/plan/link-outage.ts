@@ -4,41 +4,49 @@
  * cannot be gossiped and need not be: the peers have either marked the node dead or lost their links as well.
  */
 import { parseIp } from '../lib/ip.ts'
-import { contains } from '../lib/prefix.ts'
+import { cidrContains } from '../lib/prefix.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'
-import { type L2Plan, planL2, surveyL2 } from './l2.ts'
-import { silence } from './silence.ts'
-import type { LinkOutage, Site, World } from './world.ts'
+import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
+import { buildSkippedPlan } from './silence.ts'
+import type { ClusterState, LinkOutage, PlanContext } from './world.ts'
 
 /**
  * Returns the cluster state with this node's drain and failback state reset to what it last published. While all nodes
  * keep their addresses, acting on a change that the peers cannot receive would leave an address with no owner or with
  * two (split brain).
  */
-function restorePublishedState(world: World): World {
-  const { peers, published } = world.linkOutage ?? {}
-  if (peers !== 'listed' || !published) return world
+function restorePublishedState(clusterState: ClusterState): ClusterState {
+  const { peers, published } = clusterState.linkOutage ?? {}
+  if (peers !== 'listed' || !published) return clusterState
   const { node, isDrained } = published
-  const drained = new Set(world.drained)
+  const drained = new Set(clusterState.drained)
   if (isDrained) drained.add(node)
   else drained.delete(node)
-  const seniority = world.seniority && published.seniority && new Map(world.seniority).set(node, published.seniority)
-  return { ...world, drained, seniority }
+  const failback =
+    clusterState.failback && published.failback && new Map(clusterState.failback).set(node, published.failback)
+  return { ...clusterState, drained, failback }
 }
 
 /** Returns the result of `planL2` without the claims that an outage of the memberlist link forbids. */
-export function planL2DuringOutage(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): L2Plan {
-  const { world, node } = site
-  const plan = planL2(service, endpoints, { ...site, world: restorePublishedState(world) })
-  const outage = world.linkOutage
-  if (!outage || !plan.announce || isOnlyNode(site)) return plan
+export function planL2DuringOutage(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): L2Plan {
+  const { clusterState, node } = context
+  const plan = planL2(service, endpoints, { ...context, clusterState: restorePublishedState(clusterState) })
+  const outage = clusterState.linkOutage
+  if (!outage || !plan.announce || isOnlyNode(context)) return plan
   const canOthersAnnounce = () =>
-    surveyL2(service, endpoints, { ...world, speakers: listOtherNodes(site) }).announcer !== null
-  const yields = outage.peers === 'announcing' || (outage.peers === 'unreachable' && world.drained?.has(node))
+    planL2ForAllNodes(service, endpoints, { ...clusterState, speakers: listOtherNodes(context) }).announcer !== null
+  const yields = outage.peers === 'announcing' || (outage.peers === 'unreachable' && clusterState.drained?.has(node))
   if (yields && canOthersAnnounce()) {
-    return silence('notOwner', `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`)
+    return buildSkippedPlan(
+      'notOwner',
+      `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`,
+    )
   }
   const { intactLinks, restoredLinks = [] } = outage
   if (intactLinks === 'all') return plan
@@ -50,32 +58,41 @@ export function planL2DuringOutage(service: AnnouncedService, endpoints: readonl
     const usable = links.filter((name) => interfaces === 'all' || interfaces.includes(name))
     return usable.length > 0 ? { ip, interfaces: usable } : []
   })
-  return claims.length > 0 ? { announce: true, claims } : silence('notOwner', describeOutage(node, outage))
+  return claims.length > 0 ? { announce: true, claims } : buildSkippedPlan('notOwner', describeOutage(node, outage))
 }
 
 /** Returns the result of `planBgp` without the routes that an outage of the memberlist link forbids. */
-export function planBgpDuringOutage(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): BgpPlan {
-  const { world, node } = site
-  const outage = world.linkOutage
-  if (!outage || isOnlyNode(site)) return planBgp(service, endpoints, site)
+export function planBgpDuringOutage(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): BgpPlan {
+  const { clusterState, node } = context
+  const outage = clusterState.linkOutage
+  if (!outage || isOnlyNode(context)) return planBgp(service, endpoints, context)
   // A drained node announces again if no other speaker can, and an incomplete memberlist is no evidence of that.
-  const speakers = outage.peers === 'listed' ? world.speakers : world.speakers.union(listOtherNodes(site))
-  const plan = planBgp(service, endpoints, { ...site, world: { ...world, speakers } })
-  return plan.announce && outage.withholdsRoutes ? silence('noPeer', describeOutage(node, outage)) : plan
+  const speakers =
+    outage.peers === 'listed' ? clusterState.speakers : clusterState.speakers.union(listOtherNodes(context))
+  const plan = planBgp(service, endpoints, { ...context, clusterState: { ...clusterState, speakers } })
+  return plan.announce && outage.withholdsRoutes ? buildSkippedPlan('noPeer', describeOutage(node, outage)) : plan
 }
 
 /** Returns the other Nodes that may have a live speaker: all except those whose Ready condition is Unknown. */
-function listOtherNodes({ world, node }: Site): ReadonlySet<string> {
-  return new Set(world.model.nodes.values().flatMap(({ name, isLost }) => (name === node || isLost ? [] : [name])))
+function listOtherNodes({ clusterState, node }: PlanContext): ReadonlySet<string> {
+  return new Set(
+    clusterState.model.nodes
+      .values()
+      .flatMap(({ name, isUnreachable }) => (name === node || isUnreachable ? [] : [name])),
+  )
 }
 
-function isOnlyNode({ world }: Site): boolean {
-  return world.model.nodes.size <= 1
+function isOnlyNode({ clusterState }: PlanContext): boolean {
+  return clusterState.model.nodes.size <= 1
 }
 
 function isOnLostNetwork(address: string, { lostNetworks }: LinkOutage): boolean {
   const ip = parseIp(address)
-  return ip !== undefined && lostNetworks.some((network) => contains(network, ip))
+  return ip !== undefined && lostNetworks.some((network) => cidrContains(network, ip))
 }
 
 function describeOutage(node: string, { link }: LinkOutage): string {

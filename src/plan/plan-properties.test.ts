@@ -3,24 +3,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { bgpAd, community, l2Ad, labelled, node, peer, service, world } from '../../test/plan/sample-world.ts'
-import { uniteRoutes } from '../bgp/route.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildCommunity,
+  buildL2Advertisement,
+  buildLabelSelector,
+  buildNode,
+  buildPeer,
+  buildService,
+} from '../../test/plan/sample-world.ts'
+import { mergeRoutes } from '../bgp/route.ts'
 import { formatCidr } from '../lib/prefix.ts'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
-import { alikeNodes } from './alike.ts'
+import { groupEquivalentBgpNodes } from './alike.ts'
 import { planBgp } from './bgp.ts'
-import { electL2, planL2, surveyL2 } from './l2.ts'
-import type { World } from './world.ts'
+import { electL2, planL2, planL2ForAllNodes } from './l2.ts'
+import type { ClusterState } from './world.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 const PEERS = ['p1', 'p2', 'p3']
 const INTERFACES = ['eth0', 'eth1']
 const rarely = fc.integer({ min: 0, max: 7 }).map((die) => die === 0)
 const someNodes = fc.subarray(NODES)
-const selectors = fc.constantFrom([], [], [labelled('app', 'web')])
+const selectors = fc.constantFrom([], [], [buildLabelSelector('app', 'web')])
 
 const l2Ads: fc.Arbitrary<L2Advertisement> = fc
   .record({
@@ -30,7 +39,7 @@ const l2Ads: fc.Arbitrary<L2Advertisement> = fc
     weights: fc.array(fc.integer({ min: 0, max: 2 }), { minLength: 5, maxLength: 5 }),
   })
   .map(({ nodes, weights, ...rest }) => {
-    return l2Ad(nodes, { ...rest, scores: new Map(nodes.map((name, at) => [name, weights[at] ?? 0])) })
+    return buildL2Advertisement(nodes, { ...rest, scores: new Map(nodes.map((name, at) => [name, weights[at] ?? 0])) })
   })
 
 const bgpAds: fc.Arbitrary<BgpAdvertisement> = fc
@@ -45,37 +54,41 @@ const bgpAds: fc.Arbitrary<BgpAdvertisement> = fc
     asPrepend: fc.option(fc.record({ count: fc.integer({ min: 1, max: 3 }), asn: fc.option(fc.constantFrom(7, 8)) })),
   })
   .map(({ nodes, peers, communities, ...rest }) => {
-    return bgpAd(nodes, { ...rest, peers: new Set(peers), communities: communities.map(community) })
+    return buildBgpAdvertisement(nodes, {
+      ...rest,
+      peers: new Set(peers),
+      communities: communities.map(buildCommunity),
+    })
   })
 
-const peersOf = (name: string): fc.Arbitrary<Peer> =>
+const arbitraryPeer = (name: string): fc.Arbitrary<Peer> =>
   fc
     .record({ nodes: someNodes, dualStackAddressFamily: fc.boolean(), remoteAs: fc.constantFrom(64_500, 64_501) })
-    .map(({ nodes, ...rest }) => peer(name, nodes, rest))
+    .map(({ nodes, ...rest }) => buildPeer(name, nodes, rest))
 
-const worlds: fc.Arbitrary<World> = fc
+const clusterStates: fc.Arbitrary<ClusterState> = fc
   .record({
     nodes: fc.tuple(
       ...NODES.map((name) =>
         fc
           .record({ networkUnavailable: rarely, excluded: rarely, leaving: fc.constantFrom(null, null, 'deleted') })
-          .map((state) => node(name, state)),
+          .map((state) => buildNode(name, state)),
       ),
     ),
     l2: fc.array(l2Ads, { maxLength: 3 }),
     bgp: fc.array(bgpAds, { maxLength: 3 }),
-    peers: fc.tuple(...PEERS.map(peersOf)),
+    peers: fc.tuple(...PEERS.map(arbitraryPeer)),
     speakers: someNodes,
     drained: fc.oneof(fc.constant([]), someNodes),
-    unaware: fc.oneof(fc.constant([]), someNodes),
+    legacySpeakers: fc.oneof(fc.constant([]), someNodes),
     interfaces: fc.array(fc.tuple(fc.constantFrom(...NODES), fc.subarray(INTERFACES)), { maxLength: 3 }),
     ignoreExcludeLabel: fc.boolean(),
   })
-  .map(({ speakers, drained, unaware, interfaces, ignoreExcludeLabel, ...sketch }) =>
-    world(sketch, {
+  .map(({ speakers, drained, legacySpeakers, interfaces, ignoreExcludeLabel, ...spec }) =>
+    buildClusterState(spec, {
       speakers: new Set(speakers),
       drained: new Set(drained),
-      unaware: new Set(unaware),
+      legacySpeakers: new Set(legacySpeakers),
       interfaces: new Map(interfaces.map(([name, names]) => [name, new Set(names)])),
       ignoreExcludeLabel,
     }),
@@ -88,72 +101,77 @@ const services: fc.Arbitrary<Service> = fc
     annotations: fc.constantFrom({}, {}, { 'metallb.io/allow-shared-ip': 'key' }),
     externalTrafficPolicy: fc.constantFrom('Cluster' as const, 'Local' as const),
   })
-  .map(service)
+  .map(buildService)
 
 const endpointLists: fc.Arbitrary<Endpoint[]> = fc.array(
   fc.record({ nodeName: fc.option(fc.constantFrom(...NODES)), canServe: fc.boolean(), addresses: fc.nat(1) }),
   { maxLength: 5 },
 )
 
-const everything = (asked: Service, endpoints: readonly Endpoint[], given: World) =>
+const planAllNodes = (svc: Service, endpoints: readonly Endpoint[], clusterState: ClusterState) =>
   NODES.map((name) => {
-    const site = { world: given, node: name }
-    return { l2: planL2(asked, endpoints, site), bgp: planBgp(asked, endpoints, site) }
+    const context = { clusterState, node: name }
+    return { l2: planL2(svc, endpoints, context), bgp: planBgp(svc, endpoints, context) }
   })
 
-const announcersOf = (asked: Service, endpoints: readonly Endpoint[], given: World) =>
-  NODES.filter((name) => given.speakers.has(name) && planL2(asked, endpoints, { world: given, node: name }).announce)
+const findL2Announcers = (svc: Service, endpoints: readonly Endpoint[], clusterState: ClusterState) =>
+  NODES.filter(
+    (name) => clusterState.speakers.has(name) && planL2(svc, endpoints, { clusterState, node: name }).announce,
+  )
 
-const living = (given: World, ...names: string[]): World => ({ ...given, speakers: new Set(names) })
+const withSpeakers = (clusterState: ClusterState, ...names: string[]): ClusterState => ({
+  ...clusterState,
+  speakers: new Set(names),
+})
 
-const set = (names: ReadonlySet<string>) => new Set([...names].toReversed())
-const map = <T>(entries: ReadonlyMap<string, T>) => new Map([...entries].toReversed())
+const reverseSet = (names: ReadonlySet<string>) => new Set([...names].toReversed())
+const reverseMap = <T>(entries: ReadonlyMap<string, T>) => new Map([...entries].toReversed())
 
 /** Returns an equivalent cluster state in which every unordered collection is reversed. */
-function turned(given: World): World {
-  const { model } = given
-  const l2 = map(model.l2ByPool)
+function reverseUnordered(clusterState: ClusterState): ClusterState {
+  const { model } = clusterState
+  const l2 = reverseMap(model.l2ByPool)
   for (const [name, ads] of l2)
     l2.set(
       name,
-      ads.map((ad) => ({ ...ad, nodes: set(ad.nodes), scores: map(ad.scores) })),
+      ads.map((ad) => ({ ...ad, nodes: reverseSet(ad.nodes), scores: reverseMap(ad.scores) })),
     )
-  const bgp = map(model.bgpByPool)
+  const bgp = reverseMap(model.bgpByPool)
   for (const [name, ads] of bgp)
     bgp.set(
       name,
-      ads.map((ad) => ({ ...ad, nodes: set(ad.nodes), peers: set(ad.peers) })),
+      ads.map((ad) => ({ ...ad, nodes: reverseSet(ad.nodes), peers: reverseSet(ad.peers) })),
     )
-  const peers = model.peers.map((each) => ({ ...each, nodes: set(each.nodes) }))
+  const peers = model.peers.map((each) => ({ ...each, nodes: reverseSet(each.nodes) }))
   return {
-    model: { ...model, l2ByPool: l2, bgpByPool: bgp, peers, nodes: map(model.nodes) },
-    speakers: set(given.speakers),
-    drained: set(given.drained ?? new Set()),
-    unaware: set(given.unaware ?? new Set()),
-    interfaces: map(given.interfaces),
-    ignoreExcludeLabel: given.ignoreExcludeLabel,
+    model: { ...model, l2ByPool: l2, bgpByPool: bgp, peers, nodes: reverseMap(model.nodes) },
+    speakers: reverseSet(clusterState.speakers),
+    drained: reverseSet(clusterState.drained ?? new Set()),
+    legacySpeakers: reverseSet(clusterState.legacySpeakers ?? new Set()),
+    interfaces: reverseMap(clusterState.interfaces),
+    ignoreExcludeLabel: clusterState.ignoreExcludeLabel,
   }
 }
 
 test('planL2 and planBgp are deterministic: the order of sets, maps and endpoints and earlier calls do not matter', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
-      const before = everything(asked, endpoints, given)
-      assert.deepEqual(everything(asked, endpoints.toReversed(), turned(given)), before)
-      assert.deepEqual(everything(asked, endpoints, given), before)
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
+      const before = planAllNodes(svc, endpoints, clusterState)
+      assert.deepEqual(planAllNodes(svc, endpoints.toReversed(), reverseUnordered(clusterState)), before)
+      assert.deepEqual(planAllNodes(svc, endpoints, clusterState), before)
     }),
   )
 })
 
 test('planL2 announces on exactly one eligible node for any set of live nodes, or on none if none is eligible', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
-      const eligible = [...given.speakers].filter(
-        (name) => announcersOf(asked, endpoints, living(given, name)).length > 0,
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
+      const eligible = [...clusterState.speakers].filter(
+        (name) => findL2Announcers(svc, endpoints, withSpeakers(clusterState, name)).length > 0,
       )
-      const announcers = announcersOf(asked, endpoints, given)
+      const announcers = findL2Announcers(svc, endpoints, clusterState)
       assert.equal(announcers.length, eligible.length === 0 ? 0 : 1)
-      const election = electL2(asked, endpoints, given)
+      const election = electL2(svc, endpoints, clusterState)
       assert.equal(election.owner, announcers[0] ?? null)
       assert.deepEqual(election.order.toSorted(), eligible.toSorted())
     }),
@@ -163,12 +181,12 @@ test('planL2 announces on exactly one eligible node for any set of live nodes, o
 
 test('planL2ForAllNodes agrees with planL2 for every node', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
-      const { announcer, reasonOf } = surveyL2(asked, endpoints, given)
-      for (const name of given.speakers) {
-        const plan = planL2(asked, endpoints, { world: given, node: name })
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
+      const { announcer, getSkipReason } = planL2ForAllNodes(svc, endpoints, clusterState)
+      for (const name of clusterState.speakers) {
+        const plan = planL2(svc, endpoints, { clusterState, node: name })
         if (plan.announce) assert.deepEqual(announcer, { node: name, claims: plan.claims })
-        else assert.deepEqual([announcer?.node === name, reasonOf(name)], [false, plan.reason])
+        else assert.deepEqual([announcer?.node === name, getSkipReason(name)], [false, plan.reason])
       }
     }),
     { numRuns: 300 },
@@ -177,16 +195,16 @@ test('planL2ForAllNodes agrees with planL2 for every node', () => {
 
 test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart from local endpoints', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
-      const said = (name: string) => {
-        const plan = planBgp(asked, endpoints, { world: given, node: name })
-        const place = endpoints.some(({ nodeName }) => nodeName === name) ? name : ''
-        return { place, plan: plan.announce ? plan.routes : plan.reason }
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
+      const summarizePlan = (name: string) => {
+        const plan = planBgp(svc, endpoints, { clusterState, node: name })
+        const endpointNode = endpoints.some(({ nodeName }) => nodeName === name) ? name : ''
+        return { endpointNode, plan: plan.announce ? plan.routes : plan.reason }
       }
-      const groups = alikeNodes(given)
-      assert.deepEqual(groups.flat().toSorted(), [...given.speakers].toSorted())
+      const groups = groupEquivalentBgpNodes(clusterState)
+      assert.deepEqual(groups.flat().toSorted(), [...clusterState.speakers].toSorted())
       for (const group of groups) {
-        const elsewhere = group.map(said).filter(({ place }) => place === '')
+        const elsewhere = group.map(summarizePlan).filter(({ endpointNode }) => endpointNode === '')
         for (const other of elsewhere) assert.deepEqual(other, elsewhere[0])
       }
     }),
@@ -196,20 +214,20 @@ test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart fr
 
 test('draining never removes the last announcer and never moves an address to a speaker without drain support', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
-      const { drained = new Set(), unaware = new Set() } = given
-      const usual = { ...given, drained: new Set<string>() }
-      const [before, after] = [usual, given].map((each) => electL2(asked, endpoints, each))
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
+      const { drained = new Set(), legacySpeakers = new Set() } = clusterState
+      const undrained = { ...clusterState, drained: new Set<string>() }
+      const [before, after] = [undrained, clusterState].map((each) => electL2(svc, endpoints, each))
       assert.equal(before?.owner === null, after?.owner === null)
-      const heirs = before?.order.filter((name) => !drained.has(name) && !unaware.has(name)) ?? []
+      const successors = before?.order.filter((name) => !drained.has(name) && !legacySpeakers.has(name)) ?? []
       const hasMoved = before?.owner !== after?.owner
-      assert.equal(hasMoved, drained.has(before?.owner ?? '') && heirs.length > 0)
-      if (hasMoved) assert.equal(after?.owner, heirs[0])
-      const routing = (each: World) =>
+      assert.equal(hasMoved, drained.has(before?.owner ?? '') && successors.length > 0)
+      if (hasMoved) assert.equal(after?.owner, successors[0])
+      const findBgpAnnouncers = (each: ClusterState) =>
         NODES.filter(
-          (name) => each.speakers.has(name) && planBgp(asked, endpoints, { world: each, node: name }).announce,
+          (name) => each.speakers.has(name) && planBgp(svc, endpoints, { clusterState: each, node: name }).announce,
         )
-      assert.equal(routing(given).length === 0, routing(usual).length === 0)
+      assert.equal(findBgpAnnouncers(clusterState).length === 0, findBgpAnnouncers(undrained).length === 0)
     }),
     { numRuns: 500 },
   )
@@ -217,13 +235,13 @@ test('draining never removes the last announcer and never moves an address to a 
 
 test('electL2 keeps the owner when another node leaves, and elects the next node in order when the owner leaves', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, drawn) => {
-      const given = { ...drawn, unaware: new Set<string>() }
-      const { owner, order } = electL2(asked, endpoints, given)
-      for (const leaver of given.speakers) {
-        const rest = living(given, ...[...given.speakers].filter((name) => name !== leaver))
-        const successor = leaver === owner ? (order[1] ?? null) : owner
-        assert.equal(electL2(asked, endpoints, rest).owner, successor)
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
+      const clusterState = { ...generated, legacySpeakers: new Set<string>() }
+      const { owner, order } = electL2(svc, endpoints, clusterState)
+      for (const removed of clusterState.speakers) {
+        const rest = withSpeakers(clusterState, ...[...clusterState.speakers].filter((name) => name !== removed))
+        const successor = removed === owner ? (order[1] ?? null) : owner
+        assert.equal(electL2(svc, endpoints, rest).owner, successor)
       }
     }),
   )
@@ -231,25 +249,32 @@ test('electL2 keeps the owner when another node leaves, and elects the next node
 
 test('electL2 elects the same node for Services that share an address and have the same candidates', () => {
   fc.assert(
-    fc.property(services, services, endpointLists, endpointLists, worlds, (one, two, its, others, given) => {
-      const shared = { ...two, ingress: one.ingress, labels: one.labels }
-      const a = electL2(one, its, given)
-      const b = electL2(shared, others, given)
-      fc.pre(a.order.toSorted().join() === b.order.toSorted().join())
-      assert.equal(a.owner, b.owner)
-    }),
+    fc.property(
+      services,
+      services,
+      endpointLists,
+      endpointLists,
+      clusterStates,
+      (first, second, firstEndpoints, secondEndpoints, clusterState) => {
+        const shared = { ...second, ingress: first.ingress, labels: first.labels }
+        const a = electL2(first, firstEndpoints, clusterState)
+        const b = electL2(shared, secondEndpoints, clusterState)
+        fc.pre(a.order.toSorted().join() === b.order.toSorted().join())
+        assert.equal(a.owner, b.owner)
+      },
+    ),
   )
 })
 
 test('planBgp returns at most one route per peer and prefix, and only for peers of the node', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       for (const name of NODES) {
-        const plan = planBgp(asked, endpoints, { world: given, node: name })
+        const plan = planBgp(svc, endpoints, { clusterState, node: name })
         if (!plan.announce) continue
         const keys = plan.routes.map(({ peer: to, route: { prefix } }) => `${to} ${prefix.first}/${prefix.prefixBits}`)
         assert.equal(new Set(keys).size, keys.length)
-        const here = new Set(given.model.peers.filter(({ nodes }) => nodes.has(name)).map((each) => each.name))
+        const here = new Set(clusterState.model.peers.filter(({ nodes }) => nodes.has(name)).map((each) => each.name))
         assert.ok(plan.routes.every(({ peer: to }) => here.has(to)))
       }
     }),
@@ -258,21 +283,23 @@ test('planBgp returns at most one route per peer and prefix, and only for peers 
 
 test('planBgp for several advertisements equals the merged routes of each advertisement alone', () => {
   fc.assert(
-    fc.property(services, endpointLists, worlds, (asked, endpoints, drawn) => {
-      const given = { ...drawn, drained: new Set<string>() }
+    fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
+      const clusterState = { ...generated, drained: new Set<string>() }
       // The plan of a leaving node depends on what the other nodes announce.
-      fc.pre(!given.model.nodes.get('n1')?.leaving)
-      const routesBy = (ads: readonly BgpAdvertisement[]) => {
-        const model = { ...given.model, bgpByPool: new Map([['a', ads]]) }
-        const plan = planBgp(asked, endpoints, { world: { ...given, model }, node: 'n1' })
+      fc.pre(!clusterState.model.nodes.get('n1')?.leaving)
+      const planRoutes = (ads: readonly BgpAdvertisement[]) => {
+        const model = { ...clusterState.model, bgpByPool: new Map([['a', ads]]) }
+        const plan = planBgp(svc, endpoints, { clusterState: { ...clusterState, model }, node: 'n1' })
         return plan.announce ? plan.routes : []
       }
-      const ads = given.model.bgpByPool.get('a') ?? []
-      const together = routesBy(ads)
-      const alone = ads.flatMap((ad) => routesBy([ad]))
+      const ads = clusterState.model.bgpByPool.get('a') ?? []
+      const together = planRoutes(ads)
+      const alone = ads.flatMap((ad) => planRoutes([ad]))
       for (const { peer: to, route } of together) {
-        const same = alone.filter((one) => one.peer === to && formatCidr(one.route.prefix) === formatCidr(route.prefix))
-        assert.deepEqual(same.map((one) => one.route).reduce(uniteRoutes), route)
+        const same = alone.filter(
+          (first) => first.peer === to && formatCidr(first.route.prefix) === formatCidr(route.prefix),
+        )
+        assert.deepEqual(same.map((first) => first.route).reduce(mergeRoutes), route)
       }
     }),
     { numRuns: 300 },

@@ -7,70 +7,84 @@
 import { hash } from 'node:crypto'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { nodesWith, planBgp } from './bgp.ts'
-import { findAround } from './grounds.ts'
-import type { Site, World } from './world.ts'
+import { findPeerNodes, planBgp } from './bgp.ts'
+import { findNodesFromSeed } from './grounds.ts'
+import type { ClusterState, PlanContext } from './world.ts'
 
 /**
  * Reports whether a node that announces a Service over BGP is also its status reporter, which is the announcing node
  * with the lowest SHA-256 of `<node>#<namespace>/<name>`.
  */
-export function reportsBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): boolean {
-  const { world, node, restsOn } = site
-  const settled = { ...world, draining: false } // `draining` applies only to the local node.
-  const isBefore = reportsBefore(node, service.key)
-  const reports = (other: string) =>
-    isBefore(other) && peersTold(service, endpoints, { world: settled, node: other, restsOn }) !== 'none'
-  const [ahead] = findAround(candidatesOf(service, endpoints, world), { seed: service.key, count: 1 }, reports)
-  restsOn?.(ahead ?? isBefore)
-  return ahead === undefined
+export function isBgpStatusReporter(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): boolean {
+  const { clusterState, node, dependsOn } = context
+  const nonDraining = { ...clusterState, draining: false } // `draining` applies only to the local node.
+  const isBefore = createPrecedesPredicate(node, service.key)
+  const isPrecedingAnnouncer = (other: string) =>
+    isBefore(other) &&
+    getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
+  const [preceding] = findNodesFromSeed(
+    findCandidates(service, endpoints, clusterState),
+    { seed: service.key, count: 1 },
+    isPrecedingAnnouncer,
+  )
+  dependsOn?.(preceding ?? isBefore)
+  return preceding === undefined
 }
 
-function reportsBefore(node: string, key: string): (other: string) => boolean {
-  const digestOf = (name: string) => hash('sha256', `${name}#${key}`, 'hex')
-  const own = digestOf(node)
-  return (other) => digestOf(other) < own
+function createPrecedesPredicate(node: string, key: string): (other: string) => boolean {
+  const hashNode = (name: string) => hash('sha256', `${name}#${key}`, 'hex')
+  const localDigest = hashNode(node)
+  return (other) => hashNode(other) < localDigest
 }
 
 /**
  * Returns another node that definitely sends the Service's routes to a router, or null if none is known. Nodes publish
  * only whether they have any session, so the node must announce to all of its peers.
  */
-export function otherSender(
+export function findOtherBgpAnnouncer(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
-  { world, node }: Site,
+  { clusterState, node }: PlanContext,
 ): string | null {
-  const { speakers, unheard, unaware, drained } = world
-  if (!unheard || unheard.size === speakers.size) return null
-  const settled = { ...world, draining: false }
-  for (const other of candidatesOf(service, endpoints, world)) {
-    const isSilent = other === node || [unheard, unaware, drained].some((names) => names?.has(other))
-    if (!isSilent && peersTold(service, endpoints, { world: settled, node: other }) === 'all') return other
+  const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
+  if (!noBgpSession || noBgpSession.size === speakers.size) return null
+  const nonDraining = { ...clusterState, draining: false }
+  for (const other of findCandidates(service, endpoints, clusterState)) {
+    const isExcluded = other === node || [noBgpSession, legacySpeakers, drained].some((names) => names?.has(other))
+    if (!isExcluded && getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other }) === 'all')
+      return other
   }
   return null
 }
 
 /** Returns the live speakers that may announce the Service, without computing their plans. */
-function candidatesOf(
+function findCandidates(
   { externalTrafficPolicy }: AnnouncedService,
   endpoints: readonly Endpoint[],
-  { speakers }: World,
+  { speakers }: ClusterState,
 ): ReadonlySet<string> {
   if (externalTrafficPolicy === 'Cluster') return speakers
   return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? [])).intersection(speakers)
 }
 
-type Share = 'none' | 'some' | 'all'
+type PeerCoverage = 'none' | 'some' | 'all'
 
 /** Returns whether a node announces the Service to none, some or all of the peers with which it can have a session. */
-function peersTold(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): Share {
-  const { world, node } = site
-  const plan = planBgp(service, endpoints, site)
+function getPeerCoverage(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): PeerCoverage {
+  const { clusterState, node } = context
+  const plan = planBgp(service, endpoints, context)
   if (!plan.announce) return 'none'
   const names = new Set(plan.routes.map(({ peer }) => peer))
-  const peers = world.model.peers.filter((peer) => nodesWith(peer, world.model).has(node))
-  const told = peers.filter(({ name }) => names.has(name)).length
-  if (told === 0) return 'none'
-  return told === peers.length ? 'all' : 'some'
+  const peers = clusterState.model.peers.filter((peer) => findPeerNodes(peer, clusterState.model).has(node))
+  const announcedCount = peers.filter(({ name }) => names.has(name)).length
+  if (announcedCount === 0) return 'none'
+  return announcedCount === peers.length ? 'all' : 'some'
 }

@@ -12,29 +12,29 @@
  * BGP: up to four eligible nodes form a cycle. With more nodes, a connection can be anywhere. The targets are then the
  * adjacent nodes, because a router moves flows to those when a next hop is added or removed (RFC 2992).
  */
-import type { Family, Ip } from '../lib/ip.ts'
+import type { Ip, IpFamily } from '../lib/ip.ts'
 import type { Endpoint } from '../model/endpoint.ts'
-import { matchesAny, type Selector } from '../model/selector.ts'
+import { matchesAnySelector, type Selector } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { type AnnouncerHistory, updateAnnouncerHistory } from './announcer-history.ts'
-import { type Ballot, comesBefore, rankingOf } from './election.ts'
-import { holdingOf } from './eligibility.ts'
-import { ALL_NODES, findAround } from './grounds.ts'
-import { surveyL2 } from './l2.ts'
-import type { NodeSegment, SegmentNode } from './segment.ts'
+import { createOutranksPredicate, type ElectionInput, rankCandidates } from './election.ts'
+import { resolveAssignedAddresses } from './eligibility.ts'
+import { DEPENDS_ON_ALL_NODES, findNodesFromSeed } from './grounds.ts'
+import { planL2ForAllNodes } from './l2.ts'
+import type { OnLinkNode, OnLinkNodeSet } from './segment.ts'
 import { findTerminatingNodes } from './terminating.ts'
-import type { Site, World } from './world.ts'
+import type { ClusterState, PlanContext } from './world.ts'
 
 /** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
-export const MOST_TRIES = 4
+export const MAX_FORWARDING_NODES = 4
 
 /** Up to this number of nodes, every node tracks the owner of each address. */
-const FEW = 64
+const MAX_SMALL_CLUSTER_NODES = 64
 /**
  * In larger clusters, only this many top-ranked nodes of an address track its owner. The others neither forward nor
  * receive forwarded packets.
  */
-const NEAR = 8
+const MAX_OWNER_TRACKING_NODES = 8
 
 /** State that a forwarding plan passes to the next plan for the same address, even if that is for another Service. */
 export type ForwardingHistory = Readonly<{
@@ -45,19 +45,19 @@ export type ForwardingHistory = Readonly<{
 }>
 
 /** Input of a node's connection forwarding plan. `isL2Owner` is true if the node announces the Service on Layer 2. */
-export type SearchSite = Site &
+export type ForwardingContext = PlanContext &
   ForwardingHistory &
-  Readonly<{ segments: Readonly<Record<Family, NodeSegment>>; answers: boolean }>
+  Readonly<{ segments: Readonly<Record<IpFamily, OnLinkNodeSet>>; isL2Owner: boolean }>
 
 /**
  * Connection forwarding targets for one address. `targets[n]` receives a packet that has already been forwarded n
  * times. The list has three nodes or none, and never contains the local node.
  */
-export type Search = Readonly<{
+export type AddressForwarding = Readonly<{
   ip: Ip
-  ask: readonly SegmentNode[]
+  targets: readonly OnLinkNode[]
   /** Receives a packet that is still unclaimed after three hops. If unset, kube-proxy on the local node handles it. */
-  returnTo?: SegmentNode | undefined
+  returnTo?: OnLinkNode | undefined
   /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
   resetRisk?: ResetRisk | undefined
 }>
@@ -68,68 +68,78 @@ export type Search = Readonly<{
  */
 export type ResetRisk = 'targetWithoutRules' | 'tooManyNodes'
 
-export type SearchPlan = ForwardingHistory & Readonly<{ searches: readonly Search[] }>
+export type ForwardingPlan = ForwardingHistory & Readonly<{ forwardings: readonly AddressForwarding[] }>
 
 /**
  * Returns the connection forwarding targets of a node for each address of a Service. An address is omitted if the node
  * has no segment of its family.
  */
-export function planSearch(service: AnnouncedService, endpoints: readonly Endpoint[], site: SearchSite): SearchPlan {
-  const { world, node, restsOn } = site
-  const holding = holdingOf(service, world.model)
-  const unchanged = { searches: [], owners: site.owners, announcers: site.announcers }
-  if (!holding.ok) return unchanged
-  const { l2, bgp } = advertisementsOf(service, holding.pool.name, world)
+export function planConnectionForwarding(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  context: ForwardingContext,
+): ForwardingPlan {
+  const { clusterState, node, dependsOn } = context
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  const unchanged = { forwardings: [], owners: context.owners, announcers: context.announcers }
+  if (!assigned.ok) return unchanged
+  const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   if (l2.length + bgp.length === 0) return unchanged
-  const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
-  const ballot = { ads: l2, ip: holding.ip }
-  const follows = site.answers || (l2.length > 0 && isNear(site, pods ?? world.speakers, ballot))
+  const pods = service.externalTrafficPolicy === 'Local' ? getEndpointNodes(endpoints) : null
+  const electionInput = { ads: l2, ip: assigned.ip }
+  const tracksOwner =
+    context.isL2Owner || (l2.length > 0 && isLikelyOwner(context, pods ?? clusterState.speakers, electionInput))
   const elect = () => {
-    if (site.answers) return node
-    const { announcer, grounds } = surveyL2(service, endpoints, world)
-    restsOn?.(...grounds())
+    if (context.isL2Owner) return node
+    const { announcer, getDependencies } = planL2ForAllNodes(service, endpoints, clusterState)
+    dependsOn?.(...getDependencies())
     return announcer?.node
   }
-  if (bgp.length > 0) restsOn?.(ALL_NODES) // Any leaving node may become a target.
+  if (bgp.length > 0) dependsOn?.(DEPENDS_ON_ALL_NODES) // Any leaving node may become a target.
   const hasPods = (name: string) => pods?.has(name) !== false
-  const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
-  const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
-  const allOwners = follows ? ownersAfter(site.owners, elect()) : []
+  const isExcluded = (name: string) =>
+    !clusterState.ignoreExcludeLabel && clusterState.model.nodes.get(name)?.excluded === true
+  const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isExcluded(name)
+  const allOwners = tracksOwner ? updateOwnerHistory(context.owners, elect()) : []
   // With policy Cluster every node may announce, so a few of them represent all.
-  const candidates = pods ? [...pods] : bgp.flatMap(({ nodes }) => [...nodes.values().take(MOST_TRIES)])
+  const candidates = pods ? [...pods] : bgp.flatMap(({ nodes }) => [...nodes.values().take(MAX_FORWARDING_NODES)])
   const current = [...new Set([...allOwners.filter(hasPods), ...candidates.filter(isSelected)])]
-  const announcers = updateAnnouncerHistory(site.announcers, service, current)
+  const announcers = updateAnnouncerHistory(context.announcers, service, current)
   const former = announcers?.former ?? []
   const owners = allOwners.filter((name) => hasPods(name) || former.includes(name) || current.length === 0)
-  const searches = [...holding.ips.values()].flatMap((ip) => {
-    const segment = site.segments[ip.family]
-    const me = segment.get(node)
-    if (!me) return []
-    if (!follows && bgp.length === 0) return { ip, ask: [] }
-    const able = pods ? segment.among(pods.values().filter(isSelected)) : segment.selectedBy(l2, bgp, isBarred)
-    const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
+  const forwardings = [...assigned.ips.values()].flatMap((ip) => {
+    const segment = context.segments[ip.family]
+    const self = segment.get(node)
+    if (!self) return []
+    if (!tracksOwner && bgp.length === 0) return { ip, targets: [] }
+    const eligible = pods
+      ? segment.resolve(pods.values().filter(isSelected))
+      : segment.filterSelected(l2, bgp, isExcluded)
+    const toSegmentNodes = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
     // A node without endpoints may still hold connections to Pods that the address pointed to before. It must have the
     // forwarding rules, because its kube-proxy would drop the packets of all other connections.
-    const listTargets = (names: readonly string[]) => inSegment(names).filter((one) => one.asksOn || hasPods(one.name))
-    const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
-    const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
-    const scene = { me, segment, able, terminating, owners: listTargets(owners), ranked }
+    const listTargets = (names: readonly string[]) =>
+      toSegmentNodes(names).filter((item) => item.canForward || hasPods(item.name))
+    const ranked = () =>
+      toSegmentNodes(rankCandidates({ ...electionInput, candidates: eligible.map(({ name }) => name) }))
+    const terminating = toSegmentNodes([...findTerminatingNodes(service, endpoints, clusterState)].filter(isSelected))
+    const input = { self, segment, eligible, terminating, owners: listTargets(owners), ranked }
     // With policy Cluster a connection is masqueraded, so losing its conntrack entry breaks it even without forwarding.
-    const withRisk = (search: Search, isOneWay = false): Search =>
-      pods?.has(node) ? { ...search, resetRisk: findResetRisk(search.ask, isOneWay) } : search
+    const addResetRisk = (forwarding: AddressForwarding, isOneWay = false): AddressForwarding =>
+      pods?.has(node) ? { ...forwarding, resetRisk: findResetRisk(forwarding.targets, isOneWay) } : forwarding
     if (bgp.length === 0) {
-      const search = { ip, ask: askOnLayer2(scene), returnTo: findLayer2ReturnNode(scene, hasPods) }
-      return site.answers ? withRisk(search) : search
+      const forwarding = { ip, targets: selectLayer2Targets(input), returnTo: findLayer2ReturnNode(input, hasPods) }
+      return context.isL2Owner ? addResetRisk(forwarding) : forwarding
     }
-    const routed = { ...scene, able: addFormerAnnouncers(scene, listTargets(former)) }
-    const search = { ip, ask: askByBgp(routed), returnTo: findBgpReturnNode(routed, hasPods) }
-    return withRisk(search, hasDetour(routed))
+    const routed = { ...input, eligible: addFormerAnnouncers(input, listTargets(former)) }
+    const forwarding = { ip, targets: selectBgpTargets(routed), returnTo: findBgpReturnNode(routed, hasPods) }
+    return addResetRisk(forwarding, usesSharedThirdHop(routed))
   })
-  return { searches, owners, announcers }
+  return { forwardings, owners, announcers }
 }
 
 function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined {
-  if (targets.some(({ asksOn }) => !asksOn)) return 'targetWithoutRules'
+  if (targets.some(({ canForward }) => !canForward)) return 'targetWithoutRules'
   return isOneWay && targets.length > 0 ? 'tooManyNodes' : undefined
 }
 
@@ -137,77 +147,88 @@ function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined
  * Reports whether `selectBgpTargets` sends the third hop to a node that all others share, and which therefore cannot
  * return the packet.
  */
-function hasDetour({ segment, able, terminating, owners }: Scene): boolean {
-  if (able.length <= MOST_TRIES) return false
-  const hasWithdrawn = terminating.length > 0 && terminating.length < able.length
-  return hasWithdrawn || owners.length > 0 || segment.staying(able).length < able.length
+function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetInput): boolean {
+  if (eligible.length <= MAX_FORWARDING_NODES) return false
+  const hasWithdrawn = terminating.length > 0 && terminating.length < eligible.length
+  return hasWithdrawn || owners.length > 0 || segment.excludeLeaving(eligible).length < eligible.length
 }
 
 /** Adds former announcers to the eligible nodes, as long as a packet can still visit all of them. */
-function addFormerAnnouncers({ able, segment }: Scene, former: Nodes): Nodes {
-  if (former.length === 0 || able.length >= MOST_TRIES) return able
-  return segment.among([...new Set([...able, ...former])].slice(0, MOST_TRIES).map(({ name }) => name))
+function addFormerAnnouncers({ eligible, segment }: TargetInput, former: Nodes): Nodes {
+  if (former.length === 0 || eligible.length >= MAX_FORWARDING_NODES) return eligible
+  return segment.resolve([...new Set([...eligible, ...former])].slice(0, MAX_FORWARDING_NODES).map(({ name }) => name))
 }
 
 /** Returns the node to which an unclaimed Layer 2 packet returns. That is the owner, where every packet arrives. */
-function findLayer2ReturnNode({ me, able, owners }: Scene, hasPods: (name: string) => boolean) {
-  const first = owners.find(({ name }) => hasPods(name)) ?? able[0]
-  return first === me ? undefined : first
+function findLayer2ReturnNode({ self, eligible, owners }: TargetInput, hasPods: (name: string) => boolean) {
+  const first = owners.find(({ name }) => hasPods(name)) ?? eligible[0]
+  return first === self ? undefined : first
 }
 
 /**
  * Returns the node that completes the cycle of `selectBgpTargets`. If the packet went through a leaving node, the
  * ingress node is unknown.
  */
-function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (name: string) => boolean) {
-  const row = able.length <= MOST_TRIES ? able : segment.staying(able)
-  const place = placeIn(row, me, segment)
-  if (row !== able) return [row[(place + 2) % row.length]].find((node) => node !== me)
-  const others = [...row.slice(place), ...row.slice(0, place)].filter((node) => node !== me && node.asksOn)
+function findBgpReturnNode({ self, segment, eligible }: TargetInput, hasPods: (name: string) => boolean) {
+  const order = eligible.length <= MAX_FORWARDING_NODES ? eligible : segment.excludeLeaving(eligible)
+  const position = findPosition(order, self, segment)
+  if (order !== eligible) return [order[(position + 2) % order.length]].find((node) => node !== self)
+  const others = [...order.slice(position), ...order.slice(0, position)].filter(
+    (node) => node !== self && node.canForward,
+  )
   // Among three nodes, the third hop has already returned the packet.
-  return others.length === 2 && hasPods(me.name) ? undefined : others.find(({ name }) => hasPods(name))
+  return others.length === 2 && hasPods(self.name) ? undefined : others.find(({ name }) => hasPods(name))
 }
 
 /**
  * Reports whether a node ranks high enough that it may soon own the address. In a large cluster, a few hashes usually
  * rule that out.
  */
-function isNear({ node, restsOn }: Site, rivals: ReadonlySet<string>, ballot: Pick<Ballot, 'ads' | 'ip'>): boolean {
-  if (rivals.size <= FEW) return true
-  const isBefore = comesBefore(node, ballot)
-  const isAhead = (other: string) => ballot.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other)
-  const ahead = findAround(rivals, { seed: ballot.ip, count: NEAR }, isAhead)
-  restsOn?.(...(ahead.length < NEAR ? [isBefore] : ahead))
-  return ahead.length < NEAR
+function isLikelyOwner(
+  { node, dependsOn }: PlanContext,
+  candidates: ReadonlySet<string>,
+  electionInput: Pick<ElectionInput, 'ads' | 'ip'>,
+): boolean {
+  if (candidates.size <= MAX_SMALL_CLUSTER_NODES) return true
+  const isBefore = createOutranksPredicate(node, electionInput)
+  const isAhead = (other: string) => electionInput.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other)
+  const ahead = findNodesFromSeed(candidates, { seed: electionInput.ip, count: MAX_OWNER_TRACKING_NODES }, isAhead)
+  dependsOn?.(...(ahead.length < MAX_OWNER_TRACKING_NODES ? [isBefore] : ahead))
+  return ahead.length < MAX_OWNER_TRACKING_NODES
 }
 
 /**
  * Moves the current owner to the front of the owner history. The history is longer than the target list, because some
  * of its nodes may lose power.
  */
-function ownersAfter(before: readonly string[], owner: string | undefined): readonly string[] {
-  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MOST_TRIES)
+function updateOwnerHistory(before: readonly string[], owner: string | undefined): readonly string[] {
+  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_FORWARDING_NODES)
 }
 
 /** Returns the L2Advertisements and BGPAdvertisements of a pool that select a Service. */
-export function advertisementsOf({ labels }: AnnouncedService, pool: string, { model }: Pick<World, 'model'>) {
-  const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) => matchesAny(ad.serviceSelectors, labels)
+export function findServiceAdvertisements(
+  { labels }: AnnouncedService,
+  pool: string,
+  { model }: Pick<ClusterState, 'model'>,
+) {
+  const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) =>
+    matchesAnySelector(ad.serviceSelectors, labels)
   const routed = model.peers.length > 0 ? model.bgpByPool.get(pool) : undefined
   return { l2: model.l2ByPool.get(pool)?.filter(selects) ?? [], bgp: routed?.filter(selects) ?? [] }
 }
 
 /** Returns the nodes of all endpoints, because a terminating or unready Pod still has its connections. */
-function nodesOf(endpoints: readonly Endpoint[]): ReadonlySet<string> {
+function getEndpointNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {
   return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
 }
 
-type Nodes = readonly SegmentNode[]
+type Nodes = readonly OnLinkNode[]
 
-type Scene = Readonly<{
-  me: SegmentNode
-  segment: NodeSegment
+type TargetInput = Readonly<{
+  self: OnLinkNode
+  segment: OnLinkNodeSet
   /** The nodes that may announce the Service, even if they are drained or their speaker is down. */
-  able: Nodes
+  eligible: Nodes
   /** The eligible nodes that have only terminating endpoints, which are still draining their connections. */
   terminating: Nodes
   /** The previous and current Layer 2 owners that may still have connections, most recent first. */
@@ -216,58 +237,62 @@ type Scene = Readonly<{
   ranked(): Nodes
 }>
 
-function askOnLayer2({ me, able, owners, ranked }: Scene): Nodes {
-  const known = owners.slice(0, MOST_TRIES)
-  const answers = known[0] === me
+function selectLayer2Targets({ self, eligible, owners, ranked }: TargetInput): Nodes {
+  const known = owners.slice(0, MAX_FORWARDING_NODES)
+  const isL2Owner = known[0] === self
   // Guessing costs one hash per node, so in a large cluster only the owner guesses.
-  const guesses = known.length < MOST_TRIES && (answers || able.length <= MOST_TRIES) ? ranked() : []
-  const likely = [...new Set([...known, ...guesses.slice(0, MOST_TRIES)])].slice(0, MOST_TRIES)
-  return passes(
-    likely.filter((node) => node !== me),
+  const guesses =
+    known.length < MAX_FORWARDING_NODES && (isL2Owner || eligible.length <= MAX_FORWARDING_NODES) ? ranked() : []
+  const likely = [...new Set([...known, ...guesses.slice(0, MAX_FORWARDING_NODES)])].slice(0, MAX_FORWARDING_NODES)
+  return assignHops(
+    likely.filter((node) => node !== self),
     // The first of the other nodes is the owner, which has already checked the packet. If a packet returns to the
     // owner, the most likely target had no better candidate.
-    (others) => (answers ? [0, 0, 1] : [0, 1, others - 1]),
+    (others) => (isL2Owner ? [0, 0, 1] : [0, 1, others - 1]),
   )
 }
 
-function askByBgp({ me, segment, able, terminating, owners }: Scene): Nodes {
+function selectBgpTargets({ self, segment, eligible, terminating, owners }: TargetInput): Nodes {
   // Nodes with only terminating endpoints have withdrawn their routes, unless no node has a ready one.
-  const withdrawn = terminating.length < able.length ? terminating : []
+  const withdrawn = terminating.length < eligible.length ? terminating : []
   const routed = (nodes: Nodes) => (withdrawn.length === 0 ? nodes : nodes.filter((node) => !withdrawn.includes(node)))
-  const row = able.length <= MOST_TRIES ? able : routed(segment.staying(able))
-  const place = placeIn(row, me, segment)
-  const isOther = (node: SegmentNode | undefined): node is SegmentNode => node !== undefined && node !== me
-  if (row === able) {
-    const ring = [...row.slice(place), ...row.slice(0, place)].filter(isOther)
-    return passes(ring, () => [0, 0, 0])
+  const order = eligible.length <= MAX_FORWARDING_NODES ? eligible : routed(segment.excludeLeaving(eligible))
+  const position = findPosition(order, self, segment)
+  const isOther = (node: OnLinkNode | undefined): node is OnLinkNode => node !== undefined && node !== self
+  if (order === eligible) {
+    const cycle = [...order.slice(position), ...order.slice(0, position)].filter(isOther)
+    return assignHops(cycle, () => [0, 0, 0])
   }
-  const beside = (steps: number) => row.at((place + steps) % row.length)
-  const leaver =
+  const getNeighbor = (steps: number) => order.at((position + steps) % order.length)
+  const leavingNode =
     withdrawn.find(isOther) ??
-    segment.leaving.values().find((node) => node !== me && able[placeIn(able, node, segment)] === node)
+    segment.leaving.values().find((node) => node !== self && eligible[findPosition(eligible, node, segment)] === node)
   // Relative to the ingress node, the hops go one to the left, one to the right, and two to the left.
-  return passes([beside(-1), beside(2), leaver ?? owners.find(isOther) ?? beside(-3)].filter(isOther), () => [0, 1, 2])
+  return assignHops(
+    [getNeighbor(-1), getNeighbor(2), leavingNode ?? owners.find(isOther) ?? getNeighbor(-3)].filter(isOther),
+    () => [0, 1, 2],
+  )
 }
 
 /**
  * Assigns a target to each of the three hops. Given the number of nodes that can forward, `choose` returns their
  * indexes; an index past the end means the last. The first node that cannot forward gets the third hop.
  */
-function passes(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
-  const passing = others.filter(({ asksOn }) => asksOn)
-  const last = others.find(({ asksOn }) => !asksOn)
-  return choose(passing.length).flatMap((index, pass) => {
-    return (pass === 2 ? last : undefined) ?? passing[index] ?? passing.at(-1) ?? last ?? []
+function assignHops(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
+  const forwarders = others.filter(({ canForward }) => canForward)
+  const last = others.find(({ canForward }) => !canForward)
+  return choose(forwarders.length).flatMap((index, hop) => {
+    return (hop === 2 ? last : undefined) ?? forwarders[index] ?? forwarders.at(-1) ?? last ?? []
   })
 }
 
 /** Returns the index that a node has, or would have, in a list that is sorted in segment order. */
-function placeIn(nodes: Nodes, { name }: SegmentNode, segment: NodeSegment): number {
-  const place = segment.placeOf(name)
+function findPosition(nodes: Nodes, { name }: OnLinkNode, segment: OnLinkNodeSet): number {
+  const position = segment.indexOf(name)
   let [low, high] = [0, nodes.length]
   while (low < high) {
     const middle = (low + high) >> 1
-    if (segment.placeOf(nodes[middle]?.name ?? '') < place) low = middle + 1
+    if (segment.indexOf(nodes[middle]?.name ?? '') < position) low = middle + 1
     else high = middle
   }
   return low

@@ -2,71 +2,71 @@
 /** Tracks the nodes that share a link with the local node, and can therefore be targets of connection forwarding. */
 import type { Ip } from '../lib/ip.ts'
 
-export type SegmentNode = Readonly<{
+export type OnLinkNode = Readonly<{
   name: string
   /** The node's address on the link. */
   address: Ip
   /** Whether the node has the rules to forward a packet further. A node without them can only be the last hop. */
-  asksOn: boolean
+  canForward: boolean
 }>
 
 /** An L2Advertisement or a BGPAdvertisement. */
-type Selecting = Readonly<{ name: string; nodes: ReadonlySet<string> }>
+type NodeSelectingAdvertisement = Readonly<{ name: string; nodes: ReadonlySet<string> }>
 
 /**
  * The on-link nodes of one IP family, including the local node. Create a new instance when the configuration or the
  * membership changes.
  */
-export class NodeSegment {
+export class OnLinkNodeSet {
   /** The nodes sorted by address, which is the order in which routers keep next hops. */
-  readonly nodes: readonly SegmentNode[]
+  readonly nodes: readonly OnLinkNode[]
   /** The nodes that are withdrawing their routes while they still have connections. */
-  readonly leaving: ReadonlySet<SegmentNode>
-  readonly #places: ReadonlyMap<string, number>
-  readonly #selected = new Map<string, readonly SegmentNode[]>()
-  readonly #staying = new WeakMap<readonly SegmentNode[], readonly SegmentNode[]>()
+  readonly leaving: ReadonlySet<OnLinkNode>
+  readonly #indexByName: ReadonlyMap<string, number>
+  readonly #selected = new Map<string, readonly OnLinkNode[]>()
+  readonly #staying = new WeakMap<readonly OnLinkNode[], readonly OnLinkNode[]>()
 
-  constructor(nodes: readonly SegmentNode[], isLeaving: (name: string) => boolean) {
+  constructor(nodes: readonly OnLinkNode[], isLeaving: (name: string) => boolean) {
     this.nodes = nodes
     this.leaving = new Set(nodes.filter(({ name }) => isLeaving(name)))
-    this.#places = new Map(nodes.map(({ name }, place) => [name, place]))
+    this.#indexByName = new Map(nodes.map(({ name }, index) => [name, index]))
   }
 
   /** Returns the on-link node with the given name, if there is one. */
-  get(name: string): SegmentNode | undefined {
-    return this.nodes[this.placeOf(name)]
+  get(name: string): OnLinkNode | undefined {
+    return this.nodes[this.indexOf(name)]
   }
 
   /** Returns a node's index in `nodes`, or -1 if it is not on-link. */
-  placeOf(name: string): number {
-    return this.#places.get(name) ?? -1
+  indexOf(name: string): number {
+    return this.#indexByName.get(name) ?? -1
   }
 
   /** Returns the on-link nodes with the given names, without duplicates and in address order. */
-  among(names: Iterable<string>): readonly SegmentNode[] {
-    const places = [...new Set(names)].map((name) => this.placeOf(name)).toSorted((a, b) => a - b)
-    return places.flatMap((place) => this.nodes[place] ?? [])
+  resolve(names: Iterable<string>): readonly OnLinkNode[] {
+    const indexes = [...new Set(names)].map((name) => this.indexOf(name)).toSorted((a, b) => a - b)
+    return indexes.flatMap((index) => this.nodes[index] ?? [])
   }
 
   /**
    * Returns the on-link nodes that any of the advertisements selects. The result is cached for all Services with the
    * same advertisements.
    */
-  selectedBy(
-    l2: readonly Selecting[],
-    bgp: readonly Selecting[],
-    isBarred: (node: string) => boolean,
-  ): readonly SegmentNode[] {
+  filterSelected(
+    l2: readonly NodeSelectingAdvertisement[],
+    bgp: readonly NodeSelectingAdvertisement[],
+    isExcluded: (node: string) => boolean,
+  ): readonly OnLinkNode[] {
     const key = [l2, bgp].map((ads) => ads.map(({ name }) => name).join()).join(' ')
-    const isSelected = ({ name }: SegmentNode) =>
-      [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
+    const isSelected = ({ name }: OnLinkNode) =>
+      [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isExcluded(name)
     const found = this.#selected.get(key) ?? this.nodes.filter(isSelected)
     this.#selected.set(key, found)
     return found
   }
 
   /** Returns the given nodes without those that are leaving. The result is cached per list. */
-  staying(nodes: readonly SegmentNode[]): readonly SegmentNode[] {
+  excludeLeaving(nodes: readonly OnLinkNode[]): readonly OnLinkNode[] {
     const found = this.#staying.get(nodes) ?? nodes.filter((node) => !this.leaving.has(node))
     this.#staying.set(nodes, found)
     return found

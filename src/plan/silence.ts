@@ -5,7 +5,7 @@
  * log, `simulate` and `explain` all use this list.
  */
 
-export const SILENCE_REASONS = [
+export const SKIP_REASONS = [
   // Both protocols.
   'serviceDeleted',
   'notLoadBalancer',
@@ -32,15 +32,15 @@ export const SILENCE_REASONS = [
   'objectTooLarge',
 ] as const
 
-export type SilenceReason = (typeof SILENCE_REASONS)[number]
+export type SkipReason = (typeof SKIP_REASONS)[number]
 
 /**
  * Result of a plan that announces nothing. `message` is human-readable and describes what prevents the announcement,
  * and where.
  */
-export type Silence = Readonly<{ announce: false; reason: SilenceReason; message: string }>
+export type SkippedPlan = Readonly<{ announce: false; reason: SkipReason; message: string }>
 
 /** Builds the result of a plan that announces nothing, with a reason code and a message. */
-export function silence(reason: SilenceReason, message: string): Silence {
+export function buildSkippedPlan(reason: SkipReason, message: string): SkippedPlan {
   return { announce: false, reason, message }
 }

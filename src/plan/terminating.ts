@@ -6,7 +6,7 @@
  */
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import type { World } from './world.ts'
+import type { ClusterState } from './world.ts'
 
 const NO_NODES: ReadonlySet<string> = new Set()
 
@@ -18,7 +18,7 @@ const NO_NODES: ReadonlySet<string> = new Set()
 export function findTerminatingNodes(
   { externalTrafficPolicy }: Pick<AnnouncedService, 'externalTrafficPolicy'>,
   endpoints: readonly Endpoint[],
-  { treatsTerminatingAsReady }: Pick<World, 'treatsTerminatingAsReady'>,
+  { treatsTerminatingAsReady }: Pick<ClusterState, 'treatsTerminatingAsReady'>,
 ): ReadonlySet<string> {
   if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
   if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES

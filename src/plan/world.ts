@@ -2,15 +2,15 @@
 
 import type { Cidr } from '../lib/prefix.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
-import type { Model } from '../model/model.ts'
-import type { GateKey, MixedGates } from './gate.ts'
-import type { NodeNetworks } from './networks.ts'
+import type { ConfigModel } from '../model/model.ts'
+import type { HealthCheckKey, MixedHealthCheckIndex } from './gate.ts'
+import type { NodeSubnetIndex } from './networks.ts'
 
 /**
  * Failback state of a speaker that runs with --l2-failback. `epoch` orders the speakers by when they rejoined (higher
  * is later). `holdDown` is true until the speaker has failed back.
  */
-export type Seniority = Readonly<{ turn: number; waits: boolean }>
+export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
 
 /**
  * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
@@ -31,7 +31,7 @@ export type LinkOutage = Readonly<{
   /** Interfaces that lost and regained carrier, on which the node may have missed a takeover. Defaults to none. */
   restoredLinks?: readonly string[]
   /** The drain and failback state that this node last published to its peers. */
-  published?: Readonly<{ node: string; isDrained: boolean; seniority: Seniority | undefined }> | undefined
+  published?: Readonly<{ node: string; isDrained: boolean; failback: FailbackState | undefined }> | undefined
   /** The subnets in which the node has an address, but not on any intact interface. */
   lostNetworks: readonly Cidr[]
   /** Whether the node must not announce BGP routes. */
@@ -42,8 +42,8 @@ export type LinkOutage = Readonly<{
  * The planner's input: all configuration and membership state, apart from the Service itself, that decides which node
  * announces a Service.
  */
-export type World = Readonly<{
-  model: Model
+export type ClusterState = Readonly<{
+  model: ConfigModel
   /** Names of the nodes whose speaker is alive. */
   speakers: ReadonlySet<string>
   /**
@@ -52,11 +52,11 @@ export type World = Readonly<{
    */
   interfaces: ReadonlyMap<string, Pick<ReadonlySet<string>, 'has'>>
   /** The interfaces without carrier, by node. Defaults to none. */
-  unplugged?: ReadonlyMap<string, ReadonlySet<string>>
+  noCarrier?: ReadonlyMap<string, ReadonlySet<string>>
   /** The interfaces on which a node's ARP/NDP responder cannot run, by node. Defaults to none. */
   unusable?: ReadonlyMap<string, readonly UnusableInterface[]>
   /** The subnets in which each node has an address; absent if unknown. */
-  networks?: NodeNetworks
+  networks?: NodeSubnetIndex
   /**
    * Whether an upstream MetalLB speaker is in the memberlist. Its Layer 2 election ignores carrier state, subnets and
    * the out-of-service taint. All speakers must elect the same node, so the metallb-ts speakers then ignore them too.
@@ -69,30 +69,30 @@ export type World = Readonly<{
    */
   treatsTerminatingAsReady?: boolean
   /** Nodes whose speaker is alive but cannot answer ARP/NDP. Defaults to none. */
-  mute?: ReadonlySet<string>
+  l2Disabled?: ReadonlySet<string>
   /**
    * For each health check, the nodes that fail it while another node passes it. A health check that all nodes pass or
    * all nodes fail has no entry and excludes no node. Defaults to no entries.
    */
-  failing?: Pick<ReadonlyMap<GateKey, ReadonlySet<string>>, 'get'>
+  failingHealthChecks?: Pick<ReadonlyMap<HealthCheckKey, ReadonlySet<string>>, 'get'>
   /**
    * Shared addresses whose Services have different health checks, which Layer 2 therefore ignores. Defaults to none.
    */
-  mixedGates?: Pick<MixedGates, 'has'>
+  mixedHealthChecks?: Pick<MixedHealthCheckIndex, 'has'>
   /** Drained nodes, which announce only what no other node can. Defaults to none. */
   drained?: ReadonlySet<string>
   /**
    * Nodes whose speakers do not support draining, such as upstream MetalLB's. They expect a drained node to keep
    * answering on Layer 2, so they would not take over from it. Defaults to none.
    */
-  unaware?: ReadonlySet<string>
+  legacySpeakers?: ReadonlySet<string>
   /**
    * Failback state by node. It is absent if any speaker in the memberlist runs without --l2-failback, in which case a
    * returning node preempts immediately.
    */
-  seniority?: ReadonlyMap<string, Seniority> | undefined
+  failback?: ReadonlyMap<string, FailbackState> | undefined
   /** Nodes that have no established BGP session and therefore announce no routes. Defaults to none. */
-  unheard?: ReadonlySet<string>
+  noBgpSession?: ReadonlySet<string>
   /**
    * The single-active Services that the local node currently has a permit to announce, by `namespace/name`. If absent,
    * the Services' annotations decide.
@@ -113,10 +113,14 @@ export type World = Readonly<{
  * Input of a plan for one node: the cluster state and the name of the node. The planner calls `dependsOn` with the
  * dependencies of its result.
  */
-export type Site = Readonly<{ world: World; node: string; restsOn?: ((...grounds: Ground[]) => void) | undefined }>
+export type PlanContext = Readonly<{
+  clusterState: ClusterState
+  node: string
+  dependsOn?: ((...dependencies: PlanDependency[]) => void) | undefined
+}>
 
 /** Reports whether a cached plan may change because `node` joined, left or changed, given the new cluster state. */
-export type GroundTest = (node: string, world: World) => boolean
+export type PlanDependencyPredicate = (node: string, clusterState: ClusterState) => boolean
 
 /** A dependency of a cached plan: the name of a node that must not change, or a predicate over changed nodes. */
-export type Ground = string | GroundTest
+export type PlanDependency = string | PlanDependencyPredicate

@@ -9,14 +9,14 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, describe, it, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { askLocal } from './listeners/ask-local.ts'
+import { queryLocalDaemon } from './listeners/ask-local.ts'
 
 const MAIN = join(import.meta.dirname, '../main.ts')
 /** Timeout in milliseconds for a process that does not exit by itself. */
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 
 /** Builds a kubeconfig for an unreachable API server. Nothing listens on port 1. */
-const kubeconfig = (user: object) =>
+const buildKubeconfig = (user: object) =>
   JSON.stringify({
     'current-context': 'c',
     contexts: [{ name: 'c', context: { cluster: 'c', user: 'u' } }],
@@ -24,11 +24,11 @@ const kubeconfig = (user: object) =>
     users: [{ name: 'u', user }],
   })
 
-type Line = Readonly<{ level: string; msg: string }>
+type LogLine = Readonly<{ level: string; msg: string }>
 
 /** A daemon that runs as a child process, with its parsed log lines. */
-class Daemon {
-  readonly lines: Line[] = []
+class DaemonProcess {
+  readonly lines: LogLine[] = []
   readonly #child: ChildProcess
   readonly #closed: Promise<unknown[]>
 
@@ -42,12 +42,12 @@ class Daemon {
     createInterface({ input: child.stdout }).on('line', (line) => this.lines.push(JSON.parse(line)))
   }
 
-  async said(words: RegExp): Promise<Line> {
-    const deadlineMs = performance.now() + PATIENCE_MS
+  async waitForLog(pattern: RegExp): Promise<LogLine> {
+    const deadlineMs = performance.now() + TIMEOUT_MS
     for (;;) {
-      const found = this.lines.find(({ msg }) => words.test(msg))
+      const found = this.lines.find(({ msg }) => pattern.test(msg))
       if (found) return found
-      assert.ok(performance.now() < deadlineMs, `no log line matches ${words}: ${JSON.stringify(this.lines)}`)
+      assert.ok(performance.now() < deadlineMs, `no log line matches ${pattern}: ${JSON.stringify(this.lines)}`)
       await sleep(50)
     }
   }
@@ -65,7 +65,7 @@ describe('daemon startup with an unusable file', () => {
   const path = join(directory, 'kubeconfig')
   const token = join(directory, 'token')
   const runDirectory = `--run-dir=${join(directory, 'run')}`
-  const useful = kubeconfig({ token: 'abc' })
+  const validKubeconfig = buildKubeconfig({ token: 'abc' })
 
   const cases: readonly (readonly [name: string, before: () => void, sentence: RegExp])[] = [
     [
@@ -77,32 +77,33 @@ describe('daemon startup with an unusable file', () => {
       'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
       () => {
         writeFileSync(token, 'two\nlines')
-        writeFileSync(path, kubeconfig({ tokenFile: 'token' }))
+        writeFileSync(path, buildKubeconfig({ tokenFile: 'token' }))
       },
       /^cannot read \S*token: it holds more than one line or what is no text; expected a token; /,
     ],
     [
       'the controller stays not ready until a malformed client certificate is fixed',
-      () => writeFileSync(path, kubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
+      () =>
+        writeFileSync(path, buildKubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
       /^the certificates of the API server's credentials cannot be used: /,
     ],
   ]
-  for (const [name, prepare, sentence] of cases) {
+  for (const [name, prepare, expectedMessage] of cases) {
     it(name, async () => {
       prepare()
-      const port = await freePort()
-      const places = ['--port=0', `--health-probe-port=${port}`, runDirectory, '--webhook-mode=disabled']
-      const daemon = new Daemon(['controller', ...places], { KUBECONFIG: path })
-      const { level, msg } = await daemon.said(sentence)
+      const port = await findFreePort()
+      const flags = ['--port=0', `--health-probe-port=${port}`, runDirectory, '--webhook-mode=disabled']
+      const daemon = new DaemonProcess(['controller', ...flags], { KUBECONFIG: path })
+      const { level, msg } = await daemon.waitForLog(expectedMessage)
       assert.equal(level, 'error')
       assert.equal((await fetch(`http://127.0.0.1:${port}/healthz`)).status, 200)
-      const answer = await fetch(`http://127.0.0.1:${port}/readyz`)
+      const response = await fetch(`http://127.0.0.1:${port}/readyz`)
       assert.deepEqual(
-        [answer.status, (await answer.text()).includes(`[-]files ${msg.split('; nothing')[0]}`)],
+        [response.status, (await response.text()).includes(`[-]files ${msg.split('; nothing')[0]}`)],
         [503, true],
       )
-      writeFileSync(path, useful)
-      await daemon.said(/^the files can be used now$/)
+      writeFileSync(path, validKubeconfig)
+      await daemon.waitForLog(/^the files can be used now$/)
       assert.equal(daemon.lines.filter((line) => line.level === 'error').length, 1)
       assert.equal(await daemon.stop(), 0)
     })
@@ -110,9 +111,15 @@ describe('daemon startup with an unusable file', () => {
 
   it('the speaker reports an empty memberlist key and exits cleanly when stopped while waiting', async () => {
     writeFileSync(join(directory, 'secretkey'), '')
-    const ring = ['--ml-bindaddr=127.0.0.1', `--ml-secret-key-path=${directory}`]
-    const daemon = new Daemon(['speaker', '--node-name=n', `--manifests=${directory}`, runDirectory, ...ring])
-    await daemon.said(/^the key of the member list, \S+, is empty; nothing is done until this is repaired$/)
+    const memberlistFlags = ['--ml-bindaddr=127.0.0.1', `--ml-secret-key-path=${directory}`]
+    const daemon = new DaemonProcess([
+      'speaker',
+      '--node-name=n',
+      `--manifests=${directory}`,
+      runDirectory,
+      ...memberlistFlags,
+    ])
+    await daemon.waitForLog(/^the key of the member list, \S+, is empty; nothing is done until this is repaired$/)
     assert.equal(await daemon.stop(), 0)
   })
 })
@@ -123,14 +130,14 @@ test('a daemon exits with an error message for a missing or invalid flag', () =>
     [['controller', '--port=x'], /--port/],
     [['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'], /^metallb speaker: --ml-bindaddr /m],
   ] as const
-  for (const [args, sentence] of cases) {
-    const { status, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: PATIENCE_MS })
-    assert.match(stderr, sentence)
+  for (const [args, expectedMessage] of cases) {
+    const { status, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: TIMEOUT_MS })
+    assert.match(stderr, expectedMessage)
     assert.ok(status === 1 || status === 2)
   }
 })
 
-async function freePort(): Promise<number> {
+async function findFreePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const address = server.address()
@@ -140,7 +147,7 @@ async function freePort(): Promise<number> {
 }
 
 /** Starts the controller on a directory of manifests and waits until it is ready. */
-async function onDirectory(directory: string, args: readonly string[]) {
+async function startControllerOnManifests(directory: string, args: readonly string[]) {
   const command = [MAIN, 'controller', '--manifests', join(directory, 'manifests'), '--run-dir', join(directory, 'run')]
   const child = spawn(process.execPath, [...command, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
   const closed = once(child, 'close')
@@ -162,17 +169,17 @@ test('the controller with --manifests opens only the ports that flags specify an
   const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
   context.after(() => rmSync(directory, { recursive: true }))
   cpSync(join(import.meta.dirname, '../../examples/basics'), join(directory, 'manifests'), { recursive: true })
-  const daemon = { program: 'controller', runDirectory: join(directory, 'run') }
+  const daemon = { component: 'controller', runDirectory: join(directory, 'run') }
 
-  const quiet = await onDirectory(directory, ['--gained-since', '30'])
-  assert.match(quiet.lines.join('\n'), /"level":"warn",.*"msg":"--gained-since is ignored: /)
-  assert.match(quiet.lines.join('\n'), /"msg":"listening","socket":/)
-  assert.match(await askLocal(daemon, 'state'), /"program": "controller"/)
-  assert.deepEqual(await quiet.stop(), [0, null])
+  const withoutPorts = await startControllerOnManifests(directory, ['--gained-since', '30'])
+  assert.match(withoutPorts.lines.join('\n'), /"level":"warn",.*"msg":"--gained-since is ignored: /)
+  assert.match(withoutPorts.lines.join('\n'), /"msg":"listening","socket":/)
+  assert.match(await queryLocalDaemon(daemon, 'state'), /"program": "controller"/)
+  assert.deepEqual(await withoutPorts.stop(), [0, null])
 
-  const [metrics, health] = [await freePort(), await freePort()]
-  const open = await onDirectory(directory, [`--port=${metrics}`, `--health-probe-port=${health}`])
+  const [metrics, health] = [await findFreePort(), await findFreePort()]
+  const withPorts = await startControllerOnManifests(directory, [`--port=${metrics}`, `--health-probe-port=${health}`])
   assert.equal((await fetch(`http://127.0.0.1:${health}/readyz`)).status, 200)
   assert.match(await (await fetch(`http://127.0.0.1:${metrics}/metrics`)).text(), /^metallb_allocator_addresses_total/m)
-  assert.deepEqual(await open.stop(), [0, null])
+  assert.deepEqual(await withPorts.stop(), [0, null])
 })

@@ -6,17 +6,23 @@
  * launcher of another build (`dist/metallb`), that build runs in separate rounds against the same API server.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { metallb, service } from '../../lab/cluster/objects.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { buildMetallbObject, buildService } from '../../lab/cluster/objects.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
 import { run } from '../../lab/command.ts'
-import { type Figure, median } from '../bench/figure.ts'
-import { Assignments } from './assignments.ts'
-import { allAssigned, createEndpoints, createServices, NODE, quantile } from './churn.ts'
+import { type Measurement, median } from '../bench/figure.ts'
+import { AllocationWatcher } from './assignments.ts'
+import { createEndpoints, createServices, NODE, quantile, waitForAllAssigned } from './churn.ts'
 import { FrrRouter } from './frr-router.ts'
-import { cpuMs } from './processor-time.ts'
+import { readProcessCpuMs } from './processor-time.ts'
 import { REFERENCE_WRITES_PER_SECOND, stallStatusWrites, writeReferenceLoad } from './reference-writes.ts'
-import { OWN_ASN, ROUTER_ASN, type Router } from './router.ts'
-import { makeScene, restartController, type Scene, startController, startSpeaker } from './scene.ts'
+import { type BirdRouter, LOCAL_ASN, ROUTER_ASN } from './router.ts'
+import {
+  type BenchClusterFixture,
+  createBenchCluster,
+  restartController,
+  startController,
+  startSpeaker,
+} from './scene.ts'
 
 const SERVICES = 2000
 const NEW_SERVICES = 60
@@ -29,10 +35,10 @@ const MAX_RATIO = 1.25
 const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192.168.1.13' }
 const SESSIONS = Object.keys(NODES).length
 const ROUTER = '192.168.1.1'
-const ADVERTISEMENT = metallb('BGPAdvertisement', 'benchmark', {})
+const ADVERTISEMENT = buildMetallbObject('BGPAdvertisement', 'benchmark', {})
 const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicebgpstatuses'
 
-type Testbed = Readonly<{ scene: Scene; assignments: Assignments; router: Router }>
+type Testbed = Readonly<{ fixture: BenchClusterFixture; assignments: AllocationWatcher; router: BirdRouter }>
 type Variant = Readonly<{ launcher: string; isControl: boolean; rounds: Round[] }>
 type Round = Readonly<{
   /** Time from the request that creates the BGPAdvertisement until the router has all routes. */
@@ -50,27 +56,27 @@ type Round = Readonly<{
   apiServerCpuMs: number
 }>
 
-const MEASURES = [
+const METRICS = [
   {
     name: 'all routes at the router',
     read: (rounds: readonly Round[]) => medianBy(rounds, 'convergenceMs'),
   },
   {
     name: 'a new Service has its address, p50',
-    read: (rounds: readonly Round[]) => allocationMs(rounds, 0.5),
+    read: (rounds: readonly Round[]) => computeAllocationQuantileMs(rounds, 0.5),
   },
   {
     name: 'a new Service has its address, p95',
-    read: (rounds: readonly Round[]) => allocationMs(rounds, 0.95),
+    read: (rounds: readonly Round[]) => computeAllocationQuantileMs(rounds, 0.95),
   },
 ]
 
-export async function bench(): Promise<readonly Figure[]> {
-  const scene = await makeScene({ nodes: NODES, protocol: null })
+export async function bench(): Promise<readonly Measurement[]> {
+  const fixture = await createBenchCluster({ nodes: NODES, protocol: null })
   const router = await FrrRouter.start(Object.values(NODES).map((node) => ({ router: ROUTER, node })))
-  const testbed = { scene, assignments: new Assignments(), router }
-  const current: Variant = { launcher: scene.launcher, isControl: false, rounds: [] }
-  const control: Variant = { launcher: scene.launcher, isControl: true, rounds: [] }
+  const testbed = { fixture, assignments: new AllocationWatcher(), router }
+  const current: Variant = { launcher: fixture.launcher, isControl: false, rounds: [] }
+  const control: Variant = { launcher: fixture.launcher, isControl: true, rounds: [] }
   const baseline: Variant | null = BASELINE ? { launcher: BASELINE, isControl: false, rounds: [] } : null
   try {
     await populate(testbed)
@@ -82,7 +88,7 @@ export async function bench(): Promise<readonly Figure[]> {
   } finally {
     testbed.assignments.stop()
     await router.stop()
-    await scene.server.stop()
+    await fixture.server.stop()
   }
   return [
     ...compare(current, control, `${REFERENCE_WRITES_PER_SECOND} writes a second`),
@@ -91,31 +97,34 @@ export async function bench(): Promise<readonly Figure[]> {
 }
 
 /** Creates the Services, BGPPeers and Pods, and leaves no process running. */
-async function populate({ scene, assignments }: Testbed): Promise<void> {
-  const { client } = scene.server
+async function populate({ fixture, assignments }: Testbed): Promise<void> {
+  const { client } = fixture.server
   await createEndpoints(client, 0, SERVICES + NEW_SERVICES)
-  const controller = await startController(scene)
+  const controller = await startController(fixture)
   await assignments.start(client)
   await createServices(client, 0, SERVICES)
-  await allAssigned(assignments, 0, SERVICES)
+  await waitForAllAssigned(assignments, 0, SERVICES)
   for (const [node, sourceAddress] of Object.entries(NODES)) {
     if (node !== NODE) await run(['ip', 'address', 'add', `${sourceAddress}/24`, 'dev', 'node0'])
     const nodeSelectors = [{ matchLabels: { 'kubernetes.io/hostname': node } }]
-    const spec = { myASN: OWN_ASN, peerASN: ROUTER_ASN, peerAddress: ROUTER, sourceAddress, nodeSelectors }
-    await client.create(metallb('BGPPeer', node, spec, 'v1beta2'))
+    const spec = { myASN: LOCAL_ASN, peerASN: ROUTER_ASN, peerAddress: ROUTER, sourceAddress, nodeSelectors }
+    await client.create(buildMetallbObject('BGPPeer', node, spec, 'v1beta2'))
   }
-  await stopAll([controller, ...(await startSpeakers(scene, { hasPod: false }))])
+  await stopAll([controller, ...(await startSpeakers(fixture, { hasPod: false }))])
 }
 
-async function startSpeakers(scene: Scene, { hasPod }: Readonly<{ hasPod: boolean }>): Promise<ClusterProgram[]> {
-  const speakers: ClusterProgram[] = []
+async function startSpeakers(
+  fixture: BenchClusterFixture,
+  { hasPod }: Readonly<{ hasPod: boolean }>,
+): Promise<MetallbProcess[]> {
+  const speakers: MetallbProcess[] = []
   for (const [index, [node, address]] of Object.entries(NODES).entries()) {
-    speakers.push(await startSpeaker(scene, [], { node, address, port: 7473 + index, hasPod }))
+    speakers.push(await startSpeaker(fixture, [], { node, address, port: 7473 + index, hasPod }))
   }
   return speakers
 }
 
-async function stopAll(programs: readonly ClusterProgram[]): Promise<void> {
+async function stopAll(programs: readonly MetallbProcess[]): Promise<void> {
   await Promise.all(programs.map((program) => program.stop()))
 }
 
@@ -124,50 +133,50 @@ async function stopAll(programs: readonly ClusterProgram[]): Promise<void> {
  */
 async function runRound(testbed: Testbed, { launcher, isControl }: Variant): Promise<Round> {
   const { router } = testbed
-  const scene = { ...testbed.scene, launcher }
-  const { client } = scene.server
-  const controller = await restartController(scene)
-  await controller.said('leading')
-  const speakers = await startSpeakers(scene, { hasPod: true })
+  const fixture = { ...testbed.fixture, launcher }
+  const { client } = fixture.server
+  const controller = await restartController(fixture)
+  await controller.waitForLog('leading')
+  const speakers = await startSpeakers(fixture, { hasPod: true })
   const resumeWrites = isControl ? await stallStatusWrites(client) : null
-  await router.until(async () => (await router.sessions()) === SESSIONS, 'all sessions')
+  await router.waitUntil(async () => (await router.countSessions()) === SESSIONS, 'all sessions')
   await sleep(WARM_UP_MS)
   const round = await measure(testbed, speakers, isControl)
   await client.delete(ADVERTISEMENT)
-  await router.until(async () => (await router.counts()).routes === 0, 'no route')
+  await router.waitUntil(async () => (await router.countRoutes()).routes === 0, 'no route')
   await stopAll([controller, ...speakers])
   await resumeWrites?.()
-  for (let index = 0; index < NEW_SERVICES; index++) await client.delete(service(`service-${SERVICES + index}`))
+  for (let index = 0; index < NEW_SERVICES; index++) await client.delete(buildService(`service-${SERVICES + index}`))
   await client.request('DELETE', STATUSES)
   return round
 }
 
 async function measure(
-  { scene: { server }, assignments, router }: Testbed,
-  speakers: readonly ClusterProgram[],
+  { fixture: { server }, assignments, router }: Testbed,
+  speakers: readonly MetallbProcess[],
   isControl: boolean,
 ): Promise<Round> {
-  const readSpeakerCpuMs = () => speakers.reduce((sum, { pid }) => sum + cpuMs(pid), 0)
-  const before = { speakerCpuMs: readSpeakerCpuMs(), apiServerCpuMs: cpuMs(server.pid), wallMs: Date.now() }
+  const readSpeakerCpuMs = () => speakers.reduce((sum, { pid }) => sum + readProcessCpuMs(pid), 0)
+  const before = { speakerCpuMs: readSpeakerCpuMs(), apiServerCpuMs: readProcessCpuMs(server.pid), wallMs: Date.now() }
   const startMs = performance.now()
   await server.client.create(ADVERTISEMENT)
-  const hasAllRoutes = async () => (await router.counts()).routes >= SERVICES * SESSIONS
-  const convergenceMs = (await router.until(hasAllRoutes, 'all routes', { lookMs: 10 })) - startMs
+  const hasAllRoutes = async () => (await router.countRoutes()).routes >= SERVICES * SESSIONS
+  const convergenceMs = (await router.waitUntil(hasAllRoutes, 'all routes', { pollIntervalMs: 10 })) - startMs
   const speakerCpuMs = readSpeakerCpuMs() - before.speakerCpuMs
   const stopLoad = new AbortController()
   const load = isControl ? writeReferenceLoad(server.client, stopLoad.signal) : null
   const allocationsMs: number[] = []
   for (let index = 0; index < NEW_SERVICES; index++) {
     const [name, createdMs] = [`service-${SERVICES + index}`, performance.now()]
-    await server.client.create(service(name))
-    allocationsMs.push((await assignments.of(name, 60_000)) - createdMs)
+    await server.client.create(buildService(name))
+    allocationsMs.push((await assignments.waitForAddress(name, 60_000)) - createdMs)
     await sleep(NEW_SERVICE_INTERVAL_MS)
   }
-  const apiServerCpuMs = cpuMs(server.pid) - before.apiServerCpuMs
+  const apiServerCpuMs = readProcessCpuMs(server.pid) - before.apiServerCpuMs
   const seconds = (performance.now() - startMs) / 1000
   stopLoad.abort()
   await load
-  const writes = server.auditEvents().filter(({ verb, objectRef, requestReceivedTimestamp }) => {
+  const writes = server.readAuditEvents().filter(({ verb, objectRef, requestReceivedTimestamp }) => {
     const offsetMs = Date.parse(requestReceivedTimestamp) - before.wallMs
     return (
       ['servicebgpstatuses', 'events'].includes(objectRef?.resource ?? '') &&
@@ -187,39 +196,43 @@ function medianBy(rounds: readonly Round[], field: Exclude<keyof Round, 'allocat
  * Returns the median of the per-round allocation latency quantiles, so that one noisy round does not determine the
  * result.
  */
-function allocationMs(rounds: readonly Round[], share: number): number {
+function computeAllocationQuantileMs(rounds: readonly Round[], fraction: number): number {
   return median(
     rounds.map(({ allocationsMs }) =>
       quantile(
         allocationsMs.toSorted((a, b) => a - b),
-        share,
+        fraction,
       ),
     ),
   )
 }
 
-function compare(current: Variant, other: Variant, otherName: string): Figure[] {
+function compare(current: Variant, other: Variant, otherName: string): Measurement[] {
   const prefix = `${SERVICES.toLocaleString('en-US')} Services are advertised, against ${otherName}`
-  const toFigure = (name: string, read: (rounds: readonly Round[]) => number, bound: number | null): Figure => {
+  const toMeasurement = (
+    name: string,
+    read: (rounds: readonly Round[]) => number,
+    threshold: number | null,
+  ): Measurement => {
     const [ms, otherMs] = [read(current.rounds), read(other.rounds)]
     return {
       name: `${prefix}: ${name}`,
       value: ms / otherMs,
       unit: '',
-      bound,
+      threshold,
       note: `${ms.toFixed(1)} ms against ${otherMs.toFixed(1)} ms`,
     }
   }
   const otherWrites = `against ${medianBy(other.rounds, 'writesPerSecond').toFixed(0)}`
   return [
-    ...MEASURES.map(({ name, read }) => toFigure(name, read, MAX_RATIO)),
-    toFigure('CPU time of the speakers', (rounds) => medianBy(rounds, 'speakerCpuMs'), null),
-    toFigure('CPU time of the API server', (rounds) => medianBy(rounds, 'apiServerCpuMs'), null),
+    ...METRICS.map(({ name, read }) => toMeasurement(name, read, MAX_RATIO)),
+    toMeasurement('CPU time of the speakers', (rounds) => medianBy(rounds, 'speakerCpuMs'), null),
+    toMeasurement('CPU time of the API server', (rounds) => medianBy(rounds, 'apiServerCpuMs'), null),
     {
       name: `${prefix}: writes of status objects and events`,
       value: medianBy(current.rounds, 'writesPerSecond'),
       unit: '/s',
-      bound: null,
+      threshold: null,
       note: otherWrites,
     },
   ]

@@ -5,39 +5,44 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { apply } from '../../lab/cluster/apply.ts'
-import { endpointSlice, pool, service } from '../../lab/cluster/objects.ts'
-import { BROADCAST_MAC, decode, encode } from '../../src/l2/arp.ts'
-import { numberOf } from '../../src/l2/protocol.ts'
-import type { Figure } from '../bench/figure.ts'
-import { Tap } from '../lab/wire-namespace.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { buildEndpointSlice, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { BROADCAST_MAC, decodeArpFrame, encodeArpFrame } from '../../src/l2/arp.ts'
+import { ipv4ToNumber } from '../../src/l2/protocol.ts'
+import type { Measurement } from '../bench/figure.ts'
+import { EthernetTap } from '../lab/wire-namespace.ts'
 import { NODE, quantile } from './churn.ts'
-import { makeScene, type Scene, startController, startSpeaker } from './scene.ts'
+import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './scene.ts'
 
 const SERVICES = 60
-const PACE_MS = 100
-const LONGEST_MS = 30_000
-const CLIENT = { source: '02:00:00:00:00:c8', senderMac: '02:00:00:00:00:c8', senderIp: numberOf('192.168.1.200') }
+const CREATE_INTERVAL_MS = 100
+const REPLY_TIMEOUT_MS = 30_000
+const CLIENT = { source: '02:00:00:00:00:c8', senderMac: '02:00:00:00:00:c8', senderIp: ipv4ToNumber('192.168.1.200') }
 
 /** Returns latencies in milliseconds. Duplicate address detection runs only for a pool in the node's subnet. */
-export async function bench(): Promise<readonly Figure[]> {
-  const scene = await makeScene()
-  const programs = [await startController(scene), await startSpeaker(scene)]
-  const tap = new Tap('nowhere')
+export async function bench(): Promise<readonly Measurement[]> {
+  const fixture = await createBenchCluster()
+  const programs = [await startController(fixture), await startSpeaker(fixture)]
+  const tap = new EthernetTap('nowhere')
   try {
     await tap.ready
-    await medianIn(scene, tap, '192.0.2') // Warms up the controller and the speaker.
-    const plain = await medianIn(scene, tap, '198.51.100')
-    const asking = await medianIn(scene, tap, '192.168.1')
+    await measureMedianLatency(fixture, tap, '192.0.2') // Warms up the controller and the speaker.
+    const withoutProbeMs = await measureMedianLatency(fixture, tap, '198.51.100')
+    const withProbeMs = await measureMedianLatency(fixture, tap, '192.168.1')
     const name = 'create to the first ARP reply, p50'
     return [
-      { name, value: asking, unit: 'ms', bound: null, note: `${SERVICES} Services` },
-      { name: `${name}: added by duplicate address detection`, value: asking - plain, unit: 'ms', bound: 5 },
+      { name, value: withProbeMs, unit: 'ms', threshold: null, note: `${SERVICES} Services` },
+      {
+        name: `${name}: added by duplicate address detection`,
+        value: withProbeMs - withoutProbeMs,
+        unit: 'ms',
+        threshold: 5,
+      },
     ]
   } finally {
     await tap.close()
     await Promise.all(programs.map((program) => program.stop()))
-    await scene.server.stop()
+    await fixture.server.stop()
   }
 }
 
@@ -45,34 +50,41 @@ export async function bench(): Promise<readonly Figure[]> {
  * Returns the median time in milliseconds from create to first ARP reply, for Services of a new pool that starts at
  * `network`.100.
  */
-async function medianIn({ server: { client } }: Scene, tap: Tap, network: string): Promise<number> {
-  const from = `from-${network.replaceAll('.', '-')}`
-  const names = Array.from({ length: SERVICES }, (_, at) => `${from}-${at}`)
-  await apply(client, [pool(from, `${network}.100-${network}.199`), ...names.map((one) => endpointSlice(one, [NODE]))])
+async function measureMedianLatency(
+  { server: { client } }: BenchClusterFixture,
+  tap: EthernetTap,
+  network: string,
+): Promise<number> {
+  const poolName = `from-${network.replaceAll('.', '-')}`
+  const names = Array.from({ length: SERVICES }, (_, index) => `${poolName}-${index}`)
+  await applyManifests(client, [
+    buildPool(poolName, `${network}.100-${network}.199`),
+    ...names.map((serviceName) => buildEndpointSlice(serviceName, [NODE])),
+  ])
   const timesMs: number[] = []
-  for (const [at, name] of names.entries()) {
-    await sleep(PACE_MS)
-    const beganMs = performance.now()
-    const creating = client.create(service(name, {}, { annotations: { 'metallb.io/address-pool': from } }))
-    const [answeredMs] = await Promise.all([answered(tap, numberOf(`${network}.${100 + at}`)), creating])
-    timesMs.push(answeredMs - beganMs)
+  for (const [index, name] of names.entries()) {
+    await sleep(CREATE_INTERVAL_MS)
+    const startMs = performance.now()
+    const creating = client.create(buildService(name, {}, { annotations: { 'metallb.io/address-pool': poolName } }))
+    const [replyMs] = await Promise.all([waitForArpReply(tap, ipv4ToNumber(`${network}.${100 + index}`)), creating])
+    timesMs.push(replyMs - startMs)
   }
   timesMs.sort((a, b) => a - b)
   return quantile(timesMs, 0.5)
 }
 
 /** Sends an ARP request every millisecond and resolves with the time of the first reply. */
-async function answered(tap: Tap, targetIp: number): Promise<number> {
+async function waitForArpReply(tap: EthernetTap, targetIp: number): Promise<number> {
   const target = { destination: BROADCAST_MAC, targetMac: '00:00:00:00:00:00', targetIp }
-  const question = encode({ operation: 'request', ...CLIENT, ...target })
-  const isAnswer = (frame: Uint8Array) => {
-    const read = decode(frame)
-    return !('malformed' in read) && read.senderIp === targetIp && read.targetMac === CLIENT.senderMac
+  const request = encodeArpFrame({ operation: 'request', ...CLIENT, ...target })
+  const isReply = (frame: Uint8Array) => {
+    const packet = decodeArpFrame(frame)
+    return !('malformed' in packet) && packet.senderIp === targetIp && packet.targetMac === CLIENT.senderMac
   }
-  const endMs = performance.now() + LONGEST_MS
-  while (!tap.take().some(isAnswer)) {
+  const endMs = performance.now() + REPLY_TIMEOUT_MS
+  while (!tap.drainFrames().some(isReply)) {
     assert.ok(performance.now() < endMs, 'no ARP reply for the address of a new Service')
-    tap.send(question)
+    tap.send(request)
     await sleep(1)
   }
   return performance.now()

@@ -5,10 +5,10 @@
  */
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, inParallel, readManifests } from '../../lab/cluster/apply.ts'
-import { NAMESPACE, serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fleetSecret } from '../../lab/cluster/fleet-secret.ts'
-import { createNode, endpointSlice, namespace, pool, service } from '../../lab/cluster/objects.ts'
+import { applyCrds, applyManifests, forEachConcurrently, readManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser, NAMESPACE } from '../../lab/cluster/credentials.ts'
+import { buildFleetSecret } from '../../lab/cluster/fleet-secret.ts'
+import { buildEndpointSlice, buildNamespace, buildPool, buildService, createNode } from '../../lab/cluster/objects.ts'
 
 const READER = 'metallb-fleet-reader'
 export const ACCOUNT = 'fleet'
@@ -16,80 +16,91 @@ const INSTALLATION = new URL('../../deploy/manifests/fleet/fleet.yaml', import.m
 const NODES = [1, 2, 3]
 const FIRST_NODE_PORT = 30_001
 /** Number of API servers that are started or populated concurrently. Each keeps a CPU busy for several seconds. */
-const STARTS = 3
+const MAX_CONCURRENT_STARTS = 3
 /** Number of concurrent clients per API server. */
 const CLIENTS = 8
 const SHARED = { 'fleet.metallb.io/shared': 'true' }
 /** Matches the Lease renewal interval of the fleet controller. */
-const RENEWAL_MS = 1000
+const LEASE_RENEW_INTERVAL_MS = 1000
 
-export type FleetPlan = Readonly<{ services: number; clusters: number }>
+export type FleetClustersOptions = Readonly<{ services: number; clusters: number }>
 
 export class FleetClusters {
   /** The API servers. The first belongs to the local cluster. */
   readonly servers: readonly ApiServer[]
-  readonly #plan: FleetPlan
-  #renewal: NodeJS.Timeout | undefined
+  readonly #options: FleetClustersOptions
+  #renewalTimer: NodeJS.Timeout | undefined
 
   /** Use `start` instead of calling the constructor. */
-  constructor(servers: readonly ApiServer[], plan: FleetPlan) {
+  constructor(servers: readonly ApiServer[], options: FleetClustersOptions) {
     this.servers = servers
-    this.#plan = plan
+    this.#options = options
   }
 
   /** Starts the clusters and creates all objects except those that the first cluster's fleet controller writes. */
-  static async start(plan: FleetPlan): Promise<FleetClusters> {
+  static async start(options: FleetClustersOptions): Promise<FleetClusters> {
     const servers: ApiServer[] = []
-    const clusters = new FleetClusters(servers, plan)
-    const users = [ACCOUNT, READER].map((name) => serviceAccount(name))
-    const numbers = Array.from({ length: plan.clusters }, (_, cluster) => cluster)
+    const clusters = new FleetClusters(servers, options)
+    const users = [ACCOUNT, READER].map((name) => createServiceAccountUser(name))
+    const numbers = Array.from({ length: options.clusters }, (_, cluster) => cluster)
     try {
-      await inParallel(numbers, STARTS, async () => void servers.push(await startApiServer({ users, audit: false })))
-      await inParallel(servers.entries(), STARTS, async ([at, { client }]) => await clusters.#furnish(at, client))
+      await forEachConcurrently(
+        numbers,
+        MAX_CONCURRENT_STARTS,
+        async () => void servers.push(await startApiServer({ users, audit: false })),
+      )
+      await forEachConcurrently(
+        servers.entries(),
+        MAX_CONCURRENT_STARTS,
+        async ([index, { client }]) => await clusters.#populate(index, client),
+      )
       await clusters.#renewLeases()
-      clusters.#renewal = setInterval(() => void clusters.#renewLeases(), RENEWAL_MS)
-      const secrets = servers.map((server, at) => fleetSecret(nameOf(at), server, server.tokenFor(READER)))
-      await apply(clusters.own.client, secrets)
+      clusters.#renewalTimer = setInterval(() => void clusters.#renewLeases(), LEASE_RENEW_INTERVAL_MS)
+      const secrets = servers.map((server, index) =>
+        buildFleetSecret(formatClusterName(index), server, server.getToken(READER)),
+      )
+      await applyManifests(clusters.local.client, secrets)
       return clusters
-    } catch (thrown) {
+    } catch (error) {
       await clusters.stop()
-      throw thrown
+      throw error
     }
   }
 
-  get own(): ApiServer {
-    const [own] = this.servers
-    if (!own) throw new Error('there is no cluster')
-    return own
+  get local(): ApiServer {
+    const [local] = this.servers
+    if (!local) throw new Error('there is no cluster')
+    return local
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#renewal)
+    clearInterval(this.#renewalTimer)
     await Promise.all(this.servers.map(async (server) => await server.stop()))
   }
 
-  async #furnish(cluster: number, client: ApiClient): Promise<void> {
+  async #populate(cluster: number, client: ApiClient): Promise<void> {
     await applyCrds(client)
-    const shared = pool('shared', '203.0.113.0/24')
+    const shared = buildPool('shared', '203.0.113.0/24')
     const pools = [{ ...shared, metadata: { ...shared.metadata, annotations: SHARED } }]
-    await apply(client, [namespace(), ...RIGHTS, ...pools])
-    if (cluster === 0) for (const node of NODES) await createNode(client, `n${node}`, { address: addressOf(0, node) })
-    const all = Array.from({ length: this.#plan.services }, (_, at) => at)
-    await inParallel(all, CLIENTS, async (at) => {
-      if (cluster === 0) await createMember(client, at)
-      await client.create(globalService(at))
-      if (cluster > 0) await client.patchStatus(globalService(at), this.#statusOf(cluster, at))
+    await applyManifests(client, [buildNamespace(), ...RBAC_OBJECTS, ...pools])
+    if (cluster === 0)
+      for (const node of NODES) await createNode(client, `n${node}`, { address: getNodeAddress(0, node) })
+    const all = Array.from({ length: this.#options.services }, (_, index) => index)
+    await forEachConcurrently(all, CLIENTS, async (index) => {
+      if (cluster === 0) await createMemberService(client, index)
+      await client.create(buildGlobalService(index))
+      if (cluster > 0) await client.patchStatus(buildGlobalService(index), this.#buildStatus(cluster, index))
     })
   }
 
   /**
    * Returns the GlobalService status that the fleet controller of `cluster` would report when all members are healthy.
    */
-  #statusOf(cluster: number, at: number): object {
+  #buildStatus(cluster: number, serviceIndex: number): object {
     const since = new Date().toISOString().replace(/\.\d+/, '')
-    const names = Array.from({ length: this.#plan.clusters }, (_, index) => nameOf(index))
+    const names = Array.from({ length: this.#options.clusters }, (_, index) => formatClusterName(index))
     return {
-      cluster: nameOf(cluster),
+      cluster: formatClusterName(cluster),
       traffic: names.join(','),
       message: `${names.slice(0, -1).join(', ')} and ${names.at(-1)} serve`,
       endpoints: NODES.length,
@@ -97,7 +108,7 @@ export class FleetClusters {
       announces: true,
       rank: 0,
       connected: true,
-      probeAt: NODES.map((node) => `${addressOf(cluster, node)}:${nodePortOf(at)}`),
+      probeAt: NODES.map((node) => `${getNodeAddress(cluster, node)}:${getNodePort(serviceIndex)}`),
       members: names.map((name) => ({ cluster: name, health: 'Up', since })),
       conditions: [{ type: 'Ready', status: 'True', reason: 'Ready', message: '', lastTransitionTime: since }],
     }
@@ -112,17 +123,17 @@ export class FleetClusters {
   }
 }
 
-const RIGHTS = readManifests(INSTALLATION).filter(({ kind }) => /^(?:Cluster)?Role(?:Binding)?$/.test(kind))
+const RBAC_OBJECTS = readManifests(INSTALLATION).filter(({ kind }) => /^(?:Cluster)?Role(?:Binding)?$/.test(kind))
 
 /** Name of the local cluster, in which the fleet controller under test runs. */
-export const OWN = nameOf(0)
+export const LOCAL_CLUSTER = formatClusterName(0)
 
-function nameOf(cluster: number): string {
+function formatClusterName(cluster: number): string {
   return `cluster-${cluster + 1}`
 }
 
 /** Returns the address of a node. It is a loopback address, so it reaches this machine. */
-function addressOf(cluster: number, node: number): string {
+function getNodeAddress(cluster: number, node: number): string {
   return `127.0.${cluster + 1}.${node}`
 }
 
@@ -130,31 +141,34 @@ function addressOf(cluster: number, node: number): string {
  * Returns the value for --cluster-node-networks. Without that flag, health checks to loopback addresses are not
  * allowed.
  */
-export function nodeNetworks(clusters: number): string {
-  return Array.from({ length: clusters }, (_, at) => `${nameOf(at)}=${addressOf(at, 0)}/24`).join(',')
+export function formatNodeNetworks(clusters: number): string {
+  return Array.from(
+    { length: clusters },
+    (_, index) => `${formatClusterName(index)}=${getNodeAddress(index, 0)}/24`,
+  ).join(',')
 }
 
 /** Returns the node port of the GlobalService with this index, which is the same in all clusters. */
-export function nodePortOf(at: number): number {
-  return FIRST_NODE_PORT + at
+export function getNodePort(index: number): number {
+  return FIRST_NODE_PORT + index
 }
 
-function globalService(at: number): Manifest {
-  const metadata = { name: `app-${at}`, namespace: 'default' }
-  const spec = { address: serviceAddress(at), healthCheck: { http: { path: '/health' }, interval: '5s' } }
+function buildGlobalService(index: number): Manifest {
+  const metadata = { name: `app-${index}`, namespace: 'default' }
+  const spec = { address: getServiceAddress(index), healthCheck: { http: { path: '/health' }, interval: '5s' } }
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
 }
 
-function serviceAddress(at: number): string {
-  return `203.0.113.${at + 1}`
+function getServiceAddress(index: number): string {
+  return `203.0.113.${index + 1}`
 }
 
 /** Creates the Service, its EndpointSlice, and the address that the controller would have assigned. */
-async function createMember(client: ApiClient, at: number): Promise<void> {
-  const ports = [{ name: 'http', protocol: 'TCP', port: 80, nodePort: nodePortOf(at) }]
-  const member = service(`app-${at}`, { allocateLoadBalancerNodePorts: true, ports })
+async function createMemberService(client: ApiClient, index: number): Promise<void> {
+  const ports = [{ name: 'http', protocol: 'TCP', port: 80, nodePort: getNodePort(index) }]
+  const member = buildService(`app-${index}`, { allocateLoadBalancerNodePorts: true, ports })
   await client.create(member)
-  await client.patchStatus(member, { loadBalancer: { ingress: [{ ip: serviceAddress(at) }] } })
+  await client.patchStatus(member, { loadBalancer: { ingress: [{ ip: getServiceAddress(index) }] } })
   const nodes = NODES.map((node) => `n${node}`)
-  await client.create(endpointSlice(`app-${at}`, nodes))
+  await client.create(buildEndpointSlice(`app-${index}`, nodes))
 }

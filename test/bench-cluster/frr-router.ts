@@ -5,26 +5,26 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { until } from '../../lab/wait.ts'
-import { type Ends, OWN_ASN, ROUTER_ASN, Router, spawnRouter } from './router.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { BirdRouter, LOCAL_ASN, ROUTER_ASN, type SessionAddresses, spawnRouter } from './router.ts'
 
 /** A response on the vty socket ends with three NUL bytes and a status. */
 const TERMINATOR = '\0\0\0'
 
-export class FrrRouter extends Router {
+export class FrrRouter extends BirdRouter {
   readonly #vty: Socket
 
   constructor(process: ChildProcess, vty: Socket) {
-    super(process, { ask: (command) => runVtyCommand(vty, command), close: () => void vty.destroy() })
+    super(process, { runCommand: (command) => runVtyCommand(vty, command), close: () => void vty.destroy() })
     this.#vty = vty
   }
 
-  static override async start(sessions: readonly Ends[]): Promise<FrrRouter> {
-    const directory = scratchDirectory('frr')
+  static override async start(sessions: readonly SessionAddresses[]): Promise<FrrRouter> {
+    const directory = createScratchDirectory('frr')
     const [config, vtyPath] = [join(directory, 'bgpd.conf'), join(directory, 'bgpd.vty')]
     const neighbors = sessions.flatMap(({ node }) =>
-      [`remote-as ${OWN_ASN}`, 'passive'].map((line) => ` neighbor ${node} ${line}`),
+      [`remote-as ${LOCAL_ASN}`, 'passive'].map((line) => ` neighbor ${node} ${line}`),
     )
     const lines = [
       `router bgp ${ROUTER_ASN}`,
@@ -36,7 +36,7 @@ export class FrrRouter extends Router {
     writeFileSync(config, lines.join('\n'))
     const files = `-f ${config} -i ${directory}/bgpd.pid --vty_socket ${directory}`
     const bgpd = await spawnRouter(`/usr/lib/frr/bgpd -S -n -Z -P 0 ${files}`, sessions)
-    await until(
+    await pollUntil(
       () => existsSync(vtyPath) || undefined,
       () => 'bgpd did not open its vty socket',
     )
@@ -45,14 +45,14 @@ export class FrrRouter extends Router {
     return new FrrRouter(bgpd, vty)
   }
 
-  override async counts(): Promise<{ routes: number; networks: number }> {
+  override async countRoutes(): Promise<{ routes: number; networks: number }> {
     const received = Array.from((await this.#readSummary()).matchAll(/"pfxRcd":\s*(\d+)/g), ([, count]) =>
       Number(count),
     )
     return { routes: received.reduce((sum, count) => sum + count, 0), networks: Math.max(0, ...received) }
   }
 
-  override async sessions(): Promise<number> {
+  override async countSessions(): Promise<number> {
     return (await this.#readSummary()).match(/"state":\s*"Established"/g)?.length ?? 0
   }
 

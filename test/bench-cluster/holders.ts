@@ -4,18 +4,18 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest, WatchEvent } from '../../lab/cluster/api-client.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { supervise } from '../../src/lib/supervise.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { runInBackground } from '../../src/lib/supervise.ts'
 
 const SERVICES = '/api/v1/namespaces/default/services'
-const AGAIN_MS = 500
+const RETRY_DELAY_MS = 500
 
-export class Holders {
+export class AddressOwnershipChecker {
   /** Descriptions of the violations, at most one per Service update. */
   readonly violations: string[] = []
   readonly #addresses = new Map<string, string>()
-  readonly #holders = new Map<string, string>()
-  readonly #leaving = new AbortController()
+  readonly #owners = new Map<string, string>()
+  readonly #abortController = new AbortController()
 
   /** Number of Services that hold an address. */
   get count(): number {
@@ -24,29 +24,29 @@ export class Holders {
 
   /** Starts watching Services. The watch resumes after an API server restart. */
   start(client: ApiClient): void {
-    supervise('watching address ownership', this.#follow(client))
+    runInBackground('watching address ownership', this.#listAndWatch(client))
   }
 
   stop(): void {
-    this.#leaving.abort()
+    this.#abortController.abort()
   }
 
   /** Applies the result of a list request. Services that are missing from it are treated as deleted. */
   replace(items: readonly Manifest[]): void {
     const present = new Set(items.map(({ metadata }) => metadata.name))
     for (const name of this.#addresses.keys()) if (!present.has(name)) this.#release(name)
-    for (const item of items) this.#look(item)
+    for (const item of items) this.#observe(item)
   }
 
   /** Applies one watch event. */
-  see({ type, object }: WatchEvent): void {
+  onEvent({ type, object }: WatchEvent): void {
     if (type === 'DELETED') this.#release(object.metadata.name)
-    else if (type === 'ADDED' || type === 'MODIFIED') this.#look(object)
+    else if (type === 'ADDED' || type === 'MODIFIED') this.#observe(object)
   }
 
-  #look(object: Manifest): void {
+  #observe(object: Manifest): void {
     const { name } = object.metadata
-    const ip = fieldAt(object, 'status', 'loadBalancer', 'ingress', 0, 'ip')
+    const ip = getNestedField(object, 'status', 'loadBalancer', 'ingress', 0, 'ip')
     const before = this.#addresses.get(name)
     if (ip === before) return
     if (before !== undefined) {
@@ -54,27 +54,27 @@ export class Holders {
       this.#release(name)
     }
     if (typeof ip !== 'string') return
-    const other = this.#holders.get(ip)
+    const other = this.#owners.get(ip)
     if (other !== undefined) this.violations.push(`${ip} went to ${name} while ${other} held it`)
     this.#addresses.set(name, ip)
-    this.#holders.set(ip, name)
+    this.#owners.set(ip, name)
   }
 
   #release(name: string): void {
     const ip = this.#addresses.get(name)
     this.#addresses.delete(name)
-    if (ip !== undefined && this.#holders.get(ip) === name) this.#holders.delete(ip)
+    if (ip !== undefined && this.#owners.get(ip) === name) this.#owners.delete(ip)
   }
 
-  async #follow(client: ApiClient): Promise<void> {
-    while (!this.#leaving.signal.aborted) {
+  async #listAndWatch(client: ApiClient): Promise<void> {
+    while (!this.#abortController.signal.aborted) {
       try {
         const { items, metadata } = await client.list(SERVICES)
         this.replace(items)
-        const events = client.watch(SERVICES, metadata.resourceVersion, this.#leaving.signal)
-        for await (const event of events) this.see(event)
+        const events = client.watch(SERVICES, metadata.resourceVersion, this.#abortController.signal)
+        for await (const event of events) this.onEvent(event)
       } catch {
-        await sleep(AGAIN_MS) // An API server outage is part of the scenario.
+        await sleep(RETRY_DELAY_MS) // An API server outage is part of the scenario.
       }
     }
   }

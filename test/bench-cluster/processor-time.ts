@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 const TICK_MS = 10
 
 /** Returns the CPU time in milliseconds that all threads of a process have used so far. */
-export function cpuMs(pid: number): number {
+export function readProcessCpuMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
   return TICK_MS * (Number(fields[11]) + Number(fields[12]))
 }

@@ -5,67 +5,82 @@
  */
 import assert from 'node:assert/strict'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { type Objects, observedAll } from '../../lab/cluster/observe.ts'
-import { Quota } from '../../lab/cluster/quota.ts'
-import { Fault } from '../../src/lib/fault.ts'
-import type { Figure } from '../bench/figure.ts'
-import { Assignments } from './assignments.ts'
-import { allAssigned, createEndpoints, createServices } from './churn.ts'
-import { makeScene, type Scene, startController, startSpeaker } from './scene.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { type ObjectsByName, waitForObjects } from '../../lab/cluster/observe.ts'
+import { ResourceCgroup } from '../../lab/cluster/quota.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
+import type { Measurement } from '../bench/figure.ts'
+import { AllocationWatcher } from './assignments.ts'
+import { createEndpoints, createServices, waitForAllAssigned } from './churn.ts'
+import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './scene.ts'
 
-const COUNT = 2000
-const SMALL = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
+const SERVICE_COUNT = 2000
+const SMALL_POD_LIMITS = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
 /** Status objects are written at 50 per second, and events are written last. */
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 
 /** Runs the benchmark. Lost events, lost status objects and OOM kills are counts with a threshold of 0. */
-export async function bench(): Promise<readonly Figure[]> {
-  const scene = await makeScene()
-  const assignments = new Assignments()
+export async function bench(): Promise<readonly Measurement[]> {
+  const fixture = await createBenchCluster()
+  const assignments = new AllocationWatcher()
   try {
-    return await inSmallPods(scene, assignments)
+    return await measureWithLimits(fixture, assignments)
   } finally {
     assignments.stop()
-    await scene.server.stop()
+    await fixture.server.stop()
   }
 }
 
-async function inSmallPods(scene: Scene, assignments: Assignments): Promise<readonly Figure[]> {
-  const { client } = scene.server
-  const [ours, theirs] = [new Quota(SMALL), new Quota(SMALL)]
-  const controller = await startController(scene, ours.within)
-  const speaker = await startSpeaker(scene, theirs.within)
+async function measureWithLimits(
+  fixture: BenchClusterFixture,
+  assignments: AllocationWatcher,
+): Promise<readonly Measurement[]> {
+  const { client } = fixture.server
+  const [controllerQuota, speakerQuota] = [new ResourceCgroup(SMALL_POD_LIMITS), new ResourceCgroup(SMALL_POD_LIMITS)]
+  const controller = await startController(fixture, controllerQuota.wrapperCommand)
+  const speaker = await startSpeaker(fixture, speakerQuota.wrapperCommand)
   const programs = [controller, speaker]
   try {
     await assignments.start(client)
-    const [lastCreate] = await Promise.all([createServices(client, 0, COUNT), createEndpoints(client, 0, COUNT)])
-    const lastAddress = await allAssigned(assignments, 0, COUNT)
-    const silent = await lacking(client, '/api/v1/namespaces/default/events', eventSubject)
-    const absent = await lacking(client, STATUSES, statusSubject)
-    assert.ok(
-      programs.every(({ hasEnded }) => !hasEnded),
-      programs.map((one) => one.lastWords()).join('\n'),
+    const [lastCreate] = await Promise.all([
+      createServices(client, 0, SERVICE_COUNT),
+      createEndpoints(client, 0, SERVICE_COUNT),
+    ])
+    const lastAddress = await waitForAllAssigned(assignments, 0, SERVICE_COUNT)
+    const missingEvents = await countServicesWithoutObject(
+      client,
+      '/api/v1/namespaces/default/events',
+      getEventServiceName,
     )
-    const name = `a small Pod, ${COUNT.toLocaleString('en-US')} Services`
+    const missingStatuses = await countServicesWithoutObject(client, STATUSES, getStatusServiceName)
+    assert.ok(
+      programs.every(({ hasExited }) => !hasExited),
+      programs.map((program) => program.formatLogTail()).join('\n'),
+    )
+    const name = `a small Pod, ${SERVICE_COUNT.toLocaleString('en-US')} Services`
     return [
-      { name: `${name}: last address after last create`, value: lastAddress - lastCreate, unit: 'ms', bound: null },
-      { name: `${name}: processes killed for their memory`, value: ours.kills() + theirs.kills(), unit: '', bound: 0 },
-      { name: `${name}: Services without their event`, value: silent, unit: '', bound: 0 },
-      { name: `${name}: Services without their speaker's status`, value: absent, unit: '', bound: 0 },
-      { name: `${name}: controller, working set`, value: controller.workingSetMb(), unit: 'MB', bound: null },
-      { name: `${name}: speaker, working set`, value: speaker.workingSetMb(), unit: 'MB', bound: null },
+      { name: `${name}: last address after last create`, value: lastAddress - lastCreate, unit: 'ms', threshold: null },
+      {
+        name: `${name}: processes killed for their memory`,
+        value: controllerQuota.countOomKills() + speakerQuota.countOomKills(),
+        unit: '',
+        threshold: 0,
+      },
+      { name: `${name}: Services without their event`, value: missingEvents, unit: '', threshold: 0 },
+      { name: `${name}: Services without their speaker's status`, value: missingStatuses, unit: '', threshold: 0 },
+      { name: `${name}: controller, working set`, value: controller.workingSetMb(), unit: 'MB', threshold: null },
+      { name: `${name}: speaker, working set`, value: speaker.workingSetMb(), unit: 'MB', threshold: null },
       {
         name: `${name}: controller, working set of its cgroup`,
-        value: ours.readWorkingSetMb(),
+        value: controllerQuota.readWorkingSetMb(),
         unit: 'MB',
-        bound: null,
+        threshold: null,
       },
       {
         name: `${name}: speaker, working set of its cgroup`,
-        value: theirs.readWorkingSetMb(),
+        value: speakerQuota.readWorkingSetMb(),
         unit: 'MB',
-        bound: null,
+        threshold: null,
       },
     ]
   } finally {
@@ -75,25 +90,30 @@ async function inSmallPods(scene: Scene, assignments: Assignments): Promise<read
 
 const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 
-const eventSubject = (event: unknown) =>
-  fieldAt(event, 'reason') === 'IPAllocated' ? fieldAt(event, 'involvedObject', 'name') : undefined
-const statusSubject = (status: unknown) => fieldAt(status, 'status', 'serviceName')
+const getEventServiceName = (event: unknown) =>
+  getNestedField(event, 'reason') === 'IPAllocated' ? getNestedField(event, 'involvedObject', 'name') : undefined
+const getStatusServiceName = (status: unknown) => getNestedField(status, 'status', 'serviceName')
 
 /**
  * Waits until every Service has an object in the collection at `path`, or until the timeout. Returns the number of
  * Services that still have none.
  */
-async function lacking(client: ApiClient, path: string, subjectOf: (object: unknown) => unknown): Promise<number> {
-  const missing = (objects: Objects) => {
-    const subjects = new Set([...objects.values()].map(subjectOf))
-    return Array.from({ length: COUNT }, (_, index) => `service-${index}`).filter((name) => !subjects.has(name)).length
+async function countServicesWithoutObject(
+  client: ApiClient,
+  path: string,
+  getServiceName: (object: unknown) => unknown,
+): Promise<number> {
+  const countMissing = (objects: ObjectsByName) => {
+    const subjects = new Set([...objects.values()].map(getServiceName))
+    return Array.from({ length: SERVICE_COUNT }, (_, index) => `service-${index}`).filter((name) => !subjects.has(name))
+      .length
   }
-  let latest = COUNT
-  const holds = (objects: Objects) => (latest = missing(objects)) === 0
+  let latest = SERVICE_COUNT
+  const holds = (objects: ObjectsByName) => (latest = countMissing(objects)) === 0
   try {
-    await observedAll(client, path, { holds, what: 'an object for each Service', deadlineMs: PATIENCE_MS })
+    await waitForObjects(client, path, { holds, what: 'an object for each Service', deadlineMs: TIMEOUT_MS })
   } catch (error) {
-    if (!(error instanceof Fault)) throw error
+    if (!(error instanceof OperationalError)) throw error
   }
   return latest
 }

@@ -5,12 +5,12 @@
  */
 import { readdirSync } from 'node:fs'
 import { request } from 'node:http'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import type { Allowance, Sample } from '../bench/slope.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import type { GrowthAllowance, TimedSample } from '../bench/slope.ts'
 
-const EVERY_MS = 1000
+const SAMPLE_INTERVAL_MS = 1000
 
-export type Measure = Readonly<{ name: string; unit: string; allowance: Allowance }>
+export type SoakMetric = Readonly<{ name: string; unit: string; allowance: GrowthAllowance }>
 
 /**
  * The sampled metrics and their allowed growth. `perHour` is the smallest growth that a one-hour run can distinguish
@@ -19,35 +19,39 @@ export type Measure = Readonly<{ name: string; unit: string; allowance: Allowanc
  * minutes of churn apart, and ten connections open and close. A 30 s run therefore only detects leaks of about 40 kB
  * per Service.
  */
-export const MEASURES = {
-  workingSet: { name: 'working set', unit: 'MB', allowance: { perHour: 3, wave: { height: 12, hours: 1 / 30 } } },
-  files: { name: 'open files', unit: '', allowance: { perHour: 1, wave: { height: 12, hours: 1 / 30 } } },
+export const SOAK_METRICS = {
+  workingSet: {
+    name: 'working set',
+    unit: 'MB',
+    allowance: { perHour: 3, oscillation: { amplitude: 12, hours: 1 / 30 } },
+  },
+  files: { name: 'open files', unit: '', allowance: { perHour: 1, oscillation: { amplitude: 12, hours: 1 / 30 } } },
   turn: {
     name: 'mean event loop iteration',
     unit: 'ms',
-    allowance: { perHour: 1, wave: { height: 5, hours: 1 / 30 } },
+    allowance: { perHour: 1, oscillation: { amplitude: 5, hours: 1 / 30 } },
   },
-} as const satisfies Record<string, Measure>
+} as const satisfies Record<string, SoakMetric>
 
-export class Recorder {
-  readonly samples: Readonly<Record<keyof typeof MEASURES, Sample[]>> = { workingSet: [], files: [], turn: [] }
-  readonly #program: ClusterProgram
+export class ResourceUsageRecorder {
+  readonly samples: Readonly<Record<keyof typeof SOAK_METRICS, TimedSample[]>> = { workingSet: [], files: [], turn: [] }
+  readonly #program: MetallbProcess
   readonly #socketPath: string
-  #turns: Turns
+  #loopStats: EventLoopStats
   #timer: NodeJS.Timeout | undefined
 
   /** Starts sampling the process. */
-  static async start(program: ClusterProgram): Promise<Recorder> {
-    const { socket } = await program.said('listening')
+  static async start(program: MetallbProcess): Promise<ResourceUsageRecorder> {
+    const { socket } = await program.waitForLog('listening')
     const socketPath = String(socket).replace(/^@/, '\0')
-    return new Recorder({ program, socketPath, turns: await turnsOf(socketPath) })
+    return new ResourceUsageRecorder({ program, socketPath, loopStats: await readEventLoopStats(socketPath) })
   }
 
-  constructor({ program, socketPath, turns }: Parts) {
+  constructor({ program, socketPath, loopStats }: RecorderOptions) {
     this.#program = program
     this.#socketPath = socketPath
-    this.#turns = turns
-    this.#arm()
+    this.#loopStats = loopStats
+    this.#scheduleSample()
   }
 
   stop(): void {
@@ -55,46 +59,49 @@ export class Recorder {
     this.#timer = undefined
   }
 
-  #arm(): void {
+  #scheduleSample(): void {
     this.#timer = setTimeout(() => {
       // An unresponsive process yields no sample. Its state is reported at the end of the run.
       this.#sample().then(
-        () => this.#timer && this.#arm(),
-        () => this.#timer && this.#arm(),
+        () => this.#timer && this.#scheduleSample(),
+        () => this.#timer && this.#scheduleSample(),
       )
-    }, EVERY_MS)
+    }, SAMPLE_INTERVAL_MS)
   }
 
   async #sample(): Promise<void> {
-    const turns = await turnsOf(this.#socketPath)
+    const loopStats = await readEventLoopStats(this.#socketPath)
     const atMs = performance.now()
     const files = readdirSync(`/proc/${this.#program.pid}/fd`).length
-    const { count, seconds } = { count: turns.count - this.#turns.count, seconds: turns.seconds - this.#turns.seconds }
+    const { count, seconds } = {
+      count: loopStats.count - this.#loopStats.count,
+      seconds: loopStats.seconds - this.#loopStats.seconds,
+    }
     this.samples.workingSet.push({ atMs, value: this.#program.workingSetMb() })
     this.samples.files.push({ atMs, value: files })
     if (count > 0) this.samples.turn.push({ atMs, value: (1000 * seconds) / count })
-    this.#turns = turns
+    this.#loopStats = loopStats
   }
 }
 
-type Turns = Readonly<{ count: number; seconds: number }>
-type Parts = Readonly<{ program: ClusterProgram; socketPath: string; turns: Turns }>
+type EventLoopStats = Readonly<{ count: number; seconds: number }>
+type RecorderOptions = Readonly<{ program: MetallbProcess; socketPath: string; loopStats: EventLoopStats }>
 
 /** Returns the number and total duration of event loop iterations since the process started. */
-async function turnsOf(socketPath: string): Promise<Turns> {
-  const text = await metricsFrom(socketPath)
-  const valueOf = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1])
+async function readEventLoopStats(socketPath: string): Promise<EventLoopStats> {
+  const text = await fetchMetrics(socketPath)
+  const parseMetric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1])
   const name = 'metallb_event_loop_turn_seconds'
-  return { count: valueOf(`${name}_count`), seconds: valueOf(`${name}_sum`) }
+  return { count: parseMetric(`${name}_count`), seconds: parseMetric(`${name}_sum`) }
 }
 
-async function metricsFrom(socketPath: string): Promise<string> {
+async function fetchMetrics(socketPath: string): Promise<string> {
   return await new Promise((resolve, reject) => {
-    const asked = request({ socketPath, path: '/metrics' }, (answer) => {
+    const metricsRequest = request({ socketPath, path: '/metrics' }, (response) => {
       let text = ''
-      answer.setEncoding('utf8').on('data', (chunk: string) => (text += chunk))
-      answer.on('end', () => resolve(text)).on('error', reject)
+      response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk))
+      response.on('end', () => resolve(text)).on('error', reject)
     })
-    asked.on('error', reject).end()
+    metricsRequest.on('error', reject).end()
   })
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
-import { metallb } from '../../lab/cluster/objects.ts'
+import { buildMetallbObject } from '../../lab/cluster/objects.ts'
 
 const PORT = 9444
 /**
@@ -49,7 +49,7 @@ export async function stallStatusWrites(client: ApiClient): Promise<() => Promis
 /** Creates status objects and patches their status, as speakers do, until the signal aborts. */
 export async function writeReferenceLoad(client: ApiClient, signal: AbortSignal): Promise<void> {
   const writeObject = async (index: number) => {
-    const object = metallb('ServiceBGPStatus', `reference-${index}`, {})
+    const object = buildMetallbObject('ServiceBGPStatus', `reference-${index}`, {})
     await client.create(object)
     await client.patchStatus(object, {
       node: 'reference',

@@ -5,12 +5,12 @@
  */
 import { join } from 'node:path'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, installation } from '../../lab/cluster/apply.ts'
-import { createNode, metallb, namespace, pool } from '../../lab/cluster/objects.ts'
-import { createPod, type Pod, variablesOf, webhookEndpoint } from '../../lab/cluster/pod.ts'
-import { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { bundle } from '../../tools/bundle.ts'
+import { applyCrds, applyManifests, readInstallManifests } from '../../lab/cluster/apply.ts'
+import { buildMetallbObject, buildNamespace, buildPool, createNode } from '../../lab/cluster/objects.ts'
+import { buildPodEnv, buildWebhookEndpointSlice, createPod, type EmulatedPod } from '../../lab/cluster/pod.ts'
+import { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { buildBundle } from '../../tools/bundle.ts'
 import { NODE } from './churn.ts'
 
 /** Address of the only interface in the benchmark's network namespace. */
@@ -18,13 +18,13 @@ const ADDRESS = '192.168.1.11'
 /** All components run on one machine, so each needs a distinct port. */
 const CONTROLLER_PORT = 7472
 const STANDBY_PORT = 7470
-const HEALTH_ABOVE = 10_000
+const HEALTH_PORT_OFFSET = 10_000
 /** The pool's range, with 131,072 addresses. */
-const RANGE = '198.18.0.0/15'
+const POOL_CIDR = '198.18.0.0/15'
 
-export type Scene = Readonly<{ server: ApiServer; launcher: string }>
+export type BenchClusterFixture = Readonly<{ server: ApiServer; launcher: string }>
 
-export type ScenePlan = Readonly<{
+export type BenchClusterOptions = Readonly<{
   /** Maps node names to node addresses. */
   nodes?: Readonly<Record<string, string>>
   /** Protocol by which the pool is advertised, or null to create no advertisement. */
@@ -35,50 +35,64 @@ export type ScenePlan = Readonly<{
  * Builds the bundle and starts an API server with all objects that `kubectl apply` installs. The benchmarks thus
  * measure the production setup, with webhooks, memberlist, the BFD mesh and a metrics port.
  */
-export async function makeScene({ nodes = { [NODE]: ADDRESS }, protocol = 'layer2' }: ScenePlan = {}): Promise<Scene> {
-  const dist = scratchDirectory('dist')
-  await bundle(dist)
+export async function createBenchCluster({
+  nodes = { [NODE]: ADDRESS },
+  protocol = 'layer2',
+}: BenchClusterOptions = {}): Promise<BenchClusterFixture> {
+  const dist = createScratchDirectory('dist')
+  await buildBundle(dist)
   // There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
   const server = await startApiServer({ flags: { 'enable-aggregator-routing': 'true' } })
-  await apply(server.client, [namespace()])
+  await applyManifests(server.client, [buildNamespace()])
   await applyCrds(server.client)
   for (const [name, address] of Object.entries(nodes)) await createNode(server.client, name, { address })
-  const announced = protocol === null ? [] : [metallb('L2Advertisement', 'benchmark', {})]
+  const advertisements = protocol === null ? [] : [buildMetallbObject('L2Advertisement', 'benchmark', {})]
   // Must precede the webhook configuration, because no webhook server runs yet.
-  await apply(server.client, [pool('benchmark', RANGE), ...announced])
-  await apply(server.client, installation())
-  await apply(server.client, [webhookEndpoint(ADDRESS)])
+  await applyManifests(server.client, [buildPool('benchmark', POOL_CIDR), ...advertisements])
+  await applyManifests(server.client, readInstallManifests())
+  await applyManifests(server.client, [buildWebhookEndpointSlice(ADDRESS)])
   return { server, launcher: join(dist, 'metallb') }
 }
 
-const CONTROLLER: Pod = { program: 'controller', name: 'controller', node: NODE, address: ADDRESS }
+const CONTROLLER: EmulatedPod = { component: 'controller', name: 'controller', node: NODE, address: ADDRESS }
 
 /**
  * Starts the controller with the permissions of its ServiceAccount. Resolves when it is the leader and serves its
  * webhooks.
  */
-export async function startController(scene: Scene, within: readonly string[] = []): Promise<ClusterProgram> {
-  await createPod(scene.server, CONTROLLER)
-  const controller = await restartController(scene, within)
-  await Promise.all([controller.said('leading'), controller.said('webhooks are ready')])
+export async function startController(
+  fixture: BenchClusterFixture,
+  wrapperCommand: readonly string[] = [],
+): Promise<MetallbProcess> {
+  await createPod(fixture.server, CONTROLLER)
+  const controller = await restartController(fixture, wrapperCommand)
+  await Promise.all([controller.waitForLog('leading'), controller.waitForLog('webhooks are ready')])
   return controller
 }
 
 /** Restarts the controller in its existing Pod, as the kubelet does. Does not wait for readiness. */
-export async function restartController(scene: Scene, within: readonly string[] = []): Promise<ClusterProgram> {
-  return await start(scene, { pod: CONTROLLER, port: CONTROLLER_PORT, within })
+export async function restartController(
+  fixture: BenchClusterFixture,
+  wrapperCommand: readonly string[] = [],
+): Promise<MetallbProcess> {
+  return await startComponent(fixture, { pod: CONTROLLER, port: CONTROLLER_PORT, wrapperCommand })
 }
 
 /** Starts a second controller replica in a new Pod. Resolves when its caches are synced and it waits for the Lease. */
-export async function startStandby(scene: Scene): Promise<ClusterProgram> {
+export async function startStandby(fixture: BenchClusterFixture): Promise<MetallbProcess> {
   const pod = { ...CONTROLLER, name: 'controller-standby' }
-  await createPod(scene.server, pod)
-  const standby = await start(scene, { pod, port: STANDBY_PORT, within: [], flags: ['--webhook-mode=disabled'] })
-  await standby.said('ready')
+  await createPod(fixture.server, pod)
+  const standby = await startComponent(fixture, {
+    pod,
+    port: STANDBY_PORT,
+    wrapperCommand: [],
+    flags: ['--webhook-mode=disabled'],
+  })
+  await standby.waitForLog('ready')
   return standby
 }
 
-export type SpeakerPlan = Readonly<{
+export type SpeakerStartOptions = Readonly<{
   node?: string
   /** An address that is configured in this network namespace. */
   address?: string
@@ -93,26 +107,31 @@ export type SpeakerPlan = Readonly<{
  * it is ready.
  */
 export async function startSpeaker(
-  scene: Scene,
-  within: readonly string[] = [],
-  { node = NODE, address = ADDRESS, port = CONTROLLER_PORT + 1, hasPod = false }: SpeakerPlan = {},
-): Promise<ClusterProgram> {
-  const narrow = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
-  const pod: Pod = { program: 'speaker', name: `speaker-${node}`, node, address }
-  if (!hasPod) await createPod(scene.server, pod)
-  const speaker = await start(scene, { pod, port, within: [...within, ...narrow] })
-  await speaker.said('ready')
+  fixture: BenchClusterFixture,
+  wrapperCommand: readonly string[] = [],
+  { node = NODE, address = ADDRESS, port = CONTROLLER_PORT + 1, hasPod = false }: SpeakerStartOptions = {},
+): Promise<MetallbProcess> {
+  const dropCapabilities = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
+  const pod: EmulatedPod = { component: 'speaker', name: `speaker-${node}`, node, address }
+  if (!hasPod) await createPod(fixture.server, pod)
+  const speaker = await startComponent(fixture, { pod, port, wrapperCommand: [...wrapperCommand, ...dropCapabilities] })
+  await speaker.waitForLog('ready')
   return speaker
 }
 
-type ProgramPlan = Readonly<{ pod: Pod; port: number; within: readonly string[]; flags?: readonly string[] }>
+type ComponentOptions = Readonly<{
+  pod: EmulatedPod
+  port: number
+  wrapperCommand: readonly string[]
+  flags?: readonly string[]
+}>
 
-async function start(
-  { server, launcher }: Scene,
-  { pod, port, within, flags: more = [] }: ProgramPlan,
-): Promise<ClusterProgram> {
-  const ports = ['--port', String(port), '--health-probe-port', String(port + HEALTH_ABOVE)]
-  const flags = ['--kubeconfig', server.kubeconfigFor(pod.program), '--run-dir', scratchDirectory(pod.name)]
-  const env = { ...(await variablesOf(server, pod)), METALLB_NODE: process.execPath }
-  return new ClusterProgram([pod.program, ...flags, ...ports, ...more], { launcher, within, env })
+async function startComponent(
+  { server, launcher }: BenchClusterFixture,
+  { pod, port, wrapperCommand, flags: extraFlags = [] }: ComponentOptions,
+): Promise<MetallbProcess> {
+  const ports = ['--port', String(port), '--health-probe-port', String(port + HEALTH_PORT_OFFSET)]
+  const flags = ['--kubeconfig', server.createKubeconfig(pod.component), '--run-dir', createScratchDirectory(pod.name)]
+  const env = { ...(await buildPodEnv(server, pod)), METALLB_NODE: process.execPath }
+  return new MetallbProcess([pod.component, ...flags, ...ports, ...extraFlags], { launcher, wrapperCommand, env })
 }

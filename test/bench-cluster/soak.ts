@@ -7,112 +7,119 @@
  * and no API server outage.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { isRising, slopeOf } from '../bench/slope.ts'
-import { Assignments } from './assignments.ts'
-import { allAssigned, churn, createEndpoints, createServices, quantile } from './churn.ts'
-import { Holders } from './holders.ts'
-import { MEASURES, Recorder } from './recorder.ts'
-import { makeScene, type Scene, startController, startSpeaker } from './scene.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { computeSlope, isRising } from '../bench/slope.ts'
+import { AllocationWatcher } from './assignments.ts'
+import { createEndpoints, createServices, quantile, runChurn, waitForAllAssigned } from './churn.ts'
+import { AddressOwnershipChecker } from './holders.ts'
+import { ResourceUsageRecorder, SOAK_METRICS } from './recorder.ts'
+import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './scene.ts'
 
-const LONG_S = 300
+const LONG_RUN_SECONDS = 300
 /** Each phase starts a new watch, because the API server may close a watch after half an hour. */
-const STRETCH_MS = 300_000
+const PHASE_MS = 300_000
 const MAX_WORKING_SET_MB = 90
 
 const seconds = Number(process.env['SOAK_SECONDS'] ?? 3600)
-const isLong = seconds >= LONG_S
-const plan = { services: isLong ? 2000 : 200, warmUpMs: isLong ? 60_000 : 10_000, awayMs: isLong ? 90_000 : 0 }
+const isLong = seconds >= LONG_RUN_SECONDS
+const options = { services: isLong ? 2000 : 200, warmUpMs: isLong ? 60_000 : 10_000, outageMs: isLong ? 90_000 : 0 }
 
-type Programs = Readonly<{ controller: ClusterProgram; speaker: ClusterProgram }>
+type Daemons = Readonly<{ controller: MetallbProcess; speaker: MetallbProcess }>
 
 /** Runs the soak test and returns one message per failure. */
-async function soak(scene: Scene): Promise<readonly string[]> {
-  const { client } = scene.server
-  const holders = new Holders()
-  const controller = await startController(scene)
-  await createServices(client, 0, plan.services)
-  await createEndpoints(client, 0, plan.services)
-  const programs = { controller, speaker: await startSpeaker(scene) }
-  holders.start(client)
-  await stretch(scene, plan.warmUpMs)
-  if (plan.awayMs > 0) await beAway(scene)
-  const rises = await measured(scene, programs)
+async function soak(fixture: BenchClusterFixture): Promise<readonly string[]> {
+  const { client } = fixture.server
+  const ownership = new AddressOwnershipChecker()
+  const controller = await startController(fixture)
+  await createServices(client, 0, options.services)
+  await createEndpoints(client, 0, options.services)
+  const programs = { controller, speaker: await startSpeaker(fixture) }
+  ownership.start(client)
+  await runChurnPhase(fixture, options.warmUpMs)
+  if (options.outageMs > 0) await simulateApiOutage(fixture)
+  const growthFailures = await measureGrowth(fixture, programs)
   await sleep(1000) // Wait for the last deletions to arrive.
-  const held = holders.count
-  holders.stop()
-  if (held !== plan.services) holders.violations.push(`${held} of ${plan.services} Services hold an address at the end`)
-  return [...rises, ...holders.violations, ...(await errorsOf(programs))]
+  const held = ownership.count
+  ownership.stop()
+  if (held !== options.services)
+    ownership.violations.push(`${held} of ${options.services} Services hold an address at the end`)
+  return [...growthFailures, ...ownership.violations, ...(await stopAndCollectErrors(programs))]
 }
 
 /** Runs Service churn for `durationMs` and returns the allocation latencies. Every Service must get an address. */
-async function stretch({ server }: Scene, durationMs: number): Promise<readonly number[]> {
-  const assignments = new Assignments()
+async function runChurnPhase({ server }: BenchClusterFixture, durationMs: number): Promise<readonly number[]> {
+  const assignments = new AllocationWatcher()
   try {
     await assignments.start(server.client)
-    await allAssigned(assignments, 0, plan.services)
-    return (await churn(server.client, { assignments, programs: [] }, durationMs)).latenciesMs
+    await waitForAllAssigned(assignments, 0, options.services)
+    return (await runChurn(server.client, { assignments, programs: [] }, durationMs)).latenciesMs
   } finally {
     assignments.stop()
   }
 }
 
-async function beAway({ server }: Scene): Promise<void> {
+async function simulateApiOutage({ server }: BenchClusterFixture): Promise<void> {
   await server.kill()
-  await sleep(plan.awayMs)
+  await sleep(options.outageMs)
   await server.start()
 }
 
-async function measured(scene: Scene, programs: Programs): Promise<readonly string[]> {
-  const recorders: [string, Recorder][] = []
-  for (const [name, program] of Object.entries(programs)) recorders.push([name, await Recorder.start(program)])
+async function measureGrowth(fixture: BenchClusterFixture, programs: Daemons): Promise<readonly string[]> {
+  const recorders: [string, ResourceUsageRecorder][] = []
+  for (const [name, program] of Object.entries(programs))
+    recorders.push([name, await ResourceUsageRecorder.start(program)])
   const latenciesMs: number[] = []
-  for (let leftMs = seconds * 1000; leftMs > 0; leftMs -= STRETCH_MS) {
-    latenciesMs.push(...(await stretch(scene, Math.min(leftMs, STRETCH_MS))))
+  for (let leftMs = seconds * 1000; leftMs > 0; leftMs -= PHASE_MS) {
+    latenciesMs.push(...(await runChurnPhase(fixture, Math.min(leftMs, PHASE_MS))))
   }
   for (const [, recorder] of recorders) recorder.stop()
   latenciesMs.sort((a, b) => a - b)
   const [p50, p99] = [quantile(latenciesMs, 0.5), quantile(latenciesMs, 0.99)]
-  say(`${latenciesMs.length} Services created; create to address p50 ${p50.toFixed(0)} ms, p99 ${p99.toFixed(0)} ms`)
-  return recorders.flatMap(([name, recorder]) => rising(name, recorder))
+  printLine(
+    `${latenciesMs.length} Services created; create to address p50 ${p50.toFixed(0)} ms, p99 ${p99.toFixed(0)} ms`,
+  )
+  return recorders.flatMap(([name, recorder]) => checkGrowth(name, recorder))
 }
 
 /** Prints the trend of each metric, and returns a message for each one that grows or exceeds its limit. */
-function rising(program: string, { samples }: Recorder): string[] {
-  const wrong: string[] = []
+function checkGrowth(component: string, { samples }: ResourceUsageRecorder): string[] {
+  const failures: string[] = []
   for (const key of ['workingSet', 'files', 'turn'] as const) {
-    const { name, unit, allowance } = MEASURES[key]
-    const slope = slopeOf(samples[key])
+    const { name, unit, allowance } = SOAK_METRICS[key]
+    const slope = computeSlope(samples[key])
     const [first, last] = [samples[key][0]?.value ?? Number.NaN, samples[key].at(-1)?.value ?? Number.NaN]
-    const tilt = `${slope.perHour.toFixed(1)} ± ${slope.noisePerHour.toFixed(1)} ${unit} an hour in the later half`
-    const what = `${program}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${tilt}`
-    say(what)
-    if (isRising(slope, allowance)) wrong.push(`growth detected: ${what}; the limit is ${allowance.perHour} per hour`)
-    if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB)) wrong.push(`more than ${MAX_WORKING_SET_MB} MB: ${what}`)
+    const trend = `${slope.perHour.toFixed(1)} ± ${slope.noisePerHour.toFixed(1)} ${unit} an hour in the later half`
+    const summary = `${component}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${trend}`
+    printLine(summary)
+    if (isRising(slope, allowance))
+      failures.push(`growth detected: ${summary}; the limit is ${allowance.perHour} per hour`)
+    if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB))
+      failures.push(`more than ${MAX_WORKING_SET_MB} MB: ${summary}`)
   }
-  return wrong
+  return failures
 }
 
-async function errorsOf(programs: Programs): Promise<readonly string[]> {
-  const wrong: string[] = []
+async function stopAndCollectErrors(programs: Daemons): Promise<readonly string[]> {
+  const failures: string[] = []
   for (const [name, program] of Object.entries(programs)) {
-    if (program.hasEnded) wrong.push(`the ${name} exited: ${program.lastWords()}`)
-    else if ((await program.stop()) !== 0) wrong.push(`the ${name} did not shut down cleanly: ${program.lastWords()}`)
+    if (program.hasExited) failures.push(`the ${name} exited: ${program.formatLogTail()}`)
+    else if ((await program.stop()) !== 0)
+      failures.push(`the ${name} did not shut down cleanly: ${program.formatLogTail()}`)
     const errors = program.lines.filter(({ level }) => level === 'error')
-    for (const error of errors) wrong.push(`the ${name} logged an error: ${JSON.stringify(error)}`)
+    for (const error of errors) failures.push(`the ${name} logged an error: ${JSON.stringify(error)}`)
   }
-  return wrong
+  return failures
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-const scene = await makeScene()
+const fixture = await createBenchCluster()
 try {
-  const wrong = await soak(scene)
-  for (const sentence of wrong) say(`FAIL: ${sentence}`)
-  if (wrong.length > 0) process.exitCode = 1
+  const failures = await soak(fixture)
+  for (const failure of failures) printLine(`FAIL: ${failure}`)
+  if (failures.length > 0) process.exitCode = 1
 } finally {
-  await scene.server.stop()
+  await fixture.server.stop()
 }

@@ -7,15 +7,15 @@ import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { openLinks } from '../../src/os/links.ts'
-import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
-import { buildTool, ip, makeWire } from '../lab/wire-namespace.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { startNeighborFastPath } from '../../src/os/neighbor-reflex.ts'
+import { buildNativeTestTool, createVethPairWithoutIpv6, runIp } from '../lab/wire-namespace.ts'
 import { median } from './figure.ts'
 
 const execute = promisify(execFile)
-const KERNEL = '198.51.100.10'
-const OURS = '198.51.100.1'
-const CONTROL = '198.51.100.2'
+const KERNEL_IP = '198.51.100.10'
+const FAST_PATH_IP = '198.51.100.1'
+const CONTROL_IP = '198.51.100.2'
 const ROUNDS = 5
 const REQUESTS = 2000
 /** Only the median of these rounds is used, which needs fewer samples than p99. */
@@ -25,58 +25,62 @@ const PINNED_REQUESTS = 500
  * ARP latencies in nanoseconds, as medians over the rounds: until the client process has the reply, and until the reply
  * arrives at its interface.
  */
-export type Latency = Readonly<{ p50: number; p99: number; p50Arrival: number; p99Arrival: number }>
-export type Comparison = Readonly<Record<'kernel' | 'control' | 'ours', Latency>>
-export type Measured = Readonly<{
+export type ArpLatency = Readonly<{ p50: number; p99: number; p50Arrival: number; p99Arrival: number }>
+export type ArpResponderComparison = Readonly<Record<'kernel' | 'control' | 'ours', ArpLatency>>
+export type ArpBenchResult = Readonly<{
   /** The scheduler chooses the CPUs. */
-  unpinned: Comparison
-  whileBusy: Comparison
+  unpinned: ArpResponderComparison
+  whileBusy: ArpResponderComparison
   /** The client and the responders share one CPU, so no request has to wake another CPU. */
-  sameCpu: Comparison
+  sameCpu: ArpResponderComparison
   /** Each request wakes the responder on another CPU, as the scheduler prefers on an idle machine. */
-  otherCpu: Comparison
+  otherCpu: ArpResponderComparison
   unansweredShare: number
   noiseShareOfCore: number
   noisePerSecond: number
   updateMs: number
 }>
 
-const client = buildTool('test/bench/arp-client.c')
-makeWire('near', 'far')
-ip('address', 'add', `${KERNEL}/24`, 'dev', 'near')
-const links = openLinks()
+const client = buildNativeTestTool('test/bench/arp-client.c')
+createVethPairWithoutIpv6('near', 'far')
+runIp('address', 'add', `${KERNEL_IP}/24`, 'dev', 'near')
+const links = startLinkMonitor()
 const near = links.list().find(({ name }) => name === 'near')
 if (!near) throw new Error('the near end of the veth pair is missing')
-const reflex = openNeighborReflex({ pauseMs: 1000 })
-reflex.listen({ onSuspended: () => reflex.confirm(), onConflict: () => undefined })
-reflex.attach('arp', near)
-reflex.update([{ ip: OURS, reach: 'all' }])
-const control = spawn(buildTool('test/bench/arp-control.c'), ['near', CONTROL], {
+const fastPath = startNeighborFastPath({ pauseMs: 1000 })
+fastPath.listen({ onSuspended: () => fastPath.confirm(), onConflict: () => undefined })
+fastPath.attach('arp', near)
+fastPath.update([{ ip: FAST_PATH_IP, links: 'all' }])
+const control = spawn(buildNativeTestTool('test/bench/arp-control.c'), ['near', CONTROL_IP], {
   stdio: ['ignore', 'pipe', 'inherit'],
 })
 await once(control.stdout, 'data')
 
-async function run(...args: string[]): Promise<number[]> {
+async function runClient(...args: string[]): Promise<number[]> {
   const { stdout } = await execute(client, ['far', ...args])
   return stdout.trim().split(' ').map(Number)
 }
 
 /** Measures the three responders in alternating rounds, so that noise on the machine affects all of them equally. */
-async function compare(requests = REQUESTS): Promise<Comparison> {
-  const rounds: Record<keyof Comparison, number[][]> = { kernel: [], control: [], ours: [] }
+async function compare(requests = REQUESTS): Promise<ArpResponderComparison> {
+  const rounds: Record<keyof ArpResponderComparison, number[][]> = { kernel: [], control: [], ours: [] }
   for (let round = 0; round < ROUNDS; round++) {
-    rounds.kernel.push(await run(KERNEL, 'latency', String(requests)))
-    rounds.control.push(await run(CONTROL, 'latency', String(requests)))
-    rounds.ours.push(await run(OURS, 'latency', String(requests)))
+    rounds.kernel.push(await runClient(KERNEL_IP, 'latency', String(requests)))
+    rounds.control.push(await runClient(CONTROL_IP, 'latency', String(requests)))
+    rounds.ours.push(await runClient(FAST_PATH_IP, 'latency', String(requests)))
   }
-  return { kernel: middle(rounds.kernel), control: middle(rounds.control), ours: middle(rounds.ours) }
+  return {
+    kernel: computeMedians(rounds.kernel),
+    control: computeMedians(rounds.control),
+    ours: computeMedians(rounds.ours),
+  }
 }
 
 /**
  * Compares the responders with both pinned to `responderCpu` and the clients pinned to `clientCpu`. The threads stay
  * pinned afterwards.
  */
-async function comparePinned(responderCpu: string, clientCpu: string): Promise<Comparison> {
+async function comparePinned(responderCpu: string, clientCpu: string): Promise<ArpResponderComparison> {
   for (const id of [findResponderThread(), control.pid]) await execute('taskset', ['-pc', responderCpu, String(id)])
   await execute('taskset', ['-pc', clientCpu, String(process.pid)]) // The clients inherit the main thread's affinity.
   return await compare(PINNED_REQUESTS)
@@ -86,13 +90,13 @@ function listAllowedCpus(): readonly string[] {
   return /^Cpus_allowed_list:(.*)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]?.match(/\d+/g) ?? []
 }
 
-function middle(rounds: readonly number[][]): Latency {
-  const column = (at: number) => median(rounds.map((round) => round[at] ?? Number.NaN))
+function computeMedians(rounds: readonly number[][]): ArpLatency {
+  const column = (index: number) => median(rounds.map((round) => round[index] ?? Number.NaN))
   return { p50: column(0), p99: column(1), p50Arrival: column(2), p99Arrival: column(3) }
 }
 
 /** Keeps this thread busy by repeatedly parsing 10 MB of JSON until `work` settles. */
-async function whileBusy<T>(work: Promise<T>): Promise<T> {
+async function runWhileBusy<T>(work: Promise<T>): Promise<T> {
   const item = { name: 'service', labels: { app: 'web', tier: 'front', note: 'x'.repeat(40) } }
   const text = JSON.stringify(Array.from({ length: 100_000 }, () => item))
   const state = { done: false }
@@ -113,48 +117,48 @@ function findResponderThread(): string | undefined {
 }
 
 /** Returns the CPU time that the responder thread has used so far, in nanoseconds. */
-function threadNs(): number {
+function readResponderCpuNs(): number {
   return Number(readFileSync(`/proc/self/task/${findResponderThread()}/schedstat`, 'utf8').split(' ')[0])
 }
 
-async function underNoise(): Promise<[share: number, perSecond: number]> {
-  const before = threadNs()
-  const [sent = 0, tookMs = 0] = await run(OURS, 'noise', '100000', '3')
-  return [(threadNs() - before) / (tookMs * 1e6), sent / (tookMs / 1000)]
+async function measureBackgroundTraffic(): Promise<[share: number, perSecond: number]> {
+  const before = readResponderCpuNs()
+  const [sent = 0, elapsedMs = 0] = await runClient(FAST_PATH_IP, 'noise', '100000', '3')
+  return [(readResponderCpuNs() - before) / (elapsedMs * 1e6), sent / (elapsedMs / 1000)]
 }
 
-const tenth = (number: number) => `10.0.${number >> 8}.${number & 255}`
+const formatTestIp = (number: number) => `10.0.${number >> 8}.${number & 255}`
 
 /** Returns the median milliseconds to change one claim among 10,000, including the table and socket filter updates. */
-function update(): number {
-  reflex.update(Array.from({ length: 10_000 }, (_, i) => ({ ip: tenth(3 * i), reach: 'all' })))
+function measureUpdateMs(): number {
+  fastPath.update(Array.from({ length: 10_000 }, (_, i) => ({ ip: formatTestIp(3 * i), links: 'all' })))
   const times = Array.from({ length: 100 }, (_, i) => {
     const started = performance.now()
-    reflex.update([{ ip: tenth(300 * i + 1), reach: 'all' }])
+    fastPath.update([{ ip: formatTestIp(300 * i + 1), links: 'all' }])
     return performance.now() - started
   })
   return median(times)
 }
 
 const unpinned = await compare()
-const busy = await whileBusy(compare())
-const [sent = 0, answered = 0] = await run(OURS, 'rate', '20000', '3')
-const [noiseShareOfCore, noisePerSecond] = await underNoise()
-const updateMs = update()
+const busy = await runWhileBusy(compare())
+const [sent = 0, replied = 0] = await runClient(FAST_PATH_IP, 'rate', '20000', '3')
+const [noiseShareOfCore, noisePerSecond] = await measureBackgroundTraffic()
+const updateMs = measureUpdateMs()
 const [firstCpu = '0', secondCpu = firstCpu] = listAllowedCpus()
 const sameCpu = await comparePinned(firstCpu, firstCpu)
 const otherCpu = await comparePinned(firstCpu, secondCpu)
-const measured: Measured = {
+const benchResult: ArpBenchResult = {
   unpinned,
   whileBusy: busy,
   sameCpu,
   otherCpu,
-  unansweredShare: 1 - answered / sent,
+  unansweredShare: 1 - replied / sent,
   noiseShareOfCore,
   noisePerSecond,
   updateMs,
 }
-process.stdout.write(JSON.stringify(measured))
+process.stdout.write(JSON.stringify(benchResult))
 control.kill()
-reflex.close()
+fastPath.close()
 links.close()

@@ -5,22 +5,22 @@
  */
 import http from 'node:http'
 
-const PATIENCE_MS = 400
+const TIMEOUT_MS = 400
 const [, , url = '', intervalMs = '10'] = process.argv
 
-function ask(): void {
+function sendRequest(): void {
   const atMs = Date.now()
-  const tell = (isAnswered: boolean): void => void process.stdout.write(`${atMs} ${isAnswered}\n`)
+  const printResult = (succeeded: boolean): void => void process.stdout.write(`${atMs} ${succeeded}\n`)
   const request = http.get(url, { agent: false }, (response) => {
     response.resume().on('end', () => finish(response.statusCode === 200))
   })
-  const timer = setTimeout(() => request.destroy(new Error('request timed out')), PATIENCE_MS)
-  const finish = (isAnswered: boolean): void => {
+  const timer = setTimeout(() => request.destroy(new Error('request timed out')), TIMEOUT_MS)
+  const finish = (succeeded: boolean): void => {
     clearTimeout(timer)
-    tell(isAnswered)
+    printResult(succeeded)
   }
   request.on('error', () => finish(false))
 }
 
-setInterval(ask, Number(intervalMs))
+setInterval(sendRequest, Number(intervalMs))
 process.stdout.write('asking\n')

@@ -1,38 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Repeatedly disconnects one of four routers (two FRR, two BIRD). Measures the time until the speaker has closed its
- * session and until the route is gone from the router's kernel. Its argument is a `DownPlan` and it prints a `Downs`,
+ * session and until the route is gone from the router's kernel. Its argument is a `BfdDetectionOptions` and it prints a `BfdDetectionResult`,
  * both as JSON.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Program } from '../../lab/program.ts'
-import type { Kind, Router } from '../../lab/routers/router.ts'
-import { until } from '../../lab/wait.ts'
-import { bfdProfile, every, nodeAt, OURS, THEIRS, theirs } from '../interop/bfd-objects.ts'
-import { isUp, ourPeer, ourPeers, type Said, saidOf, saidSince } from '../interop/bfd-scene.ts'
-import { advertisement, node, peer, pool, service } from '../interop/bgp-objects.ts'
-import { eventually } from '../interop/bgp-scene.ts'
-import { BfdStage } from './bfd-stage.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import type { RouterKind, TestRouter } from '../../lab/routers/router.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import {
+  buildBfdProfile,
+  buildBfdTimers,
+  buildNodeNeighbor,
+  buildRouterBfdConfig,
+  NODE_ASN,
+  ROUTER_ASN,
+} from '../interop/bfd-objects.ts'
+import {
+  fetchSpeakerPeer,
+  fetchSpeakerPeers,
+  isBgpAndBfdUp,
+  readPeerLogEntries,
+  type SpeakerLogEntry,
+  waitForLogEvent,
+} from '../interop/bfd-scene.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from '../interop/bgp-objects.ts'
+import { pollUntilDefined } from '../interop/bgp-scene.ts'
+import { BfdTestbed } from './bfd-stage.ts'
 
-export type DownPlan = Readonly<{ launcher: string; rounds: number; intervalMs: number }>
+export type BfdDetectionOptions = Readonly<{ launcher: string; rounds: number; intervalMs: number }>
 /** Failure detection times in milliseconds, one per round, at the speaker and at the router. */
-export type Times = Readonly<{ ours: readonly number[]; theirs: readonly number[] }>
-export type Downs = Readonly<{
+export type DetectionTimes = Readonly<{ speaker: readonly number[]; router: readonly number[] }>
+export type BfdDetectionResult = Readonly<{
   /** The router's link goes down, which its kernel detects immediately. */
-  link: Times
+  link: DetectionTimes
   /** All packets are dropped while the links stay up, which only BFD detects in time. */
-  silence: Times
+  silence: DetectionTimes
 }>
 
-const ROUTERS: readonly (readonly [string, Kind])[] = [
+const ROUTERS: readonly (readonly [string, RouterKind])[] = [
   ['frr-1', 'frr'],
   ['bird-1', 'bird'],
   ['frr-2', 'frr'],
   ['bird-2', 'bird'],
 ]
 const ADDRESS = '198.51.100.1'
-const TO_KERNEL = ['protocol kernel {', '  ipv4 { export all; };', '}']
+const BIRD_KERNEL_EXPORT = ['protocol kernel {', '  ipv4 { export all; };', '}']
 /** The address in the format of /proc/net/route. */
 const ADDRESS_HEX = ADDRESS.split('.')
   .toReversed()
@@ -40,84 +60,94 @@ const ADDRESS_HEX = ADDRESS.split('.')
   .join('')
   .toUpperCase()
 
-const { launcher, rounds, intervalMs }: DownPlan = JSON.parse(process.argv[2] ?? '')
-const stage = await BfdStage.build(['node', ...ROUTERS.map(([name]) => name)])
-const { scene } = stage
+const { launcher, rounds, intervalMs }: BfdDetectionOptions = JSON.parse(process.argv[2] ?? '')
+const testbed = await BfdTestbed.build(['node', ...ROUTERS.map(([name]) => name)])
+const { fixture } = testbed
 /**
  * One process in each router's network namespace, so that its routes can be read from /proc without spawning a command.
  */
-const inside = new Map<string, Program>()
+const namespaceProcesses = new Map<string, LoggedProcess>()
 
-async function startRouter([name, kind]: readonly [string, Kind]): Promise<Router> {
-  inside.set(name, scene.start(name, `routes-${name}`, ['sleep', 'infinity']))
-  const ends = { address: scene.ipv4('node'), localAddress: scene.ipv4(name) }
-  return await stage.router(kind, name, [nodeAt(ends, { bfd: theirs(intervalMs) })], kind === 'bird' ? TO_KERNEL : [])
+async function startRouter([name, kind]: readonly [string, RouterKind]): Promise<TestRouter> {
+  namespaceProcesses.set(name, fixture.start(name, `routes-${name}`, ['sleep', 'infinity']))
+  const addresses = { address: fixture.ipv4('node'), localAddress: fixture.ipv4(name) }
+  return await testbed.startRouter(
+    kind,
+    name,
+    [buildNodeNeighbor(addresses, { bfd: buildRouterBfdConfig(intervalMs) })],
+    kind === 'bird' ? BIRD_KERNEL_EXPORT : [],
+  )
 }
 
-scene.write('all', [
-  node('node', scene.ipv4('node')),
-  pool(),
-  advertisement('all'),
-  ...service('web', [ADDRESS]),
-  bfdProfile('quick', every(intervalMs)),
+fixture.write('all', [
+  buildNode('node', fixture.ipv4('node')),
+  buildAddressPool(),
+  buildBgpAdvertisement('all'),
+  ...buildServiceWithEndpoint('web', [ADDRESS]),
+  buildBfdProfile('quick', buildBfdTimers(intervalMs)),
   ...ROUTERS.map(([name]) =>
-    peer(name, { myASN: OURS, peerASN: THEIRS, peerAddress: scene.ipv4(name), bfdProfile: 'quick' }),
+    buildBgpPeerManifest(name, {
+      myASN: NODE_ASN,
+      peerASN: ROUTER_ASN,
+      peerAddress: fixture.ipv4(name),
+      bfdProfile: 'quick',
+    }),
   ),
 ])
 await Promise.all(ROUTERS.map(startRouter))
-const speaker = await stage.speaker('node', { launcher, isRealTime: true })
+const speaker = await testbed.startSpeaker('node', { launcher, isRealTime: true })
 
 function hasRoute(name: string): boolean {
-  const routes = readFileSync(`/proc/${inside.get(name)?.pid}/net/route`, 'utf8')
+  const routes = readFileSync(`/proc/${namespaceProcesses.get(name)?.pid}/net/route`, 'utf8')
   return routes.split('\n').some((line) => line.split('\t')[1] === ADDRESS_HEX)
 }
 
 async function isReady(name: string): Promise<true | undefined> {
-  const before = await ourPeer('node', name)
-  if (!isUp(before) || !hasRoute(name)) return undefined
+  const before = await fetchSpeakerPeer('node', name)
+  if (!isBgpAndBfdUp(before) || !hasRoute(name)) return undefined
   // Right after BGP comes up, missing packets may mean that the router is replacing its BFD session, so detection takes
   // longer.
   await sleep(2 * intervalMs)
-  const now = await ourPeer('node', name)
-  return isUp(now) && now.bfd?.counters.controlIn !== before.bfd?.counters.controlIn ? true : undefined
+  const now = await fetchSpeakerPeer('node', name)
+  return isBgpAndBfdUp(now) && now.bfd?.counters.controlIn !== before.bfd?.counters.controlIn ? true : undefined
 }
 
 /** Functions that disconnect and reconnect a router. Each returns the time just before the change. */
-type Cut = Readonly<{ apart: (name: string) => number; together: (name: string) => number }>
+type LinkFailure = Readonly<{ disconnect: (name: string) => number; reconnect: (name: string) => number }>
 
-const CUTS: Readonly<Record<keyof Downs, Cut>> = {
+const LINK_FAILURES: Readonly<Record<keyof BfdDetectionResult, LinkFailure>> = {
   link: {
-    apart: (name) => stage.setCables([name], 'down'),
-    together: (name) => stage.setCables([name], 'up'),
+    disconnect: (name) => testbed.setLinkState([name], 'down'),
+    reconnect: (name) => testbed.setLinkState([name], 'up'),
   },
   silence: {
-    apart: (name) => stage.setPort(name, 'silent'),
-    together: (name) => stage.setPort(name, 'heard'),
+    disconnect: (name) => testbed.setBridgePortState(name, 'silent'),
+    reconnect: (name) => testbed.setBridgePortState(name, 'heard'),
   },
 }
 
-async function play({ apart, together }: Cut): Promise<Times> {
-  const times: { ours: number[]; theirs: number[] } = { ours: [], theirs: [] }
+async function measureDetection({ disconnect, reconnect }: LinkFailure): Promise<DetectionTimes> {
+  const times: { speaker: number[]; router: number[] } = { speaker: [], router: [] }
   for (let round = 0; round < rounds; round++) {
     const [name] = ROUTERS[round % ROUTERS.length] ?? ['']
-    await eventually(
+    await pollUntilDefined(
       () => isReady(name),
-      async () => `${name} is not ready: ${JSON.stringify([hasRoute(name), (await ourPeers('node')).peers])}`,
+      async () => `${name} is not ready: ${JSON.stringify([hasRoute(name), (await fetchSpeakerPeers('node')).peers])}`,
       60_000,
     )
-    const atMs = apart(name)
-    await until(
+    const atMs = disconnect(name)
+    await pollUntil(
       () => (hasRoute(name) ? undefined : true),
       () => `${name} keeps the route`,
     )
-    times.theirs.push(Date.now() - atMs)
-    const told = (): readonly Said[] => saidOf(scene, speaker, name)
-    times.ours.push((await saidSince(told, 'sessionDown', atMs)).atMs - atMs)
-    together(name)
+    times.router.push(Date.now() - atMs)
+    const readEvents = (): readonly SpeakerLogEntry[] => readPeerLogEntries(fixture, speaker, name)
+    times.speaker.push((await waitForLogEvent(readEvents, 'sessionDown', atMs)).atMs - atMs)
+    reconnect(name)
   }
   return times
 }
 
-const link = await play(CUTS.link)
-const silence = await play(CUTS.silence)
-await stage.finish({ link, silence } satisfies Downs)
+const link = await measureDetection(LINK_FAILURES.link)
+const blackhole = await measureDetection(LINK_FAILURES.silence)
+await testbed.finish({ link, silence: blackhole } satisfies BfdDetectionResult)

@@ -5,13 +5,13 @@
  * Counters of one endpoint of a BFD session: its local discriminator and the number of times that the session went
  * down.
  */
-export type Side = Readonly<{ id: number; downs: number }>
+export type BfdEndpointCounters = Readonly<{ id: number; downs: number }>
 
 /**
  * Returns the number of session failures between two samples of one endpoint. Throws if the counter decreased or is
  * missing.
  */
-export function endings(before: Side, after: Side): number {
+export function countFlaps(before: BfdEndpointCounters, after: BfdEndpointCounters): number {
   // A new discriminator means that the old session failed and the new one started counting at 0.
   const count = after.id === before.id ? after.downs - before.downs : after.downs + 1
   if (!(count >= 0))

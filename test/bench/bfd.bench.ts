@@ -4,89 +4,92 @@
  * cost of many sessions. The routers get real-time priority, as if they ran on separate machines.
  */
 import { join } from 'node:path'
-import { Quota } from '../../lab/cluster/quota.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
-import type { Calm, CalmPlan } from './bfd-calm.ts'
-import type { Crowd, CrowdPlan } from './bfd-crowd.ts'
-import type { DownPlan, Downs } from './bfd-down.ts'
-import type { ReroutePlan } from './bfd-reroute.ts'
-import { forExtent } from './extent.ts'
-import { allOf, bundledLauncher } from './failover-run.ts'
-import type { Figure } from './figure.ts'
+import { ResourceCgroup } from '../../lab/cluster/quota.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import type { BfdFlapCounts, BfdStabilityOptions } from './bfd-calm.ts'
+import type { BfdScaleOptions, BfdScaleResult } from './bfd-crowd.ts'
+import type { BfdDetectionOptions, BfdDetectionResult } from './bfd-down.ts'
+import type { BfdRerouteOptions } from './bfd-reroute.ts'
+import { selectByScale } from './extent.ts'
+import { buildTemporaryBundle, formatRunTimes } from './failover-run.ts'
+import type { Measurement } from './figure.ts'
 
-const LIMIT_MS = 300_000
-const SMALL = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
-const CALM_S = forExtent({ test: 20, bench: 60, record: 60 })
+const WORKER_TIMEOUT_MS = 300_000
+const SMALL_POD_LIMITS = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
+const STABILITY_SECONDS = selectByScale({ test: 20, bench: 60, record: 60 })
 /** Every round must meet the threshold. The rounds rotate through four routers. */
-const DOWN_ROUNDS = forExtent({ test: 8, bench: 20, record: 20 })
-const REROUTE_ROUNDS = forExtent({ test: 2, bench: 3, record: 10 })
-const CROWD_S = forExtent({ test: 10, bench: 10, record: 60 })
+const DETECTION_ROUNDS = selectByScale({ test: 8, bench: 20, record: 20 })
+const REROUTE_ROUNDS = selectByScale({ test: 2, bench: 3, record: 10 })
+const SCALE_SECONDS = selectByScale({ test: 10, bench: 10, record: 60 })
 
 /** Runs a script of this directory in a new sandbox and returns its output, a JSON result. */
-export async function measured(script: string, plan: object, limitMs = LIMIT_MS): Promise<string> {
-  return await runScript([join(import.meta.dirname, script), JSON.stringify(plan)], limitMs)
+export async function runBenchWorker(script: string, options: object, timeoutMs = WORKER_TIMEOUT_MS): Promise<string> {
+  return await runScriptInSandbox([join(import.meta.dirname, script), JSON.stringify(options)], timeoutMs)
 }
 
-export async function bench(): Promise<readonly Figure[]> {
-  const launcher = await bundledLauncher()
+export async function bench(): Promise<readonly Measurement[]> {
+  const launcher = await buildTemporaryBundle()
   return [
-    ...(await down(launcher)),
-    ...(await reroute(launcher)),
-    ...(await crowd(launcher)),
-    ...(await calm(launcher)),
+    ...(await measureDetection(launcher)),
+    ...(await measureReroute(launcher)),
+    ...(await measureScale(launcher)),
+    ...(await measureStability(launcher)),
   ]
 }
 
-async function down(launcher: string): Promise<readonly Figure[]> {
-  const plan: DownPlan = { launcher, rounds: DOWN_ROUNDS, intervalMs: 50 }
-  const { link, silence }: Downs = JSON.parse(await measured('bfd-down.ts', plan))
+async function measureDetection(launcher: string): Promise<readonly Measurement[]> {
+  const options: BfdDetectionOptions = { launcher, rounds: DETECTION_ROUNDS, intervalMs: 50 }
+  const { link, silence }: BfdDetectionResult = JSON.parse(await runBenchWorker('bfd-down.ts', options))
   const name = 'BFD at 50 ms × 3'
   return [
-    within250(`${name}, a router's link goes down: session closed, worst`, link.ours),
-    within250(`${name}, a router's link goes down: its route gone, worst`, link.theirs),
-    within250(`${name}, nothing comes through any more: session closed, worst`, silence.ours),
-    within250(`${name}, nothing comes through any more: its route gone at the router, worst`, silence.theirs),
+    buildDetectionMeasurement(`${name}, a router's link goes down: session closed, worst`, link.speaker),
+    buildDetectionMeasurement(`${name}, a router's link goes down: its route gone, worst`, link.router),
+    buildDetectionMeasurement(`${name}, nothing comes through any more: session closed, worst`, silence.speaker),
+    buildDetectionMeasurement(
+      `${name}, nothing comes through any more: its route gone at the router, worst`,
+      silence.router,
+    ),
   ]
 }
 
-function within250(name: string, times: readonly number[]): Figure {
-  return { name, value: Math.max(...times), unit: 'ms', bound: 250, note: allOf(times) }
+function buildDetectionMeasurement(name: string, times: readonly number[]): Measurement {
+  return { name, value: Math.max(...times), unit: 'ms', threshold: 250, note: formatRunTimes(times) }
 }
 
-async function reroute(launcher: string): Promise<readonly Figure[]> {
-  const plan: ReroutePlan = { launcher, rounds: REROUTE_ROUNDS, intervalMs: 300 }
-  const times: readonly number[] = JSON.parse(await measured('bfd-reroute.ts', plan))
+async function measureReroute(launcher: string): Promise<readonly Measurement[]> {
+  const options: BfdRerouteOptions = { launcher, rounds: REROUTE_ROUNDS, intervalMs: 300 }
+  const times: readonly number[] = JSON.parse(await runBenchWorker('bfd-reroute.ts', options))
   const name = 'BFD at 300 ms × 3 (FRR), a node dies: last request that a client loses, worst'
-  return [{ name, value: Math.max(...times), unit: 'ms', bound: 1000, note: allOf(times) }]
+  return [{ name, value: Math.max(...times), unit: 'ms', threshold: 1000, note: formatRunTimes(times) }]
 }
 
-async function crowd(launcher: string): Promise<readonly Figure[]> {
-  const plan: CrowdPlan = { launcher, sessions: 100, intervalMs: 100, seconds: CROWD_S }
-  const { cores, intervals, downs }: Crowd = JSON.parse(await measured('bfd-crowd.ts', plan))
-  const { count, shortest, mean, longest, beyond } = intervals
+async function measureScale(launcher: string): Promise<readonly Measurement[]> {
+  const options: BfdScaleOptions = { launcher, sessions: 100, intervalMs: 100, seconds: SCALE_SECONDS }
+  const { cores, intervals, downs }: BfdScaleResult = JSON.parse(await runBenchWorker('bfd-crowd.ts', options))
+  const { count, shortest, mean, longest, outOfRange } = intervals
   const spread = `${shortest.toFixed(1)} to ${longest.toFixed(1)} ms, mean ${mean.toFixed(1)} ms, of ${count}`
   const name = 'BFD, 100 sessions at 100 ms (FRR)'
   return [
-    { name: `${name}: processor time`, value: 100 * cores, unit: '% of a core', bound: 5 },
+    { name: `${name}: processor time`, value: 100 * cores, unit: '% of a core', threshold: 5 },
     {
       name: `${name}: intervals below 75 % or above 100 %`,
-      value: (100 * beyond) / count,
+      value: (100 * outOfRange) / count,
       unit: '%',
-      bound: 0.1,
+      threshold: 0.1,
       note: spread,
     },
-    { name: `${name}: sessions that ended`, value: downs, unit: '', bound: 0 },
+    { name: `${name}: sessions that ended`, value: downs, unit: '', threshold: 0 },
   ]
 }
 
-async function calm(launcher: string): Promise<readonly Figure[]> {
-  const { within } = new Quota(SMALL)
-  const plan: CalmPlan = { launcher, seconds: CALM_S, within }
-  const { fifo, plain, quota }: Calm = JSON.parse(await measured('bfd-calm.ts', plan))
-  const name = `BFD, main thread and all processors busy, sessions that ended in ${CALM_S} s`
+async function measureStability(launcher: string): Promise<readonly Measurement[]> {
+  const { wrapperCommand } = new ResourceCgroup(SMALL_POD_LIMITS)
+  const options: BfdStabilityOptions = { launcher, seconds: STABILITY_SECONDS, wrapperCommand }
+  const { fifo, plain, quota }: BfdFlapCounts = JSON.parse(await runBenchWorker('bfd-calm.ts', options))
+  const name = `BFD, main thread and all processors busy, sessions that ended in ${STABILITY_SECONDS} s`
   return [
-    { name: `${name}: SCHED_FIFO, 50 ms × 3`, value: fifo, unit: '', bound: 0 },
-    { name: `${name}: without, 300 ms × 3`, value: plain, unit: '', bound: 0 },
-    { name: `${name}: 20 % of a core, 300 ms × 3`, value: quota, unit: '', bound: 0 },
+    { name: `${name}: SCHED_FIFO, 50 ms × 3`, value: fifo, unit: '', threshold: 0 },
+    { name: `${name}: without, 300 ms × 3`, value: plain, unit: '', threshold: 0 },
+    { name: `${name}: 20 % of a core, 300 ms × 3`, value: quota, unit: '', threshold: 0 },
   ]
 }

@@ -2,38 +2,42 @@
 /** Configures and starts the third-party routers (BIRD and gobgpd) of the BGP benchmarks. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host, HostPlan } from '../../lab/host.ts'
-import { Program } from '../../lab/program.ts'
-import { until } from '../../lab/wait.ts'
-import type { Peer } from './bgp-sender.ts'
-import { birdStatics, mrtDump, PREFIXES } from './bgp-table.ts'
-import { BirdControl } from './bird-control.ts'
+import type { HostConfig, NetnsHost } from '../../lab/host.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import type { BgpSenderPeer } from './bgp-sender.ts'
+import { encodeMrtDump, formatBirdStaticRoutes, PREFIX_COUNT } from './bgp-table.ts'
+import { BirdControlClient } from './bird-control.ts'
 
 const ROUTER_AS = 64_512
 const ROUTER = '10.66.0.1'
 export const SENDERS = ['ours', 'gobgp', 'bird'] as const
-export type Sender = (typeof SENDERS)[number]
-export const ADDRESSES: Readonly<Record<Sender, string>> = { ours: '10.66.0.2', gobgp: '10.66.0.3', bird: '10.66.0.4' }
-const ASNS: Readonly<Record<Sender, number>> = { ours: 64_501, gobgp: 64_503, bird: 64_504 }
+export type BgpSenderName = (typeof SENDERS)[number]
+export const ADDRESSES: Readonly<Record<BgpSenderName, string>> = {
+  ours: '10.66.0.2',
+  gobgp: '10.66.0.3',
+  bird: '10.66.0.4',
+}
+const ASNS: Readonly<Record<BgpSenderName, number>> = { ours: 64_501, gobgp: 64_503, bird: 64_504 }
 const BGP_PORT = 179
 /**
  * Additional router ports for multiple sessions with one speaker. BIRD allows one session per neighbor address and
  * port.
  */
-export const MORE_PORTS = [1791, 1792, 1793, 1794]
-export const PATIENCE_MS = 60_000
+export const EXTRA_BGP_PORTS = [1791, 1792, 1793, 1794]
+export const TIMEOUT_MS = 60_000
 
-export const PLANS: readonly HostPlan[] = ['router', ...SENDERS].map((name, at) => ({
+export const HOST_CONFIGS: readonly HostConfig[] = ['router', ...SENDERS].map((name, index) => ({
   name,
-  address: `10.66.0.${at + 1}`,
-  mac: `02:00:00:66:00:0${at + 1}`,
-  ownAddresses: [],
+  address: `10.66.0.${index + 1}`,
+  mac: `02:00:00:66:00:0${index + 1}`,
+  loopbackAddresses: [],
   routes: [],
-  settings: {},
+  sysctls: {},
 }))
 
 /** Returns the peer configuration with which the speaker under test connects to the router. */
-export function routerAs(name: string, port = BGP_PORT): Peer {
+export function buildRouterPeer(name: string, port = BGP_PORT): BgpSenderPeer {
   return { name, to: { address: ROUTER, port }, localAsn: ASNS.ours, remoteAs: ROUTER_AS, routerId: 0x0a42_0002 }
 }
 
@@ -41,28 +45,31 @@ export function routerAs(name: string, port = BGP_PORT): Peer {
  * Starts two BIRD instances: the receiving router, whose control connection is returned, and a sender that has the full
  * table.
  */
-export async function startRouters(at: (host: string) => Host, directory: string): Promise<BirdControl> {
-  const sender = await startBird(at('bird'), directory, senderConfig())
+export async function startRouters(
+  getHost: (host: string) => NetnsHost,
+  directory: string,
+): Promise<BirdControlClient> {
+  const sender = await startBird(getHost('bird'), directory, buildSenderConfig())
   sender.close()
-  return await startBird(at('router'), directory, routerConfig())
+  return await startBird(getHost('router'), directory, buildRouterConfig())
 }
 
-async function startBird(host: Host, directory: string, config: string): Promise<BirdControl> {
+async function startBird(host: NetnsHost, directory: string, config: string): Promise<BirdControlClient> {
   const path = (suffix: string): string => join(directory, `${host.name}.${suffix}`)
   writeFileSync(path('conf'), config)
   const command = ['env', 'TZ=UTC', 'bird', '-f', '-c', path('conf'), '-s', path('ctl'), '-P', path('pid')]
-  const program = new Program({ name: host.name, command, host }, directory)
-  await program.said('Started', PATIENCE_MS)
-  return await BirdControl.open(path('ctl'))
+  const program = new LoggedProcess({ name: host.name, command, getHost: host }, directory)
+  await program.waitForLog('Started', TIMEOUT_MS)
+  return await BirdControlClient.open(path('ctl'))
 }
 
-function routerConfig(): string {
+function buildRouterConfig(): string {
   const sessions = [
     ...SENDERS.map((sender) => ({ name: sender, port: BGP_PORT, sender })),
-    ...MORE_PORTS.map((port) => ({ name: `more${port}`, port, sender: 'ours' as const })),
+    ...EXTRA_BGP_PORTS.map((port) => ({ name: `more${port}`, port, sender: 'ours' as const })),
   ]
   return [
-    ...birdHead(ROUTER),
+    ...buildBirdPreamble(ROUTER),
     // Each session has a separate table, so that routes of different senders are not compared.
     ...sessions.map(({ name, port, sender }) =>
       [
@@ -76,22 +83,22 @@ function routerConfig(): string {
   ].join('\n')
 }
 
-function senderConfig(): string {
+function buildSenderConfig(): string {
   return [
-    ...birdHead(ADDRESSES.bird),
-    birdStatics(),
+    ...buildBirdPreamble(ADDRESSES.bird),
+    formatBirdStaticRoutes(),
     `protocol bgp s_router { local ${ADDRESSES.bird} as ${ASNS.bird}; neighbor ${ROUTER} as ${ROUTER_AS}; direct;`,
     'connect delay time 1; connect retry time 1; error wait time 1, 1; ipv4 { import none; export all; }; }',
     '',
   ].join('\n')
 }
 
-function birdHead(routerId: string): string[] {
+function buildBirdPreamble(routerId: string): string[] {
   return ['log stderr all;', `router id ${routerId};`, 'timeformat protocol iso long ms;', 'protocol device { }']
 }
 
 /** Starts gobgpd and loads the full table before any session comes up. */
-export async function startGobgp(host: Host, directory: string): Promise<void> {
+export async function startGobgp(host: NetnsHost, directory: string): Promise<void> {
   const [config, dump] = [join(directory, 'gobgpd.json'), join(directory, 'table.mrt')]
   const neighbor = {
     config: { 'neighbor-address': ROUTER, 'peer-as': ROUTER_AS },
@@ -101,16 +108,16 @@ export async function startGobgp(host: Host, directory: string): Promise<void> {
   }
   const global = { config: { as: ASNS.gobgp, 'router-id': ADDRESSES.gobgp } }
   writeFileSync(config, JSON.stringify({ global, neighbors: [neighbor] }))
-  writeFileSync(dump, mrtDump())
+  writeFileSync(dump, encodeMrtDump())
   const flags = ['-f', config, '-t', 'json', '-l', 'error', '--pprof-disable', '--api-hosts', '127.0.0.1:50051']
-  const program = new Program({ name: 'gobgpd', command: ['gobgpd', ...flags], host }, directory)
-  const answers = async (): Promise<true | undefined> =>
+  const program = new LoggedProcess({ name: 'gobgpd', command: ['gobgpd', ...flags], getHost: host }, directory)
+  const isReady = async (): Promise<true | undefined> =>
     await host.run(['gobgp', 'global']).then(
       () => true,
       () => undefined,
     )
-  await until(answers, () => `gobgpd does not respond: ${program.describe()}`, PATIENCE_MS)
+  await pollUntil(isReady, () => `gobgpd does not respond: ${program.describe()}`, TIMEOUT_MS)
   await host.run(['gobgp', 'mrt', 'inject', 'global', dump])
   const summary = await host.run(['gobgp', 'global', 'rib', 'summary'])
-  if (!summary.includes(`Path: ${PREFIXES}`)) throw new Error(`gobgpd did not load the whole table: ${summary}`)
+  if (!summary.includes(`Path: ${PREFIX_COUNT}`)) throw new Error(`gobgpd did not load the whole table: ${summary}`)
 }

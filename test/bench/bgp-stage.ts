@@ -7,18 +7,18 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Host } from '../../lab/host.ts'
+import type { NetnsHost } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
-import { until } from '../../lab/wait.ts'
-import { ADDRESSES, PATIENCE_MS, PLANS, type Sender, startGobgp, startRouters } from './bgp-routers.ts'
-import type { Order, Told } from './bgp-sender.ts'
-import type { BirdControl } from './bird-control.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { ADDRESSES, type BgpSenderName, HOST_CONFIGS, startGobgp, startRouters, TIMEOUT_MS } from './bgp-routers.ts'
+import type { BgpSenderCommand, BgpSenderResponse } from './bgp-sender.ts'
+import type { BirdControlClient } from './bird-control.ts'
 
 /** BIRD serves control requests between its other tasks, so occasional polling does not slow it down. */
-const POLL_MS = 2
+const POLL_INTERVAL_MS = 2
 
 /** State and counters of a BGP session, as reported by BIRD. */
-export type Seen = Readonly<{
+export type BirdSessionState = Readonly<{
   isUp: boolean
   /** Time of the last state change in milliseconds since the Unix epoch. */
   sinceMs: number
@@ -28,72 +28,77 @@ export type Seen = Readonly<{
   withdraws: number
 }>
 
-export class BgpStage {
-  readonly #hosts: ReadonlyMap<string, Host>
-  readonly #control: BirdControl
-  readonly #ours: ChildProcess
-  #questions = 0
+export class BgpTestbed {
+  readonly #hosts: ReadonlyMap<string, NetnsHost>
+  readonly #control: BirdControlClient
+  readonly #speaker: ChildProcess
+  #nextRequestId = 0
 
   /** Use `build` instead of calling the constructor. */
-  constructor(hosts: ReadonlyMap<string, Host>, control: BirdControl, ours: ChildProcess) {
+  constructor(hosts: ReadonlyMap<string, NetnsHost>, control: BirdControlClient, speaker: ChildProcess) {
     this.#hosts = hosts
     this.#control = control
-    this.#ours = ours
+    this.#speaker = speaker
   }
 
   /** Creates the testbed in the sandbox in which this process runs. */
-  static async build(directory: string): Promise<BgpStage> {
-    const hosts = new Map((await buildNetwork(PLANS)).map((host) => [host.name, host]))
-    const at = (name: string): Host => hosts.get(name) ?? missing(name)
-    const control = await startRouters(at, directory)
-    await startGobgp(at('gobgp'), directory)
-    return new BgpStage(hosts, control, await startOurs())
+  static async build(directory: string): Promise<BgpTestbed> {
+    const hosts = new Map((await buildNetwork(HOST_CONFIGS)).map((host) => [host.name, host]))
+    const getHost = (name: string): NetnsHost => hosts.get(name) ?? throwMissingHost(name)
+    const control = await startRouters(getHost, directory)
+    await startGobgp(getHost('gobgp'), directory)
+    return new BgpTestbed(hosts, control, await startSpeaker())
   }
 
   /**
    * Sends a command to the speaker under test. Resolves on completion with a response that has the command's start
    * time.
    */
-  async tell(order: Order): Promise<Told> {
-    const id = this.#questions++
-    const { promise, resolve } = Promise.withResolvers<Told>()
-    const take = (told: Told): void => {
-      if (told.id !== id) return
-      this.#ours.off('message', take)
-      resolve(told)
+  async sendCommand(command: BgpSenderCommand): Promise<BgpSenderResponse> {
+    const id = this.#nextRequestId++
+    const { promise, resolve } = Promise.withResolvers<BgpSenderResponse>()
+    const onMessage = (response: BgpSenderResponse): void => {
+      if (response.id !== id) return
+      this.#speaker.off('message', onMessage)
+      resolve(response)
     }
-    this.#ours.on('message', take)
-    this.#ours.send({ id, order })
+    this.#speaker.on('message', onMessage)
+    this.#speaker.send({ id, order: command })
     return await promise
   }
 
   /** Enables a session on the router. `disable` closes it and waits until all its routes are removed. */
   async enable(session: string): Promise<void> {
-    await this.#control.ask(`enable s_${session}`)
+    await this.#control.runCommand(`enable s_${session}`)
   }
 
   async disable(session: string): Promise<void> {
-    await this.#control.ask(`disable s_${session}`)
+    await this.#control.runCommand(`disable s_${session}`)
     const isEmpty = async (): Promise<true | undefined> => {
-      const answer = await this.#control.ask(`show route table t_${session} count`)
-      return / for 0 networks /.test(answer) || undefined
+      const output = await this.#control.runCommand(`show route table t_${session} count`)
+      return / for 0 networks /.test(output) || undefined
     }
-    await until(isEmpty, () => `routes of ${session} were not removed`, PATIENCE_MS)
+    await pollUntil(isEmpty, () => `routes of ${session} were not removed`, TIMEOUT_MS)
   }
 
   /** Returns the router's current state of a session. */
-  async see(session: string): Promise<Seen> {
-    return seenIn(await this.#control.ask(`show protocols all s_${session}`))
+  async readSession(session: string): Promise<BirdSessionState> {
+    return parseSessionState(await this.#control.runCommand(`show protocols all s_${session}`))
   }
 
   /** Polls the session until `condition` holds and returns its state. Throws on timeout. */
-  async seen(session: string, holds: (seen: Seen) => boolean, what: string): Promise<Seen> {
-    const deadlineMs = Date.now() + PATIENCE_MS
+  async waitForSession(
+    session: string,
+    condition: (state: BirdSessionState) => boolean,
+    description: string,
+  ): Promise<BirdSessionState> {
+    const deadlineMs = Date.now() + TIMEOUT_MS
     for (;;) {
-      const seen = await this.see(session)
-      if (holds(seen)) return seen
-      await sleep(POLL_MS)
-      if (Date.now() > deadlineMs) throw new Error(`${session}: waited for ${what}, and saw ${JSON.stringify(seen)}`)
+      const state = await this.readSession(session)
+      if (condition(state)) return state
+      await sleep(POLL_INTERVAL_MS)
+      if (Date.now() > deadlineMs)
+        throw new Error(`${session}: waited for ${description}, and saw ${JSON.stringify(state)}`)
     }
   }
 
@@ -101,39 +106,39 @@ export class BgpStage {
    * Returns the bytes that the router has received on its TCP connection with the sender. Throws if there is no such
    * connection.
    */
-  async receivedBytes(sender: Sender): Promise<number> {
-    const host = this.#hosts.get('router') ?? missing('router')
+  async receivedBytes(sender: BgpSenderName): Promise<number> {
+    const host = this.#hosts.get('router') ?? throwMissingHost('router')
     const text = await host.run(['ss', '-tinO', 'state', 'established', 'dst', ADDRESSES[sender]])
     const found = [...text.matchAll(/bytes_received:(\d+)/g)].map(([, bytes]) => Number(bytes))
-    const most = Math.max(0, ...found)
-    if (most === 0) throw new Error(`the router has received nothing from ${sender}: ${JSON.stringify(text)}`)
-    return most
+    const maxBytes = Math.max(0, ...found)
+    if (maxBytes === 0) throw new Error(`the router has received nothing from ${sender}: ${JSON.stringify(text)}`)
+    return maxBytes
   }
 
   close(): void {
     this.#control.close()
-    this.#ours.disconnect()
+    this.#speaker.disconnect()
   }
 }
 
-function missing(name: string): never {
+function throwMissingHost(name: string): never {
   throw new Error(`there is no host ${name}`)
 }
 
-async function startOurs(): Promise<ChildProcess> {
+async function startSpeaker(): Promise<ChildProcess> {
   const command = ['netns', 'exec', 'ours', process.execPath, join(import.meta.dirname, 'bgp-sender.ts')]
   const child = spawn('ip', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   await once(child, 'message')
   return child
 }
 
-function seenIn(answer: string): Seen {
-  const [, since = ''] = / (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3}) /.exec(answer) ?? []
-  const [, imported = '0'] = /Routes: +(\d+) imported/.exec(answer) ?? []
-  const [, updates = '0'] = /Import updates: +(\d+)/.exec(answer) ?? []
-  const [, withdraws = '0'] = /Import withdraws: +(\d+)/.exec(answer) ?? []
+function parseSessionState(output: string): BirdSessionState {
+  const [, since = ''] = / (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3}) /.exec(output) ?? []
+  const [, imported = '0'] = /Routes: +(\d+) imported/.exec(output) ?? []
+  const [, updates = '0'] = /Import updates: +(\d+)/.exec(output) ?? []
+  const [, withdraws = '0'] = /Import withdraws: +(\d+)/.exec(output) ?? []
   return {
-    isUp: /BGP state: +Established/.test(answer),
+    isUp: /BGP state: +Established/.test(output),
     sinceMs: Date.parse(`${since.replace(' ', 'T')}Z`),
     imported: Number(imported),
     updates: Number(updates),

@@ -3,55 +3,55 @@
 import { createConnection, type Socket } from 'node:net'
 
 /** The last line of a response has a space after its status code. */
-const ANSWERED = /^\d{4} .*\n/m
+const LAST_RESPONSE_LINE = /^\d{4} .*\n/m
 
-export class BirdControl {
+export class BirdControlClient {
   readonly #socket: Socket
-  #text = ''
-  #onAnswer: ((text: string) => void) | null = null
+  #buffer = ''
+  #onResponse: ((text: string) => void) | null = null
 
   /** Use `open` instead of calling the constructor. */
   constructor(socket: Socket) {
     this.#socket = socket
-    socket.setEncoding('utf8').on('data', (text: string) => this.#take(text))
+    socket.setEncoding('utf8').on('data', (text: string) => this.#onData(text))
   }
 
   /** Connects to the control socket and reads the greeting. Rejects if BIRD is not listening at `path` yet. */
-  static async open(path: string): Promise<BirdControl> {
+  static async open(path: string): Promise<BirdControlClient> {
     const socket = createConnection(path)
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve)
       socket.once('error', reject)
     })
-    const control = new BirdControl(socket)
-    await control.#answer()
+    const control = new BirdControlClient(socket)
+    await control.#readResponse()
     return control
   }
 
   /** Sends a command to BIRD and returns the response. Only one command may be in flight at a time. */
-  async ask(question: string): Promise<string> {
-    const answer = this.#answer()
-    this.#socket.write(`${question}\n`)
-    return await answer
+  async runCommand(command: string): Promise<string> {
+    const response = this.#readResponse()
+    this.#socket.write(`${command}\n`)
+    return await response
   }
 
   close(): void {
     this.#socket.destroy()
   }
 
-  #answer(): Promise<string> {
+  #readResponse(): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>()
-    this.#onAnswer = resolve
-    this.#take('')
+    this.#onResponse = resolve
+    this.#onData('')
     return promise
   }
 
-  #take(text: string): void {
-    this.#text += text
-    if (!this.#onAnswer || !ANSWERED.test(this.#text)) return
-    const [answer, resolve] = [this.#text, this.#onAnswer]
-    this.#text = ''
-    this.#onAnswer = null
-    resolve(answer)
+  #onData(text: string): void {
+    this.#buffer += text
+    if (!this.#onResponse || !LAST_RESPONSE_LINE.test(this.#buffer)) return
+    const [response, resolve] = [this.#buffer, this.#onResponse]
+    this.#buffer = ''
+    this.#onResponse = null
+    resolve(response)
   }
 }

@@ -7,49 +7,53 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { bundle } from '../../tools/bundle.ts'
-import { LAUNCHER } from '../build/daemon.ts'
-import { forExtent } from './extent.ts'
-import { type Figure, median } from './figure.ts'
+import { buildBundle } from '../../tools/bundle.ts'
+import { LAUNCHER_PATH } from '../build/daemon.ts'
+import { selectByScale } from './extent.ts'
+import { type Measurement, median } from './figure.ts'
 
 const DOCUMENTS = 10_000
-const ROUNDS = forExtent({ test: 3, bench: 5, record: 5 })
+const ROUNDS = selectByScale({ test: 3, bench: 5, record: 5 })
 
 /** Returns run times in milliseconds, from process start to exit. */
-export async function bench(): Promise<readonly Figure[]> {
-  await bundle()
+export async function bench(): Promise<readonly Measurement[]> {
+  await buildBundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
   try {
     const services = Array.from({ length: DOCUMENTS - 2 }, (_, index) => index)
-    const valid = [POOL, ADVERTISEMENT, ...services.map((index) => service(index, VALID))]
-    const flawed = [POOL, ADVERTISEMENT, ...services.map((index) => service(index, FLAWED))]
+    const valid = [POOL, ADVERTISEMENT, ...services.map((index) => formatServiceYaml(index, CURRENT_PREFIX))]
+    const deprecated = [POOL, ADVERTISEMENT, ...services.map((index) => formatServiceYaml(index, DEPRECATED_PREFIX))]
     const count = DOCUMENTS.toLocaleString('en-US')
     return [
-      figure('check: one document, start to end', { directory, documents: [POOL], bound: 150 }),
-      figure(`check: ${count} documents`, { directory, documents: valid, bound: 5000 }),
-      figure(`check: ${count} documents, a problem in each`, { directory, documents: flawed, bound: 5000 }),
+      measureCheck('check: one document, start to end', { directory, documents: [POOL], threshold: 150 }),
+      measureCheck(`check: ${count} documents`, { directory, documents: valid, threshold: 5000 }),
+      measureCheck(`check: ${count} documents, a problem in each`, {
+        directory,
+        documents: deprecated,
+        threshold: 5000,
+      }),
     ]
   } finally {
     rmSync(directory, { recursive: true })
   }
 }
 
-type Work = Readonly<{ directory: string; documents: readonly string[]; bound: number }>
+type CheckWorkload = Readonly<{ directory: string; documents: readonly string[]; threshold: number }>
 
-function figure(name: string, { directory, documents, bound }: Work): Figure {
+function measureCheck(name: string, { directory, documents, threshold }: CheckWorkload): Measurement {
   const file = join(directory, 'objects.yaml')
   writeFileSync(file, documents.join('---\n'))
-  const rounds = Array.from({ length: ROUNDS }, () => timeToCheck(file, documents.length))
-  return { name, value: median(rounds), unit: 'ms', bound }
+  const rounds = Array.from({ length: ROUNDS }, () => measureCheckMs(file, documents.length))
+  return { name, value: median(rounds), unit: 'ms', threshold }
 }
 
-function timeToCheck(file: string, objects: number): number {
+function measureCheckMs(file: string, objects: number): number {
   const started = performance.now()
-  const { stdout, status } = spawnSync(LAUNCHER, ['check', file], { encoding: 'utf8', maxBuffer: 2 ** 28 })
-  const tookMs = performance.now() - started
+  const { stdout, status } = spawnSync(LAUNCHER_PATH, ['check', file], { encoding: 'utf8', maxBuffer: 2 ** 28 })
+  const elapsedMs = performance.now() - started
   if (status !== 0 || !stdout.includes(` in ${objects} object`))
     throw new Error(`check exited with status ${status}: ${stdout}`)
-  return tookMs
+  return elapsedMs
 }
 
 const POOL = `apiVersion: metallb.io/v1beta1
@@ -69,10 +73,10 @@ metadata:
   namespace: metallb-system
 `
 
-const VALID = 'metallb.io'
-const FLAWED = 'metallb.universe.tf'
+const CURRENT_PREFIX = 'metallb.io'
+const DEPRECATED_PREFIX = 'metallb.universe.tf'
 
-function service(index: number, prefix: string): string {
+function formatServiceYaml(index: number, prefix: string): string {
   return `apiVersion: v1
 kind: Service
 metadata:

@@ -4,33 +4,45 @@
  * without the forwarding rules, and prints the result as JSON.
  */
 import { run } from '../../lab/command.ts'
-import { ADDRESSES, buildScene, ip, leave, listOf, moveTo, PEER } from '../lab/connections-scene.ts'
+import {
+  buildForwardingList,
+  buildForwardingNetwork,
+  mustParseIp,
+  PEER_TOOL,
+  routeServicesToNode,
+  SERVICE_IPS,
+  stopForwardingFixture,
+} from '../lab/connections-scene.ts'
 
 /** Median connection setup and packet latencies of one run, in nanoseconds. */
-export type RulesTimes = Readonly<{ connect: number; packet: number }>
-export type RulesRun = Readonly<{ bare: RulesTimes; ruled: RulesTimes }>
+export type ForwardingLatencies = Readonly<{ connect: number; packet: number }>
+export type ForwardingOverheadRun = Readonly<{ withoutRules: ForwardingLatencies; withRules: ForwardingLatencies }>
 
 const RUNS = 20
-const [writer] = await buildScene()
-await Promise.all([moveTo(1), writer.restart()])
-const others = Array.from({ length: 2000 }, (_, number) => ip(`198.18.${number >> 8}.${number & 255}`))
-const own = listOf(1)
+const [writer] = await buildForwardingNetwork()
+await Promise.all([routeServicesToNode(1), writer.restart()])
+const extraAddresses = Array.from({ length: 2000 }, (_, number) => mustParseIp(`198.18.${number >> 8}.${number & 255}`))
+const baseList = buildForwardingList(1)
 const list = {
-  finds: [...own.finds, ...others.map((address) => ({ ip: address, port: 80, ask: [ip('10.0.0.2')] }))],
-  rejects: [...own.rejects, ...others],
+  forwards: [
+    ...baseList.forwards,
+    ...extraAddresses.map((address) => ({ ip: address, port: 80, targets: [mustParseIp('10.0.0.2')] })),
+  ],
+  rejects: [...baseList.rejects, ...extraAddresses],
 }
 
-async function time(withRules: boolean): Promise<RulesTimes> {
-  await writer.tell(list)
+async function measureLatencies(withRules: boolean): Promise<ForwardingLatencies> {
+  await writer.sendList(list)
   if (!withRules) await writer.rules.remove()
-  const [connect = 0, packet = 0] = (await run([PEER, 'time', ADDRESSES[0], '1000'])).split(' ').map(Number)
+  const [connect = 0, packet = 0] = (await run([PEER_TOOL, 'time', SERVICE_IPS[0], '1000'])).split(' ').map(Number)
   return { connect, packet }
 }
 
-const runs: RulesRun[] = []
+const runs: ForwardingOverheadRun[] = []
 while (runs.length < RUNS) {
   // Also alternate which variant runs first.
-  if (runs.length % 2 === 0) runs.push({ bare: await time(false), ruled: await time(true) })
-  else runs.push({ ruled: await time(true), bare: await time(false) })
+  if (runs.length % 2 === 0)
+    runs.push({ withoutRules: await measureLatencies(false), withRules: await measureLatencies(true) })
+  else runs.push({ withRules: await measureLatencies(true), withoutRules: await measureLatencies(false) })
 }
-process.stdout.write(JSON.stringify(runs), leave)
+process.stdout.write(JSON.stringify(runs), stopForwardingFixture)

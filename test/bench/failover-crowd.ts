@@ -5,41 +5,41 @@
  * sees nearly all others, because a missed update only arrives with the next push/pull, a minute later.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LAN } from '../../src/gossip/config.ts'
-import { type Gossip, openGossip } from '../../src/gossip/session.ts'
+import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
+import { type Memberlist, startMemberlist } from '../../src/gossip/session.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { openNetwork } from '../../src/os/network.ts'
-import { encodeMetadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
-import { PLAIN_SPEAKER } from './failover-metadata.ts'
+import { createLinuxNetwork } from '../../src/os/network.ts'
+import { encodeSpeakerMetadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
+import { DEFAULT_SPEAKER_METADATA } from './failover-metadata.ts'
 
 const PORT = 7946
-const MOST_UNSEEN = 3
+const MAX_UNSEEN_MEMBERS = 3
 
-type Named = Readonly<{ name: string; address: string }>
+type MemberAddress = Readonly<{ name: string; address: string }>
 
-async function open({ name, address }: Named): Promise<Gossip> {
-  return await openGossip({
+async function startMember({ name, address }: MemberAddress): Promise<Memberlist> {
+  return await startMemberlist({
     name,
     bind: { address, port: PORT },
-    config: LAN,
+    config: LAN_GOSSIP_CONFIG,
     key: null,
     label: '',
-    meta: encodeMetadata(PLAIN_SPEAKER),
-    network: openNetwork(),
+    meta: encodeSpeakerMetadata(DEFAULT_SPEAKER_METADATA),
+    network: createLinuxNetwork(),
     clock: systemClock,
     random: Math.random,
     log: createLog('none'),
   })
 }
 
-const everybody: Named[] = JSON.parse(process.argv[2] ?? '[]')
-const [other, ...own] = everybody
-if (!other) throw new Error('expected a JSON list of members as the first argument')
-const members: Gossip[] = []
-for (const named of own) members.push(await open(named))
-for (const member of members) await member.join([{ address: other.address, port: PORT }])
-const seesNearlyAll = (member: Gossip) =>
-  member.members().filter(({ state }) => state === 'alive').length >= everybody.length - MOST_UNSEEN
+const allMembers: MemberAddress[] = JSON.parse(process.argv[2] ?? '[]')
+const [externalMember, ...localMembers] = allMembers
+if (!externalMember) throw new Error('expected a JSON list of members as the first argument')
+const members: Memberlist[] = []
+for (const memberAddress of localMembers) members.push(await startMember(memberAddress))
+for (const member of members) await member.join([{ address: externalMember.address, port: PORT }])
+const seesNearlyAll = (member: Memberlist) =>
+  member.members().filter(({ state }) => state === 'alive').length >= allMembers.length - MAX_UNSEEN_MEMBERS
 while (!members.every(seesNearlyAll)) await sleep(50)
 process.stdout.write('complete\n')

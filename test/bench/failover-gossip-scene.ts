@@ -7,37 +7,37 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { objectsOf, someAddresses } from '../../lab/failover-objects.ts'
+import { generateServiceAddresses, renderFailoverManifests } from '../../lab/failover-objects.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import type { HostPlan } from '../../lab/host.ts'
+import type { HostConfig } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
-import { Program } from '../../lab/program.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { processorMs } from './processor-time.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { readSchedulerCpuMs } from './processor-time.ts'
 
-export type AtRest = Readonly<{ coreShare: number; sentBitsPerSecond: number; receivedBitsPerSecond: number }>
+export type GossipIdleUsage = Readonly<{ coreShare: number; sentBitsPerSecond: number; receivedBitsPerSecond: number }>
 
 const MEMBERS = 50
 /** After this time the join broadcasts have reached all members. */
-const SETTLE_MS = 10_000
+const WARM_UP_MS = 10_000
 const MEASURED_MS = 20_000
 const [, , LAUNCHER = ''] = process.argv
 
-const host = (name: string, last: number, ownAddresses: readonly string[]): HostPlan => {
-  const mac = `02:00:00:00:00:${last.toString(16).padStart(2, '0')}`
-  return { name, address: `192.168.1.${last}`, mac, ownAddresses, routes: [], settings: {} }
+const buildHostConfig = (name: string, lastOctet: number, ownAddresses: readonly string[]): HostConfig => {
+  const mac = `02:00:00:00:00:${lastOctet.toString(16).padStart(2, '0')}`
+  return { name, address: `192.168.1.${lastOctet}`, mac, loopbackAddresses: ownAddresses, routes: [], sysctls: {} }
 }
 
-type Used = Readonly<{ atMs: number; cpuMs: number; sent: number; received: number }>
+type UsageSample = Readonly<{ atMs: number; cpuMs: number; sent: number; received: number }>
 
 /** Returns the CPU time of all threads of the process and the bytes transferred on eth0. */
-function used(pid: number): Used {
+function sampleUsage(pid: number): UsageSample {
   const line = /^ *eth0: *(.*)$/m.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? ''
   const [received = Number.NaN, , , , , , , , sent = Number.NaN] = line.split(/ +/).map(Number)
-  return { atMs: monotonicMs(), cpuMs: processorMs(pid), sent, received }
+  return { atMs: monotonicMs(), cpuMs: readSchedulerCpuMs(pid), sent, received }
 }
 
-function between(before: Used, after: Used): AtRest {
+function computeRates(before: UsageSample, after: UsageSample): GossipIdleUsage {
   const seconds = (after.atMs - before.atMs) / 1000
   return {
     coreShare: (after.cpuMs - before.cpuMs) / 1000 / seconds,
@@ -46,31 +46,37 @@ function between(before: Used, after: Used): AtRest {
   }
 }
 
-const directory = sandboxDirectory()
+const directory = getSandboxDirectory()
 assert(directory, 'this script must run in a sandbox')
-await settleIn()
+await initSandbox()
 const nodes = Array.from({ length: MEMBERS }, (_, index) => {
   return { name: `node-${index + 1}`, address: `192.168.1.${11 + index}` }
 })
-const [measured, ...others] = nodes
-assert(measured)
-const crowdAddresses = others.map(({ address }) => address)
-const [one, crowd] = await buildNetwork([host(measured.name, 11, []), host('crowd', 200, crowdAddresses)])
-assert(one && crowd)
+const [speakerNode, ...others] = nodes
+assert(speakerNode)
+const memberAddresses = others.map(({ address }) => address)
+const [speakerHost, membersHost] = await buildNetwork([
+  buildHostConfig(speakerNode.name, 11, []),
+  buildHostConfig('crowd', 200, memberAddresses),
+])
+assert(speakerHost && membersHost)
 const manifests = join(directory, 'manifests')
 mkdirSync(manifests)
-writeFileSync(join(manifests, 'objects.json'), objectsOf({ nodes, addresses: someAddresses(1) }))
-const flags = ['--manifests', manifests, '--node-name', measured.name, '--run-dir', join(directory, 'run')]
-const command = [LAUNCHER, 'speaker', ...flags, '--ml-bindaddr', measured.address]
-const speaker = new Program({ name: 'speaker', host: one, command }, directory)
-await speaker.said('"msg":"ready"')
+writeFileSync(
+  join(manifests, 'objects.json'),
+  renderFailoverManifests({ nodes, addresses: generateServiceAddresses(1) }),
+)
+const flags = ['--manifests', manifests, '--node-name', speakerNode.name, '--run-dir', join(directory, 'run')]
+const command = [LAUNCHER, 'speaker', ...flags, '--ml-bindaddr', speakerNode.address]
+const speaker = new LoggedProcess({ name: 'speaker', getHost: speakerHost, command }, directory)
+await speaker.waitForLog('"msg":"ready"')
 const script = [process.execPath, join(import.meta.dirname, 'failover-crowd.ts'), JSON.stringify(nodes)]
-const members = new Program({ name: 'crowd', host: crowd, command: script }, directory)
-await members.said('complete', 60_000)
-await sleep(SETTLE_MS)
-const before = used(speaker.pid)
+const members = new LoggedProcess({ name: 'crowd', getHost: membersHost, command: script }, directory)
+await members.waitForLog('complete', 60_000)
+await sleep(WARM_UP_MS)
+const before = sampleUsage(speaker.pid)
 await sleep(MEASURED_MS)
-process.stdout.write(JSON.stringify(between(before, used(speaker.pid))))
+process.stdout.write(JSON.stringify(computeRates(before, sampleUsage(speaker.pid))))
 speaker.signal('SIGKILL')
 members.signal('SIGKILL')
 process.channel?.unref()

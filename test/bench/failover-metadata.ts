@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Metadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
+import type { SpeakerMetadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
 
 /** Memberlist metadata of a typical speaker, without a BFD mesh port. */
-export const PLAIN_SPEAKER: Metadata = {
+export const DEFAULT_SPEAKER_METADATA: SpeakerMetadata = {
   announces: true,
   version: '0.1.0',
-  watchPort: 0,
-  start: '',
-  gates: new Map(),
-  lacking: new Set(),
-  unplugged: new Set(),
+  bfdPort: 0,
+  instanceId: '',
+  healthChecks: new Map(),
+  missingInterfaces: new Set(),
+  noCarrierInterfaces: new Set(),
   networks: [],
-  mute: false,
+  l2Disabled: false,
   drained: false,
-  unheard: false,
+  noBgpSession: false,
   macs: ['02:00:00:00:00:0c'],
   mtu: 0,
 }

@@ -1,93 +1,96 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Worker process of failover-sizes.bench.ts, which runs in a sandbox. Grows a memberlist of real speakers and kills the
- * owner of all addresses at each size. Its argument is a `SizesPlan` and it prints a `SizesOutcome`, both as JSON.
+ * owner of all addresses at each size. Its argument is a `FailoverSizesOptions` and it prints a `FailoverSizesResult`, both as JSON.
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { FailoverScene } from '../../lab/failover-scene.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { until } from '../../lab/wait.ts'
-import { askLocal } from '../../src/programs/listeners/ask-local.ts'
-import type { MembersDocument } from '../../src/programs/speaker/ring/memberlist-debug.ts'
-import { watchPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
-import { Prober } from '../lab/failover-prober.ts'
-import { OWNER } from './failover-stage.ts'
+import { FailoverFixture } from '../../lab/failover-scene.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { queryLocalDaemon } from '../../src/programs/listeners/ask-local.ts'
+import type { MembersResponse } from '../../src/programs/speaker/ring/memberlist-debug.ts'
+import { selectBfdMeshPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
+import { ArpProber } from '../lab/failover-prober.ts'
+import { OWNER_NODE } from './failover-stage.ts'
 
-export type SizesPlan = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>
+export type FailoverSizesOptions = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>
 /**
  * Milliseconds until another node replied: for each crash at each cluster size, and when the owner's BFD peers were
  * killed too.
  */
-export type SizesOutcome = Readonly<{ crashes: readonly (readonly number[])[]; withWatchers: readonly number[] }>
+export type FailoverSizesResult = Readonly<{ crashes: readonly (readonly number[])[]; withBfdPeers: readonly number[] }>
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 /** Each poll makes the speaker run an election for every address. */
-const LOOK_MS = 100
+const POLL_INTERVAL_MS = 100
 
-const { launcher, sizes, crashes }: SizesPlan = JSON.parse(process.argv[2] ?? '')
-const directory = sandboxDirectory()
+const { launcher, sizes, crashes }: FailoverSizesOptions = JSON.parse(process.argv[2] ?? '')
+const directory = getSandboxDirectory()
 assert(directory, 'this script must run in a sandbox')
-await settleIn()
-const nodes = Array.from({ length: Math.max(...sizes) }, (_, at) => `node-${at + 1}`)
-const scene = await FailoverScene.build({ directory, nodes, preferred: OWNER, launcher: [launcher] })
+await initSandbox()
+const nodes = Array.from({ length: Math.max(...sizes) }, (_, index) => `node-${index + 1}`)
+const fixture = await FailoverFixture.build({ directory, nodes, preferred: OWNER_NODE, launcher: [launcher] })
 // All network namespaces share one limit of 1,024 learned neighbor entries, and 34 nodes need 1,122. Permanent entries
 // are exempt.
 const neighbours = nodes.map(
-  (node) => `neighbour add ${scene.host(node).plan.address} lladdr ${scene.macOf(node)} dev eth0`,
+  (node) => `neighbour add ${fixture.host(node).config.address} lladdr ${fixture.getMac(node)} dev eth0`,
 )
 for (const node of nodes) await run(['ip', '-n', node, '-batch', '-'], neighbours.join('\n'))
-const prober = new Prober(scene.host('client'), scene.addresses.slice(0, 1), 10_000)
-await prober.ready()
+const prober = new ArpProber(fixture.host('client'), fixture.addresses.slice(0, 1), 10_000)
+await prober.waitUntilReady()
 const running = new Set<string>()
 
 /** Waits until the node's speaker sees all running speakers as announcing and its BFD mesh sessions are up. */
-async function whole(node: string): Promise<void> {
-  const watched = watchPeers(node, [...running])
-  const isWhole = async () => {
-    await sleep(LOOK_MS)
-    const answer = await askLocal({ program: 'speaker', runDirectory: scene.runDirectoryOf(node) }, 'members')
-    const { announcing = [], members }: MembersDocument = JSON.parse(answer)
-    const up = [...members].filter(({ name, watch }) => watch === 'up' && watched.includes(name))
-    return (announcing.length === running.size && up.length === watched.length) || undefined
+async function waitForFullMembership(node: string): Promise<void> {
+  const bfdPeers = selectBfdMeshPeers(node, [...running])
+  const isComplete = async () => {
+    await sleep(POLL_INTERVAL_MS)
+    const response = await queryLocalDaemon(
+      { component: 'speaker', runDirectory: fixture.getRunDirectory(node) },
+      'members',
+    )
+    const { announcing = [], members }: MembersResponse = JSON.parse(response)
+    const up = [...members].filter(({ name, watch }) => watch === 'up' && bfdPeers.includes(name))
+    return (announcing.length === running.size && up.length === bfdPeers.length) || undefined
   }
-  await until(
-    isWhole,
-    () => `The memberlist of ${running.size} speakers is incomplete. ${scene.speaker(node).describe()}`,
-    PATIENCE_MS,
+  await pollUntil(
+    isComplete,
+    () => `The memberlist of ${running.size} speakers is incomplete. ${fixture.speaker(node).describe()}`,
+    TIMEOUT_MS,
   )
 }
 
 /**
  * Starts speakers until `size` are running, then kills `victims`. Returns the milliseconds until another node replies.
  */
-async function kill(victims: readonly string[], size: number): Promise<number> {
+async function measureFailover(victims: readonly string[], size: number): Promise<number> {
   // Start speakers sequentially, because CPU-starved speakers declare each other dead, which adds even more load.
-  for (const node of nodes.slice(0, size).filter((one) => !running.has(one))) {
-    await scene.start(node)
+  for (const node of nodes.slice(0, size).filter((candidate) => !running.has(candidate))) {
+    await fixture.start(node)
     running.add(node)
   }
-  for (const node of victims) await whole(node)
-  await prober.settled(scene.macOf(OWNER))
+  for (const node of victims) await waitForFullMembership(node)
+  await prober.waitForSoleOwner(fixture.getMac(OWNER_NODE))
   const startedMs = monotonicMs()
-  for (const node of victims) scene.speaker(node).signal('SIGKILL')
+  for (const node of victims) fixture.speaker(node).signal('SIGKILL')
   for (const node of victims) running.delete(node)
-  const answeredMs = await prober.takeOvers(scene.macOf(OWNER), startedMs, PATIENCE_MS)
-  return Math.max(...answeredMs) - startedMs
+  const replyTimesMs = await prober.waitForTakeoverTimes(fixture.getMac(OWNER_NODE), startedMs, TIMEOUT_MS)
+  return Math.max(...replyTimesMs) - startedMs
 }
 
 const times: number[][] = []
 for (const size of sizes) {
-  const ofSize: number[] = []
-  while (ofSize.length < crashes) ofSize.push(await kill([OWNER], size))
-  times.push(ofSize)
+  const timesAtSize: number[] = []
+  while (timesAtSize.length < crashes) timesAtSize.push(await measureFailover([OWNER_NODE], size))
+  times.push(timesAtSize)
 }
 // In a small cluster, every speaker has a BFD session with the owner.
-const victims = [OWNER, ...watchPeers(OWNER, nodes)]
-const withWatchers = victims.length < nodes.length ? [await kill(victims, nodes.length)] : []
+const victims = [OWNER_NODE, ...selectBfdMeshPeers(OWNER_NODE, nodes)]
+const withBfdPeers = victims.length < nodes.length ? [await measureFailover(victims, nodes.length)] : []
 await prober.stop()
-await scene.dismantle()
+await fixture.tearDown()
 process.channel?.unref()
-process.stdout.write(JSON.stringify({ crashes: times, withWatchers } satisfies SizesOutcome))
+process.stdout.write(JSON.stringify({ crashes: times, withBfdPeers } satisfies FailoverSizesResult))

@@ -4,28 +4,31 @@
  * neighbors have BFD sessions.
  */
 import { join } from 'node:path'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { forExtent } from './extent.ts'
-import { allOf, bundledLauncher } from './failover-run.ts'
-import type { SizesOutcome, SizesPlan } from './failover-sizes-scene.ts'
-import { type Figure, median } from './figure.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { selectByScale } from './extent.ts'
+import { buildTemporaryBundle, formatRunTimes } from './failover-run.ts'
+import type { FailoverSizesOptions, FailoverSizesResult } from './failover-sizes-scene.ts'
+import { type Measurement, median } from './figure.ts'
 
 /** While growing to 34, the cluster passes through 32 speakers with a full BFD mesh, which need most of a core. */
-const SIZES = forExtent({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
+const SIZES = selectByScale({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
 
-export async function bench(): Promise<readonly Figure[]> {
-  const crashes = forExtent({ test: 1, bench: 3, record: 9 })
-  const plan: SizesPlan = { launcher: await bundledLauncher(), sizes: SIZES, crashes }
-  const output = await runScript([join(import.meta.dirname, 'failover-sizes-scene.ts'), JSON.stringify(plan)])
-  const outcome: SizesOutcome = JSON.parse(output)
+export async function bench(): Promise<readonly Measurement[]> {
+  const crashes = selectByScale({ test: 1, bench: 3, record: 9 })
+  const options: FailoverSizesOptions = { launcher: await buildTemporaryBundle(), sizes: SIZES, crashes }
+  const output = await runScriptInSandbox([
+    join(import.meta.dirname, 'failover-sizes-scene.ts'),
+    JSON.stringify(options),
+  ])
+  const result: FailoverSizesResult = JSON.parse(output)
   return [
-    ...outcome.crashes.map((times, at) => {
-      const name = `failover: one of ${SIZES[at]} speakers is killed, another node replies, p50`
-      return { name, value: median(times), unit: 'ms', bound: 450, note: allOf(times) }
+    ...result.crashes.map((times, index) => {
+      const name = `failover: one of ${SIZES[index]} speakers is killed, another node replies, p50`
+      return { name, value: median(times), unit: 'ms', bound: 450, note: formatRunTimes(times) }
     }),
-    ...outcome.withWatchers.map((value) => {
+    ...result.withBfdPeers.map((value) => {
       const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all its BFD peers, another node replies`
-      return { name, value, unit: 'ms', bound: 3000 }
+      return { name, value, unit: 'ms', threshold: 3000 }
     }),
   ]
 }

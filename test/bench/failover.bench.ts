@@ -6,45 +6,48 @@
  * value is the maximum of those.
  */
 
-import { forExtent } from './extent.ts'
-import { allOf, bundledLauncher, playRounds, slowestOf } from './failover-run.ts'
-import { type Figure, median } from './figure.ts'
+import { selectByScale } from './extent.ts'
+import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-run.ts'
+import { type Measurement, median } from './figure.ts'
 
-const LIMIT_MS = 600_000
+const WORKER_TIMEOUT_MS = 600_000
 /** Number of rounds per failure kind. Each round takes about four seconds. */
-const ROUNDS = forExtent({
-  test: { crashes: 4, hangs: 2, terms: 2 },
-  bench: { crashes: 6, hangs: 3, terms: 4 },
-  record: { crashes: 20, hangs: 20, terms: 20 },
+const ROUNDS = selectByScale({
+  test: { crashes: 4, hangs: 2, sigterms: 2 },
+  bench: { crashes: 6, hangs: 3, sigterms: 4 },
+  record: { crashes: 20, hangs: 20, sigterms: 20 },
 })
 
-export async function bench(): Promise<readonly Figure[]> {
-  const { crashes, hangs, moves, terms } = await playRounds({ launcher: await bundledLauncher(), ...ROUNDS }, LIMIT_MS)
+export async function bench(): Promise<readonly Measurement[]> {
+  const { crashes, hangs, moves, sigterms } = await runFailoverRounds(
+    { launcher: await buildTemporaryBundle(), ...ROUNDS },
+    WORKER_TIMEOUT_MS,
+  )
   return [
-    ...answered('crash', crashes),
-    ...answered('hang', hangs),
+    ...buildFailoverMeasurements('crash', crashes),
+    ...buildFailoverMeasurements('hang', hangs),
     {
       name: 'failover: crash, from the first address that others announce to the last of 2,000',
       value: Math.max(...moves),
       unit: 'ms',
-      bound: 1000,
-      note: allOf(moves),
+      threshold: 1000,
+      note: formatRunTimes(moves),
     },
     {
       name: 'failover: SIGTERM, longest time without a reply',
-      value: Math.max(...terms),
+      value: Math.max(...sigterms),
       unit: 'ms',
-      bound: 50,
-      note: allOf(terms),
+      threshold: 50,
+      note: formatRunTimes(sigterms),
     },
   ]
 }
 
-function answered(what: string, runs: readonly (readonly number[])[]): readonly Figure[] {
-  const slowest = slowestOf(runs)
-  const name = `failover: ${what}, another node replies`
+function buildFailoverMeasurements(failureKind: string, runs: readonly (readonly number[])[]): readonly Measurement[] {
+  const slowest = findSlowestPerRun(runs)
+  const name = `failover: ${failureKind}, another node replies`
   return [
-    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', bound: 500 },
-    { name: `${name}, worst`, value: Math.max(...slowest), unit: 'ms', bound: 1000, note: allOf(slowest) },
+    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', threshold: 500 },
+    { name: `${name}, worst`, value: Math.max(...slowest), unit: 'ms', threshold: 1000, note: formatRunTimes(slowest) },
   ]
 }

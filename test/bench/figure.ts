@@ -2,10 +2,16 @@
 /**
  * One benchmark result, where smaller is better. A null `threshold` marks it as informational. Ratios have the unit ''.
  */
-export type Figure = Readonly<{ name: string; value: number; unit: string; bound: number | null; note?: string }>
+export type Measurement = Readonly<{
+  name: string
+  value: number
+  unit: string
+  threshold: number | null
+  note?: string
+}>
 
 /** Signature of the `bench` function that every *.bench.ts file exports. */
-export type Bench = () => Promise<readonly Figure[]>
+export type BenchFunction = () => Promise<readonly Measurement[]>
 
 /** Returns the median of the values (the upper one for an even count), or 0 if there are none. */
 export function median(values: readonly number[]): number {

@@ -4,10 +4,10 @@
  * message with its resource usage.
  */
 import { estimateWorkingSetMb } from '../../lab/working-set.ts'
-import type { HealthCheck } from '../../src/fleet/global-service.ts'
+import type { HealthCheckConfig } from '../../src/fleet/global-service.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { saveMemory } from '../../src/programs/daemon/daemon.ts'
-import { type ProbedMember, Prober } from '../../src/programs/fleet/probing/prober.ts'
+import { enableLowMemoryMode } from '../../src/programs/daemon/daemon.ts'
+import { MemberHealthProber, type ProbedMember } from '../../src/programs/fleet/probing/prober.ts'
 
 export type ProberUsage = Readonly<{ up: number; cpuMs: number; workingSetMb: number }>
 
@@ -16,24 +16,24 @@ if (!port || !services || !clusters || !intervalMs)
   throw new Error('expected the arguments: port, services, clusters, interval')
 
 const probe = { type: 'http', path: '/health', host: null, port: null } as const
-const check: HealthCheck = { probe, intervalMs, timeoutMs: 1000, passes: 2, fails: 3 }
+const check: HealthCheckConfig = { probe, intervalMs, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
 const members = new Map<string, ProbedMember>()
 for (let service = 1; service <= services; service++) {
   for (let cluster = 1; cluster <= clusters; cluster++)
     members.set(`${service}/${cluster}`, {
       check,
-      places: [`127.0.${cluster}.${service}:${port}`],
+      probeAddresses: [`127.0.${cluster}.${service}:${port}`],
       tenant: `default/${cluster}`,
     })
 }
 
-systemClock.after(5000, saveMemory)
-const prober = new Prober({ clock: systemClock, random: Math.random, onChange: () => {} })
+systemClock.after(5000, enableLowMemoryMode)
+const prober = new MemberHealthProber({ clock: systemClock, random: Math.random, onChange: () => {} })
 prober.set(members)
 
 process.on('message', () => {
   const { user, system } = process.cpuUsage()
-  const up = [...members.keys()].filter((key) => prober.sighting(key)?.health === 'up').length
+  const up = [...members.keys()].filter((key) => prober.getHistory(key)?.health === 'up').length
   const usage: ProberUsage = { up, cpuMs: (user + system) / 1000, workingSetMb: estimateWorkingSetMb(process.pid) }
   process.send?.(usage)
 })

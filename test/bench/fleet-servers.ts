@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 
 const ports = process.argv.slice(2).map(Number)
 let requests = 0
-let last = 0
+let lastPort = 0
 for (const port of ports.length > 0 ? ports : [0]) {
   const server = createServer((_request, response) => {
     requests++
@@ -16,8 +16,8 @@ for (const port of ports.length > 0 ? ports : [0]) {
   }).listen({ port, host: '0.0.0.0', backlog: 1024 })
   await once(server, 'listening')
   const address = server.address()
-  if (address !== null && typeof address === 'object') last = address.port
+  if (address !== null && typeof address === 'object') lastPort = address.port
 }
-process.send?.(last)
+process.send?.(lastPort)
 process.on('message', () => process.send?.(requests))
 process.on('disconnect', () => process.exit(0))

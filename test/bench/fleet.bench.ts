@@ -10,47 +10,47 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { build } from 'esbuild'
-import { forExtent } from './extent.ts'
-import type { Figure } from './figure.ts'
+import { selectByScale } from './extent.ts'
+import type { Measurement } from './figure.ts'
 import type { ProberUsage } from './fleet-prober.ts'
 
 const SERVICES = 200
 const CLUSTERS = 10
 const INTERVAL_MS = 5000
 /** Allows two successful probes per member, plus a margin for a busy machine. */
-const SETTLE_MS = 2 * INTERVAL_MS + 2000
-const MEASURED_MS = forExtent({ test: 5000, bench: 10_000, record: 30_000 })
+const WARM_UP_MS = 2 * INTERVAL_MS + 2000
+const MEASURED_MS = selectByScale({ test: 5000, bench: 10_000, record: 30_000 })
 
 /**
  * Runs the benchmark. Throws if members are not up or are probed too rarely, because the measurements would then be
  * meaningless.
  */
-export async function bench(): Promise<readonly Figure[]> {
+export async function bench(): Promise<readonly Measurement[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-fleet-'))
   const servers = fork(join(import.meta.dirname, 'fleet-servers.ts'))
   try {
     const [port] = await once(servers, 'message')
     const prober = await startProber(directory, Number(port))
-    await sleep(SETTLE_MS)
+    await sleep(WARM_UP_MS)
     const before = {
-      usage: await ask<ProberUsage>(prober),
-      requests: await ask<number>(servers),
+      usage: await queryChild<ProberUsage>(prober),
+      requests: await queryChild<number>(servers),
       ms: performance.now(),
     }
     await sleep(MEASURED_MS)
-    const usage = await ask<ProberUsage>(prober)
-    const tookMs = performance.now() - before.ms
-    const requests = (await ask<number>(servers)) - before.requests
+    const usage = await queryChild<ProberUsage>(prober)
+    const elapsedMs = performance.now() - before.ms
+    const requests = (await queryChild<number>(servers)) - before.requests
     prober.disconnect()
     const members = SERVICES * CLUSTERS
     if (usage.up !== members) throw new Error(`${usage.up} of ${members} members are up`)
-    const wanted = (members * tookMs) / INTERVAL_MS
-    if (requests < wanted * 0.9) throw new Error(`${requests} probes instead of ${wanted}`)
+    const expectedProbes = (members * elapsedMs) / INTERVAL_MS
+    if (requests < expectedProbes * 0.9) throw new Error(`${requests} probes instead of ${expectedProbes}`)
     const name = `fleet: ${SERVICES} GlobalServices × ${CLUSTERS} clusters, probed every 5 s`
-    const percent = ((usage.cpuMs - before.usage.cpuMs) / tookMs) * 100
+    const percent = ((usage.cpuMs - before.usage.cpuMs) / elapsedMs) * 100
     return [
-      { name: `${name}: of a core`, value: percent, unit: '%', bound: 20 },
-      { name: `${name}: working set`, value: usage.workingSetMb, unit: 'MB', bound: 120 },
+      { name: `${name}: of a core`, value: percent, unit: '%', threshold: 20 },
+      { name: `${name}: working set`, value: usage.workingSetMb, unit: 'MB', threshold: 120 },
     ]
   } finally {
     servers.disconnect()
@@ -73,9 +73,9 @@ async function startProber(directory: string, port: number): Promise<ChildProces
   return fork(outfile, numbers, { env, execArgv: ['--max-semi-space-size=2'] })
 }
 
-async function ask<T>(child: ChildProcess): Promise<T> {
-  const answered = once(child, 'message')
+async function queryChild<T>(child: ChildProcess): Promise<T> {
+  const pending = once(child, 'message')
   child.send('usage')
-  const [answer] = await answered
-  return answer
+  const [response] = await pending
+  return response
 }

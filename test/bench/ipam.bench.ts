@@ -5,74 +5,100 @@
  */
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
-import { converge } from '../../src/ipam/converge.ts'
+import { convergeService } from '../../src/ipam/converge.ts'
 import { convergeAll } from '../../src/ipam/converge-all.ts'
-import { Ledger } from '../../src/ipam/ledger.ts'
+import { AllocationTable } from '../../src/ipam/ledger.ts'
 import type { Service } from '../../src/model/service.ts'
-import { asks, dual, pool, ports, service, written } from '../ipam/objects.ts'
-import { type Figure, median } from './figure.ts'
+import {
+  applyAllocationToService,
+  buildPool,
+  buildService,
+  PREFER_DUAL_STACK,
+  withMetallbAnnotations,
+  withPorts,
+} from '../ipam/objects.ts'
+import { type Measurement, median } from './figure.ts'
 
-const COUNT = 10_000
+const SERVICE_COUNT = 10_000
 const RUNS = 5
 const CHANGES = 1000
-const POOLS = [pool('a', '10.0.0.0/16 2001:db8::/64')]
+const POOLS = [buildPool('a', '10.0.0.0/16 2001:db8::/64')]
 
-type Kind = Readonly<{ name: string; services: readonly Service[] }>
+type Workload = Readonly<{ name: string; services: readonly Service[] }>
 
-const shared = asks({ 'allow-shared-ip': 'k' })
-const KINDS: readonly Kind[] = [
-  kind('Services', () => ({})),
-  kind('dual-stack Services', () => dual),
-  kind('Services with one sharing key and one port', () => shared),
-  kind('Services with one sharing key and many ports', (i) => ({
+const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
+const WORKLOADS: readonly Workload[] = [
+  buildWorkload('Services', () => ({})),
+  buildWorkload('dual-stack Services', () => PREFER_DUAL_STACK),
+  buildWorkload('Services with one sharing key and one port', () => shared),
+  buildWorkload('Services with one sharing key and many ports', (i) => ({
     ...shared,
-    ...ports(`TCP/${i % 500}`, `UDP/${i % 7}`),
+    ...withPorts(`TCP/${i % 500}`, `UDP/${i % 7}`),
   })),
 ]
 
-function kind(name: string, fieldsOf: (index: number) => Partial<Service>): Kind {
-  return { name, services: Array.from({ length: COUNT }, (_, i) => service(`web-${i}`, fieldsOf(i))) }
+function buildWorkload(name: string, buildFields: (index: number) => Partial<Service>): Workload {
+  return { name, services: Array.from({ length: SERVICE_COUNT }, (_, i) => buildService(`web-${i}`, buildFields(i))) }
 }
 
 /** Returns milliseconds as the median of five runs. The time of a single change is the mean of 1,000 changes. */
-export async function bench(): Promise<Figure[]> {
-  return KINDS.flatMap(({ name, services }) => {
-    const after = [...convergeAll(new Ledger(POOLS), services)].map(([before, verdict]) => written(before, verdict))
-    const many = `${COUNT.toLocaleString('en-US')} ${name}`
+export async function bench(): Promise<Measurement[]> {
+  return WORKLOADS.flatMap(({ name, services }) => {
+    const allocated = [...convergeAll(new AllocationTable(POOLS), services)].map(([before, result]) =>
+      applyAllocationToService(before, result),
+    )
+    const label = `${SERVICE_COUNT.toLocaleString('en-US')} ${name}`
     return [
-      { name: `ipam: ${many}, from nothing`, value: middle(() => allGiven(services)), unit: 'ms', bound: 300 },
-      { name: `ipam: ${many}, restart`, value: middle(() => allGiven(after)), unit: 'ms', bound: 300 },
-      { name: `ipam: one changed among ${many}`, value: middle(() => oneChanged(after)), unit: 'ms', bound: 0.2 },
+      {
+        name: `ipam: ${label}, from nothing`,
+        value: measureMedian(() => measureAllocateAll(services)),
+        unit: 'ms',
+        threshold: 300,
+      },
+      {
+        name: `ipam: ${label}, restart`,
+        value: measureMedian(() => measureAllocateAll(allocated)),
+        unit: 'ms',
+        threshold: 300,
+      },
+      {
+        name: `ipam: one changed among ${label}`,
+        value: measureMedian(() => measureSingleChange(allocated)),
+        unit: 'ms',
+        threshold: 0.2,
+      },
     ]
   })
 }
 
-function allGiven(services: readonly Service[]): number {
-  return timed(() => {
-    for (const [{ key }, { lease }] of convergeAll(new Ledger(POOLS), services)) assert(lease, key)
+function measureAllocateAll(services: readonly Service[]): number {
+  return measureMs(() => {
+    for (const [{ key }, { allocation }] of convergeAll(new AllocationTable(POOLS), services)) assert(allocation, key)
   })
 }
 
 /** Returns the mean milliseconds to release a Service's address and allocate the first free address to it again. */
-function oneChanged(services: readonly Service[]): number {
-  const ledger = new Ledger(POOLS)
-  for (const _ of convergeAll(ledger, services));
-  const changed = services.filter((_, i) => i % (COUNT / CHANGES) === 0).map((one) => ({ ...one, ingress: [] }))
-  const elapsedMs = timed(() => {
-    for (const one of changed) {
-      ledger.release(one.key)
-      assert(converge(ledger, one).lease, one.key)
+function measureSingleChange(services: readonly Service[]): number {
+  const table = new AllocationTable(POOLS)
+  for (const _ of convergeAll(table, services));
+  const changed = services
+    .filter((_, i) => i % (SERVICE_COUNT / CHANGES) === 0)
+    .map((changedService) => ({ ...changedService, ingress: [] }))
+  const elapsedMs = measureMs(() => {
+    for (const changedService of changed) {
+      table.release(changedService.key)
+      assert(convergeService(table, changedService).allocation, changedService.key)
     }
   })
   return elapsedMs / changed.length
 }
 
-function timed(work: () => void): number {
+function measureMs(work: () => void): number {
   const start = performance.now()
   work()
   return performance.now() - start
 }
 
-function middle(measure: () => number): number {
+function measureMedian(measure: () => number): number {
   return median(Array.from({ length: RUNS }, measure))
 }

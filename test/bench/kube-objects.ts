@@ -18,7 +18,7 @@ const managedFields = [
   },
 ]
 
-function metadata(name: string, index: number, labels: object) {
+function buildMetadata(name: string, index: number, labels: object) {
   return {
     name,
     namespace: `team-namespace-${index % 50}`,
@@ -31,12 +31,12 @@ function metadata(name: string, index: number, labels: object) {
 }
 
 /** Returns a LoadBalancer Service that has an address. */
-export function service(index: number) {
+export function buildApiService(index: number) {
   const labels = { 'app.kubernetes.io/name': `some-application-${index % 200}`, 'helm.sh/chart': 'some-chart-1.2.3' }
   const ip = `10.96.${index >> 8}.${index & 255}`
   return {
     metadata: {
-      ...metadata(`service-number-${index}`, index, labels),
+      ...buildMetadata(`service-number-${index}`, index, labels),
       annotations: {
         'metallb.io/ip-allocated-from-pool': 'production-pool',
         'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify({ spec: { ports: [{ port: 80 }] } }).repeat(
@@ -61,13 +61,13 @@ export function service(index: number) {
 }
 
 /** Returns the EndpointSlice of the Service with the same index. */
-export function slice(index: number) {
+export function buildApiEndpointSlice(index: number) {
   const labels = {
     'kubernetes.io/service-name': `service-number-${index}`,
     'endpointslice.kubernetes.io/managed-by': 'endpointslice-controller.k8s.io',
   }
   return {
-    metadata: metadata(`service-number-${index}-abcde`, index, labels),
+    metadata: buildMetadata(`service-number-${index}-abcde`, index, labels),
     addressType: 'IPv4',
     ports: [{ name: 'http', port: 8080, protocol: 'TCP' }],
     endpoints: [0, 1, 2].map((nth) => ({

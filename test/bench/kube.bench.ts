@@ -9,15 +9,15 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { openClient } from '../../src/kube/client.ts'
+import { createKubeClient } from '../../src/kube/client.ts'
 import { ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
-import { openSource } from '../../src/kube/source.ts'
-import { Versions } from '../../src/kube/versions.ts'
+import { createInformerSet } from '../../src/kube/source.ts'
+import { ResourceVersionTracker } from '../../src/kube/versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { ObjectEvent } from '../../src/lib/object.ts'
-import { Announcers } from '../../src/programs/controller/announcers.ts'
-import { type Figure, median } from './figure.ts'
+import { AnnouncementIndex } from '../../src/programs/controller/announcers.ts'
+import { type Measurement, median } from './figure.ts'
 
 const COUNT = 10_000
 const ROUNDS = 5
@@ -29,69 +29,70 @@ const NODES = 100
  * Lists objects from a server in another process. Event loop iterations are measured in CPU time of this thread, which
  * other processes do not affect.
  */
-export async function bench(): Promise<readonly Figure[]> {
+export async function bench(): Promise<readonly Measurement[]> {
   const server = fork(join(import.meta.dirname, 'kube-child.ts'), [String(COUNT)])
   const [url] = await once(server, 'message')
-  const rounds: { readMs: number; turnMs: number }[] = []
-  for (let round = 0; round < ROUNDS; round++) rounds.push(await read(String(url)))
+  const rounds: { readMs: number; longestIterationMs: number }[] = []
+  for (let round = 0; round < ROUNDS; round++) rounds.push(await measureInitialSync(String(url)))
   server.disconnect()
-  const many = `kube: ${COUNT.toLocaleString('en-US')} Services and as many EndpointSlices`
+  const namePrefix = `kube: ${COUNT.toLocaleString('en-US')} Services and as many EndpointSlices`
   return [
-    { name: `${many}, read`, value: median(rounds.map(({ readMs }) => readMs)), unit: 'ms', bound: 3000 },
+    { name: `${namePrefix}, read`, value: median(rounds.map(({ readMs }) => readMs)), unit: 'ms', threshold: 3000 },
     {
-      name: `${many}, longest event loop iteration`,
-      value: median(rounds.map(({ turnMs }) => turnMs)),
+      name: `${namePrefix}, longest event loop iteration`,
+      value: median(rounds.map(({ longestIterationMs }) => longestIterationMs)),
       unit: 'ms',
-      bound: 20,
+      threshold: 20,
     },
     {
       name: 'kube: one of 100,000 ServiceBGPStatus, kept by the leader',
-      value: bytesOfOne(),
+      value: measureBytesPerStatus(),
       unit: 'bytes',
-      bound: 120,
+      threshold: 120,
     },
   ]
 }
 
-async function read(url: string): Promise<{ readMs: number; turnMs: number }> {
-  const config = { server: new URL(url), authority: null, insecure: false, serverName: null }
-  const api = openClient({ ...config, token: null, certificate: null, namespace: '' }, { userAgent: 'bench/1' })
-  const source = openSource({
+async function measureInitialSync(url: string): Promise<{ readMs: number; longestIterationMs: number }> {
+  const config = { server: new URL(url), ca: null, insecure: false, serverName: null }
+  const api = createKubeClient({ ...config, token: null, certificate: null, namespace: '' }, { userAgent: 'bench/1' })
+  const source = createInformerSet({
     api,
-    wanted: [{ resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' }, { resource: ENDPOINT_SLICES }],
-    versions: new Versions(),
+    resources: [{ resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' }, { resource: ENDPOINT_SLICES }],
+    versions: new ResourceVersionTracker(),
     log: createLog('warn'),
     clock: systemClock,
     random: Math.random,
   })
-  let told: readonly ObjectEvent[] = []
-  const turns = new Turns()
+  let receivedEvents: readonly ObjectEvent[] = []
+  const monitor = new EventLoopMonitor()
   const started = performance.now()
-  await source.start({ onEvents: (events) => (told = events), onProblems: () => {} })
+  await source.start({ onEvents: (events) => (receivedEvents = events), onProblems: () => {} })
   const readMs = performance.now() - started
-  const turnMs = turns.stop()
+  const longestIterationMs = monitor.stop()
   await source.stop()
   api.close()
-  if (told.length !== 2 * COUNT) throw new Error(`received ${told.length} objects, expected ${2 * COUNT}`)
-  return { readMs, turnMs }
+  if (receivedEvents.length !== 2 * COUNT)
+    throw new Error(`received ${receivedEvents.length} objects, expected ${2 * COUNT}`)
+  return { readMs, longestIterationMs }
 }
 
 setFlagsFromString('--expose-gc')
-const collect: () => void = runInNewContext('gc')
+const collectGarbage: () => void = runInNewContext('gc')
 
-function bytesOfOne(): number {
-  const before = heapBytes()
-  const announcers = new Announcers({ onChange: () => {}, onSessions: () => {} })
-  const known = announcers.statuses('bgp')
-  const listed = Array.from({ length: STATUSES }, (_, index) => known.trim(bgpStatus(index)) ?? [])
-  for (const _ of known.replace(listed.splice(0).flat())) continue
-  const bytes = (heapBytes() - before) / STATUSES
-  if ([...known.replace([])].length !== STATUSES) throw new Error('the cache did not retain all status objects')
+function measureBytesPerStatus(): number {
+  const before = readHeapBytes()
+  const announcers = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
+  const store = announcers.createStatusStore('bgp')
+  const listed = Array.from({ length: STATUSES }, (_, index) => store.trim(buildBgpStatus(index)) ?? [])
+  for (const _ of store.replace(listed.splice(0).flat())) continue
+  const bytes = (readHeapBytes() - before) / STATUSES
+  if ([...store.replace([])].length !== STATUSES) throw new Error('the cache did not retain all status objects')
   return bytes
 }
 
 /** Returns a ServiceBGPStatus as parsed from an API response, in which every string is a separate copy. */
-function bgpStatus(index: number): unknown {
+function buildBgpStatus(index: number): unknown {
   const [node, service] = [`worker-node-${index % NODES}.example.com`, `service-number-${Math.floor(index / NODES)}`]
   const labels = {
     'metallb.io/node': node,
@@ -102,31 +103,31 @@ function bgpStatus(index: number): unknown {
   return JSON.parse(JSON.stringify({ metadata, status: { node, serviceName: service, peers: ['tor-a', 'tor-b'] } }))
 }
 
-function heapBytes(): number {
-  for (let time = 0; time < 3; time++) collect()
+function readHeapBytes(): number {
+  for (let time = 0; time < 3; time++) collectGarbage()
   return process.memoryUsage().heapUsed
 }
 
 /** Records the longest CPU time that this thread spends in one event loop iteration. */
-class Turns {
+class EventLoopMonitor {
   #longestMs = 0
-  #sinceMs = cpuMs()
-  #next = setImmediate(() => this.#turn())
+  #sinceMs = readThreadCpuMs()
+  #next = setImmediate(() => this.#onIteration())
 
-  #turn(): void {
-    const nowMs = cpuMs()
+  #onIteration(): void {
+    const nowMs = readThreadCpuMs()
     this.#longestMs = Math.max(this.#longestMs, nowMs - this.#sinceMs)
     this.#sinceMs = nowMs
-    this.#next = setImmediate(() => this.#turn())
+    this.#next = setImmediate(() => this.#onIteration())
   }
 
   stop(): number {
     clearImmediate(this.#next)
-    return Math.max(this.#longestMs, cpuMs() - this.#sinceMs)
+    return Math.max(this.#longestMs, readThreadCpuMs() - this.#sinceMs)
   }
 }
 
-function cpuMs(): number {
+function readThreadCpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }

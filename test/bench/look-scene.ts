@@ -2,7 +2,7 @@
 /**
  * Worker process that runs in a separate network namespace. Runs the L2 prober of one of three speakers, whose ARP
  * probes the kernel replies to at the far end of a veth pair. The first round runs with an accelerated clock. Prints a
- * `LookCost` as JSON.
+ * `L2ProbeCost` as JSON.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -12,82 +12,95 @@ import { selectProbeSource } from '../../src/l2/probe-source.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { Link } from '../../src/lib/net.ts'
-import { openAnswerPort } from '../../src/os/answer-port.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { Questions } from '../../src/programs/speaker/look/questions.ts'
-import { SecondLook } from '../../src/programs/speaker/look/second-look.ts'
-import { Stations } from '../../src/programs/speaker/look/stations.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { forExtent } from './extent.ts'
+import { openProbeSocket } from '../../src/os/answer-port.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { ProbeQueue } from '../../src/programs/speaker/look/questions.ts'
+import { L2Prober } from '../../src/programs/speaker/look/second-look.ts'
+import { MacResolver } from '../../src/programs/speaker/look/stations.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import { selectByScale } from './extent.ts'
 import { median } from './figure.ts'
 
-export type LookCost = Readonly<{ shareOfCore: number; controlShareOfCore: number; perSecond: number }>
+export type L2ProbeCost = Readonly<{ shareOfCore: number; controlShareOfCore: number; perSecond: number }>
 
 const ADDRESSES = 667
-const OWN_ADDRESS = '198.18.255.1'
+const NODE_ADDRESS = '198.18.255.1'
 const OWNER_MAC = '02:00:00:00:00:02'
 /**
  * A window covers five probes. The median over the windows is used, because V8 collects garbage once after the
  * accelerated round.
  */
 const WINDOW_MS = 3000
-const WINDOWS = forExtent({ test: 3, bench: 9, record: 21 })
+const WINDOWS = selectByScale({ test: 3, bench: 9, record: 21 })
 
-ip('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
-ip('address', 'add', `${OWN_ADDRESS}/16`, 'dev', 'eth0')
-for (const link of ['lo', 'eth0', 'owner']) ip('link', 'set', link, 'up')
+runIp('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
+runIp('address', 'add', `${NODE_ADDRESS}/16`, 'dev', 'eth0')
+for (const link of ['lo', 'eth0', 'owner']) runIp('link', 'set', link, 'up')
 // Both ends share one kernel, which would otherwise ignore a request from a local address.
 writeFileSync('/proc/sys/net/ipv4/conf/owner/accept_local', '1')
-ip('route', 'add', 'local', '198.18.0.0/22', 'dev', 'lo')
+runIp('route', 'add', 'local', '198.18.0.0/22', 'dev', 'lo')
 
 /** While `isFast` is set, timers fire immediately and the clock jumps forward. */
-const time = { isFast: true, aheadMs: 0 }
+const time = { isFast: true, offsetMs: 0 }
 const clock: Clock = {
-  monotonicMs: () => systemClock.monotonicMs() + time.aheadMs,
-  wallMs: () => systemClock.wallMs() + time.aheadMs,
+  monotonicMs: () => systemClock.monotonicMs() + time.offsetMs,
+  wallMs: () => systemClock.wallMs() + time.offsetMs,
   after(delayMs, fire) {
     if (!time.isFast || delayMs > 60_000) return systemClock.after(delayMs, fire)
     return systemClock.after(0, () => {
-      time.aheadMs += delayMs
+      time.offsetMs += delayMs
       fire()
     })
   },
 }
-const real = openLinks()
-while (!real.list().some(({ name, carrier }) => name === 'eth0' && carrier)) await sleep(10)
+const realLinks = startLinkMonitor()
+while (!realLinks.list().some(({ name, carrier }) => name === 'eth0' && carrier)) await sleep(10)
 const links = {
-  list: () => real.list().filter(({ name }) => name !== 'owner'),
-  lookUpRoute: real.lookUpRoute.bind(real),
+  list: () => realLinks.list().filter(({ name }) => name !== 'owner'),
+  lookUpRoute: realLinks.lookUpRoute.bind(realLinks),
   onChange: () => {},
   close: () => {},
 }
-const ring = new Set(['node-1', 'node-2', 'node-3'])
-const told = new Map([['node-2', [OWNER_MAC]]])
+const members = new Set(['node-1', 'node-2', 'node-3'])
+const advertisedMacs = new Map([['node-2', [OWNER_MAC]]])
 const common = { node: 'node-1', clock, log: createLog('none') }
-let asked = 0
-const openPort: typeof openAnswerPort = (...place) => {
-  const port = openAnswerPort(...place)
-  return { ...port, send: (frame) => (asked++, port.send(frame)) }
+let probeCount = 0
+const openPort: typeof openProbeSocket = (...args) => {
+  const port = openProbeSocket(...args)
+  return { ...port, send: (frame) => (probeCount++, port.send(frame)) }
 }
 const probeSources = {
   isEnabled: true,
   select: (link: Link, target: string) =>
     selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false }),
 }
-const questions = new Questions({ ...common, probeSources, ring: () => ring, links, excludeInterfaces: [], openPort })
-const stations = new Stations({ ...common, questions, nodes: () => new Map(), told: () => told })
-const look = new SecondLook({
+const probeSender = new ProbeQueue({
   ...common,
-  stations,
-  isEnabled: true,
-  ring: { port: 7946, standingOf: () => 'ours' },
-  dutiesOf: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
-  linkFor: (duty) => stations.linkTo(duty.ip),
-  answersItself: () => false,
+  probeSources,
+  liveSpeakers: () => members,
+  links,
+  excludeInterfaces: [],
+  openPort,
 })
-for (let at = 0; at < ADDRESSES; at++) look.planned({ key: `198.18.${at >> 8}.${at & 255}`, uid: '' })
-look.start()
-while (look.report().progress.seen < ADDRESSES) await sleep(100)
+const macResolver = new MacResolver({
+  ...common,
+  probeQueue: probeSender,
+  nodes: () => new Map(),
+  getPublishedMacs: () => advertisedMacs,
+})
+const prober = new L2Prober({
+  ...common,
+  macResolver,
+  isEnabled: true,
+  memberlist: { port: 7946, getSpeakerState: () => 'ours' },
+  listTargets: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
+  findLink: (probeTarget) => macResolver.findLink(probeTarget.ip),
+  doesKernelReply: () => false,
+})
+for (let index = 0; index < ADDRESSES; index++)
+  prober.onServicePlanned({ key: `198.18.${index >> 8}.${index & 255}`, uid: '' })
+prober.start()
+while (prober.report().progress.seen < ADDRESSES) await sleep(100)
 time.isFast = false
 
 /** Returns the median fraction of a core that this process uses over the next `WINDOWS` windows. */
@@ -108,8 +121,8 @@ async function measureCpuShare(): Promise<number> {
  */
 async function measureControl(intervalMs: number): Promise<number> {
   const link = links.list().find(({ name }) => name === 'eth0') ?? assert.fail('interface eth0 is missing')
-  const port = openAnswerPort('arp', link)
-  const request = encodeArpProbe(link, OWN_ADDRESS, { ip: '198.18.0.1', to: null })
+  const port = openProbeSocket('arp', link)
+  const request = encodeArpProbe(link, NODE_ADDRESS, { ip: '198.18.0.1', to: null })
   const timer = setInterval(() => {
     while (port.receive());
     port.send(request)
@@ -120,11 +133,11 @@ async function measureControl(intervalMs: number): Promise<number> {
   return share
 }
 
-const askedBefore = asked
+const probesBefore = probeCount
 const shareOfCore = await measureCpuShare()
-const perSecond = (1000 * (asked - askedBefore)) / (WINDOWS * WINDOW_MS)
-look.stop()
-questions.close()
-const cost: LookCost = { shareOfCore, perSecond, controlShareOfCore: await measureControl(1000 / perSecond) }
+const perSecond = (1000 * (probeCount - probesBefore)) / (WINDOWS * WINDOW_MS)
+prober.stop()
+probeSender.close()
+const cost: L2ProbeCost = { shareOfCore, perSecond, controlShareOfCore: await measureControl(1000 / perSecond) }
 console.log(JSON.stringify(cost))
-real.close()
+realLinks.close()

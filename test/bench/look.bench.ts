@@ -3,28 +3,28 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { inNamespace } from '../lab/wire-namespace.ts'
-import type { Figure } from './figure.ts'
-import type { LookCost } from './look-scene.ts'
+import { buildUnshareCommand } from '../lab/wire-namespace.ts'
+import type { Measurement } from './figure.ts'
+import type { L2ProbeCost } from './look-scene.ts'
 
-export async function bench(): Promise<Figure[]> {
-  const [program, args] = inNamespace([process.execPath, join(import.meta.dirname, 'look-scene.ts')])
-  const { stdout } = await promisify(execFile)(program, args, { timeout: 180_000 })
-  const { shareOfCore, controlShareOfCore, perSecond }: LookCost = JSON.parse(stdout)
+export async function bench(): Promise<Measurement[]> {
+  const [executable, args] = buildUnshareCommand([process.execPath, join(import.meta.dirname, 'look-scene.ts')])
+  const { stdout } = await promisify(execFile)(executable, args, { timeout: 180_000 })
+  const { shareOfCore, controlShareOfCore, perSecond }: L2ProbeCost = JSON.parse(stdout)
   const note = `${perSecond.toFixed(1)} probes per second, the share of one of three speakers`
   return [
     {
       name: 'L2 probe: a round over 2,000 addresses',
       value: 100 * shareOfCore,
       unit: '% of a core',
-      bound: 0.1,
+      threshold: 0.1,
       note,
     },
     {
       name: 'L2 probe: a round over 2,000 addresses, against a timer that only sends a prepared request',
       value: shareOfCore / controlShareOfCore,
       unit: '',
-      bound: null,
+      threshold: null,
       note: `the timer takes ${(100 * controlShareOfCore).toFixed(3)} % of a core`,
     },
   ]

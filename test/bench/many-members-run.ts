@@ -6,55 +6,55 @@
  */
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
-import { saveMemory } from '../../src/programs/daemon/daemon.ts'
+import { enableLowMemoryMode } from '../../src/programs/daemon/daemon.ts'
 import { median } from './figure.ts'
-import { ManyMembers } from './many-members-scene.ts'
+import { LargeClusterFixture } from './many-members-scene.ts'
 
 export type ElectionCosts = Readonly<Record<'startMs' | 'takenMs' | 'plannedMs' | 'hashesMs', number>>
 
-const CROWD = { members: 1000, services: 10_000 }
-const DEATHS = 5
+const CLUSTER_SIZE = { members: 1000, services: 10_000 }
+const NODE_FAILURES = 5
 
-async function measure(isChecked: boolean): Promise<ElectionCosts> {
-  const hashesMs = allHashesMs()
-  const scene = new ManyMembers({ ...CROWD, isChecked })
-  const { speaker } = scene
+async function measure(hasHealthChecks: boolean): Promise<ElectionCosts> {
+  const hashesMs = estimateAllHashesMs()
+  const fixture = new LargeClusterFixture({ ...CLUSTER_SIZE, hasHealthChecks })
+  const { speaker } = fixture
   const owned = new Set<string>()
-  let takenAtMs = 0
+  let takeoverAtMs = 0
   speaker.observe({
-    planned({ key, l2 }) {
+    onPlanned({ key, l2 }) {
       if (!l2?.announce) return void owned.delete(key)
-      if (!owned.has(key)) takenAtMs = cpuMs()
+      if (!owned.has(key)) takeoverAtMs = readCpuMs()
       owned.add(key)
     },
   })
-  if (isChecked) saveMemory()
-  const startMs = await cost(() => speaker.start())
-  saveMemory()
-  const [taken, planned]: [number[], number[]] = [[], []]
-  for (const dead of ownersBefore(scene)) {
-    const [beginMs, before] = [cpuMs(), owned.size]
-    planned.push(await cost(() => scene.lose(dead)))
+  if (hasHealthChecks) enableLowMemoryMode()
+  const startMs = await measureCpuMs(() => speaker.start())
+  enableLowMemoryMode()
+  const [takeoverTimes, planned]: [number[], number[]] = [[], []]
+  for (const dead of findOutrankingOwners(fixture)) {
+    const [beginMs, before] = [readCpuMs(), owned.size]
+    planned.push(await measureCpuMs(() => fixture.setDeadMember(dead)))
     assert.ok(owned.size > before, `the speaker takes over from ${dead}`)
-    taken.push(takenAtMs - beginMs)
-    await scene.lose(null)
+    takeoverTimes.push(takeoverAtMs - beginMs)
+    await fixture.setDeadMember(null)
   }
   await speaker.stop()
-  return { hashesMs, startMs, takenMs: median(taken), plannedMs: median(planned) }
+  return { hashesMs, startMs, takenMs: median(takeoverTimes), plannedMs: median(planned) }
 }
 
 /** Returns nodes that own an address for which the speaker under test ranks second. */
-function ownersBefore({ speaker: { view } }: ManyMembers): string[] {
-  const left = [...view.decisions('layer2')].flatMap(([key, { ahead }]) =>
-    ahead === undefined ? [] : [{ key, ahead }],
+function findOutrankingOwners({ speaker: { view } }: LargeClusterFixture): string[] {
+  const notOwned = [...view.decisions('layer2')].flatMap(([key, { higherRanked }]) =>
+    higherRanked === undefined ? [] : [{ key, ahead: higherRanked }],
   )
-  const isSecond = ({ key, ahead }: (typeof left)[number]) => {
+  const isSecond = ({ key, ahead }: (typeof notOwned)[number]) => {
     const ip = key.replace('default/web-', '').replaceAll('-', '.')
-    const own = digestOf(view.node, ip)
-    const isBefore = (node: string) => node !== ahead && digestOf(node, ip) < own
-    return !view.members().values().some(isBefore)
+    const localDigest = computeDigest(view.node, ip)
+    const outranks = (node: string) => node !== ahead && computeDigest(node, ip) < localDigest
+    return !view.members().values().some(outranks)
   }
-  const found = left.values().filter(isSecond).take(DEATHS).toArray()
+  const found = notOwned.values().filter(isSecond).take(NODE_FAILURES).toArray()
   assert.ok(found.length > 0)
   return found.map(({ ahead }) => ahead)
 }
@@ -63,24 +63,25 @@ function ownersBefore({ speaker: { view } }: ManyMembers): string[] {
  * Estimates the CPU milliseconds to hash every pair of member and Service, by extrapolating from a fiftieth of the
  * Services.
  */
-function allHashesMs(): number {
-  const names = Array.from({ length: CROWD.members }, (_, at) => `node${at}`)
-  const beginMs = cpuMs()
-  for (let at = 0; at < CROWD.services / 50; at++) for (const name of names) digestOf(name, `10.20.0.${at}`)
-  return (cpuMs() - beginMs) * 50
+function estimateAllHashesMs(): number {
+  const names = Array.from({ length: CLUSTER_SIZE.members }, (_, index) => `node${index}`)
+  const beginMs = readCpuMs()
+  for (let index = 0; index < CLUSTER_SIZE.services / 50; index++)
+    for (const name of names) computeDigest(name, `10.20.0.${index}`)
+  return (readCpuMs() - beginMs) * 50
 }
 
-function digestOf(node: string, ip: string): string {
+function computeDigest(node: string, ip: string): string {
   return hash('sha256', `${node}#${ip}`, 'hex')
 }
 
-async function cost(work: () => Promise<void>): Promise<number> {
-  const beginMs = cpuMs()
+async function measureCpuMs(work: () => Promise<void>): Promise<number> {
+  const beginMs = readCpuMs()
   await work()
-  return cpuMs() - beginMs
+  return readCpuMs() - beginMs
 }
 
-function cpuMs(): number {
+function readCpuMs(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
 }

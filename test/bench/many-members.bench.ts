@@ -6,30 +6,34 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { Figure } from './figure.ts'
+import type { Measurement } from './figure.ts'
 import type { ElectionCosts } from './many-members-run.ts'
 
 /** The reference workload took 5 s on the machine on which the targets of 0.3 s, 0.5 s and 1.5 s were set. */
-const BOUNDS = { death: 0.06, checked: 0.1, start: 0.3 }
+const THRESHOLDS = { death: 0.06, checked: 0.1, start: 0.3 }
 
-export async function bench(): Promise<Figure[]> {
+export async function bench(): Promise<Measurement[]> {
   const [plain, checked] = [await measure('plain'), await measure('checked')]
-  const figure = (name: string, ms: number, bound: number): Figure => {
+  const buildMeasurement = (name: string, ms: number, threshold: number): Measurement => {
     const note = `${ms.toFixed(0)} ms; all hashes take ${plain.hashesMs.toFixed(0)} ms`
     return {
       name: `1,000 members, 10,000 Services: ${name} / all hashes`,
       value: ms / plain.hashesMs,
       unit: '',
-      bound,
+      threshold,
       note,
     }
   }
   return [
-    figure('first plan', plain.startMs, BOUNDS.start),
-    figure('first plan, if the objects arrive after the compilers are off', checked.startMs, BOUNDS.start),
-    figure('a node dies, until its addresses are taken', plain.takenMs, BOUNDS.death / 3),
-    figure('a node dies, until all is planned', plain.plannedMs, BOUNDS.death),
-    figure('a node dies, until all is planned, with health checks', checked.plannedMs, BOUNDS.checked),
+    buildMeasurement('first plan', plain.startMs, THRESHOLDS.start),
+    buildMeasurement(
+      'first plan, if the objects arrive after the compilers are off',
+      checked.startMs,
+      THRESHOLDS.start,
+    ),
+    buildMeasurement('a node dies, until its addresses are taken', plain.takenMs, THRESHOLDS.death / 3),
+    buildMeasurement('a node dies, until all is planned', plain.plannedMs, THRESHOLDS.death),
+    buildMeasurement('a node dies, until all is planned, with health checks', checked.plannedMs, THRESHOLDS.checked),
   ]
 }
 

@@ -5,20 +5,20 @@
  * agents.
  */
 import { join } from 'node:path'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { forExtent } from './extent.ts'
-import { allOf } from './failover-run.ts'
-import { type Figure, median } from './figure.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { selectByScale } from './extent.ts'
+import { formatRunTimes } from './failover-run.ts'
+import { type Measurement, median } from './figure.ts'
 
 const SCRIPT = join(import.meta.dirname, 'memberlist-scene.ts')
-const LIMIT_MS = 120_000
+const WORKER_TIMEOUT_MS = 120_000
 /** Each round takes about eight seconds. */
-const ROUNDS = forExtent({ test: 1, bench: 3, record: 20 })
+const ROUNDS = selectByScale({ test: 1, bench: 3, record: 20 })
 
-export async function bench(): Promise<readonly Figure[]> {
+export async function bench(): Promise<readonly Measurement[]> {
   const times: number[] = []
   // Each round uses a new cluster, because the library waits twice as long when it has dead members in its list.
-  while (times.length < ROUNDS) times.push(Number(await runScript([SCRIPT], LIMIT_MS)))
+  while (times.length < ROUNDS) times.push(Number(await runScriptInSandbox([SCRIPT], WORKER_TIMEOUT_MS)))
   const name = 'hashicorp/memberlist, as in MetalLB: crash, another member calls it dead, p50'
-  return [{ name, value: median(times), unit: 'ms', bound: null, note: allOf(times) }]
+  return [{ name, value: median(times), unit: 'ms', threshold: null, note: formatRunTimes(times) }]
 }

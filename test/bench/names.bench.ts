@@ -7,34 +7,34 @@ import { Resolver } from 'node:dns/promises'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mountControlKeys, serversAt, startHaproxy } from '../../lab/control-port.ts'
+import { createStaticServerPods, mountControlKeys, startHaproxy } from '../../lab/control-port.ts'
 import { startNameServer } from '../../lab/name-server.ts'
-import { until } from '../../lab/wait.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { NamesPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
-import { decided, SETUP, ZONE } from '../interop/names-scene.ts'
-import { type Figure, median } from './figure.ts'
+import { PowerDnsPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
+import { DNS_CONFIG, evaluateGlobalService, ZONE } from '../interop/names-scene.ts'
+import { type Measurement, median } from './figure.ts'
 
 const [PORT, API_PORT] = [22_053, 22_081]
 const POD_IP = '127.0.22.1'
-const NAMES = 1000
+const HOSTNAME_COUNT = 1000
 const ROUNDS = 20
-const BOUND_MS = 100
+const THRESHOLD_MS = 100
 const WEIGHTS = { a: 1, b: 0 }
 const ADDRESSES = ['192.0.2.10', '192.0.2.60']
 
-const nameOf = (index: number) => `name-${index}.${ZONE}`
+const formatHostname = (index: number) => `name-${index}.${ZONE}`
 
 /** Moves one hostname back and forth between two clusters. */
-export async function bench(): Promise<readonly Figure[]> {
+export async function bench(): Promise<readonly Measurement[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-names-'))
   const keys = await mountControlKeys(directory)
   const control = startHaproxy({ directory, keys, podIp: POD_IP }, `127.0.0.1:${API_PORT}`)
   const server = await startNameServer({ directory, keys, address: '127.0.0.1', port: PORT, apiPort: API_PORT })
-  const publisher = new NamesPublisher({
-    setup: SETUP,
-    servers: serversAt(keys, POD_IP),
+  const publisher = new PowerDnsPublisher({
+    config: DNS_CONFIG,
+    servers: createStaticServerPods(keys, POD_IP),
     resolver: '127.0.0.1:1',
     clock,
     hasExternalDns: false,
@@ -44,34 +44,45 @@ export async function bench(): Promise<readonly Figure[]> {
     onChange: () => {},
   })
   try {
-    for (let index = 0; index < NAMES; index++) {
-      publisher.take(`default/${index}`, decided({ hostname: nameOf(index), weights: WEIGHTS }))
+    for (let index = 0; index < HOSTNAME_COUNT; index++) {
+      publisher.publish(
+        `default/${index}`,
+        evaluateGlobalService({ hostname: formatHostname(index), weights: WEIGHTS }),
+      )
     }
-    await answered(nameOf(NAMES - 1), ADDRESSES[0])
-    const tookMs: number[] = []
+    await waitForDnsAnswer(formatHostname(HOSTNAME_COUNT - 1), ADDRESSES[0])
+    const latenciesMs: number[] = []
     for (let round = 1; round <= ROUNDS; round++) {
       const startMs = performance.now()
-      publisher.take('default/0', decided({ hostname: nameOf(0), weights: WEIGHTS }, ...(round % 2 ? ['a'] : [])))
-      await answered(nameOf(0), ADDRESSES[round % 2])
-      tookMs.push(performance.now() - startMs)
+      publisher.publish(
+        'default/0',
+        evaluateGlobalService({ hostname: formatHostname(0), weights: WEIGHTS }, ...(round % 2 ? ['a'] : [])),
+      )
+      await waitForDnsAnswer(formatHostname(0), ADDRESSES[round % 2])
+      latenciesMs.push(performance.now() - startMs)
     }
-    const name = `a decision about one of ${NAMES.toLocaleString('en-US')} names is answered by DNS`
+    const name = `a decision about one of ${HOSTNAME_COUNT.toLocaleString('en-US')} names is answered by DNS`
     return [
-      { name: `${name}, median`, value: median(tookMs), unit: 'ms', bound: null },
-      { name: `${name}, the longest of ${ROUNDS}`, value: Math.max(...tookMs), unit: 'ms', bound: BOUND_MS },
+      { name: `${name}, median`, value: median(latenciesMs), unit: 'ms', threshold: null },
+      {
+        name: `${name}, the longest of ${ROUNDS}`,
+        value: Math.max(...latenciesMs),
+        unit: 'ms',
+        threshold: THRESHOLD_MS,
+      },
     ]
   } finally {
     publisher.close()
     for (const program of [control, server]) program.signal('SIGKILL')
-    await server.ended()
+    await server.waitForExit()
     rmSync(directory, { recursive: true })
   }
 }
 
 /** Waits until the DNS server resolves `name` to `address`. */
-async function answered(name: string, address: string | undefined): Promise<void> {
+async function waitForDnsAnswer(name: string, address: string | undefined): Promise<void> {
   const resolver = new Resolver({ timeout: 1000, tries: 1 })
   resolver.setServers([`127.0.0.1:${PORT}`])
-  const isSo = async () => (await resolver.resolve4(name).catch(() => []))[0] === address || undefined
-  await until(isSo, () => `${name} does not resolve to ${address}`)
+  const resolvesToAddress = async () => (await resolver.resolve4(name).catch(() => []))[0] === address || undefined
+  await pollUntil(resolvesToAddress, () => `${name} does not resolve to ${address}`)
 }

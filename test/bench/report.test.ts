@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Figure, median } from './figure.ts'
-import { bestOf, isBeyond, isWorthAnotherRun, report, withRun } from './report.ts'
+import { type Measurement, median } from './figure.ts'
+import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
-const figure = (value: number, bound: number | null): Figure => ({ name: 'ready', value, unit: 'ms', bound })
+const buildMeasurement = (value: number, threshold: number | null): Measurement => ({
+  name: 'ready',
+  value,
+  unit: 'ms',
+  threshold,
+})
 
 const CASES: [string, number, number | null, number, boolean][] = [
   ['is false for a value equal to the threshold', 150, 150, 1, false],
@@ -15,12 +20,15 @@ const CASES: [string, number, number | null, number, boolean][] = [
   ['is true for a failed measurement (NaN)', Number.NaN, 150, 2, true],
   ['is true for any value above a threshold of 0, regardless of the tolerance', 1, 0, 2, true],
 ]
-for (const [name, value, bound, tolerance, beyond] of CASES) {
-  test(`exceedsThreshold ${name}`, () => assert.equal(isBeyond(figure(value, bound), tolerance), beyond))
+for (const [name, value, threshold, tolerance, expected] of CASES) {
+  test(`exceedsThreshold ${name}`, () =>
+    assert.equal(exceedsThreshold(buildMeasurement(value, threshold), tolerance), expected))
 }
 
 test('formatReport marks failed measurements and ends with the summary line that tools/test.ts parses', () => {
-  const lines = report([figure(10, 20), figure(30, 20), figure(9, null)], 1).split('\n')
+  const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)], 1).split(
+    '\n',
+  )
   assert.equal(lines.at(-2), '1 within bounds, 1 beyond')
   assert.deepEqual(
     lines.map((line) => line.startsWith('✖')),
@@ -29,17 +37,17 @@ test('formatReport marks failed measurements and ends with the summary line that
 })
 
 test('prependRun records benchmark runs newest first, below the document header', () => {
-  const run = { machine: '2 cores', figures: [figure(12.345, 150)] }
-  const once = withRun('', { ...run, date: '2026-01-01', commit: 'aaa' })
-  const twice = withRun(once, { ...run, date: '2026-01-02', commit: 'bbb' })
+  const run = { machine: '2 cores', measurements: [buildMeasurement(12.345, 150)] }
+  const once = prependRun('', { ...run, date: '2026-01-01', commit: 'aaa' })
+  const twice = prependRun(once, { ...run, date: '2026-01-02', commit: 'bbb' })
   assert.deepEqual(twice.match(/^#.*$/gm), ['# Runs of the benchmarks', '## 2026-01-02, bbb', '## 2026-01-01, aaa'])
   assert.match(once, /\n\| ready \| 12\.3 ms \| ≤ 150 ms \|\n$/)
   assert.ok(twice.endsWith(once.slice(once.indexOf('## '))))
 })
 
 test('mergeRuns keeps the best value of each measurement and notes the number of runs', () => {
-  const noted = { ...figure(20, 10), name: 'answer', note: 'against 5 µs' }
-  const twice = bestOf([noted, figure(5, null)], [{ ...noted, value: 12 }, figure(7, null)], 2)
+  const noted = { ...buildMeasurement(20, 10), name: 'answer', note: 'against 5 µs' }
+  const twice = mergeRuns([noted, buildMeasurement(5, null)], [{ ...noted, value: 12 }, buildMeasurement(7, null)], 2)
   assert.deepEqual(
     twice.map(({ value, note }) => [value, note]),
     [
@@ -47,7 +55,7 @@ test('mergeRuns keeps the best value of each measurement and notes the number of
       [5, 'best of 2 runs'],
     ],
   )
-  const thrice = bestOf(twice, [{ ...noted, value: 9 }, figure(4, null)], 3)
+  const thrice = mergeRuns(twice, [{ ...noted, value: 9 }, buildMeasurement(4, null)], 3)
   assert.deepEqual(
     thrice.map(({ value, note }) => [value, note]),
     [
@@ -57,7 +65,7 @@ test('mergeRuns keeps the best value of each measurement and notes the number of
   )
 })
 
-const MISSES: [string, number[], number][] = [
+const INVARIANT_CASES: [string, number[], number][] = [
   ['violation in the first run', [1, 0, 0], 1],
   ['worst violation in the second run', [0, 2, 1], 2],
   ['violation in the last run', [0, 0, 3], 3],
@@ -65,20 +73,28 @@ const MISSES: [string, number[], number][] = [
   ['NaN in the first run', [Number.NaN, 0, 1], Number.NaN],
   ['NaN in the last run', [0, 4, Number.NaN], Number.NaN],
 ]
-for (const [name, values, worst] of MISSES) {
+for (const [name, values, worst] of INVARIANT_CASES) {
   test(`mergeRuns keeps the worst value of a measurement with a threshold of 0: ${name}`, () => {
-    const [first = [], ...others] = values.map((value) => [{ ...figure(value, 0), note: 'seen' }])
-    const [kept] = others.reduce<readonly Figure[]>((before, after, at) => bestOf(before, after, at + 2), first)
-    assert.equal(kept?.value, worst)
-    assert.equal(kept?.note, 'seen, worst of 3 runs')
-    assert.equal(isBeyond(kept, 2), worst !== 0)
+    const [first = [], ...others] = values.map((value) => [{ ...buildMeasurement(value, 0), note: 'seen' }])
+    const [merged] = others.reduce<readonly Measurement[]>(
+      (before, after, index) => mergeRuns(before, after, index + 2),
+      first,
+    )
+    assert.equal(merged?.value, worst)
+    assert.equal(merged?.note, 'seen, worst of 3 runs')
+    assert.equal(exceedsThreshold(merged, 2), worst !== 0)
   })
 }
 
 test('shouldRerun is true for a timing above its threshold and false for a threshold of 0', () => {
-  const figures = [figure(301, 150), figure(Number.NaN, 150), figure(300, 150), figure(9000, null)]
+  const measurements = [
+    buildMeasurement(301, 150),
+    buildMeasurement(Number.NaN, 150),
+    buildMeasurement(300, 150),
+    buildMeasurement(9000, null),
+  ]
   assert.deepEqual(
-    [...figures, figure(1, 0), figure(Number.NaN, 0)].map((one) => isWorthAnotherRun(one, 2)),
+    [...measurements, buildMeasurement(1, 0), buildMeasurement(Number.NaN, 0)].map((item) => shouldRerun(item, 2)),
     [true, true, false, false, false, false],
   )
 })

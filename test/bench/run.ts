@@ -10,13 +10,13 @@ import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { cpus, loadavg, release } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { measuring } from './extent.ts'
-import type { Figure } from './figure.ts'
-import { bestOf, isBeyond, isWorthAnotherRun, report, withRun } from './report.ts'
+import { buildBenchEnv } from './extent.ts'
+import type { Measurement } from './figure.ts'
+import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const RUNS = 3
-const PAGE = join(ROOT, 'docs/dev/benchmarks.md')
+const MAX_RUNS = 3
+const RESULTS_DOCUMENT = join(ROOT, 'docs/dev/benchmarks.md')
 
 const { values: flags, positionals: names } = parseArgs({
   options: {
@@ -30,21 +30,21 @@ const { values: flags, positionals: names } = parseArgs({
 
 const FOLDER = join(ROOT, 'test', flags.folder)
 
-async function measure(file: string): Promise<readonly Figure[]> {
-  const env = measuring(flags.record ? 'record' : flags.brief ? 'test' : 'bench')
+async function measure(file: string): Promise<readonly Measurement[]> {
+  const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench')
   const child = fork(join(import.meta.dirname, 'child.ts'), [join(FOLDER, file)], { env })
   return await new Promise((resolve, reject) => {
-    let figures: readonly Figure[] | undefined
-    child.on('message', (message: readonly Figure[]) => (figures = message))
+    let measurements: readonly Measurement[] | undefined
+    child.on('message', (message: readonly Measurement[]) => (measurements = message))
     child.on('exit', (code) => {
-      if (figures !== undefined && code === 0) resolve(figures)
-      else reject(new Error(`${file} exited with status ${code} and ${figures ? 'figures' : 'no figures'}`))
+      if (measurements !== undefined && code === 0) resolve(measurements)
+      else reject(new Error(`${file} exited with status ${code} and ${measurements ? 'figures' : 'no figures'}`))
     })
   })
 }
 
 /** Describes the machine type and its load, for comparing runs. The result does not identify the machine. */
-function machine(load: number): string {
+function describeMachine(load: number): string {
   const model = cpus()[0]?.model.trim() ?? 'unknown processor'
   const linux = `Linux ${release().split('.').slice(0, 2).join('.')}`
   return `${cpus().length} × ${model}, ${linux}, Node ${process.versions.node}; load ${load.toFixed(1)} when it began.`
@@ -55,36 +55,40 @@ function machine(load: number): string {
  * can only increase a time, so each measurement is the best of its runs, as its note states. Measurements with a
  * threshold of 0 are the exception: they never cause a repeat, and the worst value is kept.
  */
-async function measureFairly(file: string, allowed: number): Promise<readonly Figure[]> {
+async function measureWithRetries(file: string, maxRatio: number): Promise<readonly Measurement[]> {
   let best = await measure(file)
-  for (let runs = 2; runs <= RUNS; runs++) {
-    const beyond = best.filter((figure) => isWorthAnotherRun(figure, allowed))
-    if (beyond.length === 0) break
-    process.stderr.write(`${file}, repeating for:\n${report(beyond, allowed)}`)
-    best = bestOf(best, await measure(file), runs)
+  for (let runs = 2; runs <= MAX_RUNS; runs++) {
+    const failed = best.filter((measurement) => shouldRerun(measurement, maxRatio))
+    if (failed.length === 0) break
+    process.stderr.write(`${file}, repeating for:\n${formatReport(failed, maxRatio)}`)
+    best = mergeRuns(best, await measure(file), runs)
   }
   return best
 }
 
-function git(...args: readonly string[]): string {
+function runGit(...args: readonly string[]): string {
   return execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim()
 }
 
-function record(figures: readonly Figure[]): void {
+function record(measurements: readonly Measurement[]): void {
   const commit =
-    git('rev-parse', '--short', 'HEAD') + (git('status', '--porcelain', 'src') === '' ? '' : ' with changes')
-  const page = existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : ''
+    runGit('rev-parse', '--short', 'HEAD') + (runGit('status', '--porcelain', 'src') === '' ? '' : ' with changes')
+  const document = existsSync(RESULTS_DOCUMENT) ? readFileSync(RESULTS_DOCUMENT, 'utf8') : ''
   const date = new Date().toISOString().slice(0, 10)
-  writeFileSync(PAGE, withRun(page, { date, commit, machine: machine(busy), figures }))
+  writeFileSync(
+    RESULTS_DOCUMENT,
+    prependRun(document, { date, commit, machine: describeMachine(initialLoad), measurements }),
+  )
 }
 
-const busy = loadavg()[0] ?? 0
+const initialLoad = loadavg()[0] ?? 0
 const tolerance = Number(flags.tolerance)
-const figures: Figure[] = []
+const measurements: Measurement[] = []
 for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
   if (names.length === 0 || names.includes(file.replace('.bench.ts', '')))
-    figures.push(...(await measureFairly(file, tolerance)))
+    measurements.push(...(await measureWithRetries(file, tolerance)))
 }
-process.stdout.write(report(figures, tolerance))
-if (figures.length === 0 || figures.some((figure) => isBeyond(figure, tolerance))) process.exitCode = 1
-if (flags.record) record(figures)
+process.stdout.write(formatReport(measurements, tolerance))
+if (measurements.length === 0 || measurements.some((measurement) => exceedsThreshold(measurement, tolerance)))
+  process.exitCode = 1
+if (flags.record) record(measurements)

@@ -6,48 +6,48 @@ import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { bundle } from '../../tools/bundle.ts'
-import { LAUNCHER } from '../build/daemon.ts'
-import { type Figure, median } from './figure.ts'
+import { buildBundle } from '../../tools/bundle.ts'
+import { LAUNCHER_PATH } from '../build/daemon.ts'
+import { type Measurement, median } from './figure.ts'
 
 const SERVICES = 10_000
 const NODES = 100
 const ADVERTISEMENTS = 20
-const STARTS = 5
+const STARTUP_ROUNDS = 5
 
 /** Returns the seconds and peak RSS of one large run, and the milliseconds of a minimal run from start to exit. */
-export async function bench(): Promise<readonly Figure[]> {
-  await bundle()
+export async function bench(): Promise<readonly Measurement[]> {
+  await buildBundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-simulate-'))
   try {
-    const [many, few] = [join(directory, 'many'), join(directory, 'few')]
-    writeWorld(many, SERVICES, NODES)
-    writeWorld(few, 1, 1)
-    const large = await run(many)
+    const [largeDirectory, smallDirectory] = [join(directory, 'many'), join(directory, 'few')]
+    writeManifests(largeDirectory, SERVICES, NODES)
+    writeManifests(smallDirectory, 1, 1)
+    const large = await runSimulate(largeDirectory)
     const starts: number[] = []
-    for (let round = 0; round < STARTS; round++) starts.push((await run(few)).ms)
-    const what = `simulate: ${SERVICES.toLocaleString('en-US')} Services, ${NODES} nodes, ${ADVERTISEMENTS} advertisements`
+    for (let round = 0; round < STARTUP_ROUNDS; round++) starts.push((await runSimulate(smallDirectory)).ms)
+    const label = `simulate: ${SERVICES.toLocaleString('en-US')} Services, ${NODES} nodes, ${ADVERTISEMENTS} advertisements`
     return [
-      { name: what, value: large.ms / 1000, unit: 's', bound: 8 },
-      { name: `${what}, memory`, value: large.peakMb, unit: 'MB', bound: 600 },
-      { name: `${what}, output`, value: large.outputMb, unit: 'MB', bound: null },
-      { name: 'simulate: one Service, start to end', value: median(starts), unit: 'ms', bound: 150 },
+      { name: label, value: large.ms / 1000, unit: 's', threshold: 8 },
+      { name: `${label}, memory`, value: large.peakMb, unit: 'MB', threshold: 600 },
+      { name: `${label}, output`, value: large.outputMb, unit: 'MB', threshold: null },
+      { name: 'simulate: one Service, start to end', value: median(starts), unit: 'ms', threshold: 150 },
     ]
   } finally {
     rmSync(directory, { recursive: true })
   }
 }
 
-type Run = Readonly<{ ms: number; peakMb: number; outputMb: number }>
+type SimulateRunResult = Readonly<{ ms: number; peakMb: number; outputMb: number }>
 
-async function run(directory: string): Promise<Run> {
+async function runSimulate(directory: string): Promise<SimulateRunResult> {
   const started = performance.now()
-  const child = spawn(LAUNCHER, ['simulate', directory, '-o', 'json'], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(LAUNCHER_PATH, ['simulate', directory, '-o', 'json'], { stdio: ['ignore', 'pipe', 'inherit'] })
   let bytes = 0
   let peakKb = 0
   child.stdout.on('data', (chunk: Buffer) => {
     bytes += chunk.length
-    peakKb = Math.max(peakKb, residentKb(child.pid))
+    peakKb = Math.max(peakKb, readPeakRssKb(child.pid))
   })
   const code = await new Promise((resolve) => child.on('close', resolve))
   if (code !== 0) throw new Error(`simulate exited with status ${String(code)}`)
@@ -55,7 +55,7 @@ async function run(directory: string): Promise<Run> {
 }
 
 /** Returns VmHWM, the peak RSS so far, in kB. The last sample therefore misses only growth after the final output. */
-function residentKb(pid: number | undefined): number {
+function readPeakRssKb(pid: number | undefined): number {
   try {
     return Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0)
   } catch {
@@ -63,9 +63,9 @@ function residentKb(pid: number | undefined): number {
   }
 }
 
-function writeWorld(directory: string, services: number, nodes: number): void {
+function writeManifests(directory: string, services: number, nodes: number): void {
   mkdirSync(directory)
-  const names = Array.from({ length: nodes }, (_, at) => `worker-${String(at).padStart(3, '0')}`)
+  const names = Array.from({ length: nodes }, (_, index) => `worker-${String(index).padStart(3, '0')}`)
   const write = (name: string, items: readonly object[]): void => {
     writeFileSync(join(directory, name), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
   }
@@ -74,34 +74,34 @@ function writeWorld(directory: string, services: number, nodes: number): void {
     names.map((name) => ({ apiVersion: 'v1', kind: 'Node', metadata: { name } })),
   )
   write('configuration.json', [
-    metallb('IPAddressPool', 'a', { addresses: ['10.0.0.0/16'] }),
-    metallb('BGPPeer', 'tor', { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' }, 'v1beta2'),
-    metallb('L2Advertisement', 'l2', {}),
-    ...Array.from({ length: ADVERTISEMENTS }, (_, at) =>
-      metallb('BGPAdvertisement', `bgp-${at}`, { communities: [`64500:${at}`], localPref: 100 }),
+    buildMetallbObject('IPAddressPool', 'a', { addresses: ['10.0.0.0/16'] }),
+    buildMetallbObject('BGPPeer', 'tor', { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' }, 'v1beta2'),
+    buildMetallbObject('L2Advertisement', 'l2', {}),
+    ...Array.from({ length: ADVERTISEMENTS }, (_, index) =>
+      buildMetallbObject('BGPAdvertisement', `bgp-${index}`, { communities: [`64500:${index}`], localPref: 100 }),
     ),
   ])
-  const each = Array.from({ length: services }, (_, at) => at)
+  const indexes = Array.from({ length: services }, (_, index) => index)
   write(
     'services.json',
-    each.map((at) => service(`web-${at}`)),
+    indexes.map((index) => buildService(`web-${index}`)),
   )
   write(
     'slices.json',
-    each.map((at) => slice(`web-${at}`, names.slice(at % nodes).slice(0, 3))),
+    indexes.map((index) => buildEndpointSlice(`web-${index}`, names.slice(index % nodes).slice(0, 3))),
   )
 }
 
-function metallb(kind: string, name: string, spec: object, version = 'v1beta1'): object {
+function buildMetallbObject(kind: string, name: string, spec: object, version = 'v1beta1'): object {
   return { apiVersion: `metallb.io/${version}`, kind, metadata: { name, namespace: 'metallb-system' }, spec }
 }
 
-function service(name: string): object {
+function buildService(name: string): object {
   const spec = { type: 'LoadBalancer', selector: { app: name }, ports: [{ port: 80 }] }
   return { apiVersion: 'v1', kind: 'Service', metadata: { name, namespace: 'default', labels: { app: name } }, spec }
 }
 
-function slice(name: string, nodes: readonly string[]): object {
+function buildEndpointSlice(name: string, nodes: readonly string[]): object {
   const metadata = { name: `${name}-x`, namespace: 'default', labels: { 'kubernetes.io/service-name': name } }
   const endpoints = nodes.map((nodeName) => ({ addresses: ['10.244.0.1'], nodeName, conditions: { ready: true } }))
   return { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType: 'IPv4', endpoints }

@@ -14,15 +14,15 @@
  * contain only one rising edge, so the growth must also exceed the oscillation's amplitude. A run of seconds thus finds
  * fast leaks, and a run of an hour finds the rest.
  */
-export type Sample = Readonly<{ atMs: number; value: number }>
+export type TimedSample = Readonly<{ atMs: number; value: number }>
 
 /**
  * Allowed growth per hour and the normal oscillation of a metric. Values are in the metric's unit, except for the
  * period `hours`.
  */
-export type Allowance = Readonly<{ perHour: number; wave: Readonly<{ height: number; hours: number }> }>
+export type GrowthAllowance = Readonly<{ perHour: number; oscillation: Readonly<{ amplitude: number; hours: number }> }>
 
-export type Slope = Readonly<{
+export type GrowthSlope = Readonly<{
   perHour: number
   /** Uncertainty of the slope, in either direction. */
   noisePerHour: number
@@ -31,32 +31,36 @@ export type Slope = Readonly<{
 }>
 
 const HOUR_MS = 3_600_000
-const ERRORS_OF_NOISE = 3
+const NOISE_STANDARD_ERRORS = 3
 /** Fewer samples do not allow an estimate of the noise. */
-const LEAST_SAMPLES = 8
+const MIN_SAMPLES = 8
 /** If the fitted samples span this many oscillation periods, the oscillation is part of the noise. */
-const WAVES = 3
+const MIN_OSCILLATION_PERIODS = 3
 /** An autocorrelation of 1 would make the noise infinite. */
-const MOST_RESEMBLANCE = 0.99
+const MAX_AUTOCORRELATION = 0.99
 
 /**
  * Returns the least-squares slope and its noise for the second half of the samples. Throws RangeError if that half has
  * fewer than eight samples or spans no time.
  */
-export function slopeOf(samples: readonly Sample[]): Slope {
-  const later = samples.slice(Math.floor(samples.length / 2))
-  if (later.length < LEAST_SAMPLES) throw new RangeError(`${samples.length} samples are too few for a slope`)
-  const atH = later.map(({ atMs }) => atMs / HOUR_MS)
-  const hours = (atH.at(-1) ?? 0) - (atH[0] ?? 0)
+export function computeSlope(samples: readonly TimedSample[]): GrowthSlope {
+  const secondHalf = samples.slice(Math.floor(samples.length / 2))
+  if (secondHalf.length < MIN_SAMPLES) throw new RangeError(`${samples.length} samples are too few for a slope`)
+  const timesHours = secondHalf.map(({ atMs }) => atMs / HOUR_MS)
+  const hours = (timesHours.at(-1) ?? 0) - (timesHours[0] ?? 0)
   if (!(hours > 0)) throw new RangeError('all samples have the same timestamp')
-  const [middle, level] = [mean(atH), mean(later.map(({ value }) => value))]
-  const spread = sum(atH.map((at) => (at - middle) ** 2))
-  const perHour = sum(later.map(({ value }, index) => ((atH[index] ?? 0) - middle) * (value - level))) / spread
-  const residuals = later.map(({ value }, index) => value - level - perHour * ((atH[index] ?? 0) - middle))
+  const [meanTime, meanValue] = [mean(timesHours), mean(secondHalf.map(({ value }) => value))]
+  const timeSumOfSquares = sum(timesHours.map((time) => (time - meanTime) ** 2))
+  const perHour =
+    sum(secondHalf.map(({ value }, index) => ((timesHours[index] ?? 0) - meanTime) * (value - meanValue))) /
+    timeSumOfSquares
+  const residuals = secondHalf.map(
+    ({ value }, index) => value - meanValue - perHour * ((timesHours[index] ?? 0) - meanTime),
+  )
   const squares = sum(residuals.map((residual) => residual ** 2))
-  const error = Math.sqrt(squares / (later.length - 2) / spread)
-  const resemblance = resemblanceOf(residuals, squares)
-  const noisePerHour = ERRORS_OF_NOISE * error * Math.sqrt((1 + resemblance) / (1 - resemblance))
+  const standardError = Math.sqrt(squares / (secondHalf.length - 2) / timeSumOfSquares)
+  const autocorrelation = computeAutocorrelation(residuals, squares)
+  const noisePerHour = NOISE_STANDARD_ERRORS * standardError * Math.sqrt((1 + autocorrelation) / (1 - autocorrelation))
   return { perHour, noisePerHour, hours }
 }
 
@@ -64,17 +68,20 @@ export function slopeOf(samples: readonly Sample[]): Slope {
  * Reports whether the slope, minus its noise, exceeds both the hourly allowance and what one rising edge of the normal
  * oscillation can explain.
  */
-export function isRising({ perHour, noisePerHour, hours }: Slope, { perHour: allowed, wave }: Allowance): boolean {
-  const certain = perHour - noisePerHour
-  const flank = hours < WAVES * wave.hours ? wave.height : 0
-  return certain > allowed && certain * hours > flank
+export function isRising(
+  { perHour, noisePerHour, hours }: GrowthSlope,
+  { perHour: allowed, oscillation }: GrowthAllowance,
+): boolean {
+  const minSlope = perHour - noisePerHour
+  const minRise = hours < MIN_OSCILLATION_PERIODS * oscillation.hours ? oscillation.amplitude : 0
+  return minSlope > allowed && minSlope * hours > minRise
 }
 
-/** Returns the lag-1 autocorrelation of the residuals, clamped to the range from 0 to `MOST_RESEMBLANCE`. */
-function resemblanceOf(residuals: readonly number[], squares: number): number {
+/** Returns the lag-1 autocorrelation of the residuals, clamped to the range from 0 to `MAX_AUTOCORRELATION`. */
+function computeAutocorrelation(residuals: readonly number[], squares: number): number {
   if (squares === 0) return 0
   const products = sum(residuals.slice(1).map((residual, index) => residual * (residuals[index] ?? 0)))
-  return Math.min(MOST_RESEMBLANCE, Math.max(0, products / squares))
+  return Math.min(MAX_AUTOCORRELATION, Math.max(0, products / squares))
 }
 
 function sum(values: readonly number[]): number {

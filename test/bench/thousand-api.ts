@@ -5,30 +5,30 @@
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
-import { ENDPOINT_SLICES, type Resource, SERVICES } from '../../src/kube/resource.ts'
-import { makeCertificate } from '../../src/lib/certificate.ts'
+import { type ApiResource, ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
+import { createSelfSignedCertificate } from '../../src/lib/certificate.ts'
 
-type Listed = Readonly<{ metadata: object; [section: string]: unknown }>
+type ApiObject = Readonly<{ metadata: object; [section: string]: unknown }>
 
 const HOUR_MS = 3_600_000
 
-export class PlayedApi {
+export class StubApiServer {
   /** Number of requests other than GET, and the time of the last one. */
   writes = 0
-  writtenMs = 0
+  lastWriteMs = 0
   readonly #lists: ReadonlyMap<string, string>
   readonly #watches = new Map<ServerResponse, string>()
   #version = 200_000
 
   /** `objects` maps the plural resource name to the objects to list. */
   constructor(objects: Readonly<Record<string, readonly unknown[]>>) {
-    this.#lists = new Map(Object.entries(objects).map(([plural, items]) => [plural, this.#listOf(items)]))
+    this.#lists = new Map(Object.entries(objects).map(([plural, items]) => [plural, this.#encodeList(items)]))
   }
 
   /** Starts the server and returns a kubeconfig for it. */
   async listen(address: string, port: number): Promise<string> {
     const validity = { notBeforeMs: Date.now() - HOUR_MS, notAfterMs: Date.now() + HOUR_MS }
-    const identity = await makeCertificate({ commonName: 'api', dnsNames: ['api'] }, validity)
+    const identity = await createSelfSignedCertificate({ commonName: 'api', dnsNames: ['api'] }, validity)
     const server = createServer(identity, (request, response) => this.#serve(request, response))
     await once(server.listen(port, address), 'listening')
     return JSON.stringify({
@@ -41,21 +41,21 @@ export class PlayedApi {
     })
   }
 
-  service(type: string, object: Listed): void {
+  sendServiceEvent(type: string, object: ApiObject): void {
     this.#send(SERVICES, type, object)
   }
 
-  slice(type: string, object: Listed): void {
+  sendSliceEvent(type: string, object: ApiObject): void {
     this.#send(ENDPOINT_SLICES, type, object)
   }
 
-  #send({ kind, plural }: Resource, type: string, object: Listed): void {
+  #send({ kind, plural }: ApiResource, type: string, object: ApiObject): void {
     const metadata = { ...object.metadata, resourceVersion: String(++this.#version) }
     const line = `${JSON.stringify({ type, object: { kind, ...object, metadata } })}\n`
     for (const [response, watched] of this.#watches) if (watched === plural) response.write(line)
   }
 
-  #listOf(items: readonly unknown[]): string {
+  #encodeList(items: readonly unknown[]): string {
     return JSON.stringify({ metadata: { resourceVersion: String(this.#version) }, items })
   }
 
@@ -63,11 +63,11 @@ export class PlayedApi {
     const { pathname, searchParams } = new URL(request.url ?? '', 'https://api')
     const plural = pathname.split('/').at(-1) ?? ''
     request.resume()
-    if (request.method !== 'GET') this.writtenMs = performance.now()
+    if (request.method !== 'GET') this.lastWriteMs = performance.now()
     if (request.method !== 'GET') response.end(JSON.stringify({ metadata: { name: `written-${++this.writes}` } }))
     else if (searchParams.has('watch')) {
       this.#watches.set(response, plural)
       response.flushHeaders()
-    } else response.end(this.#lists.get(plural) ?? this.#listOf([]))
+    } else response.end(this.#lists.get(plural) ?? this.#encodeList([]))
   }
 }

@@ -7,103 +7,135 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Watches } from '../../src/bfd/watches.ts'
-import { retransmitLimit } from '../../src/gossip/broadcasts.ts'
-import { encodeMessage } from '../../src/gossip/codec.ts'
-import { LAN } from '../../src/gossip/config.ts'
-import { Exchange } from '../../src/gossip/exchange.ts'
-import { addressBytes, aliveOf, MEMBERLIST_VERSIONS, type Member, stateOf } from '../../src/gossip/member.ts'
+import { BfdMeshSessions } from '../../src/bfd/watches.ts'
+import { computeRetransmitLimit } from '../../src/gossip/broadcasts.ts'
+import { encodeGossipMessage } from '../../src/gossip/codec.ts'
+import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
+import { PushPullTransport } from '../../src/gossip/exchange.ts'
+import {
+  MEMBERLIST_VERSIONS,
+  type Member,
+  parseMemberAddress,
+  toAliveMessage,
+  toRemoteState,
+} from '../../src/gossip/member.ts'
 import type { GossipMessage, RemoteState } from '../../src/gossip/messages.ts'
-import { type Envelope, openPacket, sealPacket } from '../../src/gossip/packet.ts'
+import { decodeGossipPacket, encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/packet.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { Datagrams } from '../../src/lib/sockets.ts'
-import { openBfdReflex } from '../../src/os/bfd-reflex.ts'
-import { openNetwork } from '../../src/os/network.ts'
-import { decodeMetadata, encodeMetadata, type Metadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
-import { watchPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
+import type { DatagramSocket } from '../../src/lib/sockets.ts'
+import { startBfdFastPath } from '../../src/os/bfd-reflex.ts'
+import { createLinuxNetwork } from '../../src/os/network.ts'
+import {
+  decodeSpeakerMetadata,
+  encodeSpeakerMetadata,
+  type SpeakerMetadata,
+} from '../../src/programs/speaker/ring/ring-metadata.ts'
+import { selectBfdMeshPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
 
-export type RingNode = Readonly<{ name: string; address: string }>
-export type PlayedRingPlan = Readonly<{ real: RingNode; others: readonly RingNode[]; port: number; key: Uint8Array }>
+export type MemberNode = Readonly<{ name: string; address: string }>
+export type SimulatedMemberlistOptions = Readonly<{
+  real: MemberNode
+  others: readonly MemberNode[]
+  port: number
+  key: Uint8Array
+}>
 
-type Played = Readonly<{ member: Member; address: string; socket: Datagrams }>
+type SimulatedMember = Readonly<{ member: Member; address: string; socket: DatagramSocket }>
 
-const NOTHING = new Uint8Array(0)
-const onFault = (fault: Error) => assert.fail(fault)
+const EMPTY_BYTES = new Uint8Array(0)
+const onError = (error: Error) => assert.fail(error)
 
-export class PlayedRing {
-  readonly #plan: PlayedRingPlan
-  readonly #envelope: Envelope
-  readonly #played: Played[] = []
-  readonly #watches: Watches[] = []
-  readonly #watched: readonly string[]
-  readonly #told = Promise.withResolvers<Metadata>()
+export class SimulatedMemberlist {
+  readonly #options: SimulatedMemberlistOptions
+  readonly #envelope: GossipWireConfig
+  readonly #members: SimulatedMember[] = []
+  readonly #meshSessions: BfdMeshSessions[] = []
+  readonly #bfdPeerNames: readonly string[]
+  readonly #realMetadata = Promise.withResolvers<SpeakerMetadata>()
   /** Metadata of the real speaker, on which the simulated members base theirs. */
-  #own: Metadata | null = null
+  #baseMetadata: SpeakerMetadata | null = null
 
-  constructor(plan: PlayedRingPlan) {
-    this.#plan = plan
-    this.#envelope = { key: plan.key, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
-    this.#watched = watchPeers(
-      plan.real.name,
-      plan.others.map(({ name }) => name),
+  constructor(options: SimulatedMemberlistOptions) {
+    this.#options = options
+    this.#envelope = { key: options.key, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
+    this.#bfdPeerNames = selectBfdMeshPeers(
+      options.real.name,
+      options.others.map(({ name }) => name),
     )
   }
 
   /** Binds the sockets. Each member advertises `metadata` with a distinct instance ID and MAC address. */
-  async open(own: Metadata): Promise<void> {
-    const { others, port } = this.#plan
-    const network = openNetwork()
-    this.#own = own
-    for (const [at, { name, address }] of others.entries()) {
-      const onReceived = (bytes: Uint8Array) => this.#receive(at, bytes)
-      const socket = await network.bindDatagrams({ local: { address, port }, onReceived, onFault })
-      const place = { name, address: addressBytes(address) ?? NOTHING, port, versions: MEMBERLIST_VERSIONS }
-      const member: Member = { ...place, meta: this.#meta(at, {}), state: 'alive', incarnation: 1, sinceMs: 0 }
-      this.#played.push({ member, address, socket })
+  async open(metadata: SpeakerMetadata): Promise<void> {
+    const { others, port } = this.#options
+    const network = createLinuxNetwork()
+    this.#baseMetadata = metadata
+    for (const [index, { name, address }] of others.entries()) {
+      const onReceived = (bytes: Uint8Array) => this.#receive(index, bytes)
+      const socket = await network.bindDatagrams({ local: { address, port }, onReceived, onError })
+      const identity = {
+        name,
+        address: parseMemberAddress(address) ?? EMPTY_BYTES,
+        port,
+        versions: MEMBERLIST_VERSIONS,
+      }
+      const member: Member = {
+        ...identity,
+        meta: this.#encodeMeta(index, {}),
+        state: 'alive',
+        incarnation: 1,
+        sinceMs: 0,
+      }
+      this.#members.push({ member, address, socket })
     }
-    const { real } = this.#plan
-    const before = { name: real.name, address: addressBytes(real.address) ?? NOTHING, state: 'left' } as const
-    const restarted = { ...this.#any().member, ...before }
-    const exchange = new Exchange({
-      self: this.#any().member,
+    const { real } = this.#options
+    const before = { name: real.name, address: parseMemberAddress(real.address) ?? EMPTY_BYTES, state: 'left' } as const
+    const restarted = { ...this.#pickRandomMember().member, ...before }
+    const pushPull = new PushPullTransport({
+      self: this.#pickRandomMember().member,
       network,
       clock,
       envelope: this.#envelope,
-      timeoutMs: LAN.tcpTimeoutMs,
-      longestBytes: () => 2 ** 24,
-      hosts: () => new Set([this.#plan.real.address]),
-      states: () => [...this.#played.map(({ member }) => member), restarted].map(stateOf),
-      onStates: (states) => this.#hear(states),
-      onDrop: (why) => assert.fail(why),
-      onCrowd: () => {},
+      timeoutMs: LAN_GOSSIP_CONFIG.tcpTimeoutMs,
+      getMaxMessageBytes: () => 2 ** 24,
+      hosts: () => new Set([this.#options.real.address]),
+      states: () => [...this.#members.map(({ member }) => member), restarted].map(toRemoteState),
+      onStates: (states) => this.#onRemoteStates(states),
+      onDrop: (reason) => assert.fail(reason),
+      onEviction: () => {},
     })
-    const onReceived = exchange.serve.bind(exchange)
-    await network.listenStreams({ local: { address: '0.0.0.0', port }, onReceived, onFault })
+    const onReceived = pushPull.serve.bind(pushPull)
+    await network.listenStreams({ local: { address: '0.0.0.0', port }, onReceived, onError })
   }
 
   /** Waits until the real speaker has joined, then starts pinging it and starts the BFD sessions. */
-  async begin(): Promise<void> {
-    const { real, key } = this.#plan
-    const { watchPort: port, start } = await this.#told.promise
-    for (const { member, address } of this.#played.filter((one) => this.#watched.includes(one.member.name))) {
-      const own = { local: { address, port }, start: decodeMetadata(member.meta)?.start ?? '', key }
-      const around = { reflex: openBfdReflex(), random: Math.random, log: createLog('none') }
+  async start(): Promise<void> {
+    const { real, key } = this.#options
+    const { bfdPort: port, instanceId } = await this.#realMetadata.promise
+    for (const { member, address } of this.#members.filter((candidate) =>
+      this.#bfdPeerNames.includes(candidate.member.name),
+    )) {
+      const endpoint = {
+        local: { address, port },
+        instanceId: decodeSpeakerMetadata(member.meta)?.instanceId ?? '',
+        key,
+      }
+      const deps = { fastPath: startBfdFastPath(), random: Math.random, log: createLog('none') }
       const hooks = { onUp() {}, onLost() {}, onPaused() {} }
-      const watches = new Watches({ ...own, ...around, ...hooks, intervalMs: 100, multiplier: 4 })
-      watches.set([{ ...real, port, start }])
-      this.#watches.push(watches)
+      const sessions = new BfdMeshSessions({ ...endpoint, ...deps, ...hooks, intervalMs: 100, multiplier: 4 })
+      sessions.set([{ ...real, port, start: instanceId }])
+      this.#meshSessions.push(sessions)
     }
     setInterval(() => {
-      const from = this.#any()
+      const from = this.#pickRandomMember()
       const source = { sourceAddress: from.member.address, sourcePort: from.member.port, sourceNode: from.member.name }
       this.#send(from, { type: 'ping', sequence: 1, node: real.name, ...source })
-    }, LAN.probeIntervalMs)
+    }, LAN_GOSSIP_CONFIG.probeIntervalMs)
   }
 
   /** Whether all BFD mesh sessions with the real speaker are up. */
-  get isWatched(): boolean {
-    return this.#watches.every((watches) => watches.isUp(this.#plan.real.name))
+  get areBfdSessionsUp(): boolean {
+    return this.#meshSessions.every((sessions) => sessions.isUp(this.#options.real.name))
   }
 
   /**
@@ -111,55 +143,68 @@ export class PlayedRing {
    * new one joins and starts announcing.
    */
   async replace(nth: number): Promise<void> {
-    const member = this.#played.filter((one) => !this.#watched.includes(one.member.name))[nth]?.member
+    const member = this.#members.filter((candidate) => !this.#bfdPeerNames.includes(candidate.member.name))[nth]?.member
     assert(member)
-    await this.#spread({ type: 'dead', incarnation: member.incarnation, node: member.name, from: member.name })
+    await this.#broadcast({ type: 'dead', incarnation: member.incarnation, node: member.name, from: member.name })
     const start = randomBytes(8).toString('hex')
     for (const announces of [false, true]) {
       member.incarnation++
-      member.meta = this.#meta(nth, { start, announces })
-      await this.#spread(aliveOf(member))
+      member.meta = this.#encodeMeta(nth, { instanceId: start, announces })
+      await this.#broadcast(toAliveMessage(member))
     }
   }
 
   /**
    * Sends a broadcast as often as the retransmit limit, which is how often each member of a real cluster receives it.
    */
-  async #spread(news: GossipMessage): Promise<void> {
-    for (let left = retransmitLimit(LAN.retransmitMult, this.#played.length + 1); left > 0; left--) {
-      this.#send(this.#any(), news)
-      await sleep(LAN.gossipIntervalMs / LAN.gossipNodes)
+  async #broadcast(message: GossipMessage): Promise<void> {
+    for (
+      let left = computeRetransmitLimit(LAN_GOSSIP_CONFIG.retransmitMult, this.#members.length + 1);
+      left > 0;
+      left--
+    ) {
+      this.#send(this.#pickRandomMember(), message)
+      await sleep(LAN_GOSSIP_CONFIG.gossipIntervalMs / LAN_GOSSIP_CONFIG.gossipNodes)
     }
   }
 
-  #meta(at: number, fields: Partial<Metadata>): Uint8Array {
-    assert(this.#own)
-    const mac = `02:00:00:01:${[at >> 8, at & 255].map((byte) => byte.toString(16).padStart(2, '0')).join(':')}`
-    return encodeMetadata({ ...this.#own, start: randomBytes(8).toString('hex'), macs: [mac], ...fields })
+  #encodeMeta(index: number, fields: Partial<SpeakerMetadata>): Uint8Array {
+    assert(this.#baseMetadata)
+    const mac = `02:00:00:01:${[index >> 8, index & 255].map((byte) => byte.toString(16).padStart(2, '0')).join(':')}`
+    return encodeSpeakerMetadata({
+      ...this.#baseMetadata,
+      instanceId: randomBytes(8).toString('hex'),
+      macs: [mac],
+      ...fields,
+    })
   }
 
-  #hear(states: readonly RemoteState[]): void {
-    const meta = states.find(({ name, state }) => name === this.#plan.real.name && state === 'alive')?.meta
-    const told = meta && decodeMetadata(meta)
-    if (told) this.#told.resolve(told)
+  #onRemoteStates(states: readonly RemoteState[]): void {
+    const meta = states.find(({ name, state }) => name === this.#options.real.name && state === 'alive')?.meta
+    const metadata = meta && decodeSpeakerMetadata(meta)
+    if (metadata) this.#realMetadata.resolve(metadata)
   }
 
-  #receive(at: number, bytes: Uint8Array): void {
-    const [played, messages] = [this.#played[at], openPacket(bytes, this.#envelope)]
-    assert(played && !('malformed' in messages))
+  #receive(index: number, bytes: Uint8Array): void {
+    const [simulated, messages] = [this.#members[index], decodeGossipPacket(bytes, this.#envelope)]
+    assert(simulated && !('malformed' in messages))
     for (const message of messages) {
-      if (message.type === 'ping') this.#send(played, { type: 'ack', sequence: message.sequence, payload: NOTHING })
+      if (message.type === 'ping')
+        this.#send(simulated, { type: 'ack', sequence: message.sequence, payload: EMPTY_BYTES })
     }
   }
 
-  #any(): Played {
+  #pickRandomMember(): SimulatedMember {
     return (
-      this.#played[Math.floor(Math.random() * this.#played.length)] ?? assert.fail('there are no simulated members')
+      this.#members[Math.floor(Math.random() * this.#members.length)] ?? assert.fail('there are no simulated members')
     )
   }
 
-  #send({ socket }: Played, message: GossipMessage): void {
-    const { real, port } = this.#plan
-    socket.send({ address: real.address, port }, sealPacket([encodeMessage(message)], this.#envelope, { crc: true }))
+  #send({ socket }: SimulatedMember, message: GossipMessage): void {
+    const { real, port } = this.#options
+    socket.send(
+      { address: real.address, port },
+      encodeGossipPacket([encodeGossipMessage(message)], this.#envelope, { crc: true }),
+    )
   }
 }

@@ -9,113 +9,130 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
-import { objectsOf } from '../../lab/failover-objects.ts'
-import type { Host } from '../../lab/host.ts'
+import { renderFailoverManifests } from '../../lab/failover-objects.ts'
+import type { NetnsHost } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
-import { Program } from '../../lab/program.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { until } from '../../lab/wait.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { estimateWorkingSetMb } from '../../lab/working-set.ts'
-import { ringKey } from '../../src/gossip/crypto.ts'
+import { deriveMemberlistKey } from '../../src/gossip/crypto.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
-import { forExtent } from './extent.ts'
-import { PLAIN_SPEAKER } from './failover-metadata.ts'
+import { selectByScale } from './extent.ts'
+import { DEFAULT_SPEAKER_METADATA } from './failover-metadata.ts'
 import { median } from './figure.ts'
-import { service, slice } from './kube-objects.ts'
-import { processorMs } from './processor-time.ts'
-import { PlayedApi } from './thousand-api.ts'
-import { PlayedRing } from './thousand-members.ts'
+import { buildApiEndpointSlice, buildApiService } from './kube-objects.ts'
+import { readSchedulerCpuMs } from './processor-time.ts'
+import { StubApiServer } from './thousand-api.ts'
+import { SimulatedMemberlist } from './thousand-members.ts'
 
 /** CPU milliseconds of the speaker in the large cluster and of the process that it is compared with. */
-export type Beside = Readonly<{ ms: number; besideMs: number }>
-export type Costs = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'workingSetMb' | 'writtenMs', number>
+export type CpuComparison = Readonly<{ ms: number; baselineMs: number }>
+export type ThousandNodesResult = Readonly<
+  Record<'rest' | 'service' | 'slice' | 'replaced', CpuComparison> & Record<'workingSetMb' | 'writtenMs', number>
 >
 
-type Cluster = Readonly<{ api: PlayedApi; ring: PlayedRing; speaker: Program; url: string }>
+type SimulatedCluster = Readonly<{
+  api: StubApiServer
+  memberlist: SimulatedMemberlist
+  speaker: LoggedProcess
+  url: string
+}>
 
 const SERVICES = 10_000
-const HERE = '192.168.1.1'
+const WORKER_ADDRESS = '192.168.1.1'
 const SECRET = 'the secret of the bench'
 /** Events are spaced out so that each one has to wake the process. */
-const EVENT_MS = 20
+const EVENT_INTERVAL_MS = 20
 /** Startup work is considered finished when a speaker uses less CPU time than this in two seconds. */
-const CALM_MS = 100
+const MAX_IDLE_CPU_MS = 100
 /**
  * Each round takes four seconds. The median is used, because a push/pull of all members occasionally falls into a
  * round.
  */
-const REPLACED = forExtent({ test: 3, bench: 5, record: 11 })
+const REPLACEMENT_ROUNDS = selectByScale({ test: 3, bench: 5, record: 11 })
 const [, , LAUNCHER = ''] = process.argv
-const DIRECTORY = sandboxDirectory() ?? assert.fail('this script must run in a sandbox')
+const DIRECTORY = getSandboxDirectory() ?? assert.fail('this script must run in a sandbox')
 
-function hostPlan(nth: number) {
-  const routes = [{ to: '172.16.0.0/12', via: HERE }]
-  const own = { name: `real-${nth}`, address: `192.168.1.1${nth}`, mac: `02:00:00:00:00:0${nth}` }
-  return { ...own, ownAddresses: [], routes, settings: {} }
+function buildHostConfig(nth: number) {
+  const routes = [{ to: '172.16.0.0/12', via: WORKER_ADDRESS }]
+  const identity = { name: `real-${nth}`, address: `192.168.1.1${nth}`, mac: `02:00:00:00:00:0${nth}` }
+  return { ...identity, loopbackAddresses: [], routes, sysctls: {} }
 }
 
-async function openCluster(host: Host, nth: number, size: Readonly<{ nodes: number; services: number }>) {
-  const others = Array.from({ length: size.nodes - 1 }, (_, at) => {
-    return { name: `worker-node-${at}.example.com`, address: `172.${16 + nth}.${at >> 7}.${1 + (at & 127)}` }
+async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes: number; services: number }>) {
+  const others = Array.from({ length: size.nodes - 1 }, (_, position) => {
+    return {
+      name: `worker-node-${position}.example.com`,
+      address: `172.${16 + nth}.${position >> 7}.${1 + (position & 127)}`,
+    }
   })
-  const nodes = [host.plan, ...others]
-  const items: { kind: string }[] = JSON.parse(objectsOf({ nodes, addresses: [] })).items
-  const of = (kind: string) => items.filter((item) => item.kind === kind)
-  const many = (make: (index: number) => unknown) => Array.from({ length: size.services }, (_, at) => make(at))
-  const api = new PlayedApi({
-    nodes: of('Node'),
+  const nodes = [host.config, ...others]
+  const items: { kind: string }[] = JSON.parse(renderFailoverManifests({ nodes, addresses: [] })).items
+  const filterByKind = (kind: string) => items.filter((item) => item.kind === kind)
+  const buildMany = (make: (index: number) => unknown) =>
+    Array.from({ length: size.services }, (_, position) => make(position))
+  const api = new StubApiServer({
+    nodes: filterByKind('Node'),
     pods: nodes.map(({ name, address }) => ({ spec: { nodeName: name }, status: { podIP: address } })),
-    ipaddresspools: of('IPAddressPool'),
-    l2advertisements: of('L2Advertisement'),
-    services: many(service),
-    endpointslices: many(slice),
+    ipaddresspools: filterByKind('IPAddressPool'),
+    l2advertisements: filterByKind('L2Advertisement'),
+    services: buildMany(buildApiService),
+    endpointslices: buildMany(buildApiEndpointSlice),
   })
-  const [home, port, watchPort] = [join(DIRECTORY, host.name), 7900 + nth, 7800 + nth]
+  const [home, port, bfdPort] = [join(DIRECTORY, host.name), 7900 + nth, 7800 + nth]
   mkdirSync(home)
-  writeFileSync(join(home, 'kubeconfig'), await api.listen(HERE, 6440 + nth))
+  writeFileSync(join(home, 'kubeconfig'), await api.listen(WORKER_ADDRESS, 6440 + nth))
   writeFileSync(join(home, 'secretkey'), SECRET)
-  const ring = new PlayedRing({ real: host.plan, others, port, key: ringKey(Buffer.from(SECRET)) })
+  const memberlist = new SimulatedMemberlist({
+    real: host.config,
+    others,
+    port,
+    key: deriveMemberlistKey(Buffer.from(SECRET)),
+  })
   // Members in the pool's subnet would win all addresses, so they advertise that subnet only in a cluster without
   // Services.
   const networks = size.nodes > 3 && size.services === 0 ? [parseCidr('198.18.0.0/15') ?? assert.fail()] : []
-  await ring.open({ ...PLAIN_SPEAKER, watchPort, networks })
+  await memberlist.open({ ...DEFAULT_SPEAKER_METADATA, bfdPort, networks })
   const flags = Object.entries({
     kubeconfig: join(home, 'kubeconfig'),
     'node-name': host.name,
     'run-dir': join(home, 'run'),
-    'ml-bindaddr': host.plan.address,
+    'ml-bindaddr': host.config.address,
     'ml-bindport': port,
     'ml-labels': 'component=speaker',
     'ml-secret-key-path': home,
-    'l2-watch-port': watchPort,
+    'l2-watch-port': bfdPort,
   }).map(([flag, value]) => `--${flag}=${value}`)
-  const speaker = new Program({ name: host.name, host, command: [LAUNCHER, 'speaker', ...flags] }, DIRECTORY)
-  await speaker.said('"msg":"ready"', 120_000)
-  await ring.begin()
-  await until(
-    () => ring.isWatched || undefined,
+  const speaker = new LoggedProcess(
+    { name: host.name, getHost: host, command: [LAUNCHER, 'speaker', ...flags] },
+    DIRECTORY,
+  )
+  await speaker.waitForLog('"msg":"ready"', 120_000)
+  await memberlist.start()
+  await pollUntil(
+    () => memberlist.areBfdSessionsUp || undefined,
     () => `Not all BFD sessions are up. ${speaker.describe()}`,
   )
-  return { api, ring, speaker, url: `https://${HERE}:${6440 + nth}` }
+  return { api, memberlist, speaker, url: `https://${WORKER_ADDRESS}:${6440 + nth}` }
 }
 
 /** Returns the CPU time that each process uses during `work`, and the elapsed time. */
-async function during(programs: readonly Program[], work: () => Promise<void>) {
-  const [before, startMs] = [programs.map(({ pid }) => processorMs(pid)), performance.now()]
+async function measureCpuDuring(programs: readonly LoggedProcess[], work: () => Promise<void>) {
+  const [before, startMs] = [programs.map(({ pid }) => readSchedulerCpuMs(pid)), performance.now()]
   await work()
-  const usedMs = programs.map(({ pid }, at) => processorMs(pid) - (before[at] ?? 0))
-  return { usedMs, passedMs: performance.now() - startMs }
+  const usedMs = programs.map(({ pid }, position) => readSchedulerCpuMs(pid) - (before[position] ?? 0))
+  return { usedMs, elapsedMs: performance.now() - startMs }
 }
 
 /**
  * Waits up to 30 s for the speaker's startup work to finish. A speaker that never becomes idle shows up in the
  * measurements.
  */
-async function calm(speaker: Program): Promise<void> {
-  for (let looks = 0; looks < 15; looks++) {
-    const { usedMs } = await during([speaker], () => sleep(2000))
-    if (usedMs.every((ms) => ms < CALM_MS)) return
+async function waitForIdle(speaker: LoggedProcess): Promise<void> {
+  for (let attempts = 0; attempts < 15; attempts++) {
+    const { usedMs } = await measureCpuDuring([speaker], () => sleep(2000))
+    if (usedMs.every((ms) => ms < MAX_IDLE_CPU_MS)) return
   }
 }
 
@@ -123,89 +140,104 @@ async function calm(speaker: Program): Promise<void> {
  * Returns idle CPU milliseconds per second. It uses the median of several seconds, because some still include garbage
  * collection from startup.
  */
-async function atRest(large: Program, small: Program): Promise<Beside> {
+async function measureIdle(large: LoggedProcess, small: LoggedProcess): Promise<CpuComparison> {
   const seconds = []
-  while (seconds.length < 7) seconds.push(await during([large, small], () => sleep(1000)))
-  const shares = seconds.map(({ usedMs, passedMs }) => usedMs.map((ms) => (1000 * ms) / passedMs))
-  return { ms: median(shares.map(([ms = 0]) => ms)), besideMs: median(shares.map(([, ms = 0]) => ms)) }
+  while (seconds.length < 7) seconds.push(await measureCpuDuring([large, small], () => sleep(1000)))
+  const shares = seconds.map(({ usedMs, elapsedMs }) => usedMs.map((ms) => (1000 * ms) / elapsedMs))
+  return { ms: median(shares.map(([ms = 0]) => ms)), baselineMs: median(shares.map(([, ms = 0]) => ms)) }
 }
 
-async function comesAndGoes(api: PlayedApi, index: number): Promise<void> {
+async function sendServiceLifecycle(api: StubApiServer, index: number): Promise<void> {
   const steps = [
-    () => api.service('ADDED', { ...service(index), status: { loadBalancer: {} } }),
-    () => api.slice('ADDED', slice(index)),
-    () => api.service('MODIFIED', service(index)),
-    () => api.service('DELETED', service(index)),
-    () => api.slice('DELETED', slice(index)),
+    () => api.sendServiceEvent('ADDED', { ...buildApiService(index), status: { loadBalancer: {} } }),
+    () => api.sendSliceEvent('ADDED', buildApiEndpointSlice(index)),
+    () => api.sendServiceEvent('MODIFIED', buildApiService(index)),
+    () => api.sendServiceEvent('DELETED', buildApiService(index)),
+    () => api.sendSliceEvent('DELETED', buildApiEndpointSlice(index)),
   ]
-  for (const step of steps) await sleep(EVENT_MS).then(step)
+  for (const step of steps) await sleep(EVENT_INTERVAL_MS).then(step)
 }
 
 /** Sends an EndpointSlice update for one of 50 Services that are not of type LoadBalancer. */
-async function podMoves(api: PlayedApi, nth: number): Promise<void> {
-  await sleep(EVENT_MS)
-  api.slice('MODIFIED', { ...slice(2 * SERVICES + (nth % 50)), endpoints: slice(nth).endpoints })
+async function sendEndpointChange(api: StubApiServer, nth: number): Promise<void> {
+  await sleep(EVENT_INTERVAL_MS)
+  api.sendSliceEvent('MODIFIED', {
+    ...buildApiEndpointSlice(2 * SERVICES + (nth % 50)),
+    endpoints: buildApiEndpointSlice(nth).endpoints,
+  })
 }
 
 /**
  * Returns the milliseconds until the speaker has written the status objects and events for its third of 300 new
  * Services.
  */
-async function writing({ api, speaker }: Cluster): Promise<number> {
+async function measureStatusWrites({ api, speaker }: SimulatedCluster): Promise<number> {
   const [startMs, before] = [performance.now(), api.writes]
-  for (let index = 0; index < 300; index++) api.service('ADDED', service(index))
-  for (let index = 0; index < 300; index++) api.slice('ADDED', slice(index))
+  for (let index = 0; index < 300; index++) api.sendServiceEvent('ADDED', buildApiService(index))
+  for (let index = 0; index < 300; index++) api.sendSliceEvent('ADDED', buildApiEndpointSlice(index))
   // Each status object takes two requests, and events add more.
-  const isDone = () => api.writes - before > 180 && performance.now() - api.writtenMs > 500
-  await until(
+  const isDone = () => api.writes - before > 180 && performance.now() - api.lastWriteMs > 500
+  await pollUntil(
     () => isDone() || undefined,
     () => `There were ${api.writes} writes. ${speaker.describe()}`,
     120_000,
   )
-  return api.writtenMs - startMs
+  return api.lastWriteMs - startMs
 }
 
-async function measure({ api, ring, speaker, url }: Cluster, empty: Cluster, small: Cluster): Promise<Costs> {
+async function measure(
+  { api, memberlist, speaker, url }: SimulatedCluster,
+  empty: SimulatedCluster,
+  small: SimulatedCluster,
+): Promise<ThousandNodesResult> {
   const command = [process.execPath, join(import.meta.dirname, 'thousand-reader.ts'), url]
-  const reader = new Program({ name: 'reader', command }, DIRECTORY)
-  await reader.said('ready')
-  await calm(speaker)
-  const rest = await atRest(speaker, small.speaker)
+  const reader = new LoggedProcess({ name: 'reader', command }, DIRECTORY)
+  await reader.waitForLog('ready')
+  await waitForIdle(speaker)
+  const rest = await measureIdle(speaker, small.speaker)
   /** Returns the CPU time per step, minus the speaker's idle usage. */
-  const each = async (count: number, step: (nth: number) => Promise<unknown>, other = reader): Promise<Beside> => {
-    const { usedMs, passedMs } = await during([speaker, other], async () => {
+  const measurePerStep = async (
+    count: number,
+    step: (nth: number) => Promise<unknown>,
+    other = reader,
+  ): Promise<CpuComparison> => {
+    const { usedMs, elapsedMs } = await measureCpuDuring([speaker, other], async () => {
       for (let nth = 0; nth < count; nth++) await step(nth)
       await sleep(1100) // Wait for deferred work to finish.
     })
-    const [ms = 0, besideMs = 0] = usedMs
-    const restMs = (rest.ms * passedMs) / 1000
-    return { ms: (ms - restMs) / count, besideMs: (besideMs - (other === reader ? 0 : restMs)) / count }
+    const [ms = 0, baselineMs = 0] = usedMs
+    const idleMs = (rest.ms * elapsedMs) / 1000
+    return { ms: (ms - idleMs) / count, baselineMs: (baselineMs - (other === reader ? 0 : idleMs)) / count }
   }
   const costs = {
     rest,
-    service: await each(40, (nth) => comesAndGoes(api, SERVICES + nth)),
-    slice: await each(200, (nth) => podMoves(api, nth)),
+    service: await measurePerStep(40, (nth) => sendServiceLifecycle(api, SERVICES + nth)),
+    slice: await measurePerStep(200, (nth) => sendEndpointChange(api, nth)),
   }
-  const written = writing(small)
-  const all: Beside[] = []
-  const replace = () => Promise.all([ring, empty.ring].map((one) => one.replace(all.length)))
-  while (all.length < REPLACED) all.push(await each(1, replace, empty.speaker))
-  const replaced = { ms: median(all.map(({ ms }) => ms)), besideMs: median(all.map(({ besideMs }) => besideMs)) }
+  const written = measureStatusWrites(small)
+  const all: CpuComparison[] = []
+  const replace = () => Promise.all([memberlist, empty.memberlist].map((one) => one.replace(all.length)))
+  while (all.length < REPLACEMENT_ROUNDS) all.push(await measurePerStep(1, replace, empty.speaker))
+  const replaced = { ms: median(all.map(({ ms }) => ms)), baselineMs: median(all.map(({ baselineMs }) => baselineMs)) }
   const writtenMs = await written
-  assert(ring.isWatched && !speaker.hasEnded, speaker.describe())
+  assert(memberlist.areBfdSessionsUp && !speaker.hasExited, speaker.describe())
   const workingSetMb = estimateWorkingSetMb(speaker.pid)
   for (const program of [speaker, empty.speaker, small.speaker, reader]) program.signal('SIGKILL')
   return { ...costs, replaced, writtenMs, workingSetMb }
 }
 
-await settleIn()
-const [one, two, three] = await buildNetwork([1, 2, 3].map(hostPlan))
+await initSandbox()
+const [one, two, three] = await buildNetwork([1, 2, 3].map(buildHostConfig))
 assert(one && two && three)
-const own = ['link set lo up', `address add ${HERE}/24 dev switch`, 'route add local 172.16.0.0/12 dev lo']
-await run(['ip', '-batch', '-'], own.join('\n'))
+const ipCommands = [
+  'link set lo up',
+  `address add ${WORKER_ADDRESS}/24 dev switch`,
+  'route add local 172.16.0.0/12 dev lo',
+]
+await run(['ip', '-batch', '-'], ipCommands.join('\n'))
 const [large, empty, small] = await Promise.all([
-  openCluster(one, 1, { nodes: 1000, services: SERVICES }),
-  openCluster(two, 2, { nodes: 1000, services: 0 }),
-  openCluster(three, 3, { nodes: 3, services: 0 }),
+  startCluster(one, 1, { nodes: 1000, services: SERVICES }),
+  startCluster(two, 2, { nodes: 1000, services: 0 }),
+  startCluster(three, 3, { nodes: 3, services: 0 }),
 ])
 process.stdout.write(JSON.stringify(await measure(large, empty, small)), () => process.exit())

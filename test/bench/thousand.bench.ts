@@ -5,28 +5,49 @@
  * speaker in a cluster of three nodes.
  */
 import { join } from 'node:path'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { bundledLauncher } from './failover-run.ts'
-import type { Figure } from './figure.ts'
-import type { Beside, Costs } from './thousand-scene.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { buildTemporaryBundle } from './failover-run.ts'
+import type { Measurement } from './figure.ts'
+import type { CpuComparison, ThousandNodesResult } from './thousand-scene.ts'
 
-const NAME = '1,000 nodes'
+const NAME_PREFIX = '1,000 nodes'
 
-export async function bench(): Promise<readonly Figure[]> {
-  const output = await runScript([join(import.meta.dirname, 'thousand-scene.ts'), await bundledLauncher()])
-  const { rest, service, slice, replaced, workingSetMb, writtenMs }: Costs = JSON.parse(output)
+export async function bench(): Promise<readonly Measurement[]> {
+  const output = await runScriptInSandbox([
+    join(import.meta.dirname, 'thousand-scene.ts'),
+    await buildTemporaryBundle(),
+  ])
+  const { rest, service, slice, replaced, workingSetMb, writtenMs }: ThousandNodesResult = JSON.parse(output)
   return [
-    ratio('a Service of another node comes and goes, against a bare reader', service, 2.4),
-    ratio('an EndpointSlice of a Service without a load balancer changes, against a bare reader', slice, 2),
-    ratio('a second at rest, against 3 nodes', rest, 1.5),
-    ratio('a speaker is replaced, against one event of a bare reader', { ...replaced, besideMs: slice.besideMs }, 170),
-    ratio('a speaker is replaced, 10,000 Services against none', replaced, 2),
-    { name: `${NAME}: speaker with 10,000 Services, working set`, value: workingSetMb, unit: 'MB', bound: 120 },
-    { name: '3 nodes: status objects and events of 300 new Services', value: writtenMs / 1000, unit: 's', bound: 15 },
+    buildRatioMeasurement('a Service of another node comes and goes, against a bare reader', service, 2.4),
+    buildRatioMeasurement(
+      'an EndpointSlice of a Service without a load balancer changes, against a bare reader',
+      slice,
+      2,
+    ),
+    buildRatioMeasurement('a second at rest, against 3 nodes', rest, 1.5),
+    buildRatioMeasurement(
+      'a speaker is replaced, against one event of a bare reader',
+      { ...replaced, baselineMs: slice.baselineMs },
+      170,
+    ),
+    buildRatioMeasurement('a speaker is replaced, 10,000 Services against none', replaced, 2),
+    {
+      name: `${NAME_PREFIX}: speaker with 10,000 Services, working set`,
+      value: workingSetMb,
+      unit: 'MB',
+      threshold: 120,
+    },
+    {
+      name: '3 nodes: status objects and events of 300 new Services',
+      value: writtenMs / 1000,
+      unit: 's',
+      threshold: 15,
+    },
   ]
 }
 
-function ratio(name: string, { ms, besideMs }: Beside, bound: number): Figure {
-  const note = `${ms.toFixed(2)} ms against ${besideMs.toFixed(2)} ms`
-  return { name: `${NAME}: ${name}`, value: ms / besideMs, unit: '', bound, note }
+function buildRatioMeasurement(name: string, { ms, baselineMs }: CpuComparison, threshold: number): Measurement {
+  const note = `${ms.toFixed(2)} ms against ${baselineMs.toFixed(2)} ms`
+  return { name: `${NAME_PREFIX}: ${name}`, value: ms / baselineMs, unit: '', threshold, note }
 }

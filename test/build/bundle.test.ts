@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Daemon, LAUNCHER, OWN_NETWORK } from './daemon.ts'
+import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from './daemon.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const DIST = join(ROOT, 'dist')
@@ -26,11 +26,11 @@ test('dist/ contains the launcher, the bundle with its code cache and source map
 
 test('the bundle prints the version from package.json', () => {
   const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-  assert.equal(execFileSync(LAUNCHER, ['--version'], { encoding: 'utf8' }), `${version}\n`)
+  assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${version}\n`)
 })
 
-for (const program of ['check', 'speaker']) {
-  test(`V8 accepts the code cache for ${program} with the launcher's flags`, () => {
+for (const command of ['check', 'speaker']) {
+  test(`V8 accepts the code cache for ${command} with the launcher's flags`, () => {
     const probe = join(scratch, 'refused.cjs')
     writeFileSync(
       probe,
@@ -43,12 +43,12 @@ for (const program of ['check', 'speaker']) {
       }`,
     )
     const env = { ...process.env, NODE_OPTIONS: `--require=${probe}` }
-    assert.match(execFileSync(LAUNCHER, [program, '--help'], { env, encoding: 'utf8' }), /^refused false$/m)
+    assert.match(execFileSync(LAUNCHER_PATH, [command, '--help'], { env, encoding: 'utf8' }), /^refused false$/m)
   })
 }
 
 test('the bundle lists the controller and speaker commands in --help', () => {
-  const help = execFileSync(LAUNCHER, ['--help'], { encoding: 'utf8' })
+  const help = execFileSync(LAUNCHER_PATH, ['--help'], { encoding: 'utf8' })
   assert.match(help, /controller/)
   assert.match(help, /speaker/)
 })
@@ -63,7 +63,7 @@ test('the launcher runs the bundle from any directory without a checkout', () =>
 
 test('the launcher prints a remediation if Node is missing', () => {
   const env = { ...process.env, METALLB_NODE: '/no/such/node' }
-  const { status, stderr } = spawnSync(LAUNCHER, ['--version'], { env, encoding: 'utf8' })
+  const { status, stderr } = spawnSync(LAUNCHER_PATH, ['--version'], { env, encoding: 'utf8' })
   assert.equal(status, 1)
   assert.equal(stderr, "metallb: there is no Node at /no/such/node; run 'make setup', or name one in METALLB_NODE\n")
 })
@@ -82,7 +82,7 @@ test('the bundle contains no path of the checkout', () => {
 })
 
 /** Returns the names of the modules that a running daemon has loaded. */
-async function modulesOf(daemon: Daemon, file: string): Promise<readonly string[]> {
+async function listLoadedModules(daemon: DaemonProcess, file: string): Promise<readonly string[]> {
   daemon.child.kill('SIGUSR2')
   for (const end = performance.now() + 10_000; performance.now() < end; await sleep(20)) {
     if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8'))
@@ -90,22 +90,22 @@ async function modulesOf(daemon: Daemon, file: string): Promise<readonly string[
   throw new Error(`the module probe did not respond; process output:\n${daemon.output}`)
 }
 
-const probed = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })
+const buildProbeEnv = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })
 const isUndici = (name: string) => name.includes('undici')
 
 const DAEMONS: [string, readonly string[]][] = [
-  ['controller', [LAUNCHER, 'controller']],
-  ['speaker', [...OWN_NETWORK, LAUNCHER, 'speaker', '--node-name', 'node-1']],
+  ['controller', [LAUNCHER_PATH, 'controller']],
+  ['speaker', [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'speaker', '--node-name', 'node-1']],
 ]
 for (const [name, command] of DAEMONS) {
   test(`the running ${name} does not load undici and exits cleanly on SIGTERM`, async (t) => {
     const manifests = join(scratch, name)
     cpSync(join(ROOT, 'examples/basics'), manifests, { recursive: true })
     const file = join(scratch, `${name}.json`)
-    const daemon = new Daemon([...command, '--manifests', manifests], probed(file))
+    const daemon = new DaemonProcess([...command, '--manifests', manifests], buildProbeEnv(file))
     t.after(async () => await daemon.stop())
     await daemon.ready
-    const modules = await modulesOf(daemon, file)
+    const modules = await listLoadedModules(daemon, file)
     assert.ok(modules.length > 50, 'the probe must list the loaded modules')
     assert.deepEqual(modules.filter(isUndici), [])
     assert.equal(await daemon.stop(), 0, daemon.output)
@@ -115,8 +115,8 @@ for (const [name, command] of DAEMONS) {
 test('the module probe detects undici in a process that calls fetch', async (t) => {
   const script = 'void fetch("data:,x"); console.log(JSON.stringify({ msg: "ready" })); setInterval(() => {}, 1e6)'
   const file = join(scratch, 'fetch.json')
-  const daemon = new Daemon([process.execPath, '--eval', script], probed(file))
+  const daemon = new DaemonProcess([process.execPath, '--eval', script], buildProbeEnv(file))
   t.after(async () => await daemon.stop())
   await daemon.ready
-  assert.notDeepEqual((await modulesOf(daemon, file)).filter(isUndici), [])
+  assert.notDeepEqual((await listLoadedModules(daemon, file)).filter(isUndici), [])
 })

@@ -3,20 +3,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
-import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
-import { render } from '../../tools/chart.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unchecked.ts'
+import { renderChart } from '../../tools/chart.ts'
 
 /** Returns the speaker's flags without --log-level, its declared ports, and all notices about the values. */
 function renderSpeaker(values: string) {
-  const text = render(values, ...['controller', 'speaker'].flatMap((name) => ['--show-only', `templates/${name}.yaml`]))
+  const text = renderChart(
+    values,
+    ...['controller', 'speaker'].flatMap((name) => ['--show-only', `templates/${name}.yaml`]),
+  )
   const daemonSet = parseAllDocuments(text).find((document) => document.get('kind') === 'DaemonSet')
-  const [container] = listAt(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
+  const [container] = getNestedList(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
   return {
-    args: listAt(container, 'args')
+    args: getNestedList(container, 'args')
       .filter((arg) => arg !== '--log-level=info')
       .join(' '),
-    ports: listAt(container, 'ports').map(
-      (port) => `${textAt(port, 'name')}=${Number(fieldAt(port, 'containerPort'))}`,
+    ports: getNestedList(container, 'ports').map(
+      (port) => `${getNestedString(port, 'name')}=${Number(getNestedField(port, 'containerPort'))}`,
     ),
     notices: text.match(/^# (?:speaker|controller)\..*/gm)?.join('\n') ?? '',
   }
@@ -95,7 +98,7 @@ test('the chart declares only the host ports of MetalLB if secondaryMetricsPort 
   assert.deepEqual(ports, ['metricshttps=9120', 'memberlist-tcp=7946', 'memberlist-udp=7946'])
 })
 
-const REFUSED = [
+const REJECTED = [
   {
     values: 'speaker: {failureDetector: {port: 7946}}',
     error: /speaker\.failureDetector\.port and speaker\.memberlist\.mlBindPort are both 7946/,
@@ -108,8 +111,8 @@ const REFUSED = [
   { values: 'prometheus: {secondaryMetricsPort: 17472}', error: /secondaryMetricsPort and .*livenessProbe\.port/ },
   { values: 'speaker: {failureDetector: {interval: 500}}', error: /failureDetector.*interval/s },
 ]
-for (const { values, error } of REFUSED) {
+for (const { values, error } of REJECTED) {
   test(`the chart rejects ${values}`, () => {
-    assert.throws(() => render(values), error)
+    assert.throws(() => renderChart(values), error)
   })
 }

@@ -9,12 +9,12 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Document, parse, parseAllDocuments, stringify } from 'yaml'
-import { balancerConfiguration } from '../../lab/balancer.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { renderBalancerConfig } from '../../lab/balancer.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { mountControlKeys } from '../../lab/control-port.ts'
-import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
-import { CHART, defaults, helm, keptOutputs, render } from '../../tools/chart.ts'
-import { renderParent } from './parent-chart.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unchecked.ts'
+import { CHART_DIRECTORY, generateChartOutputs, listChartDefaults, renderChart, runHelm } from '../../tools/chart.ts'
+import { renderParentChart } from './parent-chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -25,65 +25,65 @@ const DNS = `${FLEET}, dns: {enabled: true, zones: [lb.example.com], nameServers
 const BALANCER =
   'balancer: {enabled: true, address: "2001:db8::80", ports: {80: default/shop, 443: "default/shop.v2:8443"}}'
 
-for (const [file, text] of keptOutputs()) {
+for (const [file, text] of generateChartOutputs()) {
   test(`${file} matches the output of Helm`, () => {
     assert.ok(text === readFileSync(join(ROOT, file), 'utf8'), 'run `make generate` and review the changes')
   })
 }
 
-const withLayer2 = (values: string) =>
-  render(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
+const renderWithLayer2 = (values: string) =>
+  renderChart(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
 
 test('the chart turns speaker.layer2 values into flags and rejects an invalid failback', () => {
-  assert.match(withLayer2('probes: false'), /- --l2-probes=false\n/)
-  assert.match(withLayer2('failback: 10m'), /- --l2-failback=10m\n/)
-  assert.throws(() => withLayer2('failback: never'), /failback/)
+  assert.match(renderWithLayer2('probes: false'), /- --l2-probes=false\n/)
+  assert.match(renderWithLayer2('failback: 10m'), /- --l2-failback=10m\n/)
+  assert.throws(() => renderWithLayer2('failback: never'), /failback/)
 })
 
-const withPreferReady = (value: string) =>
-  render(`{speaker: {preferReadyEndpoints: ${value}}}`, '--show-only', 'templates/speaker.yaml')
+const renderWithPreferReady = (value: string) =>
+  renderChart(`{speaker: {preferReadyEndpoints: ${value}}}`, '--show-only', 'templates/speaker.yaml')
 
 test('speaker.preferReadyEndpoints becomes a flag only if it is false', () => {
-  assert.match(withPreferReady('false'), /- --prefer-ready-endpoints=false\n/)
-  assert.doesNotMatch(withPreferReady('null'), /prefer-ready-endpoints/)
+  assert.match(renderWithPreferReady('false'), /- --prefer-ready-endpoints=false\n/)
+  assert.doesNotMatch(renderWithPreferReady('null'), /prefer-ready-endpoints/)
 })
 
 test('the chart passes helm lint --strict', () => {
-  assert.match(helm(['lint', '--strict', CHART]), /1 chart\(s\) linted, 0 chart\(s\) failed/)
+  assert.match(runHelm(['lint', '--strict', CHART_DIRECTORY]), /1 chart\(s\) linted, 0 chart\(s\) failed/)
 })
 
 test("promtool accepts the chart's alerting rules", () => {
   const values = `{prometheus: {prometheusRule: {enabled: true}}, fleet: {${FLEET}}}`
-  const rendered = render(values, '--show-only', 'templates/alerts.yaml')
+  const rendered = renderChart(values, '--show-only', 'templates/alerts.yaml')
   const rule = parseAllDocuments(rendered).find((document) => document.get('kind') === 'PrometheusRule')
   // promtool can open /dev/stdin only if it is a pipe.
   const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
-  const said = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
-  assert.match(said.toString(), /SUCCESS: 22 rules found/)
+  const output = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
+  assert.match(output.toString(), /SUCCESS: 22 rules found/)
 })
 
 /**
  * Returns the NOTES that Helm prints after an installation with the given prometheusRule values. Helm 3 needs a cluster
  * for this.
  */
-function notes(...values: readonly string[]): string {
+function renderNotes(...values: readonly string[]): string {
   const set = values.flatMap((value) => ['--set', `prometheus.prometheusRule.${value}`])
-  return helm(['install', 'metallb', CHART, '--dry-run=client', ...set]).split(/^NOTES:$/m)[1] ?? ''
+  return runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', ...set]).split(/^NOTES:$/m)[1] ?? ''
 }
 
 test("the chart's NOTES recommend setting runbookUrl if alerts are enabled without it", {
   skip: process.env['METALLB_HELM'] === '3',
 }, () => {
-  assert.match(notes('enabled=true'), /Set prometheus\.prometheusRule\.runbookUrl to the address/)
+  assert.match(renderNotes('enabled=true'), /Set prometheus\.prometheusRule\.runbookUrl to the address/)
   for (const values of [['enabled=false'], ['enabled=true', 'runbookUrl=https://a/b']]) {
-    const said = notes(...values)
-    assert.match(said, /is installed/)
-    assert.doesNotMatch(said, /runbookUrl/)
+    const output = renderNotes(...values)
+    assert.match(output, /is installed/)
+    assert.doesNotMatch(output, /runbookUrl/)
   }
 })
 
-function alertsWith(values: string): ReadonlySet<string> {
-  const text = render(values, '--show-only', 'templates/alerts.yaml')
+function listRenderedAlerts(values: string): ReadonlySet<string> {
+  const text = renderChart(values, '--show-only', 'templates/alerts.yaml')
   return new Set([...text.matchAll(/alert: MetalLB(\w+)/g)].map(([, name = '']) => name))
 }
 
@@ -100,36 +100,40 @@ const ALERTS: [values: string, missing: readonly string[]][] = [
 ]
 for (const [values, missing] of ALERTS) {
   test(`the chart omits the alerts ${missing.join(', ')} with ${values}`, () => {
-    const all = alertsWith('prometheus: {prometheusRule: {enabled: true}}')
-    assert.deepEqual([...all.difference(alertsWith(values))].toSorted(), missing)
+    const all = listRenderedAlerts('prometheus: {prometheusRule: {enabled: true}}')
+    assert.deepEqual([...all.difference(listRenderedAlerts(values))].toSorted(), missing)
   })
 }
 
 test("HAProxy accepts the chart's haproxy.cfg, which equals the test framework's configuration", async () => {
-  const rendered = parseAllDocuments(render(`fleet: {${FLEET}, ${BALANCER}}`)).map((document) => document.toJS())
-  const file = rendered.map((object) => textAt(object, 'data', 'haproxy.cfg')).find((text) => text !== '')
+  const rendered = parseAllDocuments(renderChart(`fleet: {${FLEET}, ${BALANCER}}`)).map((document) => document.toJS())
+  const file = rendered.map((object) => getNestedString(object, 'data', 'haproxy.cfg')).find((text) => text !== '')
   const ports = { ':::20000 v4v6': '443:default:shop.v2:8443', ':::20001 v4v6': '80:default:shop' }
-  assert.equal(file, balancerConfiguration(ports))
-  const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(scratchDirectory('keys')))
+  assert.equal(file, renderBalancerConfig(ports))
+  const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(createScratchDirectory('keys')))
   const check =
     'cat | CONTROL_MODE=tcp POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock haproxy -c -f /dev/stdin'
   execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
 })
 
 /** Returns the rendered Pod templates, keyed by Deployment name. */
-function templatesOf(...args: readonly string[]): ReadonlyMap<unknown, string> {
-  const text = helm(['template', 'metallb', ...args, '--values', '-'], `fleet: {${DNS}, ${BALANCER}}`)
+function renderPodTemplates(...args: readonly string[]): ReadonlyMap<unknown, string> {
+  const text = runHelm(['template', 'metallb', ...args, '--values', '-'], `fleet: {${DNS}, ${BALANCER}}`)
   const objects = parseAllDocuments(text).filter((document) => document.get('kind') === 'Deployment')
-  return new Map(objects.map((one) => [one.getIn(['metadata', 'name']), String(one.getIn(['spec', 'template']))]))
+  return new Map(objects.map((item) => [item.getIn(['metadata', 'name']), String(item.getIn(['spec', 'template']))]))
 }
 
 test('a new chart version, image or fleet values do not restart PowerDNS and HAProxy', () => {
-  const chart = scratchDirectory('chart')
-  cpSync(CHART, chart, { recursive: true })
-  const about = { ...parse(readFileSync(join(CHART, 'Chart.yaml'), 'utf8')), version: '9.0.0', appVersion: 'v9.0.0' }
-  writeFileSync(join(chart, 'Chart.yaml'), stringify(about))
-  const before = templatesOf(CHART)
-  const after = templatesOf(chart, '--set', 'fleet.logLevel=debug,fleet.dns.nameServers.c=203.0.113.53')
+  const chart = createScratchDirectory('chart')
+  cpSync(CHART_DIRECTORY, chart, { recursive: true })
+  const chartMetadata = {
+    ...parse(readFileSync(join(CHART_DIRECTORY, 'Chart.yaml'), 'utf8')),
+    version: '9.0.0',
+    appVersion: 'v9.0.0',
+  }
+  writeFileSync(join(chart, 'Chart.yaml'), stringify(chartMetadata))
+  const before = renderPodTemplates(CHART_DIRECTORY)
+  const after = renderPodTemplates(chart, '--set', 'fleet.logLevel=debug,fleet.dns.nameServers.c=203.0.113.53')
   assert.deepEqual(Object.fromEntries([...before].map(([name, template]) => [name, after.get(name) === template])), {
     'metallb-balancer': true,
     'metallb-controller': false,
@@ -143,14 +147,14 @@ test('the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30', (
     ['1.29.0', 0],
     ['1.30.0', 2],
   ] as const) {
-    const text = render('', '--kube-version', version)
+    const text = renderChart('', '--kube-version', version)
     assert.equal(text.match(/^kind: ValidatingAdmissionPolicy$/gm)?.length ?? 0, count, version)
   }
 })
 
-const SOME = 'nodeSelector: {a: b}'
+const NODE_SELECTOR = 'nodeSelector: {a: b}'
 const MONITOR = 'serviceMonitor: {enabled: true}'
-const REFUSED: [name: string, values: string, says: RegExp][] = [
+const REJECTED: [name: string, values: string, says: RegExp][] = [
   [
     "a misspelled value that MetalLB's chart does not have",
     'fleet: {dns: {enable: true}}',
@@ -162,7 +166,7 @@ const REFUSED: [name: string, values: string, says: RegExp][] = [
   ['an unknown enum value', 'crds: {validationFailurePolicy: Maybe}', /validationFailurePolicy.*'Ignore', 'Fail'/s],
   [
     'a speaker nodeSelector with memberlist disabled',
-    `speaker: {memberlist: {enabled: false}, ${SOME}}`,
+    `speaker: {memberlist: {enabled: false}, ${NODE_SELECTOR}}`,
     /speaker.nodeSelector/,
   ],
   [
@@ -210,14 +214,14 @@ const REFUSED: [name: string, values: string, says: RegExp][] = [
   ],
   ['an image digest without its algorithm', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
 ]
-for (const [name, values, says] of REFUSED) {
+for (const [name, values, error] of REJECTED) {
   test(`the chart rejects ${name} and names the value`, () => {
-    assert.throws(() => render(values), says)
+    assert.throws(() => renderChart(values), error)
   })
 }
 
 /** Values that MetalLB's chart silently ignores, keyed by the path that the notice prints. */
-const STRAY = {
+const IGNORED_VALUES = {
   configInline: {},
   'controller.image.registry': 'example.org',
   'controller.livenessProbe.exec': { command: ['true'] },
@@ -233,23 +237,23 @@ const STRAY = {
 }
 test("the chart prints a notice for each value that MetalLB ignores, except Helm's own keys, and renders the same output", () => {
   const values = new Document({ enabled: true, tags: { a: true }, global: { a: 1 }, crds: { global: {} } })
-  for (const [path, value] of Object.entries(STRAY)) values.setIn(path.split('.'), value)
-  const text = render(String(values))
+  for (const [path, value] of Object.entries(IGNORED_VALUES)) values.setIn(path.split('.'), value)
+  const text = renderChart(String(values))
   const notice = /^# (\S+) has no effect: .*\n/gm
-  assert.deepEqual([...text.matchAll(notice)].map(([, key = '']) => key).toSorted(), Object.keys(STRAY))
-  assert.ok(text.replaceAll(notice, '') === render(''))
+  assert.deepEqual([...text.matchAll(notice)].map(([, key = '']) => key).toSorted(), Object.keys(IGNORED_VALUES))
+  assert.ok(text.replaceAll(notice, '') === renderChart(''))
 })
 
 test('speaker.connections adds a NET_ADMIN container while the speaker keeps NET_RAW, and `off` adds nothing', () => {
-  assert.ok(render('speaker: {connections: off}') === render(''))
-  assert.doesNotMatch(render(''), /NET_ADMIN/)
+  assert.ok(renderChart('speaker: {connections: off}') === renderChart(''))
+  assert.doesNotMatch(renderChart(''), /NET_ADMIN/)
   for (const mode of ['reject', 'find']) {
-    const daemonSet = parseAllDocuments(render(`speaker: {connections: ${mode}}`)).find(
-      (one) => one.get('kind') === 'DaemonSet',
+    const daemonSet = parseAllDocuments(renderChart(`speaker: {connections: ${mode}}`)).find(
+      (item) => item.get('kind') === 'DaemonSet',
     )
-    const containers = listAt(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
+    const containers = getNestedList(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
     assert.deepEqual(
-      containers.map((container) => fieldAt(container, 'securityContext', 'capabilities')),
+      containers.map((container) => getNestedField(container, 'securityContext', 'capabilities')),
       ['NET_RAW', 'NET_ADMIN'].map((capability) => ({ drop: ['ALL'], add: [capability] })),
     )
     assert.partialDeepStrictEqual(containers, [
@@ -260,14 +264,14 @@ test('speaker.connections adds a NET_ADMIN container while the speaker keeps NET
 })
 
 test('the chart escapes line breaks in a key that it prints in a notice comment', () => {
-  assert.match(render('"a\\rb\\Nc": 1'), /^# a\?b\?c has no effect/m)
+  assert.match(renderChart('"a\\rb\\Nc": 1'), /^# a\?b\?c has no effect/m)
 })
 
 test('a parent chart enables and disables this chart with metallb.enabled', () => {
-  const text = renderParent('metallb: {enabled: true, speaker: {logLevel: debug}}')
+  const text = renderParentChart('metallb: {enabled: true, speaker: {logLevel: debug}}')
   assert.match(text, /--log-level=debug/)
   assert.doesNotMatch(text, /^# \S+ has no effect/m)
-  assert.equal(renderParent('metallb: {enabled: false}').trim(), '')
+  assert.equal(renderParentChart('metallb: {enabled: false}').trim(), '')
 })
 
 /** Chart values, the expected numbers of the ports `monitoring` and `metricshttps`, and the flags that open them. */
@@ -279,34 +283,34 @@ const NAMED_PORTS: [values: string, monitoring: number, metricshttps: number, ..
 for (const [values, monitoring, metricshttps, ...args] of NAMED_PORTS) {
   test(`the chart exposes both named metrics ports on Pods and Services: ${values || 'default values'}`, () => {
     const shown = ['controller', 'speaker', 'monitoring'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
-    const objects = parseAllDocuments(render(values, ...shown)).map((document): unknown => document.toJS())
+    const objects = parseAllDocuments(renderChart(values, ...shown)).map((document): unknown => document.toJS())
     for (const name of ['metallb-controller', 'metallb-speaker']) {
-      const [workload, service] = objects.filter((object) => textAt(object, 'metadata', 'name') === name)
-      const [container] = listAt(workload, 'spec', 'template', 'spec', 'containers')
+      const [workload, service] = objects.filter((object) => getNestedString(object, 'metadata', 'name') === name)
+      const [container] = getNestedList(workload, 'spec', 'template', 'spec', 'containers')
       const ports = Object.entries({ metricshttps, monitoring })
       assert.partialDeepStrictEqual(container, {
         args,
         ports: ports.map(([key, containerPort]) => ({ name: key, containerPort })),
       })
       assert.partialDeepStrictEqual(
-        fieldAt(service, 'spec', 'ports'),
+        getNestedField(service, 'spec', 'ports'),
         ports.map(([key]) => ({ name: key, targetPort: key })),
       )
-      assert.equal(textAt(service, 'metadata', 'labels', 'name'), `${name}-monitor-service`)
+      assert.equal(getNestedString(service, 'metadata', 'labels', 'name'), `${name}-monitor-service`)
     }
   })
 }
 
-const PROBED = ['healthz', 'readyz'].map((path) => `path: /${path}\n              port: 17480\n`)
+const PROBE_PATHS = ['healthz', 'readyz'].map((path) => `path: /${path}\n              port: 17480\n`)
 for (const depth of [1, 2, 3, 4]) {
   test(`the chart uses the defaults for values that are null at depth ${depth}`, () => {
     const values = new Document({})
-    for (const [path] of defaults()) values.setIn(path.split('.').slice(0, depth), null)
-    assert.ok(render(String(values)) === render(''))
+    for (const [path] of listChartDefaults()) values.setIn(path.split('.').slice(0, depth), null)
+    assert.ok(renderChart(String(values)) === renderChart(''))
   })
 }
 
-const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
+const RENDER_CASES: [values: string, template: string, ...rendered: string[]][] = [
   ['image: {registry: example.org/proxy}', 'speaker', 'example.org/proxy/metallb-ts/speaker:v'],
   ['speaker: {image: {repository: "example.org:5000/speaker", tag: v9}}', 'speaker', ' example.org:5000/speaker:v9\n'],
   ['image: {tag: v9}', 'speaker', 'localhost/metallb-ts/speaker:v9\n'],
@@ -323,8 +327,8 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   ['controller: {image: {tag: v0.14.9}}', 'controller', '# controller.image has no effect: it names MetalLB'],
   ['prometheus: {secureMetricsPort: 9121}', 'speaker', '--port=9121\n', '--metrics-secure\n'],
   ['prometheus: {secureMetricsPort: 9121, podMonitor: {enabled: true}}', 'monitoring', 'scheme: https', 'key: token'],
-  ['speaker: {livenessProbe: {port: 17480}}', 'speaker', '--health-probe-port=17480\n', ...PROBED],
-  ['controller: {readinessProbe: {port: 17480}}', 'controller', '--health-probe-port=17480\n', ...PROBED],
+  ['speaker: {livenessProbe: {port: 17480}}', 'speaker', '--health-probe-port=17480\n', ...PROBE_PATHS],
+  ['controller: {readinessProbe: {port: 17480}}', 'controller', '--health-probe-port=17480\n', ...PROBE_PATHS],
   ['{networkpolicies: {enabled: true}, controller: {livenessProbe: {port: 17480}}}', 'networkpolicies', '17480}\n'],
   ['tls: {speakerMetricsTLSSecret: mine}', 'speaker', '--metrics-cert-dir=/etc/metrics\n', 'secretName: mine'],
   ['speaker: {memberlist: {mlBindPort: 7999}}', 'speaker', 'value: "7999"', 'memberlist-udp, containerPort: 7999'],
@@ -410,9 +414,9 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   [`{networkpolicies: {enabled: true}, fleet: {${FLEET}, ${BALANCER}}}`, 'networkpolicies', '{port: balancer-443}\n'],
   ['securityContextConstraints: {enabled: true}', 'rbac', 'kind: SecurityContextConstraints\n'],
 ]
-for (const [values, template, ...rendered] of TAKEN) {
+for (const [values, template, ...rendered] of RENDER_CASES) {
   test(`the chart applies ${values}`, () => {
-    const text = render(values, '--show-only', `templates/${template}.yaml`)
+    const text = renderChart(values, '--show-only', `templates/${template}.yaml`)
     for (const part of rendered) assert.ok(text.includes(part), part)
     assert.deepEqual(
       parseAllDocuments(text).flatMap(({ errors }) => errors),

@@ -15,11 +15,11 @@ after(() => rmSync(scratch, { recursive: true }))
 /** PATH without the executables of this checkout's node_modules. */
 const PATH = (process.env['PATH'] ?? '')
   .split(delimiter)
-  .filter((place) => !place.startsWith(join(ROOT, 'node_modules')))
+  .filter((entry) => !entry.startsWith(join(ROOT, 'node_modules')))
   .join(delimiter)
 
-function run(program: string, ...args: readonly string[]): Readonly<{ status: number | null; stdout: string }> {
-  const { status, stdout, stderr } = spawnSync(program, args, { encoding: 'utf8', env: { ...process.env, PATH } })
+function run(executable: string, ...args: readonly string[]): Readonly<{ status: number | null; stdout: string }> {
+  const { status, stdout, stderr } = spawnSync(executable, args, { encoding: 'utf8', env: { ...process.env, PATH } })
   assert.equal(status, 0, stderr)
   return { status, stdout }
 }
@@ -44,18 +44,20 @@ test('check and simulate run in a fresh clone without building anything', () => 
 
 test('the bundle runs check and simulate as a standalone file', () => {
   execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
-  const program = join(scratch, 'metallb')
-  cpSync(join(ROOT, 'dist/metallb.cjs'), program)
-  assert.match(run(process.execPath, program, 'check', EXAMPLE).stdout, /^no problems in \d+ objects\n$/)
-  assert.equal(JSON.parse(run(process.execPath, program, 'simulate', EXAMPLE).stdout).configured, true)
+  const executable = join(scratch, 'metallb')
+  cpSync(join(ROOT, 'dist/metallb.cjs'), executable)
+  assert.match(run(process.execPath, executable, 'check', EXAMPLE).stdout, /^no problems in \d+ objects\n$/)
+  assert.equal(JSON.parse(run(process.execPath, executable, 'simulate', EXAMPLE).stdout).configured, true)
 })
 
 test('the bundle exits with an error on a Node version before 22', () => {
-  const old = [
+  const oldNodeArgs = [
     '--eval',
     'Object.defineProperty(process.versions, "node", { value: "20.1.0" }); require(process.argv[1])',
   ]
-  const { status, stderr } = spawnSync(process.execPath, [...old, join(ROOT, 'dist/metallb.cjs')], { encoding: 'utf8' })
+  const { status, stderr } = spawnSync(process.execPath, [...oldNodeArgs, join(ROOT, 'dist/metallb.cjs')], {
+    encoding: 'utf8',
+  })
   assert.equal(status, 1)
   assert.match(stderr, /^metallb: needs Node 22 or newer; this is v\d/)
 })

@@ -5,13 +5,13 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
-export const LAUNCHER = join(import.meta.dirname, '../../dist/metallb')
+export const LAUNCHER_PATH = join(import.meta.dirname, '../../dist/metallb')
 
 /** Command prefix that runs a command in a new network namespace with CAP_NET_RAW, with or without root. */
-export const OWN_NETWORK: readonly string[] =
+export const UNSHARE_NETNS_ARGS: readonly string[] =
   process.getuid?.() === 0 ? ['unshare', '--net'] : ['unshare', '--user', '--map-root-user', '--net']
 
-export class Daemon {
+export class DaemonProcess {
   readonly child: ChildProcess
   /**
    * Resolves to the milliseconds from process start to its `ready` log line. Rejects with the process output if it
@@ -21,9 +21,9 @@ export class Daemon {
   output = ''
 
   constructor(command: readonly string[], env: NodeJS.ProcessEnv = {}) {
-    const [program = '', ...args] = command
+    const [executable = '', ...args] = command
     const started = performance.now()
-    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(executable, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
     this.child = child
     child.stderr.setEncoding('utf8').on('data', (text: string) => (this.output += text))
     this.ready = new Promise((resolve, reject) => {

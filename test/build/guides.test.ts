@@ -12,14 +12,14 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { run } from '../../lab/command.ts'
-import { textAt } from '../../src/lib/unchecked.ts'
-import { CHART, helmProgram, render } from '../../tools/chart.ts'
-import { indexOf, packChart } from '../../tools/chart-package.ts'
-import { guide } from '../cluster/guide-text.ts'
+import { getNestedString } from '../../src/lib/unchecked.ts'
+import { CHART_DIRECTORY, ensureHelmBinary, renderChart } from '../../tools/chart.ts'
+import { packChart, renderRepositoryIndex } from '../../tools/chart-package.ts'
+import { readGuideBlock } from '../cluster/guide-text.ts'
 
 test('0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository', async (t) => {
-  const chart = packChart(CHART, 'registry.example.org', [])
-  const index = indexOf(chart, 'metallb.tgz', '2026-01-01T00:00:00Z')
+  const chart = packChart(CHART_DIRECTORY, 'registry.example.org', [])
+  const index = renderRepositoryIndex(chart, 'metallb.tgz', '2026-01-01T00:00:00Z')
   const server = createServer(({ url }, response) => response.end(url === '/index.yaml' ? index : chart.content))
   const home = mkdtempSync(join(tmpdir(), 'metallb-helm-'))
   t.after(() => {
@@ -29,7 +29,7 @@ test('0.1, 2.2, 4.4: helm repo add, update and template work with the released c
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = server.address()
   assert.ok(typeof address === 'object' && address)
-  const helm = (...args: string[]) => run(['env', `HOME=${home}`, helmProgram(), ...args])
+  const helm = (...args: string[]) => run(['env', `HOME=${home}`, ensureHelmBinary(), ...args])
   await helm('repo', 'add', 'metallb', `http://127.0.0.1:${address.port}`)
   await helm('repo', 'update')
   assert.match(
@@ -47,9 +47,9 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
     '0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container',
     `speaker: {frr: {enabled: true}}\n${SCRAPED}`,
     {
-      'Deployment metallb-controller': { spec: pod({ containers: [{ name: 'controller' }] }) },
+      'Deployment metallb-controller': { spec: buildPodTemplate({ containers: [{ name: 'controller' }] }) },
       'DaemonSet metallb-speaker': {
-        spec: pod({ containers: [{ name: 'speaker' }] }, { 'prometheus.io/port': '7472' }),
+        spec: buildPodTemplate({ containers: [{ name: 'speaker' }] }, { 'prometheus.io/port': '7472' }),
       },
     },
     'speaker.frr has no effect',
@@ -58,19 +58,26 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
     "1.21: the chart applies the guide's resource limits to the controller and the speaker",
     'controller: {resources: {limits: {cpu: 200m}}}\nspeaker: {resources: {limits: {cpu: 300m}}}',
     {
-      'Deployment metallb-controller': { spec: pod({ containers: [{ resources: { limits: { cpu: '200m' } } }] }) },
-      'DaemonSet metallb-speaker': { spec: pod({ containers: [{ resources: { limits: { cpu: '300m' } } }] }) },
+      'Deployment metallb-controller': {
+        spec: buildPodTemplate({ containers: [{ resources: { limits: { cpu: '200m' } } }] }),
+      },
+      'DaemonSet metallb-speaker': {
+        spec: buildPodTemplate({ containers: [{ resources: { limits: { cpu: '300m' } } }] }),
+      },
     },
   ],
   [
     '4.3: the chart accepts legacy value names and prints notices for values without effect',
-    guide('4.3-values.yaml'),
+    readGuideBlock('4.3-values.yaml'),
     {
       'Deployment metallb-controller': {
-        spec: { replicas: 2, ...pod({ nodeSelector: { 'node-role.kubernetes.io/control-plane': 'true' } }) },
+        spec: {
+          replicas: 2,
+          ...buildPodTemplate({ nodeSelector: { 'node-role.kubernetes.io/control-plane': 'true' } }),
+        },
       },
       'DaemonSet metallb-speaker': {
-        spec: pod({
+        spec: buildPodTemplate({
           nodeSelector: { 'node-role.kubernetes.io/worker': 'true' },
           securityContext: { runAsNonRoot: true, runAsUser: 65_534 },
           containers: [{ name: 'speaker', securityContext: { runAsUser: 0 } }],
@@ -88,10 +95,12 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
 ]
 for (const [title, values, objects, ...notices] of RENDERED) {
   test(title, () => {
-    const text = render(values)
+    const text = renderChart(values)
     const found = parseAllDocuments(text).map((document): unknown => document.toJS())
     for (const [name, expected] of Object.entries(objects)) {
-      const object = found.find((each) => `${textAt(each, 'kind')} ${textAt(each, 'metadata', 'name')}` === name)
+      const object = found.find(
+        (each) => `${getNestedString(each, 'kind')} ${getNestedString(each, 'metadata', 'name')}` === name,
+      )
       assert.partialDeepStrictEqual(object, expected)
     }
     assert.doesNotMatch(text, /name: frr/)
@@ -99,6 +108,6 @@ for (const [title, values, objects, ...notices] of RENDERED) {
   })
 }
 
-function pod(spec: object, annotations = {}): object {
+function buildPodTemplate(spec: object, annotations = {}): object {
   return { template: { metadata: { annotations }, spec } }
 }

@@ -11,56 +11,56 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { FLEET_STORY } from '../../lab/fleet/story.ts'
-import { STORY } from '../../lab/story.ts'
-import { CLUSTER_STORY } from '../../lab/whole-cluster/cluster-story.ts'
-import { commandsOf } from '../rules/commands.ts'
-import { Daemon, OWN_NETWORK } from './daemon.ts'
+import { FLEET_DEMO_STEPS } from '../../lab/fleet/story.ts'
+import { DEMO_STEPS } from '../../lab/story.ts'
+import { CLUSTER_DEMO_STEPS } from '../../lab/whole-cluster/cluster-story.ts'
+import { extractCommands } from '../rules/commands.ts'
+import { DaemonProcess, UNSHARE_NETNS_ARGS } from './daemon.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const RUN_ELSEWHERE = /^(?:make (?:demo|cluster-demo|test)$|kubectl )/
 const DAEMON = /^bin\/metallb (?:controller|speaker) /
 
-function workplace(): string {
+function createWorkDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-readme-'))
   symlinkSync(join(ROOT, 'bin'), join(directory, 'bin'))
   cpSync(join(ROOT, 'examples'), join(directory, 'examples'), { recursive: true })
   return directory
 }
 
-const pageOf = (path: string) => readFileSync(join(ROOT, path), 'utf8')
-const PAGES = ['README.md', 'docs/guides/without-kubernetes.md']
-const commands = PAGES.flatMap((page) => commandsOf(pageOf(page))).filter((line) => !RUN_ELSEWHERE.test(line))
+const readDoc = (path: string) => readFileSync(join(ROOT, path), 'utf8')
+const DOCS = ['README.md', 'docs/guides/without-kubernetes.md']
+const commands = DOCS.flatMap((doc) => extractCommands(readDoc(doc))).filter((line) => !RUN_ELSEWHERE.test(line))
 
 test('the documented commands include at least one daemon', () => assert.ok(commands.some((line) => DAEMON.test(line))))
 
-const stepsOn = (page: string) => [...pageOf(page).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
+const listDemoSteps = (doc: string) => [...readDoc(doc).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
 
 test('docs/dev/demo.md lists every current demo step with its outcome', () => {
   assert.deepEqual(
-    stepsOn('docs/dev/demo.md'),
-    [...STORY, ...CLUSTER_STORY, ...FLEET_STORY].map(({ name }) => name),
+    listDemoSteps('docs/dev/demo.md'),
+    [...DEMO_STEPS, ...CLUSTER_DEMO_STEPS, ...FLEET_DEMO_STEPS].map(({ name }) => name),
   )
 })
 
 test('README.md shows a subset of the demo steps in order', () => {
-  const shown = stepsOn('README.md')
+  const shown = listDemoSteps('README.md')
   assert.ok(shown.length >= 5)
   assert.deepEqual(
     shown,
-    STORY.map(({ name }) => name).filter((name) => shown.includes(name)),
+    DEMO_STEPS.map(({ name }) => name).filter((name) => shown.includes(name)),
   )
 })
 
 for (const line of commands) {
   test(line, async () => {
-    const cwd = workplace()
+    const cwd = createWorkDirectory()
     try {
       if (!DAEMON.test(line)) {
         await promisify(execFile)('sh', ['-c', line], { cwd })
         return
       }
-      const daemon = new Daemon([...OWN_NETWORK, 'sh', '-c', `cd "${cwd}" && exec ${line}`])
+      const daemon = new DaemonProcess([...UNSHARE_NETNS_ARGS, 'sh', '-c', `cd "${cwd}" && exec ${line}`])
       await daemon.ready
       assert.equal(await daemon.stop(), 0, daemon.output)
     } finally {

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parse } from 'yaml'
-import { helm } from '../../tools/chart.ts'
+import { runHelm } from '../../tools/chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const RELEASE = join(ROOT, 'build/release')
@@ -20,30 +20,30 @@ const IMAGES = NAMES.map((name) => `${REGISTRY}/metallb-ts/${name}:v${version}`)
 const ARCHITECTURES = ['amd64', 'arm64']
 const MAX_IMAGE_BYTES = 130 * 2 ** 20
 
-type Blob = Readonly<{
+type OciDescriptor = Readonly<{
   mediaType: string
   digest: string
   size: number
   platform?: { architecture: string }
   annotations?: Record<string, string>
 }>
-type Listing = Readonly<{ manifests?: Blob[]; config?: Blob; layers?: Blob[] }>
+type OciManifest = Readonly<{ manifests?: OciDescriptor[]; config?: OciDescriptor; layers?: OciDescriptor[] }>
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-release-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 const read = (name: string) => readFileSync(join(RELEASE, name), 'utf8')
-const run = (program: string, ...args: readonly string[]) =>
-  execFileSync(program, args, { cwd: RELEASE, encoding: 'utf8' })
+const run = (executable: string, ...args: readonly string[]) =>
+  execFileSync(executable, args, { cwd: RELEASE, encoding: 'utf8' })
 const makeRelease = (umask: string) =>
   execFileSync('sh', ['-c', `umask ${umask} && make release`], {
     cwd: ROOT,
     stdio: 'pipe',
     env: { ...process.env, REGISTRY },
   })
-const blobOf = (layout: string, { digest }: Blob) =>
+const readBlob = (layout: string, { digest }: OciDescriptor) =>
   readFileSync(join(RELEASE, layout, 'blobs', digest.replace(':', '/')))
-const listingOf = (layout: string, blob: Blob): Listing => JSON.parse(blobOf(layout, blob).toString())
+const readManifest = (layout: string, blob: OciDescriptor): OciManifest => JSON.parse(readBlob(layout, blob).toString())
 
 before(() => makeRelease('022'))
 
@@ -57,59 +57,59 @@ test('SHA256SUMS has a correct checksum for every release file', () => {
  * Returns the digests of all blobs that are reachable from the given descriptors, and asserts that each blob matches
  * its digest.
  */
-function walk(layout: string, blobs: readonly Blob[]): string[] {
+function verifyBlobs(layout: string, blobs: readonly OciDescriptor[]): string[] {
   return blobs.flatMap((blob) => {
-    const content = blobOf(layout, blob)
+    const content = readBlob(layout, blob)
     const digest = `sha256:${createHash('sha256').update(content).digest('hex')}`
     assert.deepEqual({ digest, size: content.length }, { digest: blob.digest, size: blob.size })
     if (!/(?:manifest|index)\.v1\+json$/.test(blob.mediaType)) return [digest]
-    const { manifests = [], config, layers = [] }: Listing = JSON.parse(content.toString())
-    return [digest, ...walk(layout, [...manifests, ...(config ? [config] : []), ...layers])]
+    const { manifests = [], config, layers = [] }: OciManifest = JSON.parse(content.toString())
+    return [digest, ...verifyBlobs(layout, [...manifests, ...(config ? [config] : []), ...layers])]
   })
 }
 
 for (const layout of ['images', 'chart']) {
   test(`the OCI layout ${layout}/ is complete and has no unreferenced blobs`, () => {
-    const { manifests = [] }: Listing = JSON.parse(read(`${layout}/index.json`))
-    const found = new Set(walk(layout, manifests).map((digest) => digest.replace('sha256:', '')))
+    const { manifests = [] }: OciManifest = JSON.parse(read(`${layout}/index.json`))
+    const found = new Set(verifyBlobs(layout, manifests).map((digest) => digest.replace('sha256:', '')))
     assert.deepEqual([...found].toSorted(), readdirSync(join(RELEASE, layout, 'blobs/sha256')).toSorted())
   })
 }
 
 /** Returns the per-architecture images that the OCI layout has under a name. */
-function imagesOf(name: string): Blob[] {
-  const { manifests = [] }: Listing = JSON.parse(read('images/index.json'))
+function listPlatformImages(name: string): OciDescriptor[] {
+  const { manifests = [] }: OciManifest = JSON.parse(read('images/index.json'))
   const index = manifests.find(({ annotations }) => annotations?.['org.opencontainers.image.ref.name'] === name)
   assert.ok(index, name)
-  return listingOf('images', index).manifests ?? []
+  return readManifest('images', index).manifests ?? []
 }
 
 test('the images, images.txt and the manifests use the same image names with the requested registry', () => {
   assert.equal(read('images.txt'), `${IMAGES.join('\n')}\n`)
   for (const name of IMAGES) {
     assert.deepEqual(
-      imagesOf(name).map(({ platform }) => platform?.architecture),
+      listPlatformImages(name).map(({ platform }) => platform?.architecture),
       ARCHITECTURES,
     )
   }
   const manifests = read('metallb-native.yaml')
   for (const name of IMAGES.slice(0, 2)) assert.ok(manifests.includes(`image: ${name}\n`), name)
-  const own = readFileSync(join(ROOT, 'deploy/manifests/metallb-native.yaml'), 'utf8')
-  assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), own)
+  const committed = readFileSync(join(ROOT, 'deploy/manifests/metallb-native.yaml'), 'utf8')
+  assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), committed)
 })
 
 /** Unpacks an image and returns its root directory. */
-function unpack(image: Blob): string {
+function unpack(image: OciDescriptor): string {
   const root = join(scratch, image.digest.replace(':', '-'))
   if (existsSync(root)) return root
   mkdirSync(root)
-  for (const layer of listingOf('images', image).layers ?? []) {
-    execFileSync('tar', ['--extract', '--gzip', '--directory', root], { input: blobOf('images', layer) })
+  for (const layer of readManifest('images', image).layers ?? []) {
+    execFileSync('tar', ['--extract', '--gzip', '--directory', root], { input: readBlob('images', layer) })
   }
   return root
 }
 
-type Bill = Readonly<{
+type Sbom = Readonly<{
   bomFormat: string
   components: { name: string; purl: string }[]
   metadata: { component: { version: string } }
@@ -118,7 +118,7 @@ type Bill = Readonly<{
 for (const architecture of ARCHITECTURES) {
   test(`the ${architecture} images are within the size limit, and their SBOMs list every licensed component`, () => {
     for (const name of NAMES) {
-      const images = imagesOf(`${REGISTRY}/metallb-ts/${name}:v${version}`)
+      const images = listPlatformImages(`${REGISTRY}/metallb-ts/${name}:v${version}`)
       const image = images.find(({ platform }) => platform?.architecture === architecture)
       assert.ok(image)
       const root = unpack(image)
@@ -126,16 +126,16 @@ for (const architecture of ARCHITECTURES) {
         Number.parseInt(run('du', '--summarize', '--bytes', root), 10) <
           (name === 'connections' ? 5e6 : MAX_IMAGE_BYTES),
       )
-      const bill: Bill = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
-      assert.equal(bill.bomFormat, 'CycloneDX')
-      assert.equal(bill.metadata.component.version, image.digest)
+      const sbom: Sbom = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
+      assert.equal(sbom.bomFormat, 'CycloneDX')
+      assert.equal(sbom.metadata.component.version, image.digest)
       const licences = readdirSync(join(root, 'usr/share/doc/metallb'))
-      assert.deepEqual(bill.components.map((component) => component.name).toSorted(), licences.toSorted())
+      assert.deepEqual(sbom.components.map((component) => component.name).toSorted(), licences.toSorted())
       const libc = readFileSync(join(root, 'var/lib/dpkg/status.d/libc6'), 'utf8')
       const [, libcVersion = ''] = /^Version: (.+)$/m.exec(libc) ?? []
       const wanted = `pkg:deb/debian/libc6@${encodeURIComponent(libcVersion)}?arch=${architecture}&`
       assert.ok(
-        bill.components.some(({ purl }) => purl.startsWith(wanted)),
+        sbom.components.some(({ purl }) => purl.startsWith(wanted)),
         wanted,
       )
     }
@@ -143,7 +143,7 @@ for (const architecture of ARCHITECTURES) {
 }
 
 test('the CLI and the native addon of the arm64 image run under QEMU', () => {
-  const [, image] = imagesOf(IMAGES[1] ?? '')
+  const [, image] = listPlatformImages(IMAGES[1] ?? '')
   assert.ok(image)
   const root = unpack(image)
   const node = (...args: readonly string[]) =>
@@ -157,14 +157,14 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
 })
 
 test('the connection forwarding agent of the arm64 image runs under QEMU', () => {
-  const root = unpack(imagesOf(IMAGES[2] ?? '')[1] ?? assert.fail())
+  const root = unpack(listPlatformImages(IMAGES[2] ?? '')[1] ?? assert.fail())
   assert.match(run('qemu-aarch64', '-L', root, join(root, 'connections'), '--help'), /^Usage: connections /)
 })
 
 test('containerd imports the release image archive', async (t) => {
   const address = join(scratch, 'containerd.sock')
-  const places = ['--root', join(scratch, 'containerd'), '--state', join(scratch, 'state'), '--address', address]
-  const daemon = spawn('containerd', ['--config', '/dev/null', ...places], { stdio: 'ignore' })
+  const pathArgs = ['--root', join(scratch, 'containerd'), '--state', join(scratch, 'state'), '--address', address]
+  const daemon = spawn('containerd', ['--config', '/dev/null', ...pathArgs], { stdio: 'ignore' })
   t.after(() => daemon.kill())
   const ctr = (...args: readonly string[]) => run('ctr', '--address', address, '--namespace', 'k8s.io', ...args)
   for (const end = performance.now() + 20_000; !existsSync(address) && performance.now() < end; ) await sleep(50)
@@ -186,19 +186,19 @@ test('the chart package, the repository index and the OCI artifact have the same
     entries['metallb']?.map((entry) => [entry.digest, entry.urls]),
     [[digest, [file]]],
   )
-  const { manifests: [artefact] = [] }: Listing = JSON.parse(read('chart/index.json'))
+  const { manifests: [artefact] = [] }: OciManifest = JSON.parse(read('chart/index.json'))
   assert.ok(artefact)
   assert.deepEqual(
-    listingOf('chart', artefact).layers?.map((layer) => layer.digest),
+    readManifest('chart', artefact).layers?.map((layer) => layer.digest),
     [`sha256:${digest}`],
   )
-  const rendered = helm(['template', 'metallb', join(RELEASE, file), '--set', 'speaker.connections=find'])
+  const rendered = runHelm(['template', 'metallb', join(RELEASE, file), '--set', 'speaker.connections=find'])
   for (const image of IMAGES) assert.ok(rendered.includes(`image: ${image}\n`), image)
 })
 
 test('make release is reproducible after a clean rebuild with a different umask', () => {
   const first = read('SHA256SUMS')
-  for (const made of ['dist', 'build/native']) rmSync(join(ROOT, made), { recursive: true })
+  for (const output of ['dist', 'build/native']) rmSync(join(ROOT, output), { recursive: true })
   makeRelease('077')
   assert.equal(read('SHA256SUMS'), first)
 })

@@ -2,8 +2,8 @@
 /** Runs `metallb check` rules on in-memory objects instead of files, for table-driven tests of its warnings. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type KubeObject, keyOfObject, refOf } from '../../src/lib/object.ts'
-import { parseCidr, rangeOf } from '../../src/lib/prefix.ts'
+import { getObjectKey, type KubeObject, toObjectRef } from '../../src/lib/object.ts'
+import { cidrToRange, parseCidr } from '../../src/lib/prefix.ts'
 import type { Problem } from '../../src/lib/problem.ts'
 import { NAMESPACE } from '../model/objects.ts'
 
@@ -11,56 +11,56 @@ import { NAMESPACE } from '../model/objects.ts'
  * A `check` test case: name, input objects, and the expected problems as `Kind/name field code`, prefixed with `error `
  * for errors.
  */
-export type Case = readonly [string, readonly KubeObject[], readonly string[]]
+export type WarningCase = readonly [string, readonly KubeObject[], readonly string[]]
 
-export type PathObjects = Readonly<{
+export type LoadedManifests = Readonly<{
   entries: readonly Readonly<{ key: string; ref: Problem['object']; object: KubeObject | null }>[]
   problems: readonly Problem[]
   ignored: ReadonlyMap<string, number>
   locate(problem: Problem): Problem
-  lineOf(file: string, line: number): string | undefined
+  getLine(file: string, line: number): string | undefined
 }>
 
 type Options = Readonly<{
   namespace: string
   classes: readonly string[]
-  networks: readonly Readonly<{ use: 'Pod' | 'Service'; text: string; range: ReturnType<typeof rangeOf> }>[]
+  networks: readonly Readonly<{ use: 'Pod' | 'Service'; text: string; range: ReturnType<typeof cidrToRange> }>[]
 }>
-export type Collect = (files: PathObjects, options: Options) => readonly Problem[]
+export type ProblemCollector = (files: LoadedManifests, options: Options) => readonly Problem[]
 
-export const OPTIONS: Options = { namespace: NAMESPACE, classes: [], networks: [] }
+export const DEFAULT_CHECK_OPTIONS: Options = { namespace: NAMESPACE, classes: [], networks: [] }
 
 /** Wraps objects as if they had been loaded from files, without source positions. */
-export function asFiles(objects: readonly KubeObject[]): PathObjects {
-  const entries = objects.map((object) => ({ key: keyOfObject(object), ref: refOf(object), object }))
-  return { entries, problems: [], ignored: new Map(), locate: (problem) => problem, lineOf: () => undefined }
+export function toLoadedManifests(objects: readonly KubeObject[]): LoadedManifests {
+  const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
+  return { entries, problems: [], ignored: new Map(), locate: (problem) => problem, getLine: () => undefined }
 }
 
 /** Builds a Pod or Service network as it would be parsed from the command-line flags. */
-export function network(use: 'Pod' | 'Service', text: string): Options['networks'][number] {
+export function buildClusterNetwork(use: 'Pod' | 'Service', text: string): Options['networks'][number] {
   const cidr = parseCidr(text)
   assert(cidr, text)
-  return { use, text, range: rangeOf(cidr) }
+  return { use, text, range: cidrToRange(cidr) }
 }
 
 /**
  * Registers one test per case. Only problems with one of `codes` are compared, so that each table covers only its
  * rules.
  */
-export function testCases(
-  collect: Collect,
+export function runWarningCases(
+  collect: ProblemCollector,
   codes: readonly string[],
-  { cases, options = OPTIONS }: Readonly<{ cases: readonly Case[]; options?: Options }>,
+  { cases, options = DEFAULT_CHECK_OPTIONS }: Readonly<{ cases: readonly WarningCase[]; options?: Options }>,
 ): void {
   for (const [name, objects, expected] of cases) {
     test(name, () => {
-      const found = collect(asFiles(objects), options).filter(({ code }) => codes.includes(code))
-      assert.deepEqual(found.map(summary).toSorted(), expected.toSorted())
+      const found = collect(toLoadedManifests(objects), options).filter(({ code }) => codes.includes(code))
+      assert.deepEqual(found.map(summarizeProblem).toSorted(), expected.toSorted())
       for (const { message } of found) assert.doesNotMatch(message, /undefined|\[object|\n/)
     })
   }
 }
 
-function summary({ severity, object, field, code }: Problem): string {
+function summarizeProblem({ severity, object, field, code }: Problem): string {
   return `${severity === 'error' ? 'error ' : ''}${object.kind}/${object.name} ${field} ${code}`
 }

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** Builds all prerequisites first, because the sandbox has no network access. */
@@ -16,5 +16,5 @@ before(() => {
 after(() => removeCgroups())
 
 test('the chart installs, upgrades and uninstalls on an e2e cluster (chart-cases.ts, in a sandbox)', async () => {
-  await runScript(['--test-force-exit', join(import.meta.dirname, 'chart-cases.ts')])
+  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'chart-cases.ts')])
 })

@@ -11,15 +11,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const ROOT = join(import.meta.dirname, '../..')
 const CGROUPS = '/sys/fs/cgroup'
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 /** Machine-wide sysctls that a kubelet tends to change. */
-const SETTINGS = ['vm/overcommit_memory', 'kernel/panic', 'kernel/panic_on_oops', 'kernel/keys/root_maxkeys']
+const KERNEL_SYSCTLS = ['vm/overcommit_memory', 'kernel/panic', 'kernel/panic_on_oops', 'kernel/keys/root_maxkeys']
 
 /** Builds the images, which `make cluster-demo` does first. */
 before(() => execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' }))
 
 /** A running e2e cluster demo: its process, its output, and checks for leftovers. */
-export class ClusterDemo {
+export class ClusterDemoProcess {
   readonly child: ChildProcess
   output = ''
 
@@ -37,16 +37,16 @@ export class ClusterDemo {
   }
 
   /** Waits for the demo to exit and returns its exit code, or null if a signal terminated it. */
-  async ended(): Promise<number | null> {
+  async waitForExit(): Promise<number | null> {
     if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, 'close')
     running.delete(this.child)
     return this.child.exitCode
   }
 
-  async said(words: string): Promise<void> {
-    await eventually(`the demo prints "${words}"`, () => {
+  async waitForOutput(text: string): Promise<void> {
+    await eventually(`the demo prints "${text}"`, () => {
       assert.equal(this.child.exitCode, null, this.output)
-      return this.output.includes(words)
+      return this.output.includes(text)
     })
   }
 
@@ -54,23 +54,23 @@ export class ClusterDemo {
    * Returns the PIDs of the sandbox's remaining processes. All of them inherit the name of its directory in their
    * environment.
    */
-  processes(): string[] {
+  listProcesses(): string[] {
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
-    return pids.filter((pid) => readOrNothing(`/proc/${pid}/environ`).includes(this.id))
+    return pids.filter((pid) => readFileOrEmpty(`/proc/${pid}/environ`).includes(this.id))
   }
 
-  cgroups(): string[] {
+  listCgroups(): string[] {
     const parents = [CGROUPS, ...readdirSync(CGROUPS).map((name) => join(CGROUPS, name))]
     return parents.map((parent) => join(parent, this.id)).filter((folder) => existsSync(folder))
   }
 
-  assertGone(): void {
-    assert.deepEqual(this.processes(), [], 'processes were not cleaned up')
-    assert.deepEqual(this.cgroups(), [], 'cgroups were not cleaned up')
-    assert.deepEqual(containers(), CONTAINERS_BEFORE, 'container cgroups were not cleaned up')
+  assertCleanedUp(): void {
+    assert.deepEqual(this.listProcesses(), [], 'processes were not cleaned up')
+    assert.deepEqual(this.listCgroups(), [], 'cgroups were not cleaned up')
+    assert.deepEqual(listContainerCgroups(), CONTAINERS_BEFORE, 'container cgroups were not cleaned up')
     assert.ok(!existsSync(join(tmpdir(), this.id)), "the demo's directory was not cleaned up")
     assert.ok(!readFileSync('/proc/self/mounts', 'utf8').includes(this.id), 'mounts were not cleaned up')
-    assert.deepEqual(settings(), SETTINGS_BEFORE, "the machine's sysctls have changed")
+    assert.deepEqual(readSysctls(), SYSCTLS_BEFORE, "the machine's sysctls have changed")
   }
 }
 
@@ -79,20 +79,20 @@ after(() => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-const SETTINGS_BEFORE = settings()
-const CONTAINERS_BEFORE = containers()
+const SYSCTLS_BEFORE = readSysctls()
+const CONTAINERS_BEFORE = listContainerCgroups()
 
-function settings(): string[] {
-  return SETTINGS.map((name) => readFileSync(join('/proc/sys', name), 'utf8'))
+function readSysctls(): string[] {
+  return KERNEL_SYSCTLS.map((name) => readFileSync(join('/proc/sys', name), 'utf8'))
 }
 
 /** Returns the cgroups that containerd creates for containers outside a node's cgroup. */
-function containers(): string[] {
+function listContainerCgroups(): string[] {
   return globSync('{,*/}k8s.io/*', { cwd: CGROUPS })
 }
 
 /** Returns a file's content, or '' on error, because a process can exit while its /proc entry is read. */
-function readOrNothing(file: string): string {
+function readFileOrEmpty(file: string): string {
   try {
     return readFileSync(file, 'utf8')
   } catch {
@@ -100,8 +100,8 @@ function readOrNothing(file: string): string {
   }
 }
 
-export async function eventually(what: string, holds: () => boolean): Promise<void> {
-  for (const deadline = performance.now() + PATIENCE_MS; !holds(); await sleep(50)) {
-    assert.ok(performance.now() < deadline, `timed out after ${PATIENCE_MS / 1000} s waiting until: ${what}`)
+export async function eventually(description: string, condition: () => boolean): Promise<void> {
+  for (const deadline = performance.now() + TIMEOUT_MS; !condition(); await sleep(50)) {
+    assert.ok(performance.now() < deadline, `timed out after ${TIMEOUT_MS / 1000} s waiting until: ${description}`)
   }
 }

@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
  * statistics. `forget` closes the connections to Pods on a node. `settle` waits until all connections are open and have
  * received another response.
  */
-export type ClientOrder = Readonly<
+export type LoadClientCommand = Readonly<
   { type: 'hold'; ips: readonly string[]; each: number } | { type: 'forget'; node: string } | { type: 'settle' }
 >
 
@@ -26,107 +26,119 @@ export type ClientOrder = Readonly<
 export type BrokenConnection = Readonly<{
   ip: string
   node: string
-  seen: string
-  why: string
+  sourceAddress: string
+  reason: string
   /** Unix time in milliseconds. */
   openedMs: number
   brokenMs: number
 }>
 
-export type ClientTally = { answered: number; endedWithPod: number; broken: BrokenConnection[] }
+export type LoadClientStats = { answered: number; endedWithPod: number; broken: BrokenConnection[] }
 
-type Line = {
+type Connection = {
   ip: string
   socket: Socket
   node: string
-  seen: string
+  sourceAddress: string
   openedMs: number
-  askedMs: number
-  heardMs: number
+  requestSentMs: number
+  lastResponseMs: number
 }
 
-const ASK_MS = 500
+const REQUEST_INTERVAL_MS = 500
 /** Timeout for the first response. A new connection may have gone to a Pod that has just died. */
-const OPEN_MS = 1500
+const CONNECT_TIMEOUT_MS = 1500
 /**
  * Timeout for later responses. It exceeds the time that routers need to detect a dead node, plus a TCP retransmission.
  */
-const SILENT_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 20_000
 /**
  * Probability per interval that a connection is replaced. Constant churn gives every announcing node some connections.
  */
-const TURNOVER = 0.02
+const CHURN_PROBABILITY = 0.02
 
 const PORTS = { first: 2000, count: 62_000 }
 
 /** Number of connections opened so far, by address. */
 const opened = new Map<string, number>()
-const lines = new Set<Line>()
+const connections = new Set<Connection>()
 let wanted: Readonly<{ ips: readonly string[]; each: number }> = { ips: [], each: 0 }
-let tally: ClientTally = { answered: 0, endedWithPod: 0, broken: [] }
+let stats: LoadClientStats = { answered: 0, endedWithPod: 0, broken: [] }
 let isSettling = false
 
-function open(ip: string): void {
+function openConnection(ip: string): void {
   const count = opened.get(ip) ?? 0
   opened.set(ip, count + 1)
   const socket = connect({ host: ip, port: 80, localPort: PORTS.first + (count % PORTS.count), noDelay: true })
-  const line: Line = { ip, socket, node: '', seen: '', openedMs: Date.now(), askedMs: Date.now(), heardMs: 0 }
-  lines.add(line)
+  const connection: Connection = {
+    ip,
+    socket,
+    node: '',
+    sourceAddress: '',
+    openedMs: Date.now(),
+    requestSentMs: Date.now(),
+    lastResponseMs: 0,
+  }
+  connections.add(connection)
   socket.setEncoding('utf8').write('?')
   socket.on('data', (text: string) => {
     if (text.includes('bye')) {
-      tally.endedWithPod++
-      return end(line)
+      stats.endedWithPod++
+      return closeConnection(connection)
     }
     const [node = '', seen = ''] = text.trim().split(/\s/)
-    Object.assign(line, { node, seen, heardMs: Date.now(), askedMs: 0 })
-    tally.answered++
+    Object.assign(connection, { node, sourceAddress: seen, lastResponseMs: Date.now(), requestSentMs: 0 })
+    stats.answered++
   })
-  socket.on('error', (error: NodeJS.ErrnoException) => end(line, error.code))
-  socket.on('end', () => end(line, 'closed'))
+  socket.on('error', (error: NodeJS.ErrnoException) => closeConnection(connection, error.code))
+  socket.on('end', () => closeConnection(connection, 'closed'))
 }
 
 /** Closes a connection. If `reason` is given, an established connection is recorded as broken. */
-function end(line: Line, why?: string): void {
-  const { ip, node, seen, openedMs, socket } = line
-  if (lines.delete(line) && why && node !== '')
-    tally.broken.push({ ip, node, seen, why, openedMs, brokenMs: Date.now() })
+function closeConnection(connection: Connection, reason?: string): void {
+  const { ip, node, sourceAddress, openedMs, socket } = connection
+  if (connections.delete(connection) && reason && node !== '')
+    stats.broken.push({ ip, node, sourceAddress, reason, openedMs, brokenMs: Date.now() })
   socket.destroy()
 }
 
-function askAll(): void {
-  for (const line of lines) {
-    if (line.askedMs > 0) {
-      if (Date.now() - line.askedMs > (line.node === '' ? OPEN_MS : SILENT_MS)) end(line, 'silent')
+function sendRequests(): void {
+  for (const connection of connections) {
+    if (connection.requestSentMs > 0) {
+      if (Date.now() - connection.requestSentMs > (connection.node === '' ? CONNECT_TIMEOUT_MS : RESPONSE_TIMEOUT_MS))
+        closeConnection(connection, 'silent')
       // A node may die between acknowledging a request and responding to it. Only a client that keeps sending can get a
       // reset.
-      else if (line.node !== '') line.socket.write('?')
-    } else if (!isSettling && Math.random() < TURNOVER) end(line)
+      else if (connection.node !== '') connection.socket.write('?')
+    } else if (!isSettling && Math.random() < CHURN_PROBABILITY) closeConnection(connection)
     else {
-      line.askedMs = Date.now()
-      line.socket.write('?')
+      connection.requestSentMs = Date.now()
+      connection.socket.write('?')
     }
   }
-  const byIp = Map.groupBy(lines, ({ ip }) => ip)
-  for (const ip of wanted.ips) for (let count = byIp.get(ip)?.length ?? 0; count < wanted.each; count++) open(ip)
+  const byIp = Map.groupBy(connections, ({ ip }) => ip)
+  for (const ip of wanted.ips)
+    for (let count = byIp.get(ip)?.length ?? 0; count < wanted.each; count++) openConnection(ip)
 }
 
-async function obey(order: ClientOrder): Promise<void> {
-  if (order.type === 'hold') {
-    for (const line of lines) end(line)
-    wanted = order
-    tally = { answered: 0, endedWithPod: 0, broken: [] }
+async function handleCommand(command: LoadClientCommand): Promise<void> {
+  if (command.type === 'hold') {
+    for (const connection of connections) closeConnection(connection)
+    wanted = command
+    stats = { answered: 0, endedWithPod: 0, broken: [] }
   }
-  if (order.type === 'forget') for (const line of lines) if (line.node === order.node) end(line)
+  if (command.type === 'forget')
+    for (const connection of connections) if (connection.node === command.node) closeConnection(connection)
   const sinceMs = Date.now()
   const isSettled = () =>
-    lines.size === wanted.ips.length * wanted.each && lines.values().every(({ heardMs }) => heardMs > sinceMs)
+    connections.size === wanted.ips.length * wanted.each &&
+    connections.values().every(({ lastResponseMs }) => lastResponseMs > sinceMs)
   isSettling = true
-  if (order.type !== 'forget') while (!isSettled()) await sleep(50)
+  if (command.type !== 'forget') while (!isSettled()) await sleep(50)
   isSettling = false
-  process.send?.(tally)
+  process.send?.(stats)
 }
 
-setInterval(askAll, ASK_MS)
-process.on('message', (order: ClientOrder) => void obey(order))
+setInterval(sendRequests, REQUEST_INTERVAL_MS)
+process.on('message', (command: LoadClientCommand) => void handleCommand(command))
 process.on('disconnect', () => process.exit())

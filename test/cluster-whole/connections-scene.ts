@@ -8,25 +8,30 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { run } from '../../lab/command.ts'
-import type { Bird } from '../../lab/routers/bird.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { echoImage } from '../../lab/whole-cluster/images.ts'
-import { addressOf, kubectl, type Scene, untilAccepted } from '../../lab/whole-cluster/scene.ts'
-import { Visitor } from '../../lab/whole-cluster/visitor.ts'
-import { buildWholeCluster } from '../../lab/whole-cluster/whole-cluster.ts'
-import { CHART, helmProgram } from '../../tools/chart.ts'
-import type { ClientOrder, ClientTally } from './connections-client.ts'
-import { applyText, SYSTEM } from './guide-cluster.ts'
-import { CLIENT, startClientRouter } from './guide-scripts.ts'
-import { BIRD_EXTRA } from './router-hosts.ts'
+import type { BirdRouter } from '../../lab/routers/bird.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { buildEchoImage } from '../../lab/whole-cluster/images.ts'
+import {
+  type E2eFixture,
+  retryUntilAccepted,
+  runKubectl,
+  waitForLoadBalancerIp,
+} from '../../lab/whole-cluster/scene.ts'
+import { PollingHttpClient } from '../../lab/whole-cluster/visitor.ts'
+import { buildE2eCluster } from '../../lab/whole-cluster/whole-cluster.ts'
+import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/chart.ts'
+import type { LoadClientCommand, LoadClientStats } from './connections-client.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster.ts'
+import { CLIENT_IP, startClientRouter } from './guide-scripts.ts'
+import { BIRD_ECMP_CONFIG } from './router-hosts.ts'
 
-export type ConnectionScene = Scene &
+export type ConnectionForwardingFixture = E2eFixture &
   Readonly<{
-    router: Bird
+    router: BirdRouter
     /** The addresses of the Services, by pool. */
     ips: Readonly<Record<'lan' | 'routed', readonly string[]>>
     /** Sends a command to the load client and returns its statistics. Calls must not overlap. */
-    order(order: ClientOrder): Promise<ClientTally>
+    sendCommand(sendCommand: LoadClientCommand): Promise<LoadClientStats>
   }>
 
 const IMAGE = join(import.meta.dirname, '../../build/image/connections.tar')
@@ -57,7 +62,7 @@ spec: { ipAddressPools: [routed] }
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
 metadata: { name: client, namespace: metallb-system }
-spec: { myASN: 64500, peerASN: 64501, peerAddress: ${CLIENT}, holdTime: 3s, connectTime: 1s, enableGracefulRestart: true }
+spec: { myASN: 64500, peerASN: 64501, peerAddress: ${CLIENT_IP}, holdTime: 3s, connectTime: 1s, enableGracefulRestart: true }
 `
 
 const PODS = `
@@ -79,7 +84,7 @@ spec:
           resources: { requests: { cpu: 50m } }
 `
 
-function serviceText(pool: string, policy: string): string {
+function formatService(pool: string, policy: string): string {
   return `
 apiVersion: v1
 kind: Service
@@ -91,45 +96,61 @@ spec: { type: LoadBalancer, externalTrafficPolicy: ${policy}, selector: { app: e
 /**
  * Creates an e2e cluster and installs the chart with connection forwarding enabled. It must be called inside a sandbox.
  */
-export async function openConnectionScene(): Promise<ConnectionScene> {
-  const directory = sandboxDirectory()
+export async function createConnectionForwardingFixture(): Promise<ConnectionForwardingFixture> {
+  const directory = getSandboxDirectory()
   assert(directory, 'this file must be run by connections.long.test.ts, in a sandbox')
-  await settleIn()
+  await initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
-  const cluster = await buildWholeCluster(directory, () => {}, { archives: [await echoImage(directory), IMAGE] })
-  const scene = { ...cluster, visitor: new Visitor(cluster.client) }
-  await scene.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])
+  const cluster = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory), IMAGE] })
+  const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
+  await fixture.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])
   const router = await startClientRouter(
-    scene,
-    scene.nodes.map(({ host }) => host.plan.address),
-    BIRD_EXTRA,
+    fixture,
+    fixture.nodes.map(({ host }) => host.config.address),
+    BIRD_ECMP_CONFIG,
   )
-  await applyText(
-    scene,
-    [PODS, ...POOLS.flatMap((pool) => POLICIES.map((policy) => serviceText(pool, policy)))].join('---'),
+  await applyYaml(
+    fixture,
+    [PODS, ...POOLS.flatMap((pool) => POLICIES.map((policy) => formatService(pool, policy)))].join('---'),
   )
-  await helm(scene, 'install', 'metallb', CHART, '--create-namespace', '--wait', '--set', 'speaker.connections=find')
-  await untilAccepted(() => applyText(scene, CONFIGURATION))
-  const ipsIn = (pool: string) =>
-    Promise.all(POLICIES.map((policy) => addressOf(scene, `${pool}-${policy.toLowerCase()}`)))
+  await runHelm(
+    fixture,
+    'install',
+    'metallb',
+    CHART_DIRECTORY,
+    '--create-namespace',
+    '--wait',
+    '--set',
+    'speaker.connections=find',
+  )
+  await retryUntilAccepted(() => applyYaml(fixture, CONFIGURATION))
+  const getPoolIps = (pool: string) =>
+    Promise.all(POLICIES.map((policy) => waitForLoadBalancerIp(fixture, `${pool}-${policy.toLowerCase()}`)))
   const script = join(import.meta.dirname, 'connections-client.ts')
-  const client = spawn('ip', ['netns', 'exec', scene.client.name, process.execPath, script], {
+  const client = spawn('ip', ['netns', 'exec', fixture.client.name, process.execPath, script], {
     stdio: ['ignore', 1, 2, 'ipc'],
   })
-  const order = async (one: ClientOrder): Promise<ClientTally> => {
-    client.send(one)
-    const [tally] = await once(client, 'message', { signal: AbortSignal.timeout(90_000) })
-    return tally
+  const sendCommand = async (command: LoadClientCommand): Promise<LoadClientStats> => {
+    client.send(command)
+    const [stats] = await once(client, 'message', { signal: AbortSignal.timeout(90_000) })
+    return stats
   }
-  return { ...scene, router, order, ips: { lan: await ipsIn('lan'), routed: await ipsIn('routed') } }
+  return { ...fixture, router, sendCommand, ips: { lan: await getPoolIps('lan'), routed: await getPoolIps('routed') } }
 }
 
-export async function helm({ server }: Scene, ...args: readonly string[]): Promise<string> {
-  return await run([helmProgram(), '--kubeconfig', server.kubeconfig, ...SYSTEM, ...args])
+export async function runHelm({ server }: E2eFixture, ...args: readonly string[]): Promise<string> {
+  return await run([ensureHelmBinary(), '--kubeconfig', server.kubeconfig, ...METALLB_NAMESPACE_ARGS, ...args])
 }
 
 /** Upgrades the Helm release with one changed value, and resolves when all speakers have been replaced. */
-export async function rollOut(scene: Scene, value: string): Promise<void> {
-  await helm(scene, 'upgrade', 'metallb', CHART, '--reuse-values', '--set', value)
-  await kubectl(scene, 'rollout', 'status', 'daemonset/metallb-speaker', ...SYSTEM, '--timeout=150s')
+export async function rollOutHelmValue(fixture: E2eFixture, value: string): Promise<void> {
+  await runHelm(fixture, 'upgrade', 'metallb', CHART_DIRECTORY, '--reuse-values', '--set', value)
+  await runKubectl(
+    fixture,
+    'rollout',
+    'status',
+    'daemonset/metallb-speaker',
+    ...METALLB_NAMESPACE_ARGS,
+    '--timeout=150s',
+  )
 }

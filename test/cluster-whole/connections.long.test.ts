@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 2)
@@ -27,6 +27,9 @@ after(() => removeCgroups())
 test(`established connections survive disruptions on an e2e cluster (${SCRIPT}, in a sandbox)`, {
   timeout: LIMIT_MS + 10_000,
 }, async (t) => {
-  const said = await runScript(['--test-force-exit', join(import.meta.dirname, SCRIPT), String(COUNT)], LIMIT_MS)
-  for (const line of said.split('\n')) if (/ answers, | rolling updates, /.test(line)) t.diagnostic(line.trim())
+  const output = await runScriptInSandbox(
+    ['--test-force-exit', join(import.meta.dirname, SCRIPT), String(COUNT)],
+    LIMIT_MS,
+  )
+  for (const line of output.split('\n')) if (/ answers, | rolling updates, /.test(line)) t.diagnostic(line.trim())
 })

@@ -7,67 +7,82 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { addHosts } from '../../lab/network.ts'
-import { readText } from '../../lab/read-text.ts'
-import { Bird } from '../../lab/routers/bird.ts'
-import { until } from '../../lab/wait.ts'
-import { addressOf, kubectl, PATIENCE_MS, ready, type Scene } from '../../lab/whole-cluster/scene.ts'
-import { guide, only } from '../cluster/guide-text.ts'
-import { applyText, SYSTEM } from './guide-cluster.ts'
-import { BIRD_EXTRA, routerHost } from './router-hosts.ts'
+import { readFileIfExists } from '../../lab/read-text.ts'
+import { BirdRouter } from '../../lab/routers/bird.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import {
+  E2E_TIMEOUT_MS,
+  type E2eFixture,
+  runKubectl,
+  waitForLoadBalancerIp,
+  waitForReadyPods,
+} from '../../lab/whole-cluster/scene.ts'
+import { readGuideBlock, selectYamlDocuments } from '../cluster/guide-text.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster.ts'
+import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
 
 export const SERVICE_IP = '192.168.1.240'
 const ROUTERS = ['192.168.1.1', '192.168.1.2', '192.168.1.3']
 const WEB = join(import.meta.dirname, '../../lab/whole-cluster/manifests/web.yaml')
 /** The guide's BGPPeers without sourceAddress, which no node has here, so that every node has sessions. */
-const PEERS = guide('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: .*/g, '')
+const PEERS = readGuideBlock('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: .*/g, '')
 
 /**
  * Replaces the current configuration with the guide's and starts three routers. Resolves when each router has a route
  * to the guide's Service through every node.
  */
-export async function openRouters(scene: Scene): Promise<readonly Bird[]> {
-  await kubectl(scene, 'delete', 'service', 'shop')
+export async function startGuideRouters(fixture: E2eFixture): Promise<readonly BirdRouter[]> {
+  await runKubectl(fixture, 'delete', 'service', 'shop')
   const kinds = 'bgpadvertisements,l2advertisements,bgppeers,ipaddresspools'
-  await kubectl(scene, 'delete', kinds, ...SYSTEM, '--all')
-  const hosts = await addHosts(ROUTERS.map(routerHost))
+  await runKubectl(fixture, 'delete', kinds, ...METALLB_NAMESPACE_ARGS, '--all')
+  const hosts = await addHosts(ROUTERS.map(buildRouterHostPlan))
   const routers = hosts.map((host) => {
-    const directory = join(scene.directory, host.name)
+    const directory = join(fixture.directory, host.name)
     mkdirSync(directory)
-    return new Bird({ host, directory, name: host.name })
+    return new BirdRouter({ host, directory, name: host.name })
   })
-  await Promise.all(routers.map(async (router) => await start(scene, router)))
-  const web = only(readText(WEB) ?? '', 'kind: Deployment').replaceAll('app: web', 'app: critical-app')
-  const advertisement = only(guide('2.8-advertisements.yaml'), 'production-advertisement')
-  const objects = [guide('2.4-pools.yaml'), PEERS, advertisement, web, guide('2.18-critical-service.yaml')]
-  await applyText(scene, objects.join('\n---\n'))
-  assert.equal(await addressOf(scene, 'critical-service'), SERVICE_IP)
-  await ready(scene, 'deployments', 'web', 3)
-  for (const router of routers) await hasRoutes(router, scene.nodes.length)
+  await Promise.all(routers.map(async (router) => await startRouter(fixture, router)))
+  const web = selectYamlDocuments(readFileIfExists(WEB) ?? '', 'kind: Deployment').replaceAll(
+    'app: web',
+    'app: critical-app',
+  )
+  const advertisement = selectYamlDocuments(readGuideBlock('2.8-advertisements.yaml'), 'production-advertisement')
+  const objects = [
+    readGuideBlock('2.4-pools.yaml'),
+    PEERS,
+    advertisement,
+    web,
+    readGuideBlock('2.18-critical-service.yaml'),
+  ]
+  await applyYaml(fixture, objects.join('\n---\n'))
+  assert.equal(await waitForLoadBalancerIp(fixture, 'critical-service'), SERVICE_IP)
+  await waitForReadyPods(fixture, 'deployments', 'web', 3)
+  for (const router of routers) await waitForRouteCount(router, fixture.nodes.length)
   return routers
 }
 
-async function start({ nodes }: Scene, router: Bird): Promise<void> {
-  const { address } = router.host.plan
+async function startRouter({ nodes }: E2eFixture, router: BirdRouter): Promise<void> {
+  const { address } = router.host.config
   const password = address === ROUTERS[2] ? { password: 'bgp-shared-secret' } : {}
   const neighbors = nodes.map(({ host }) => {
-    const ends = { address: host.plan.address, localAddress: address }
+    const ends = { address: host.config.address, localAddress: address }
     return { ...ends, ...password, remoteAs: 64_500, families: ['ipv4'], isPassive: true } as const
   })
-  await router.start({ asn: 64_501, routerId: address, neighbors, extra: BIRD_EXTRA })
+  await router.start({ asn: 64_501, routerId: address, neighbors, extra: BIRD_ECMP_CONFIG })
 }
 
 /** Waits until a router has `count` routes to the Service. */
-export async function hasRoutes(router: Bird, count: number): Promise<void> {
-  const routes = async () => (await router.routes()).filter(({ prefix }) => prefix === `${SERVICE_IP}/32`)
-  await until(
+export async function waitForRouteCount(router: BirdRouter, count: number): Promise<void> {
+  const routes = async () => (await router.listRoutes()).filter(({ prefix }) => prefix === `${SERVICE_IP}/32`)
+  await pollUntil(
     async () => ((await routes()).length === count ? true : undefined),
     async () => `expected ${router.name} to have ${count} routes to ${SERVICE_IP}: ${JSON.stringify(await routes())}`,
-    PATIENCE_MS,
+    E2E_TIMEOUT_MS,
   )
 }
 
 /** Routes the client's traffic for the Service to the first router, which falls back to the second. */
-export async function goByRouters({ client }: Scene, [first]: readonly Bird[]): Promise<void> {
+export async function routeClientViaRouters({ client }: E2eFixture, [first]: readonly BirdRouter[]): Promise<void> {
   await client.run(['ip', 'route', 'add', `${SERVICE_IP}/32`, 'via', ROUTERS[0] ?? ''])
   await first?.host.run(['ip', 'route', 'add', `${SERVICE_IP}/29`, 'via', ROUTERS[1] ?? ''])
 }
@@ -76,6 +91,6 @@ export async function goByRouters({ client }: Scene, [first]: readonly Bird[]): 
  * Returns the time at which each of a router's BGP sessions was established, or an empty string for a session that is
  * down.
  */
-export async function sessionsOf({ nodes }: Scene, router: Bird): Promise<string[]> {
-  return await Promise.all(nodes.map(async ({ host }) => (await router.session(host.plan.address)).upSince))
+export async function getSessionStartTimes({ nodes }: E2eFixture, router: BirdRouter): Promise<string[]> {
+  return await Promise.all(nodes.map(async ({ host }) => (await router.getSession(host.config.address)).upSince))
 }

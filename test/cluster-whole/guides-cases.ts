@@ -9,92 +9,125 @@ import { spawn } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, test } from 'node:test'
-import { fieldAt } from '../../lab/cluster/field.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import type { Bird } from '../../lab/routers/bird.ts'
-import { until } from '../../lab/wait.ts'
-import { answererOf, isPodReady, kubectl, PATIENCE_MS, type Scene, speakerOn } from '../../lab/whole-cluster/scene.ts'
-import { makeSleep } from '../cluster/guide-sleep.ts'
-import { corrected, guide } from '../cluster/guide-text.ts'
-import { Prober } from '../lab/failover-prober.ts'
+import type { BirdRouter } from '../../lab/routers/bird.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import {
-  ADDRESS,
-  answersFrom,
-  applyText,
+  E2E_TIMEOUT_MS,
+  type E2eFixture,
+  isPodReady,
+  runKubectl,
+  waitForRespondingNode,
+  waitForSpeakerPod,
+} from '../../lab/whole-cluster/scene.ts'
+import { createFakeSleep } from '../cluster/guide-sleep.ts'
+import { readGuideBlock, replaceOrFail } from '../cluster/guide-text.ts'
+import { ArpProber } from '../lab/failover-prober.ts'
+import {
+  applyYaml,
   crashSpeaker,
-  fileOf,
-  openGuideCluster,
-  patchSpeaker,
-  SYSTEM,
-  speakerStatus,
-  speakersOn,
+  createGuideCluster,
+  GUIDE_SERVICE_IP,
+  METALLB_NAMESPACE_ARGS,
+  patchSpeakerDaemonSet,
+  readSpeakerProcStatus,
+  waitForArpResponder,
+  waitForSpeakerCount,
+  writeTempYaml,
 } from './guide-cluster.ts'
-import { goByRouters, hasRoutes, openRouters, SERVICE_IP, sessionsOf } from './guide-routers.ts'
-import { CLIENT, CLIENT_ROUTES, runScript, startClientRouter } from './guide-scripts.ts'
+import {
+  getSessionStartTimes,
+  routeClientViaRouters,
+  SERVICE_IP,
+  startGuideRouters,
+  waitForRouteCount,
+} from './guide-routers.ts'
+import { CLIENT_BGP_MANIFESTS, CLIENT_IP, runGuideScript, startClientRouter } from './guide-scripts.ts'
 
 const EXCLUDED = 'node.kubernetes.io/exclude-from-metallb'
 /** Address of the control plane, which stands in for a router: an on-link host that Pods reach through their node. */
 const ROUTER = '192.168.1.10'
 
-let scene: Scene
+let fixture: E2eFixture
 before(async () => {
-  scene = await openGuideCluster()
+  fixture = await createGuideCluster()
 })
 
-const macOf = (name: string) => scene.nodes.find((node) => node.name === name)?.host.plan.mac ?? ''
-const anySpeakerOn = async (node: string) => await speakerOn(scene, node, isPodReady)
+const getNodeMac = (name: string) => fixture.nodes.find((node) => node.name === name)?.host.config.mac ?? ''
+const findReadySpeaker = async (node: string) => await waitForSpeakerPod(fixture, node, isPodReady)
 
 test('4.11, 4.20: fully hardened speakers start on the labeled nodes and answer ARP', async () => {
-  assert.deepEqual(await speakersOn(scene, 2), ['node-1', 'node-2'])
-  const pod = await anySpeakerOn('node-1')
-  const spec = JSON.parse(await kubectl(scene, 'get', 'pod', pod, ...SYSTEM, '-o', 'json')).spec
+  assert.deepEqual(await waitForSpeakerCount(fixture, 2), ['node-1', 'node-2'])
+  const pod = await findReadySpeaker('node-1')
+  const spec = JSON.parse(await runKubectl(fixture, 'get', 'pod', pod, ...METALLB_NAMESPACE_ARGS, '-o', 'json')).spec
   assert.equal(spec.securityContext.runAsNonRoot, true)
-  assert.equal(await speakerStatus('node-1', 'Seccomp'), '2', "the runtime's seccomp filter must be active")
-  assert.notEqual(await answererOf(scene, ADDRESS), 'node-3')
+  assert.equal(await readSpeakerProcStatus('node-1', 'Seccomp'), '2', "the runtime's seccomp filter must be active")
+  assert.notEqual(await waitForRespondingNode(fixture, GUIDE_SERVICE_IP), 'node-3')
 })
 
 test('4.20: a newly labeled node gets a speaker and becomes an election candidate', async () => {
-  await kubectl(scene, 'label', 'node', 'node-3', 'metallb.io/speaker=enabled')
-  await speakersOn(scene, 3)
-  await answersFrom(scene, 'node-3')
+  await runKubectl(fixture, 'label', 'node', 'node-3', 'metallb.io/speaker=enabled')
+  await waitForSpeakerCount(fixture, 3)
+  await waitForArpResponder(fixture, 'node-3')
 })
 
 test('2.16: ping works in the controller Pod, which has no capabilities', async () => {
-  const said = await kubectl(scene, 'exec', ...SYSTEM, 'deploy/controller', '--', 'ping', '-c', '3', ROUTER)
-  assert.match(said, /\b3 packets transmitted, 3 received\b/)
+  const output = await runKubectl(
+    fixture,
+    'exec',
+    ...METALLB_NAMESPACE_ARGS,
+    'deploy/controller',
+    '--',
+    'ping',
+    '-c',
+    '3',
+    ROUTER,
+  )
+  assert.match(output, /\b3 packets transmitted, 3 received\b/)
 })
 
 test('4.19: tcpdump in the speaker Pod shows the ARP request and reply, and no interface has the Service address', async () => {
-  const pod = await anySpeakerOn('node-3')
-  const inside = ['--kubeconfig', scene.server.kubeconfig, 'exec', ...SYSTEM, pod, '--']
-  const dump = spawn(scene.server.kubectl, [...inside, 'tcpdump', '-i', 'eth0', 'arp'])
-  let said = ''
-  for (const stream of [dump.stdout, dump.stderr]) stream.setEncoding('utf8').on('data', (text) => (said += text))
-  const hasSaid = async (words: RegExp) =>
-    await until(
-      () => (words.test(said) ? true : undefined),
-      () => `expected tcpdump to print ${words}: ${said}`,
-      PATIENCE_MS,
+  const pod = await findReadySpeaker('node-3')
+  const inside = ['--kubeconfig', fixture.server.kubeconfig, 'exec', ...METALLB_NAMESPACE_ARGS, pod, '--']
+  const dump = spawn(fixture.server.kubectl, [...inside, 'tcpdump', '-i', 'eth0', 'arp'])
+  let output = ''
+  for (const stream of [dump.stdout, dump.stderr]) stream.setEncoding('utf8').on('data', (text) => (output += text))
+  const waitForOutput = async (pattern: RegExp) =>
+    await pollUntil(
+      () => (pattern.test(output) ? true : undefined),
+      () => `expected tcpdump to print ${pattern}: ${output}`,
+      E2E_TIMEOUT_MS,
     )
-  await hasSaid(/listening on eth0/)
-  await answersFrom(scene, 'node-3')
-  const ip = ADDRESS.replaceAll('.', '\\.')
-  await hasSaid(new RegExp(`Request who-has ${ip} .*tell ${CLIENT.replaceAll('.', '\\.')}`))
-  await hasSaid(new RegExp(`Reply ${ip} is-at ${macOf('node-3')}`))
+  await waitForOutput(/listening on eth0/)
+  await waitForArpResponder(fixture, 'node-3')
+  const ip = GUIDE_SERVICE_IP.replaceAll('.', '\\.')
+  await waitForOutput(new RegExp(`Request who-has ${ip} .*tell ${CLIENT_IP.replaceAll('.', '\\.')}`))
+  await waitForOutput(new RegExp(`Reply ${ip} is-at ${getNodeMac('node-3')}`))
   dump.kill()
-  const addresses = await kubectl(scene, 'exec', ...SYSTEM, pod, '--', 'ip', 'addr', 'show', 'eth0')
+  const addresses = await runKubectl(
+    fixture,
+    'exec',
+    ...METALLB_NAMESPACE_ARGS,
+    pod,
+    '--',
+    'ip',
+    'addr',
+    'show',
+    'eth0',
+  )
   assert.match(addresses, /inet 192\.168\.1\.13\/24/)
-  assert.ok(!addresses.includes(ADDRESS), addresses)
+  assert.ok(!addresses.includes(GUIDE_SERVICE_IP), addresses)
 })
 
 test('1.20: the PodDisruptionBudget allows evicting one of three controllers, but not a second', async () => {
-  await kubectl(scene, 'apply', '-f', fileOf(scene, guide('1.20-disruption-budgets.yaml')))
+  await runKubectl(fixture, 'apply', '-f', writeTempYaml(fixture, readGuideBlock('1.20-disruption-budgets.yaml')))
   const budget = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/controller-pdb'
-  const { client } = scene.server
-  await until(
-    async () => (fieldAt(await client.get(budget), 'status', 'disruptionsAllowed') === 1 ? true : undefined),
+  const { client } = fixture.server
+  await pollUntil(
+    async () => (getNestedField(await client.get(budget), 'status', 'disruptionsAllowed') === 1 ? true : undefined),
     () => 'expected the PodDisruptionBudget to allow one disruption',
-    PATIENCE_MS,
+    E2E_TIMEOUT_MS,
   )
   const pods = '/api/v1/namespaces/metallb-system/pods'
   const names = (await client.list(`${pods}?labelSelector=component=controller`)).items.map(
@@ -109,7 +142,7 @@ test('1.20: the PodDisruptionBudget allows evicting one of three controllers, bu
   assert.equal((await evict(names[0])).status, 201)
   const { status, body } = await evict(names[1])
   assert.equal(status, 429)
-  assert.match(String(fieldAt(body, 'message')), /disruption budget/)
+  assert.match(String(getNestedField(body, 'message')), /disruption budget/)
 })
 
 /**
@@ -117,47 +150,49 @@ test('1.20: the PodDisruptionBudget allows evicting one of three controllers, bu
  * last ARP reply. A negative gap means that the old node kept replying until its successor started, so there was no
  * outage regardless of machine load.
  */
-async function failOver(from: string, work: () => Promise<void>): Promise<{ next: string; silenceMs: number }> {
-  const prober = new Prober(scene.client, [ADDRESS])
+async function measureFailover(from: string, work: () => Promise<void>): Promise<{ next: string; gapMs: number }> {
+  const prober = new ArpProber(fixture.client, [GUIDE_SERVICE_IP])
   const { record } = prober
-  const mac = macOf(from)
+  const mac = getNodeMac(from)
   try {
-    await prober.ready()
-    await prober.settled(mac)
+    await prober.waitUntilReady()
+    await prober.waitForSoleOwner(mac)
     const fromMs = monotonicMs()
     await work()
-    await prober.takenOver(mac, fromMs)
-    await prober.caughtUp()
-    const first = record.firstByAnother(ADDRESS, mac, fromMs)
+    await prober.waitForTakeover(mac, fromMs)
+    await prober.flush()
+    const first = record.findFirstReplyFromOther(GUIDE_SERVICE_IP, mac, fromMs)
     assert(first)
-    const last = record.of(ADDRESS, fromMs).findLast((claim) => claim.kind === 'answer' && claim.mac === mac)
-    const next = scene.nodes.find(({ name }) => macOf(name) === first.mac)?.name ?? ''
-    return { next, silenceMs: first.atMs - (last?.atMs ?? fromMs) }
+    const last = record
+      .listClaims(GUIDE_SERVICE_IP, fromMs)
+      .findLast((claim) => claim.kind === 'answer' && claim.mac === mac)
+    const next = fixture.nodes.find(({ name }) => getNodeMac(name) === first.mac)?.name ?? ''
+    return { next, gapMs: first.atMs - (last?.atMs ?? fromMs) }
   } finally {
     await prober.stop()
   }
 }
 
 test('1.11: another speaker answers ARP within a second after the leading speaker crashes', async () => {
-  const { next, silenceMs } = await failOver('node-3', () => crashSpeaker('node-3'))
+  const { next, gapMs } = await measureFailover('node-3', () => crashSpeaker('node-3'))
   assert.notEqual(next, '')
-  assert.ok(silenceMs < 1000, `${silenceMs} ms`)
-  await answersFrom(scene, 'node-3')
+  assert.ok(gapMs < 1000, `${gapMs} ms`)
+  await waitForArpResponder(fixture, 'node-3')
 })
 
 test("1.9, 1.11: excluding the leader's node removes its speaker without an outage, and the successor logs that it leads", async () => {
   const since = `--since-time=${new Date().toISOString()}`
-  const { next, silenceMs } = await failOver('node-3', async () => {
-    await kubectl(scene, 'label', 'node', 'node-3', `${EXCLUDED}=true`)
-    assert.deepEqual(await speakersOn(scene, 2), ['node-1', 'node-2'])
+  const { next, gapMs } = await measureFailover('node-3', async () => {
+    await runKubectl(fixture, 'label', 'node', 'node-3', `${EXCLUDED}=true`)
+    assert.deepEqual(await waitForSpeakerCount(fixture, 2), ['node-1', 'node-2'])
   })
-  assert.ok(silenceMs < 0, `${next} answered ${silenceMs} ms after the last answer of node-3`)
-  await answersFrom(scene, next)
-  const said = await kubectl(scene, 'logs', ...SYSTEM, await anySpeakerOn(next), since)
-  assert.match(said, /announcing .* leader for /)
-  await kubectl(scene, 'label', 'node', 'node-3', `${EXCLUDED}-`)
-  await speakersOn(scene, 3)
-  await answersFrom(scene, 'node-3')
+  assert.ok(gapMs < 0, `${next} answered ${gapMs} ms after the last answer of node-3`)
+  await waitForArpResponder(fixture, next)
+  const output = await runKubectl(fixture, 'logs', ...METALLB_NAMESPACE_ARGS, await findReadySpeaker(next), since)
+  assert.match(output, /announcing .* leader for /)
+  await runKubectl(fixture, 'label', 'node', 'node-3', `${EXCLUDED}-`)
+  await waitForSpeakerCount(fixture, 3)
+  await waitForArpResponder(fixture, 'node-3')
 })
 
 const NON_ROOT = `
@@ -167,49 +202,53 @@ spec:
 `
 
 test('4.11: a speaker forced to run as non-root is ready, logs the missing CAP_NET_RAW, sends BGP routes and answers no ARP', async () => {
-  await patchSpeaker(scene, NON_ROOT)
-  const former = await anySpeakerOn('node-3')
-  await kubectl(scene, 'delete', 'pod', former, ...SYSTEM)
-  const pod = await speakerOn(scene, 'node-3', (one) => isPodReady(one) && fieldAt(one, 'metadata', 'name') !== former)
-  const said = await kubectl(scene, 'logs', ...SYSTEM, pod)
-  assert.equal(said.split('\n').filter((line) => line.includes('CAP_NET_RAW')).length, 1, said)
-  assert.notEqual(await answererOf(scene, ADDRESS), 'node-3')
-  const { address } = scene.nodes[2]?.host.plan ?? { address: '' }
-  const router = await startClientRouter(scene, [address])
-  await applyText(scene, CLIENT_ROUTES)
-  await until(
-    async () => (await router.routes()).find(({ prefix }) => prefix === `${ADDRESS}/32`),
-    async () =>
-      `expected the router to receive ${ADDRESS} from node-3: ${JSON.stringify(await router.session(address))}`,
-    PATIENCE_MS,
+  await patchSpeakerDaemonSet(fixture, NON_ROOT)
+  const former = await findReadySpeaker('node-3')
+  await runKubectl(fixture, 'delete', 'pod', former, ...METALLB_NAMESPACE_ARGS)
+  const pod = await waitForSpeakerPod(
+    fixture,
+    'node-3',
+    (item) => isPodReady(item) && getNestedField(item, 'metadata', 'name') !== former,
   )
-  assert.notEqual(await answererOf(scene, ADDRESS), 'node-3')
+  const output = await runKubectl(fixture, 'logs', ...METALLB_NAMESPACE_ARGS, pod)
+  assert.equal(output.split('\n').filter((line) => line.includes('CAP_NET_RAW')).length, 1, output)
+  assert.notEqual(await waitForRespondingNode(fixture, GUIDE_SERVICE_IP), 'node-3')
+  const { address } = fixture.nodes[2]?.host.config ?? { address: '' }
+  const router = await startClientRouter(fixture, [address])
+  await applyYaml(fixture, CLIENT_BGP_MANIFESTS)
+  await pollUntil(
+    async () => (await router.listRoutes()).find(({ prefix }) => prefix === `${GUIDE_SERVICE_IP}/32`),
+    async () =>
+      `expected the router to receive ${GUIDE_SERVICE_IP} from node-3: ${JSON.stringify(await router.getSession(address))}`,
+    E2E_TIMEOUT_MS,
+  )
+  assert.notEqual(await waitForRespondingNode(fixture, GUIDE_SERVICE_IP), 'node-3')
 })
 
-let routers: readonly Bird[] = []
-const linesOf = (text: string) => text.trimEnd().split('\n')
+let routers: readonly BirdRouter[] = []
+const splitLines = (text: string) => text.trimEnd().split('\n')
 
 test('1.22: the health check script prints sessions and no warning, and its corrected version finds a pending Service', async () => {
-  routers = await openRouters(scene)
-  const script = guide('1.22-healthcheck.sh')
-  const { status, stdout } = await runScript(scene, script)
+  routers = await startGuideRouters(fixture)
+  const script = readGuideBlock('1.22-healthcheck.sh')
+  const { status, stdout } = await runGuideScript(fixture, script)
   assert.equal(status, 0)
-  const said = linesOf(stdout)
-  assert.match(said.pop() ?? '', /^Health check completed at /)
-  assert.equal(said.length, 5, stdout)
-  for (const line of said) assert.match(line, /"msg":"session (?:up|down)/)
-  await applyText(scene, WAITING)
+  const output = splitLines(stdout)
+  assert.match(output.pop() ?? '', /^Health check completed at /)
+  assert.equal(output.length, 5, stdout)
+  for (const line of output) assert.match(line, /"msg":"session (?:up|down)/)
+  await applyYaml(fixture, PENDING_SERVICE)
   const pending =
     "$(kubectl get svc -A --field-selector spec.type=LoadBalancer -o custom-columns=IP:.status.loadBalancer.ingress --no-headers | grep -c '<none>')"
-  const other = await runScript(scene, corrected(script, /(?<=PENDING_IPS=).*/, pending))
+  const other = await runGuideScript(fixture, replaceOrFail(script, /(?<=PENDING_IPS=).*/, pending))
   assert.deepEqual([other.status, other.stderr], [0, ''])
-  const warnings = linesOf(other.stdout).filter((line) => line.startsWith('WARNING'))
+  const warnings = splitLines(other.stdout).filter((line) => line.startsWith('WARNING'))
   assert.deepEqual(warnings, ['WARNING: 1 LoadBalancer services are pending external IPs'])
-  await kubectl(scene, 'delete', 'service', 'waits')
+  await runKubectl(fixture, 'delete', 'service', 'waits')
 })
 
 /** A Service that stays pending because its address is in no pool. */
-const WAITING = `
+const PENDING_SERVICE = `
 apiVersion: v1
 kind: Service
 metadata: { name: waits, namespace: default }
@@ -217,7 +256,7 @@ spec: { type: LoadBalancer, loadBalancerIP: 192.0.2.1, ports: [{ port: 80 }] }
 `
 
 test('2.15: the monitoring script lists peers, the Service, pools and BGP session events', async () => {
-  const { status, stdout, stderr } = await runScript(scene, guide('2.15-monitor.sh'))
+  const { status, stdout, stderr } = await runGuideScript(fixture, readGuideBlock('2.15-monitor.sh'))
   assert.deepEqual([status, stderr], [0, ''])
   for (const at of [1, 2, 3]) assert.match(stdout, new RegExp(`^router-${at} +64500 +192\\.168\\.1\\.${at}$`, 'm'))
   assert.match(stdout, /^default +critical-service +192\.168\.1\.240$/m)
@@ -227,39 +266,43 @@ test('2.15: the monitoring script lists peers, the Service, pools and BGP sessio
   assert.match(events, /\bBGPSessionUp\b.*bgppeer\/router-\d/)
 })
 
-const becomes = async (what: string, holds: () => boolean) =>
-  await until(
-    () => (holds() ? true : undefined),
-    () => `timed out waiting until ${what}`,
-    PATIENCE_MS,
+const waitFor = async (description: string, condition: () => boolean) =>
+  await pollUntil(
+    () => (condition() ? true : undefined),
+    () => `timed out waiting until ${description}`,
+    E2E_TIMEOUT_MS,
   )
 
 test("2.22: the failover script's misconfigured peer loses and regains its sessions while the client stays served", async () => {
   const [first, ...others] = routers
   assert(first)
-  await goByRouters(scene, routers)
-  const served = await scene.client.fetch(`http://${SERVICE_IP}/`, 2000)
+  await routeClientViaRouters(fixture, routers)
+  const served = await fixture.client.fetch(`http://${SERVICE_IP}/`, 2000)
   assert.ok(served.ok, JSON.stringify(served))
-  const idsOf = async () => await Promise.all(others.map(async (router) => await sessionsOf(scene, router)))
-  const [former, kept] = [await sessionsOf(scene, first), await idsOf()]
-  const directory = join(scene.directory, 'sleep')
+  const getOtherSessionTimes = async () =>
+    await Promise.all(others.map(async (router) => await getSessionStartTimes(fixture, router)))
+  const [former, otherSessionTimes] = [await getSessionStartTimes(fixture, first), await getOtherSessionTimes()]
+  const directory = join(fixture.directory, 'sleep')
   mkdirSync(directory)
-  const sleep = makeSleep(directory)
-  const running = runScript(scene, guide('2.22-failover.sh'), directory)
-  await becomes('the script misconfigures router-1', () => sleep.begun(1))
-  await hasRoutes(first, 0)
-  const asked = sleep.asked()
-  await becomes('the script sends requests through the fallback route', () => sleep.asked() >= asked + 2)
-  sleep.end(1)
-  await becomes('the script restores router-1', () => sleep.begun(2))
-  await hasRoutes(first, scene.nodes.length)
-  sleep.end(2)
+  const sleep = createFakeSleep(directory)
+  const running = runGuideScript(fixture, readGuideBlock('2.22-failover.sh'), directory)
+  await waitFor('the script misconfigures router-1', () => sleep.hasLongSleepStarted(1))
+  await waitForRouteCount(first, 0)
+  const requestCount = sleep.countShortSleeps()
+  await waitFor(
+    'the script sends requests through the fallback route',
+    () => sleep.countShortSleeps() >= requestCount + 2,
+  )
+  sleep.endLongSleep(1)
+  await waitFor('the script restores router-1', () => sleep.hasLongSleepStarted(2))
+  await waitForRouteCount(first, fixture.nodes.length)
+  sleep.endLongSleep(2)
   const { status, stdout } = await running
   assert.equal(status, 0)
-  assert.equal(linesOf(stdout).at(-1), 'Failover test complete')
-  assert.equal(linesOf(stdout).filter((line) => line === 'bgppeer.metallb.io/router-1 patched').length, 2)
+  assert.equal(splitLines(stdout).at(-1), 'Failover test complete')
+  assert.equal(splitLines(stdout).filter((line) => line === 'bgppeer.metallb.io/router-1 patched').length, 2)
   assert.doesNotMatch(stdout, /Service UNREACHABLE/)
-  assert.ok(linesOf(stdout).filter((line) => line.endsWith('Service reachable')).length >= 2, stdout)
-  assert.deepEqual(await idsOf(), kept)
-  for (const [at, id] of (await sessionsOf(scene, first)).entries()) assert.notEqual(id, former[at])
+  assert.ok(splitLines(stdout).filter((line) => line.endsWith('Service reachable')).length >= 2, stdout)
+  assert.deepEqual(await getOtherSessionTimes(), otherSessionTimes)
+  for (const [at, id] of (await getSessionStartTimes(fixture, first)).entries()) assert.notEqual(id, former[at])
 })

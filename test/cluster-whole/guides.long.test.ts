@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** Builds all prerequisites first, because the sandbox has no network access. */
@@ -16,5 +16,5 @@ after(() => removeCgroups())
 
 test('third-party MetalLB guides work on an e2e cluster (guides-cases.ts, in a sandbox)', async () => {
   // The cluster's processes run until the sandbox ends, so the test runner must force an exit when the tests are done.
-  await runScript(['--test-force-exit', join(import.meta.dirname, 'guides-cases.ts')])
+  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'guides-cases.ts')])
 })

@@ -24,7 +24,7 @@ type Image = Readonly<{
   layers: string[]
 }>
 
-function open(name: string): Image {
+function unpackImage(name: string): Image {
   const folder = join(scratch, name)
   mkdirSync(join(folder, 'root'), { recursive: true })
   execFileSync('tar', ['-xf', join(IMAGES, `${name}.tar`), '-C', folder])
@@ -38,13 +38,16 @@ function open(name: string): Image {
 }
 
 /** Runs a command in a chroot of the image as an unprivileged user. */
-function start(image: Image, ...command: readonly string[]): { status: number | null; stdout: string; stderr: string } {
+function runInImage(
+  image: Image,
+  ...command: readonly string[]
+): { status: number | null; stdout: string; stderr: string } {
   const inside = ['--userspec=65534:65534', join(image.folder, 'root'), ...command]
   const { status, stdout, stderr } = spawnSync('chroot', inside, { encoding: 'utf8', env: { PATH: SEARCH_PATH } })
   return { status, stdout, stderr }
 }
 
-const digest = (name: string) =>
+const hashArchive = (name: string) =>
   createHash('sha256')
     .update(readFileSync(join(IMAGES, `${name}.tar`)))
     .digest('hex')
@@ -54,9 +57,9 @@ let speaker: Image
 let debug: Image
 before(() => {
   execFileSync('make', ['image-debug'], { cwd: ROOT, stdio: 'pipe' })
-  controller = open('controller')
-  speaker = open('speaker')
-  debug = open('speaker-debug')
+  controller = unpackImage('controller')
+  speaker = unpackImage('speaker')
+  debug = unpackImage('speaker-debug')
 })
 
 test('the controller and speaker images share their layers and differ in entrypoint and user', () => {
@@ -68,31 +71,31 @@ test('the controller and speaker images share their layers and differ in entrypo
 })
 
 test('each entrypoint runs with only the files in its image', () => {
-  assert.deepEqual(start(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
-  assert.match(start(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
-  assert.match(start(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
-  assert.match(start(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
+  assert.deepEqual(runInImage(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
+  assert.match(runInImage(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
+  assert.match(runInImage(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
+  assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
 })
 
 test("the connection forwarding image is at most 5 MB and contains only the agent's executable", () => {
-  const image = open('connections')
+  const image = unpackImage('connections')
   assert.ok(statSync(join(IMAGES, 'connections.tar')).size <= 5e6)
   assert.deepEqual(image.config.Entrypoint, ['/connections'])
-  assert.match(start(image, '/connections', '--help').stdout, /^Usage: connections /)
+  assert.match(runInImage(image, '/connections', '--help').stdout, /^Usage: connections /)
   const find = [join(image.folder, 'root'), '-type', 'f', '-executable', '!', '-name', '*.so*', '-printf', '%P']
   assert.equal(execFileSync('find', find, { encoding: 'utf8' }), 'connections')
 })
 
 test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {
-    const { status, stderr } = start(image, 'vtysh', '-c', 'show running-config')
+    const { status, stderr } = runInImage(image, 'vtysh', '-c', 'show running-config')
     assert.equal(status, 1)
     assert.match(stderr, /^vtysh: there is no "show running-config" here; /)
   }
 })
 
 test("the image's launcher passes on the command's exit status", () => {
-  assert.equal(start(speaker, '/speaker', '--lb-clas=x').status, 2)
+  assert.equal(runInImage(speaker, '/speaker', '--lb-clas=x').status, 2)
 })
 
 test('the image contains no shell and no file that the group or other users can write', () => {
@@ -124,16 +127,25 @@ test('the image contains no shell and no file that the group or other users can 
 test("the -debug image adds network tools that work with a speaker's capabilities", () => {
   assert.deepEqual(debug.tags, [`localhost/metallb-ts/speaker:v${version}-debug`])
   assert.deepEqual(debug.layers.slice(0, speaker.layers.length), speaker.layers)
-  const rights = ['--bounding-set', '-all,+net_raw,+sys_chroot', '--inh-caps', '-all,+net_raw,+sys_chroot']
-  const within = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', 'setpriv', ...rights, 'chroot']
-  const look = (command: string) => {
-    const inside = [...within, join(debug.folder, 'root'), '/bin/sh', '-c', command]
+  const capabilityArgs = ['--bounding-set', '-all,+net_raw,+sys_chroot', '--inh-caps', '-all,+net_raw,+sys_chroot']
+  const sandboxArgs = [
+    '--net',
+    'sh',
+    '-c',
+    'ip link set lo up && exec "$@"',
+    'sh',
+    'setpriv',
+    ...capabilityArgs,
+    'chroot',
+  ]
+  const runDebugTool = (command: string) => {
+    const inside = [...sandboxArgs, join(debug.folder, 'root'), '/bin/sh', '-c', command]
     return spawnSync('unshare', inside, { encoding: 'utf8', timeout: 1000, env: { PATH: SEARCH_PATH } })
   }
-  assert.match(look('ping -V').stdout, /iputils/)
-  assert.match(look('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
-  assert.match(look('nc -zv 127.0.0.1 179').stderr, /Connection refused/)
-  assert.match(look('exec tcpdump -i lo').stderr, /listening on lo/)
+  assert.match(runDebugTool('ping -V').stdout, /iputils/)
+  assert.match(runDebugTool('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
+  assert.match(runDebugTool('nc -zv 127.0.0.1 179').stderr, /Connection refused/)
+  assert.match(runDebugTool('exec tcpdump -i lo').stderr, /listening on lo/)
 })
 
 test('the image contains the license of every component', () => {
@@ -145,7 +157,7 @@ test('the image contains the license of every component', () => {
 })
 
 test('the image build is reproducible byte for byte', () => {
-  const first = [digest('controller'), digest('speaker')]
+  const first = [hashArchive('controller'), hashArchive('speaker')]
   execFileSync(process.execPath, [join(ROOT, 'tools/image.ts')], { stdio: 'pipe' })
-  assert.deepEqual([digest('controller'), digest('speaker')], first)
+  assert.deepEqual([hashArchive('controller'), hashArchive('speaker')], first)
 })

@@ -2,18 +2,18 @@
 /** Runs the tables of common operator mistakes on one cluster. mistakes.long.test.ts runs this file in a sandbox. */
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
-import { type Mistake, STATUS } from './mistakes.ts'
-import { Desk } from './mistakes-desk.ts'
-import { IN_OBJECTS } from './mistakes-in-objects.ts'
-import { ON_MACHINES } from './mistakes-on-machines.ts'
+import { type OperatorMistake, STATUS_COMMAND } from './mistakes.ts'
+import { AdminShellFixture } from './mistakes-desk.ts'
+import { CONFIGURATION_MISTAKES } from './mistakes-in-objects.ts'
+import { INFRASTRUCTURE_MISTAKES } from './mistakes-on-machines.ts'
 
-const ROUNDS = { ...IN_OBJECTS, ...ON_MACHINES }
+const ROUNDS = { ...CONFIGURATION_MISTAKES, ...INFRASTRUCTURE_MISTAKES }
 /** Time limit from making a mistake to the command that diagnoses it. */
-const NAMED_MS = 15_000
+const MAX_DIAGNOSIS_MS = 15_000
 
-let desk: Desk
+let admin: AdminShellFixture
 before(async () => {
-  desk = await Desk.open()
+  admin = await AdminShellFixture.create()
 })
 
 test('the tables contain at least 30 operator mistakes', () => {
@@ -25,24 +25,38 @@ for (const [name, mistakes] of Object.entries(ROUNDS)) {
     for (const mistake of mistakes) {
       test(mistake.name, async () => {
         try {
-          await play(mistake)
+          await runMistake(mistake)
         } finally {
-          await mistake.mend?.(desk)
+          await mistake.fix?.(admin)
         }
       })
     }
   })
 }
 
-async function play({ name, make, by, says, lasts = by === STATUS ? says : undefined, service, afterwards }: Mistake) {
-  const answer = await make(desk)
-  const madeMs = performance.now()
-  if (by === undefined) assert.match(String(answer), says)
-  const tookMs = by === undefined ? 0 : Math.max(0, (await desk.until(by, says)).typedMs - madeMs)
+async function runMistake({
+  name,
+  inject,
+  diagnoseCommand,
+  expectedOutput,
+  expectedFinding = diagnoseCommand === STATUS_COMMAND ? expectedOutput : undefined,
+  service,
+  verify,
+}: OperatorMistake) {
+  const output = await inject(admin)
+  const injectedMs = performance.now()
+  if (diagnoseCommand === undefined) assert.match(String(output), expectedOutput)
+  const tookMs =
+    diagnoseCommand === undefined
+      ? 0
+      : Math.max(0, (await admin.waitForOutput(diagnoseCommand, expectedOutput)).startedMs - injectedMs)
   process.stdout.write(`named after ${(tookMs / 1000).toFixed(1)} s: ${name}\n`)
   // Other mistakes are present at the same time, so the exit status alone would prove nothing.
-  if (lasts) await Promise.all([STATUS, 'kubectl metallb doctor'].map((line) => desk.until(line, lasts)))
-  if (lasts && service) await desk.until(`kubectl metallb explain svc ${service}`, lasts)
-  await afterwards?.(desk)
-  assert.ok(tookMs <= NAMED_MS, `diagnosed only after ${Math.round(tookMs)} ms`)
+  if (expectedFinding)
+    await Promise.all(
+      [STATUS_COMMAND, 'kubectl metallb doctor'].map((line) => admin.waitForOutput(line, expectedFinding)),
+    )
+  if (expectedFinding && service) await admin.waitForOutput(`kubectl metallb explain svc ${service}`, expectedFinding)
+  await verify?.(admin)
+  assert.ok(tookMs <= MAX_DIAGNOSIS_MS, `diagnosed only after ${Math.round(tookMs)} ms`)
 }

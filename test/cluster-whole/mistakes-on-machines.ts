@@ -4,220 +4,242 @@
  * ones leave the cluster unusable.
  */
 import assert from 'node:assert/strict'
-import { leader, ready } from '../../lab/whole-cluster/scene.ts'
+import { waitForLeader, waitForReadyPods } from '../../lab/whole-cluster/scene.ts'
 import {
-  ADDRESS,
-  EXCLUDE,
-  lan,
-  layer2,
-  OURS,
-  POOL,
-  peer,
-  pool,
-  type Rounds,
-  remove,
-  STATUS,
-  service,
+  buildL2Advertisement,
+  buildPeer,
+  buildPool,
+  buildService,
+  createCleanup,
+  EXCLUDE_LABEL,
+  formatLanRange,
+  IPS_ANNOTATION,
+  KUBECTL_METALLB_SYSTEM,
+  type MistakeRounds,
+  POOL_ANNOTATION,
+  STATUS_COMMAND,
 } from './mistakes.ts'
-import type { Desk } from './mistakes-desk.ts'
+import type { AdminShellFixture } from './mistakes-desk.ts'
 
-async function restartSpeaker(desk: Desk, node: string): Promise<void> {
-  await desk.must(`${OURS} delete pod -l component=speaker --field-selector spec.nodeName=${node}`)
+async function restartSpeaker(admin: AdminShellFixture, node: string): Promise<void> {
+  await admin.mustRun(
+    `${KUBECTL_METALLB_SYSTEM} delete pod -l component=speaker --field-selector spec.nodeName=${node}`,
+  )
 }
 
-async function speakerRuns(desk: Desk, node: string): Promise<void> {
-  await desk.until(`${OURS} get pod -l component=speaker --field-selector spec.nodeName=${node}`, / 1\/1 Running/)
+async function waitForSpeaker(admin: AdminShellFixture, node: string): Promise<void> {
+  await admin.waitForOutput(
+    `${KUBECTL_METALLB_SYSTEM} get pod -l component=speaker --field-selector spec.nodeName=${node}`,
+    / 1\/1 Running/,
+  )
 }
 
 /** Builds an nftables table with one drop rule on the given hook. */
-const wall = (hook: string, rule: string) =>
+const buildDropRule = (hook: string, rule: string) =>
   `table ip wall { chain c { type filter hook ${hook} priority 0; ${rule} drop; }; }`
 
 /** Returns two nodes, followed by a third that does not run the leading controller. */
-async function endsAndRelay(desk: Desk): Promise<readonly string[]> {
-  const home = await desk.must(`${OURS} get pod ${await leader(desk.scene)} -o 'jsonpath={.spec.nodeName}'`)
-  return home.includes('node-3') ? ['node-1', 'node-3', 'node-2'] : ['node-1', 'node-2', 'node-3']
+async function pickEndpointsAndRelay(admin: AdminShellFixture): Promise<readonly string[]> {
+  const leaderNode = await admin.mustRun(
+    `${KUBECTL_METALLB_SYSTEM} get pod ${await waitForLeader(admin.cluster)} -o 'jsonpath={.spec.nodeName}'`,
+  )
+  return leaderNode.includes('node-3') ? ['node-1', 'node-3', 'node-2'] : ['node-1', 'node-2', 'node-3']
 }
 
 /** State that one step of a mistake saves for a later step. */
-const kept: { key: string; churn?: NodeJS.Timeout } = { key: '' }
+const saved: { key: string; churn?: NodeJS.Timeout } = { key: '' }
 
-export const ON_MACHINES: Rounds = {
+export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
   'network mistakes': [
     {
       name: 'status reports an interface that no node has, while other objects change constantly',
-      async make(desk) {
-        const { client } = desk.scene.server
+      async inject(admin) {
+        const { client } = admin.cluster.server
         const change = () =>
           client.apply({
-            ...layer2('lan'),
+            ...buildL2Advertisement('lan'),
             metadata: { name: 'churn', namespace: 'metallb-system', labels: { at: `${Date.now()}` } },
           })
-        kept.churn = setInterval(() => void change(), 1000)
-        await desk.apply(
-          pool('card', lan(70, 71)),
-          layer2('card', { interfaces: ['enp0s3'] }),
-          service('card', { [POOL]: 'card' }),
+        saved.churn = setInterval(() => void change(), 1000)
+        await admin.apply(
+          buildPool('card', formatLanRange(70, 71)),
+          buildL2Advertisement('card', { interfaces: ['enp0s3'] }),
+          buildService('card', { [POOL_ANNOTATION]: 'card' }),
         )
       },
-      by: STATUS,
-      says: /enp0s3.*eth0/,
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /enp0s3.*eth0/,
       service: 'card',
-      async mend(desk) {
-        clearInterval(kept.churn)
-        await remove('card', 'l2advertisement/card l2advertisement/churn ipaddresspool/card')(desk)
+      async fix(admin) {
+        clearInterval(saved.churn)
+        await createCleanup('card', 'l2advertisement/card l2advertisement/churn ipaddresspool/card')(admin)
       },
     },
     {
       name: 'status reports that three of six BGP sessions are down',
-      async make(desk) {
-        await Promise.all([desk.startRouter(1, 64500), desk.startRouter(2, 64999)])
-        await desk.apply(peer('good', 1), peer('other', 2))
+      async inject(admin) {
+        await Promise.all([admin.startRouter(1, 64500), admin.startRouter(2, 64999)])
+        await admin.apply(buildPeer('good', 1), buildPeer('other', 2))
       },
-      by: STATUS,
-      says: /^(?=.*3 of 6 established).*myASN/,
-      lasts: /myASN/,
-      async afterwards(desk) {
-        assert.match(await desk.must('kubectl metallb peers'), /node-1 good 192\.168\.1\.1 Established/)
-        assert.match(await desk.must('kubectl metallb peers node-2'), /BGP PEERS OF node-2 .* good /)
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /^(?=.*3 of 6 established).*myASN/,
+      expectedFinding: /myASN/,
+      async verify(admin) {
+        assert.match(await admin.mustRun('kubectl metallb peers'), /node-1 good 192\.168\.1\.1 Established/)
+        assert.match(await admin.mustRun('kubectl metallb peers node-2'), /BGP PEERS OF node-2 .* good /)
       },
-      mend: remove('', 'bgppeer/good bgppeer/other'),
+      fix: createCleanup('', 'bgppeer/good bgppeer/other'),
     },
     {
       name: 'kubectl describe reports an address conflict with an idle host in an overlapping DHCP range',
-      async make(desk) {
+      async inject(admin) {
         for (const last of [80, 81])
-          await desk.scene.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
-        await desk.apply(pool('dhcp', lan(80, 83)), layer2('dhcp'), service('first', { [ADDRESS]: '192.168.1.80' }))
+          await admin.cluster.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
+        await admin.apply(
+          buildPool('dhcp', formatLanRange(80, 83)),
+          buildL2Advertisement('dhcp'),
+          buildService('first', { [IPS_ANNOTATION]: '192.168.1.80' }),
+        )
       },
-      by: 'kubectl describe service first',
-      says: /addressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
-      lasts: /02:00:00:00:01:00/,
+      diagnoseCommand: 'kubectl describe service first',
+      expectedOutput: /addressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
+      expectedFinding: /02:00:00:00:01:00/,
       service: 'first',
-      async afterwards(desk) {
-        await desk.until('kubectl metallb explain pool dhcp', /next free addresses are 192\.168\.1\.82/)
-        await desk.apply(service('next', { [POOL]: 'dhcp' }))
-        assert.deepEqual(await desk.addresses('first', 'next'), ['192.168.1.80', '192.168.1.82'])
+      async verify(admin) {
+        await admin.waitForOutput('kubectl metallb explain pool dhcp', /next free addresses are 192\.168\.1\.82/)
+        await admin.apply(buildService('next', { [POOL_ANNOTATION]: 'dhcp' }))
+        assert.deepEqual(await admin.waitForAddresses('first', 'next'), ['192.168.1.80', '192.168.1.82'])
       },
-      mend: remove('first next', 'l2advertisement/dhcp ipaddresspool/dhcp'),
+      fix: createCleanup('first next', 'l2advertisement/dhcp ipaddresspool/dhcp'),
     },
   ],
   'mistakes in labels and policies': [
     {
       name: 'status reports that all nodes have the exclude label',
-      make: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}=`),
-      by: STATUS,
-      says: /exclude-from-external-load-balancers-/,
-      mend: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}-`),
+      inject: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}=`),
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /exclude-from-external-load-balancers-/,
+      fix: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}-`),
     },
     {
       // This cluster does not enforce NetworkPolicies, so the test adds the rule that a network plugin would write.
       name: 'status reports a NetworkPolicy that blocks the webhooks',
-      make: ({ scene }) =>
-        Promise.all(scene.nodes.map(({ host }) => host.run(['nft', '-f', '-'], wall('forward', 'tcp dport 9443')))),
-      by: STATUS,
-      says: /webhooks.*9443/,
-      mend: ({ scene }) => Promise.all(scene.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
+      inject: ({ cluster }) =>
+        Promise.all(
+          cluster.nodes.map(({ host }) => host.run(['nft', '-f', '-'], buildDropRule('forward', 'tcp dport 9443'))),
+        ),
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /webhooks.*9443/,
+      fix: ({ cluster }) => Promise.all(cluster.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
     },
   ],
   'mistakes with a router and an image': [
     {
       name: 'status reports a firewall that drops TCP port 179',
-      async make(desk) {
-        const { host } = await desk.startRouter(3, 64500)
-        await host.run(['nft', '-f', '-'], wall('input', 'tcp dport 179'))
-        await desk.apply(peer('walled', 3, { password: 'secret' }))
+      async inject(admin) {
+        const { host } = await admin.startRouter(3, 64500)
+        await host.run(['nft', '-f', '-'], buildDropRule('input', 'tcp dport 179'))
+        await admin.apply(buildPeer('walled', 3, { password: 'secret' }))
       },
-      by: STATUS,
-      says: /a firewall, or another password; open the port/,
-      mend: remove('', 'bgppeer/walled'),
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /a firewall, or another password; open the port/,
+      fix: createCleanup('', 'bgppeer/walled'),
     },
     {
       name: 'status reports that the speaker image is missing on one node',
-      async make(desk) {
-        const images = (await desk.node('node-3').ctr('images', 'list', '--quiet')).split('\n')
+      async inject(admin) {
+        const images = (await admin.getNode('node-3').runCtr('images', 'list', '--quiet')).split('\n')
         const speaker = images.find((image) => image.includes('speaker')) ?? ''
-        await desk.node('node-3').ctr('images', 'remove', speaker)
-        await restartSpeaker(desk, 'node-3')
+        await admin.getNode('node-3').runCtr('images', 'remove', speaker)
+        await restartSpeaker(admin, 'node-3')
       },
-      by: STATUS,
-      says: /(ImagePullBackOff|ErrImagePull).*load the image/,
-      async mend(desk) {
-        await desk.node('node-3').load('build/image/speaker.tar')
-        await restartSpeaker(desk, 'node-3')
-        await speakerRuns(desk, 'node-3')
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /(ImagePullBackOff|ErrImagePull).*load the image/,
+      async fix(admin) {
+        await admin.getNode('node-3').loadImage('build/image/speaker.tar')
+        await restartSpeaker(admin, 'node-3')
+        await waitForSpeaker(admin, 'node-3')
       },
     },
   ],
   'mistakes with the memberlist key': [
     {
       name: 'status reports a memberlist key that was changed on only one node',
-      async make(desk) {
-        kept.key = (await desk.must(`${OURS} get secret memberlist -o 'jsonpath={.data.secretkey}'`)).trim()
-        await desk.must(`${OURS} patch secret memberlist -p '{"stringData": {"secretkey": "another key of the ring"}}'`)
-        await restartSpeaker(desk, 'node-2')
-        await speakerRuns(desk, 'node-2')
+      async inject(admin) {
+        saved.key = (
+          await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get secret memberlist -o 'jsonpath={.data.secretkey}'`)
+        ).trim()
+        await admin.mustRun(
+          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"stringData": {"secretkey": "another key of the ring"}}'`,
+        )
+        await restartSpeaker(admin, 'node-2')
+        await waitForSpeaker(admin, 'node-2')
       },
-      by: STATUS,
-      says: /another ring, with another key. restart the speakers that have the former key/,
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /another ring, with another key. restart the speakers that have the former key/,
       // The new speaker defers to the other speakers for ten seconds.
-      afterwards: (desk) =>
-        desk.until('kubectl metallb explain svc web', /answers, too: its speaker is in another ring/),
-      async mend(desk) {
-        await desk.must(`${OURS} patch secret memberlist -p '{"data": {"secretkey": "${kept.key}"}}'`)
-        await restartSpeaker(desk, 'node-2')
-        await speakerRuns(desk, 'node-2')
+      verify: (admin) =>
+        admin.waitForOutput('kubectl metallb explain svc web', /answers, too: its speaker is in another ring/),
+      async fix(admin) {
+        await admin.mustRun(
+          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"data": {"secretkey": "${saved.key}"}}'`,
+        )
+        await restartSpeaker(admin, 'node-2')
+        await waitForSpeaker(admin, 'node-2')
       },
     },
   ],
   'mistakes with the controller': [
     {
       name: 'status and doctor report that no controller is running',
-      make: (desk) => desk.must(`${OURS} scale deployment controller --replicas 0`),
-      by: `${STATUS}; kubectl metallb doctor`,
-      says: /(no controller leads in namespace metallb-system\. See kubectl get pods.*){2}/,
-      async mend(desk) {
-        await desk.must(`${OURS} scale deployment controller --replicas 3`)
-        await ready(desk.scene, 'deployments', 'controller', 3)
-        await desk.until(STATUS, /3 of 3 can announce/)
+      inject: (admin) => admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 0`),
+      diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
+      expectedOutput: /(no controller leads in namespace metallb-system\. See kubectl get pods.*){2}/,
+      async fix(admin) {
+        await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 3`)
+        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 3)
+        await admin.waitForOutput(STATUS_COMMAND, /3 of 3 can announce/)
       },
     },
   ],
   'a firewall between two nodes': [
     {
       name: 'status reports that port 7946 is blocked between two nodes while a third relays',
-      async make(desk) {
-        const [one = '', other = ''] = await endsAndRelay(desk)
-        for (const [here, there] of [
-          [one, other],
-          [other, one],
+      async inject(admin) {
+        const [first = '', second = ''] = await pickEndpointsAndRelay(admin)
+        for (const [local, remote] of [
+          [first, second],
+          [second, first],
         ] as const) {
-          const rule = `ip saddr ${desk.node(there).host.plan.address} meta l4proto { tcp, udp } th dport 7946`
-          await desk.node(here).host.run(['nft', '-f', '-'], wall('input', rule))
+          const rule = `ip saddr ${admin.getNode(remote).host.config.address} meta l4proto { tcp, udp } th dport 7946`
+          await admin.getNode(local).host.run(['nft', '-f', '-'], buildDropRule('input', rule))
         }
       },
-      by: STATUS,
-      says: /node-1 and node-\d reach each other only through node-\d: open port 7946/,
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /node-1 and node-\d reach each other only through node-\d: open port 7946/,
     },
   ],
   'a node failure': [
     {
       name: 'status reports the blocked port 7946 after the relaying node dies',
-      make: async (desk) => await desk.node((await endsAndRelay(desk))[2] ?? '').powerOff(),
-      by: STATUS,
-      says: /node-1 and node-\d reach each other only by the watch.*open port 7946/,
-      async afterwards(desk) {
-        await desk.until('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
-        assert.match(await desk.must('kubectl metallb logs default/web'), /a log is missing: .* announcing from node/)
+      inject: async (admin) => await admin.getNode((await pickEndpointsAndRelay(admin))[2] ?? '').powerOff(),
+      diagnoseCommand: STATUS_COMMAND,
+      expectedOutput: /node-1 and node-\d reach each other only by the watch.*open port 7946/,
+      async verify(admin) {
+        await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
+        assert.match(
+          await admin.mustRun('kubectl metallb logs default/web'),
+          /a log is missing: .* announcing from node/,
+        )
       },
     },
   ],
   'deletion of the installation': [
     {
       name: 'status and doctor report that the namespace is deleted',
-      make: (desk) => desk.must('kubectl delete namespace metallb-system --wait=false'),
-      by: `${STATUS}; kubectl metallb doctor`,
-      says: /(namespace metallb-system is deleted.*Install .*){2}/,
+      inject: (admin) => admin.mustRun('kubectl delete namespace metallb-system --wait=false'),
+      diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
+      expectedOutput: /(namespace metallb-system is deleted.*Install .*){2}/,
     },
   ],
 }

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 /** Builds all prerequisites first, because the sandbox has no network access. */
 before(() => {
@@ -14,6 +14,6 @@ before(() => {
 after(() => removeCgroups())
 
 test('each operator mistake is diagnosed within 15 seconds (mistakes-cases.ts, in a sandbox)', async (context) => {
-  const printed = await runScript(['--test-force-exit', join(import.meta.dirname, 'mistakes-cases.ts')])
+  const printed = await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'mistakes-cases.ts')])
   for (const [line] of printed.matchAll(/named after .*/g)) context.diagnostic(line)
 })

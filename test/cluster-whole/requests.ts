@@ -3,17 +3,17 @@
  * Open-loop HTTP load generator. It sends requests at a constant rate, each on a new connection, without waiting for
  * responses.
  */
-import type { Host } from '../../lab/host.ts'
-import { until } from '../../lab/wait.ts'
+import type { NetnsHost } from '../../lab/host.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
 const INTERVAL_MS = 10
 /** Response timeout for one connection. */
-const TRY_MS = 3000
+const ATTEMPT_TIMEOUT_MS = 3000
 /** Allowance for how late a busy machine observes a path change or a response. */
-const NOTICED_MS = 500
+const TIMING_SLACK_MS = 500
 
 /** A connection that got no response, with its start and end times from performance.now(). */
-export type Cut = Readonly<{ fromMs: number; toMs: number; reason: string }>
+export type FailedConnection = Readonly<{ fromMs: number; toMs: number; reason: string }>
 
 /**
  * Sends HTTP requests at a constant rate and records outages and lost requests. When the path to an address changes,
@@ -22,32 +22,32 @@ export type Cut = Readonly<{ fromMs: number; toMs: number; reason: string }>
  * connection state. The client therefore retries once, as browsers do, and a request is lost only if the retry fails
  * too.
  */
-export class Requests {
-  readonly #client: Host
+export class HttpLoadGenerator {
+  readonly #client: NetnsHost
   readonly #url: string
   readonly #timer: NodeJS.Timeout
-  #underWay = 0
+  #inFlight = 0
   #answered = 0
   #lastMs = performance.now()
   /** Longest interval in which no connection got a response. */
   #outageMs = 0
   /** First attempts that got no response. */
-  readonly cuts: Cut[] = []
+  readonly failedConnections: FailedConnection[] = []
   readonly lost: string[] = []
 
-  constructor(client: Host, url: string, intervalMs = INTERVAL_MS) {
+  constructor(client: NetnsHost, url: string, intervalMs = INTERVAL_MS) {
     this.#client = client
     this.#url = url
-    this.#timer = setInterval(() => void this.#ask(), intervalMs)
+    this.#timer = setInterval(() => void this.#sendRequest(), intervalMs)
   }
 
   /** Stops sending and resolves when all pending requests have finished. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
-    await until(
-      () => (this.#underWay === 0 ? true : undefined),
-      () => `${this.#underWay} requests did not finish`,
-      3 * TRY_MS,
+    await pollUntil(
+      () => (this.#inFlight === 0 ? true : undefined),
+      () => `${this.#inFlight} requests did not finish`,
+      3 * ATTEMPT_TIMEOUT_MS,
     )
   }
 
@@ -56,29 +56,30 @@ export class Requests {
   }
 
   /** Returns the failed connections that do not coincide with any of the given path changes. */
-  cutsBesides(momentsMs: readonly number[]): readonly Cut[] {
-    const isDuring = (cut: Cut) => (atMs: number) => cut.fromMs - NOTICED_MS < atMs && atMs < cut.toMs + NOTICED_MS
-    return this.cuts.filter((cut) => !momentsMs.some(isDuring(cut)))
+  findUnexplainedFailures(rerouteTimesMs: readonly number[]): readonly FailedConnection[] {
+    const isDuring = (failure: FailedConnection) => (atMs: number) =>
+      failure.fromMs - TIMING_SLACK_MS < atMs && atMs < failure.toMs + TIMING_SLACK_MS
+    return this.failedConnections.filter((failure) => !rerouteTimesMs.some(isDuring(failure)))
   }
 
   describe(): string {
-    const answered = `${this.#answered} answered, ${this.cuts.length} of them on a second connection`
+    const answered = `${this.#answered} answered, ${this.failedConnections.length} of them on a second connection`
     return `${answered}, longest outage ${this.#outageMs.toFixed(0)} ms, ${this.lost.length} lost`
   }
 
-  async #ask(): Promise<void> {
-    this.#underWay++
+  async #sendRequest(): Promise<void> {
+    this.#inFlight++
     const fromMs = performance.now()
-    let answer = await this.#client.fetch(this.#url, TRY_MS)
-    if (answer.ok) {
+    let response = await this.#client.fetch(this.#url, ATTEMPT_TIMEOUT_MS)
+    if (response.ok) {
       this.#outageMs = this.outageMs
       this.#lastMs = performance.now()
     } else {
-      this.cuts.push({ fromMs, toMs: performance.now(), reason: answer.reason })
-      answer = await this.#client.fetch(this.#url, TRY_MS)
+      this.failedConnections.push({ fromMs, toMs: performance.now(), reason: response.reason })
+      response = await this.#client.fetch(this.#url, ATTEMPT_TIMEOUT_MS)
     }
-    this.#underWay--
-    if (answer.ok) this.#answered++
-    else this.lost.push(`${new Date().toISOString()} ${answer.reason}`)
+    this.#inFlight--
+    if (response.ok) this.#answered++
+    else this.lost.push(`${new Date().toISOString()} ${response.reason}`)
   }
 }

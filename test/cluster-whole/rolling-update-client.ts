@@ -91,7 +91,7 @@ const startMs = performance.now()
 // The rate follows the clock, so that a late timer does not lower it.
 const opening = setInterval(() => {
   const due = (performance.now() - startMs) / CONNECT_INTERVAL_MS
-  for (const [ip, own] of counts) while (own.opened < due) openConnection(ip, own)
+  for (const [ip, ipCounts] of counts) while (ipCounts.opened < due) openConnection(ip, ipCounts)
 }, CONNECT_INTERVAL_MS)
 process.stdin.on('end', () => clearInterval(opening)).resume()
 process.once('beforeExit', () => process.stdout.write(JSON.stringify([...counts.values()])))

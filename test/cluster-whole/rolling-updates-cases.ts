@@ -5,29 +5,33 @@
  */
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
-import { type ConnectionScene, openConnectionScene, rollOut } from './connections-scene.ts'
+import {
+  type ConnectionForwardingFixture,
+  createConnectionForwardingFixture,
+  rollOutHelmValue,
+} from './connections-scene.ts'
 import { assertRollingUpdates, measureRollingUpdates } from './rolling-updates.ts'
 
 const UPDATES = Number(process.argv[2])
 
-let scene: ConnectionScene
+let fixture: ConnectionForwardingFixture
 before(async () => {
-  scene = await openConnectionScene()
+  fixture = await createConnectionForwardingFixture()
 })
 
 test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
-  await assertRollingUpdates(t, scene, { updates: UPDATES, keepsConnections: true })
+  await assertRollingUpdates(t, fixture, { updates: UPDATES, keepsConnections: true })
 })
 
 test('without connection forwarding, rolling updates refuse no connection', async (t) => {
-  await rollOut(scene, 'speaker.connections=off')
-  await assertRollingUpdates(t, scene, { updates: UPDATES, keepsConnections: false })
+  await rollOutHelmValue(fixture, 'speaker.connections=off')
+  await assertRollingUpdates(t, fixture, { updates: UPDATES, keepsConnections: false })
 })
 
 // This is the control case: it shows that the chart value takes effect, and that the tests above can fail.
 test('with preferReadyEndpoints=false, as in MetalLB, rolling updates refuse connections', async (t) => {
-  await rollOut(scene, 'speaker.preferReadyEndpoints=false')
-  for (const { protocol, refused } of await measureRollingUpdates(t, scene, Math.min(UPDATES, 5))) {
+  await rollOutHelmValue(fixture, 'speaker.preferReadyEndpoints=false')
+  for (const { protocol, refused } of await measureRollingUpdates(t, fixture, Math.min(UPDATES, 5))) {
     assert.ok(refused > 0, `${protocol}: no connection was refused`)
   }
 })

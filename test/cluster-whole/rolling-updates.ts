@@ -9,10 +9,10 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../../lab/wait.ts'
-import { addressOf, kubectl } from '../../lab/whole-cluster/scene.ts'
-import type { ConnectionScene } from './connections-scene.ts'
-import { applyText } from './guide-cluster.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { runKubectl, waitForLoadBalancerIp } from '../../lab/whole-cluster/scene.ts'
+import type { ConnectionForwardingFixture } from './connections-scene.ts'
+import { applyYaml } from './guide-cluster.ts'
 import type { ConnectionCounts } from './rolling-update-client.ts'
 
 const CLIENT_SCRIPT = join(import.meta.dirname, 'rolling-update-client.ts')
@@ -74,12 +74,12 @@ type Expectation = Readonly<{ updates: number; keepsConnections: boolean }>
 /** Runs rolling updates under load, and asserts that no connection is refused. */
 export async function assertRollingUpdates(
   t: TestContext,
-  scene: ConnectionScene,
+  fixture: ConnectionForwardingFixture,
   expected: Expectation,
 ): Promise<void> {
   for (const { protocol, refused, unreachable, resets, timeouts, drained } of await measureRollingUpdates(
     t,
-    scene,
+    fixture,
     expected.updates,
   )) {
     assert.deepEqual({ protocol, refused, unreachable }, { protocol, refused: 0, unreachable: 0 })
@@ -93,46 +93,46 @@ export async function assertRollingUpdates(
  * Creates the Deployment and its Services, runs `updates` rolling updates under load, and deletes them. Logs and
  * returns the connection counts.
  */
-export async function measureRollingUpdates(t: TestContext, scene: ConnectionScene, updates: number) {
-  await applyText(scene, [DEPLOYMENT, ...PROTOCOLS.map(({ pool }) => formatService(pool))].join('---'))
-  await waitForRollout(scene)
-  const ips = await Promise.all(PROTOCOLS.map(({ pool }) => addressOf(scene, `rolling-${pool}`)))
-  await waitUntilServed(scene, ips)
-  const command = ['netns', 'exec', scene.client.name, process.execPath, CLIENT_SCRIPT, String(usedPorts), ...ips]
+export async function measureRollingUpdates(t: TestContext, fixture: ConnectionForwardingFixture, updates: number) {
+  await applyYaml(fixture, [DEPLOYMENT, ...PROTOCOLS.map(({ pool }) => formatService(pool))].join('---'))
+  await waitForRollout(fixture)
+  const ips = await Promise.all(PROTOCOLS.map(({ pool }) => waitForLoadBalancerIp(fixture, `rolling-${pool}`)))
+  await waitUntilServed(fixture, ips)
+  const command = ['netns', 'exec', fixture.client.name, process.execPath, CLIENT_SCRIPT, String(usedPorts), ...ips]
   const client = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
   const output = json(client.stdout)
   try {
     for (let update = 1; update <= updates; update++) {
-      await kubectl(scene, 'set', 'env', 'deployment/rolling', `VERSION=${update}`)
-      await waitForRollout(scene)
+      await runKubectl(fixture, 'set', 'env', 'deployment/rolling', `VERSION=${update}`)
+      await waitForRollout(fixture)
     }
   } finally {
     client.stdin.end()
   }
   const counts: readonly ConnectionCounts[] = Object(await output)
   usedPorts += Math.max(...counts.map(({ opened }) => opened))
-  await kubectl(scene, 'delete', 'deployment,service', '--selector=app=rolling')
+  await runKubectl(fixture, 'delete', 'deployment,service', '--selector=app=rolling')
   return PROTOCOLS.map(({ protocol }, index) => {
-    const own = counts[index] ?? assert.fail('the client printed too few results')
-    t.diagnostic(`${t.name}: ${updates} rolling updates, ${protocol}: ${JSON.stringify(own)}`)
-    return { protocol, ...own }
+    const protocolCounts = counts[index] ?? assert.fail('the client printed too few results')
+    t.diagnostic(`${t.name}: ${updates} rolling updates, ${protocol}: ${JSON.stringify(protocolCounts)}`)
+    return { protocol, ...protocolCounts }
   })
 }
 
 /** Waits until the new Pods are ready and the old ones are gone. */
-async function waitForRollout(scene: ConnectionScene): Promise<void> {
-  await kubectl(scene, 'rollout', 'status', 'deployment/rolling', `--timeout=${UPDATE_TIMEOUT_MS}ms`)
+async function waitForRollout(fixture: ConnectionForwardingFixture): Promise<void> {
+  await runKubectl(fixture, 'rollout', 'status', 'deployment/rolling', `--timeout=${UPDATE_TIMEOUT_MS}ms`)
   const hasOnlyNewPods = async () => {
     await sleep(200)
-    const { items } = await scene.server.client.list('/api/v1/namespaces/default/pods')
+    const { items } = await fixture.server.client.list('/api/v1/namespaces/default/pods')
     return items.filter(({ metadata }) => metadata.name.startsWith('rolling-')).length === REPLICAS || undefined
   }
-  await until(hasOnlyNewPods, () => 'the old Pods of the Deployment "rolling" did not terminate', UPDATE_TIMEOUT_MS)
+  await pollUntil(hasOnlyNewPods, () => 'the old Pods of the Deployment "rolling" did not terminate', UPDATE_TIMEOUT_MS)
 }
 
 /** Waits until 20 connections in a row succeed at each address, so that every announcing node has its kube-proxy rules. */
-async function waitUntilServed({ client }: ConnectionScene, ips: readonly string[]): Promise<void> {
+async function waitUntilServed({ client }: ConnectionForwardingFixture, ips: readonly string[]): Promise<void> {
   const script = `for _ in {1..20}; do for ip in ${ips.join(' ')}; do : >/dev/tcp/$ip/80 || exit 1; done; done`
   const isServed = () => client.run(['timeout', '2', 'bash', '-c', script]).catch(() => undefined)
-  await until(isServed, () => `${ips.join(' and ')} do not accept connections`, UPDATE_TIMEOUT_MS)
+  await pollUntil(isServed, () => `${ips.join(' and ')} do not accept connections`, UPDATE_TIMEOUT_MS)
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines router hosts that forward traffic over all equal-cost paths (ECMP). */
-import type { HostPlan } from '../../lab/host.ts'
+import type { HostConfig } from '../../lab/host.ts'
 
 /** Additional BIRD configuration that installs the learned routes in the kernel as ECMP routes. */
-export const BIRD_EXTRA = ['protocol kernel { merge paths on limit 8; ipv4 { export all; import none; }; }']
+export const BIRD_ECMP_CONFIG = ['protocol kernel { merge paths on limit 8; ipv4 { export all; import none; }; }']
 
 /** Returns the network settings of the host `router-N`, where N is `index` + 1. */
-export function routerHost(address: string, index: number): HostPlan {
+export function buildRouterHostPlan(address: string, index: number): HostConfig {
   const settings = {
     ip_forward: 1,
     fib_multipath_hash_policy: 1,
@@ -17,8 +17,8 @@ export function routerHost(address: string, index: number): HostPlan {
     name: `router-${index + 1}`,
     address,
     mac: `02:00:00:00:02:0${index + 1}`,
-    ownAddresses: [],
+    loopbackAddresses: [],
     routes: [],
-    settings,
+    sysctls: settings,
   }
 }

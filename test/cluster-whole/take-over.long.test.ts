@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** Builds all prerequisites first, because the sandbox has no network access. */
@@ -20,6 +20,6 @@ after(() => removeCgroups())
 
 test('MetalLB releases migrate to metallb-ts and back on an e2e cluster (take-over-cases.ts, in a sandbox)', async (context) => {
   // The cluster's processes run until the sandbox ends, so the test runner must force an exit when the tests are done.
-  const said = await runScript(['--test-force-exit', join(import.meta.dirname, 'take-over-cases.ts')])
-  for (const [, line = ''] of said.matchAll(/^(?:ℹ|#) (.*lost.*)$/gm)) context.diagnostic(line)
+  const output = await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'take-over-cases.ts')])
+  for (const [, line = ''] of output.matchAll(/^(?:ℹ|#) (.*lost.*)$/gm)) context.diagnostic(line)
 })

@@ -2,14 +2,14 @@
 /** Monitors a router's kernel route to an address, and records how many next hops it has over time. */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
-import type { Host } from '../../lab/host.ts'
+import type { NetnsHost } from '../../lab/host.ts'
 
-export class Ways {
+export class RouteMonitor {
   /** Each route change, with its time from performance.now() and the resulting number of next hops. */
   readonly changes: { atMs: number; count: number }[] = []
 
   /** Starts `ip monitor route` on a router. The process ends with the sandbox. */
-  constructor(router: Host, ip: string) {
+  constructor(router: NetnsHost, ip: string) {
     const monitor = router.spawn(['ip', '-oneline', 'monitor', 'route'], 'pipe')
     assert(monitor.stdout)
     createInterface({ input: monitor.stdout }).on('line', (line) => {

@@ -4,16 +4,16 @@
  * chart and of three guides against the recording.
  */
 import { test } from 'node:test'
-import { type InputSeries, inputSeries, timeline, tryRules } from '../../lab/promtool.ts'
-import { type Failure, failuresOf, KUBE } from './alerts-failures.ts'
-import { scene } from './alerts-open.ts'
-import { Recorder, type Scrapes, stretched } from './alerts-recorder.ts'
-import { RULES, waits } from './alerts-rules.ts'
+import { formatSeriesValues, type InputSeries, testAlertRules, toInputSeries } from '../../lab/promtool.ts'
+import { buildFailureScenarios, type FailureScenario, HEALTHY_KUBE_STATE_METRICS } from './alerts-failures.ts'
+import { fixture } from './alerts-open.ts'
+import { resampleScrapes, ScrapeRecorder, type ScrapeTimes } from './alerts-recorder.ts'
+import { ALERT_RULE_SETS, hasPendingDuration } from './alerts-rules.ts'
 
 /** Number of scrape targets: the controller and three speakers. */
-const TARGETS = 4
+const SCRAPE_TARGET_COUNT = 4
 /** PromQL expression that has a value while the cluster is fully healthy. */
-const WELL = [
+const HEALTHY_EXPR = [
   'sum(metallb_bgp_session_up) == 6',
   'sum(metallb_bfd_session_up) == 6',
   'sum(metallb_k8s_client_config_stale_bool) == 0',
@@ -21,52 +21,59 @@ const WELL = [
   'min(metallb_speaker_ring_members) == 3',
 ].join(' and ')
 /** Healthy minutes before and after a failure. No rule looks back further than the healthy period after it. */
-const [BEFORE, AFTER] = [3, 60]
-const WHOSE = ['chart', 'availability', 'enterprise', 'clusters'] as const
+const [HEALTHY_MINUTES_BEFORE, HEALTHY_MINUTES_AFTER] = [3, 60]
+const RULE_SETS = ['chart', 'availability', 'enterprise', 'clusters'] as const
 
-const recorder = new Recorder(scene.prometheus)
+const recorder = new ScrapeRecorder(fixture.prometheus)
 /** The latest healthy scrapes, which follow the previous failure and precede the next one. */
-let well: Scrapes = []
+let healthyScrapes: ScrapeTimes = []
 
 test('Prometheus reports a healthy cluster before any failure is injected', async () => {
-  await scene.configure()
-  well = await recorder.steady(WELL, TARGETS)
+  await fixture.configure()
+  healthyScrapes = await recorder.waitForSteadyState(HEALTHY_EXPR, SCRAPE_TARGET_COUNT)
 })
 
-for (const [title, failure] of Object.entries(failuresOf(scene))) {
+for (const [title, failure] of Object.entries(buildFailureScenarios(fixture))) {
   test(title, async (t) => {
-    const before = stretched(well, BEFORE)
-    const during = stretched(await play(failure), failure.minutes + 1)
-    well = await recorder.steady(WELL, TARGETS)
-    const scrapes = [...before, ...during, ...stretched(well, AFTER)]
-    const [begin, end] = [BEFORE, BEFORE + failure.minutes]
-    const recorded = inputSeries(await recorder.recorded(scrapes), scrapes)
-    const series = [...recorded, ...kubeSeries(failure, (at) => at >= begin && at <= end, scrapes.length)]
-    for (const whose of WHOSE) {
-      const alerts = failure.fires[whose] ?? []
+    const before = resampleScrapes(healthyScrapes, HEALTHY_MINUTES_BEFORE)
+    const during = resampleScrapes(await recordFailure(failure), failure.minutes + 1)
+    healthyScrapes = await recorder.waitForSteadyState(HEALTHY_EXPR, SCRAPE_TARGET_COUNT)
+    const scrapes = [...before, ...during, ...resampleScrapes(healthyScrapes, HEALTHY_MINUTES_AFTER)]
+    const [begin, end] = [HEALTHY_MINUTES_BEFORE, HEALTHY_MINUTES_BEFORE + failure.minutes]
+    const recorded = toInputSeries(await recorder.readSeries(scrapes), scrapes)
+    const series = [...recorded, ...buildKubeStateSeries(failure, (at) => at >= begin && at <= end, scrapes.length)]
+    for (const ruleSet of RULE_SETS) {
+      const alerts = failure.fires[ruleSet] ?? []
       const moments = [
         { at: begin - 1, alerts: [] },
-        { at: begin, alerts: alerts.filter((alert) => !waits(whose, alert)) },
+        { at: begin, alerts: alerts.filter((alert) => !hasPendingDuration(ruleSet, alert)) },
         { at: end, alerts },
         { at: scrapes.length - 1, alerts: [] },
       ]
-      const own = whose === 'clusters' ? series.map(inOneJob) : series
-      const trial = { rules: RULES[whose], series: own, moments }
-      await t.test(`${whose} rules fire ${alerts.join(', ') || 'no alert'}`, async () => await tryRules(trial))
+      const labelledSeries = ruleSet === 'clusters' ? series.map(relabelToSingleJob) : series
+      const ruleTest = { rules: ALERT_RULE_SETS[ruleSet], series: labelledSeries, moments }
+      await t.test(
+        `${ruleSet} rules fire ${alerts.join(', ') || 'no alert'}`,
+        async () => await testAlertRules(ruleTest),
+      )
     }
   })
 }
 
 /** Relabels a series for the multi-cluster guide, which uses one job for both the controller and the speakers. */
-function inOneJob({ series, values }: InputSeries): InputSeries {
+function relabelToSingleJob({ series, values }: InputSeries): InputSeries {
   return { series: series.replace(/job="metallb-\w+"/, 'job="metallb"'), values }
 }
 
 /** Injects the failure and repairs it again. Resolves with the scrapes that observed the failure. */
-async function play({ begin, seen, targets = TARGETS }: Failure): Promise<Scrapes> {
-  const repair = await begin()
+async function recordFailure({
+  inject,
+  observedExpr,
+  targets = SCRAPE_TARGET_COUNT,
+}: FailureScenario): Promise<ScrapeTimes> {
+  const repair = await inject()
   try {
-    return await recorder.steady(seen, targets)
+    return await recorder.waitForSteadyState(observedExpr, targets)
   } finally {
     await repair()
   }
@@ -76,10 +83,17 @@ async function play({ begin, seen, targets = TARGETS }: Failure): Promise<Scrape
  * Builds the series that kube-state-metrics would report. `isFailing` returns whether the failure is active at a
  * scrape.
  */
-function kubeSeries({ kube = {} }: Failure, lasts: (at: number) => boolean, scrapes: number): InputSeries[] {
-  const [usual, meanwhile] = [new Map(Object.entries(KUBE)), new Map(Object.entries(kube))]
-  return Array.from(usual, ([series, value]) => {
-    const valueAt = (at: number) => (lasts(at) ? meanwhile.get(series) : undefined) ?? value
-    return { series, values: timeline(Array.from({ length: scrapes }, (_, at) => valueAt(at))) }
+function buildKubeStateSeries(
+  { kubeStateMetrics = {} }: FailureScenario,
+  isFailing: (at: number) => boolean,
+  scrapes: number,
+): InputSeries[] {
+  const [healthyValues, failingValues] = [
+    new Map(Object.entries(HEALTHY_KUBE_STATE_METRICS)),
+    new Map(Object.entries(kubeStateMetrics)),
+  ]
+  return Array.from(healthyValues, ([series, value]) => {
+    const getValue = (at: number) => (isFailing(at) ? failingValues.get(series) : undefined) ?? value
+    return { series, values: formatSeriesValues(Array.from({ length: scrapes }, (_, at) => getValue(at))) }
   })
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Creates the AlertsFixture that is shared by all case files that alerts-cases.ts imports. */
 import { after } from 'node:test'
-import { hurried } from './alerts-rules.ts'
-import { AlertsScene } from './alerts-scene.ts'
+import { withPendingDuration } from './alerts-rules.ts'
+import { AlertsFixture } from './alerts-scene.ts'
 
 /** The alert that Prometheus evaluates live while the failures are injected. */
-const LIVE = 'MetalLBBGPSessionDown'
+const LIVE_ALERT = 'MetalLBBGPSessionDown'
 
-export const scene = await AlertsScene.open({ groups: [{ name: 'live', rules: [hurried(LIVE, 2)] }] })
-after(async () => await scene.close())
+export const fixture = await AlertsFixture.start({
+  groups: [{ name: 'live', rules: [withPendingDuration(LIVE_ALERT, 2)] }],
+})
+after(async () => await fixture.close())

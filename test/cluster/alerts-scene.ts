@@ -5,18 +5,18 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { buildEndpointSlice, buildMetallbObject, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { type Prometheus, startPrometheus } from '../../lab/prometheus.ts'
-import type { Monitored } from '../../lab/service-monitors.ts'
-import { SCRAPE_MS } from './alerts-recorder.ts'
-import { guide } from './guide-text.ts'
-import { monitoredByChart, monitoredPods, restartMember, startMember } from './routers-members.ts'
-import { NODES, type NodeName, RoutersScene } from './routers-scene.ts'
+import type { MonitoredPod } from '../../lab/service-monitors.ts'
+import { SCRAPE_INTERVAL_MS } from './alerts-recorder.ts'
+import { readGuideBlock } from './guide-text.ts'
+import { buildChartScrapeConfigs, listMonitoredPods, restartSpeakerPod, startSpeakerPod } from './routers-members.ts'
+import { NODE_NAMES, type NodeName, RoutersFixture } from './routers-scene.ts'
 
 const PROMETHEUS_PORT = 9090
-const CONTROLLER = {
+const CONTROLLER_OPTIONS = {
   args: ['--port=7472', '--health-probe-port=0'],
   env: { METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' },
 } as const
@@ -30,17 +30,17 @@ const ADDRESSES = {
   client: '192.168.1.99/24',
 } as const
 const BFD = { intervalMs: 300, multiplier: 3 }
-const ROUTERS = { 'router-1': 'bgp-secret-1', 'router-2': 'bgp-secret-2' } as const
+const ROUTER_PASSWORDS = { 'router-1': 'bgp-secret-1', 'router-2': 'bgp-secret-2' } as const
 
-export class AlertsScene {
-  readonly routers: RoutersScene
+export class AlertsFixture {
+  readonly routers: RoutersFixture
   readonly prometheus: Prometheus
-  readonly pods: readonly Monitored[]
-  controller: ClusterProgram
+  readonly pods: readonly MonitoredPod[]
+  controller: MetallbProcess
 
-  constructor(routers: RoutersScene, prometheus: Prometheus) {
+  constructor(routers: RoutersFixture, prometheus: Prometheus) {
     this.routers = routers
-    this.pods = monitoredPods(routers)
+    this.pods = listMonitoredPods(routers)
     this.controller = routers.controller
     this.prometheus = prometheus
   }
@@ -49,64 +49,64 @@ export class AlertsScene {
    * Starts all components, without any MetalLB configuration. Prometheus evaluates `rules`, the contents of a rule
    * file.
    */
-  static async open(rules: object): Promise<AlertsScene> {
-    const routers = await RoutersScene.open(CONTROLLER)
-    await routers.move(ADDRESSES)
-    const directory = scratchDirectory('prometheus')
+  static async start(rules: object): Promise<AlertsFixture> {
+    const routers = await RoutersFixture.start(CONTROLLER_OPTIONS)
+    await routers.assignAddresses(ADDRESSES)
+    const directory = createScratchDirectory('prometheus')
     const ruleFile = join(directory, 'rules.yml')
     writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is valid YAML.
     const config = {
       global: {
-        scrape_interval: `${SCRAPE_MS}ms`,
-        scrape_timeout: `${SCRAPE_MS}ms`,
-        evaluation_interval: `${SCRAPE_MS}ms`,
+        scrape_interval: `${SCRAPE_INTERVAL_MS}ms`,
+        scrape_timeout: `${SCRAPE_INTERVAL_MS}ms`,
+        evaluation_interval: `${SCRAPE_INTERVAL_MS}ms`,
       },
       rule_files: [ruleFile],
-      scrape_configs: monitoredByChart(routers),
+      scrape_configs: buildChartScrapeConfigs(routers),
     }
     const prometheus = await startPrometheus({ directory, port: PROMETHEUS_PORT, config })
-    const scene = new AlertsScene(routers, prometheus)
+    const fixture = new AlertsFixture(routers, prometheus)
     await Promise.all([
-      ...NODES.map(async (node) => await startMember(routers, node)),
-      ...(['router-1', 'router-2'] as const).map(async (name) => await scene.startRouter(name)),
+      ...NODE_NAMES.map(async (node) => await startSpeakerPod(routers, node)),
+      ...(['router-1', 'router-2'] as const).map(async (name) => await fixture.startRouter(name)),
     ])
-    return scene
+    return fixture
   }
 
   async close(): Promise<void> {
-    await this.prometheus.end()
+    await this.prometheus.stop()
     await this.routers.close()
   }
 
   /** Configures a BGP session from each node to both routers, and creates one BGP and one layer 2 Service. */
   async configure(): Promise<void> {
-    const { world } = this.routers
-    await world.kubectl('label', 'node', ...NODES, 'metallb.universe.tf/speaker=true')
-    await world.applied(guide('1.7-bgp.yaml'))
-    await world.client.apply(pool('lan', '192.168.1.240/29'))
-    await world.client.apply(pool('small', '192.168.1.248/30'))
-    await world.client.apply(pool('unadvertised', '192.0.2.0/24'))
-    await world.client.apply(metallb('L2Advertisement', 'lan', { ipAddressPools: ['lan', 'small'] }))
+    const { cluster } = this.routers
+    await cluster.kubectl('label', 'node', ...NODE_NAMES, 'metallb.universe.tf/speaker=true')
+    await cluster.applyOrFail(readGuideBlock('1.7-bgp.yaml'))
+    await cluster.client.apply(buildPool('lan', '192.168.1.240/29'))
+    await cluster.client.apply(buildPool('small', '192.168.1.248/30'))
+    await cluster.client.apply(buildPool('unadvertised', '192.0.2.0/24'))
+    await cluster.client.apply(buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan', 'small'] }))
     await this.createService('routed', 'bgp-pool')
     await this.createService('local', 'lan')
   }
 
   /** Creates a Service that has endpoints on all nodes and requests an address from the given pool. */
-  async createService(name: string, from: string): Promise<void> {
-    const { client } = this.routers.world
-    await client.apply(endpointSlice(name, NODES))
-    await client.apply(service(name, {}, { annotations: { 'metallb.io/address-pool': from } }))
+  async createService(name: string, poolName: string): Promise<void> {
+    const { client } = this.routers.cluster
+    await client.apply(buildEndpointSlice(name, NODE_NAMES))
+    await client.apply(buildService(name, {}, { annotations: { 'metallb.io/address-pool': poolName } }))
   }
 
   async startController(): Promise<void> {
-    this.controller = await this.routers.world.startController(CONTROLLER)
+    this.controller = await this.routers.cluster.startController(CONTROLLER_OPTIONS)
   }
 
   async startSpeaker(node: NodeName): Promise<void> {
-    await restartMember(this.routers, node)
+    await restartSpeakerPod(this.routers, node)
   }
 
-  async startRouter(name: keyof typeof ROUTERS): Promise<void> {
-    await this.routers.startRouter(name, { asn: 64_501, remoteAs: 64_512, bfd: BFD, password: ROUTERS[name] })
+  async startRouter(name: keyof typeof ROUTER_PASSWORDS): Promise<void> {
+    await this.routers.startRouter(name, { asn: 64_501, remoteAs: 64_512, bfd: BFD, password: ROUTER_PASSWORDS[name] })
   }
 }

@@ -8,10 +8,10 @@ import { execFile } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, inParallel } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { createNode, endpointSlice, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
+import { applyCrds, applyManifests, forEachConcurrently } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildEndpointSlice, buildNamespace, buildPool, buildService, createNode } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
 
 const CONTROLLER = 'system:serviceaccount:metallb-system:controller'
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
@@ -27,9 +27,9 @@ test('the API server accepts and establishes all CRDs without schema violations'
   const { items: crds } = await server.client.list(CRDS)
   assert.equal(crds.length, 12)
   for (const crd of crds) {
-    const conditions = fieldAt(crd, 'status', 'conditions')
+    const conditions = getNestedField(crd, 'status', 'conditions')
     assert.ok(Array.isArray(conditions))
-    const all = conditions.map((condition) => [fieldAt(condition, 'type'), fieldAt(condition, 'status')])
+    const all = conditions.map((condition) => [getNestedField(condition, 'type'), getNestedField(condition, 'status')])
     const expected = { NamesAccepted: 'True', Established: 'True' }
     assert.deepEqual(Object.fromEntries(all), expected, crd.metadata.name)
   }
@@ -49,29 +49,34 @@ test("kubectl works with the harness's kubeconfig and has the same version as th
 })
 
 test('the API server denies a service account without a role and records the user in the audit log', async () => {
-  const { status } = await server.clientFor(CONTROLLER).send('GET', '/api/v1/services')
+  const { status } = await server.createClient(CONTROLLER).send('GET', '/api/v1/services')
   assert.equal(status, 403)
-  const refusals = server.auditEvents().filter(({ responseStatus }) => responseStatus?.code === 403)
+  const denials = server.readAuditEvents().filter(({ responseStatus }) => responseStatus?.code === 403)
   assert.deepEqual(
-    refusals.map(({ verb, user, objectRef }) => [verb, user.username, objectRef?.resource]),
+    denials.map(({ verb, user, objectRef }) => [verb, user.username, objectRef?.resource]),
     [['list', CONTROLLER, 'services']],
   )
 })
 
 test('the API server stores the objects of the test builders, including Node and Service status', async () => {
-  await apply(server.client, [namespace(), pool('a', '192.0.2.0/24'), service('web'), endpointSlice('web', ['node-1'])])
+  await applyManifests(server.client, [
+    buildNamespace(),
+    buildPool('a', '192.0.2.0/24'),
+    buildService('web'),
+    buildEndpointSlice('web', ['node-1']),
+  ])
   await createNode(server.client, 'node-1', { address: '10.0.0.1' })
   const node = await server.client.get('/api/v1/nodes/node-1')
-  assert.deepEqual(fieldAt(node, 'status', 'addresses'), [{ type: 'InternalIP', address: '10.0.0.1' }])
+  assert.deepEqual(getNestedField(node, 'status', 'addresses'), [{ type: 'InternalIP', address: '10.0.0.1' }])
   const web = { path: '/api/v1/namespaces/default/services', name: 'web' }
   const ingress = [{ ip: '192.0.2.1', ipMode: 'VIP' }]
-  const seen = observed(
+  const seen = waitForObject(
     server.client,
     web,
     (found) => JSON.stringify(found).includes('192.0.2.1'),
     'web has an address',
   )
-  await server.client.patchStatus(service('web'), { loadBalancer: { ingress } })
+  await server.client.patchStatus(buildService('web'), { loadBalancer: { ingress } })
   assert.deepEqual((await seen)?.['status'], { loadBalancer: { ingress } })
 })
 
@@ -87,11 +92,11 @@ test('the API server keeps its objects and its address after a kill and restart'
 test('a watch from a compacted resourceVersion ends with 410 Gone', async () => {
   const { metadata } = await server.client.list('/api/v1/services')
   const names = Array.from({ length: 20 }, (_, index) => `later-${index}`)
-  await inParallel(names, 4, async (name) => void (await server.client.create(service(name))))
+  await forEachConcurrently(names, 4, async (name) => void (await server.client.create(buildService(name))))
   await server.compactEtcd()
   await server.restart()
   const events = server.client.watch('/api/v1/services', metadata.resourceVersion, AbortSignal.timeout(10_000))
   const { value } = await events.next()
   assert.equal(value?.type, 'ERROR')
-  assert.equal(fieldAt(value?.object, 'code'), 410)
+  assert.equal(getNestedField(value?.object, 'code'), 410)
 })

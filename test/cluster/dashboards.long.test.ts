@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { buildTool } from '../lab/wire-namespace.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { buildNativeTestTool } from '../lab/wire-namespace.ts'
 
 test('Grafana dashboards show the failures of an unhealthy cluster', async () => {
-  buildTool('test/lab/tap.c') // This also builds the native addon.
-  await runScript([join(import.meta.dirname, 'dashboards-cases.ts')])
+  buildNativeTestTool('test/lab/tap.c') // This also builds the native addon.
+  await runScriptInSandbox([join(import.meta.dirname, 'dashboards-cases.ts')])
 })

@@ -10,54 +10,54 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
-import { apply } from '../../lab/cluster/apply.ts'
-import { endpointSlice, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { buildEndpointSlice, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { Prober } from '../lab/failover-prober.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { NODES, RingScene } from './speaker-ring-scene.ts'
+import { ArpProber } from '../lab/failover-prober.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import { MemberlistFixture, NODE_NAMES } from './speaker-ring-scene.ts'
 
-const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
+const PLUGIN_PATH = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
 /**
  * Maximum outage in milliseconds. The client probes every 5 ms; after a crash, another node needs 400 ms to take over.
  */
-const NO_GAP_MS = 300
+const MAX_GAP_MS = 300
 const EXAMPLE = join(import.meta.dirname, '../../examples/failover-test')
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
-const JOB = 'system:serviceaccount:metallb-system:failover-test'
-const MANUAL = ['--l2-failback=manual']
-let scene: RingScene
-let prober: Prober
+const JOB_SERVICE_ACCOUNT = 'system:serviceaccount:metallb-system:failover-test'
+const MANUAL_FAILBACK_FLAGS = ['--l2-failback=manual']
+let fixture: MemberlistFixture
+let prober: ArpProber
 let drainedAtMs = 0
 const servers: ChildProcess[] = []
 
 before(async () => {
-  scene = await RingScene.open()
-  const address = await scene.serve('web', 'node-1')
-  prober = new Prober(scene.client, [address])
-  await prober.ready()
-  const { kubectl, kubeconfig } = scene.server
+  fixture = await MemberlistFixture.create()
+  const address = await fixture.createServiceOwnedBy('web', 'node-1')
+  prober = new ArpProber(fixture.client, [address])
+  await prober.waitUntilReady()
+  const { kubectl, kubeconfig } = fixture.server
   execFileSync(kubectl, ['--kubeconfig', kubeconfig, 'apply', '-f', EXAMPLE], { stdio: 'pipe' })
-  await scene.start('node-1', MANUAL)
-  await scene.start('node-2', MANUAL)
-  await scene.watching()
-  await prober.settled(scene.macOf('node-1'))
-  await scene.statusNames('web', 'node-1')
+  await fixture.startSpeaker('node-1', MANUAL_FAILBACK_FLAGS)
+  await fixture.startSpeaker('node-2', MANUAL_FAILBACK_FLAGS)
+  await fixture.waitForBfdMesh()
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
 })
 after(async () => {
   for (const server of servers) server.kill()
   await prober.stop()
-  await scene.close()
+  await fixture.close()
 })
 
 /** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
-async function serveOn(node: string, address: string): Promise<void> {
+async function startBackend(node: string, address: string): Promise<void> {
   const within = ['netns', 'exec', node]
-  ip(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
-  ip(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
+  runIp(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
+  runIp(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
   const server = `require('net').createServer((socket) => socket.on('error', () => {})).listen(80, '${address}', () => console.log('ready'))`
   const child = spawn('ip', [...within, process.execPath, '-e', server], { stdio: ['ignore', 'pipe', 'inherit'] })
   servers.push(child)
@@ -68,10 +68,10 @@ async function serveOn(node: string, address: string): Promise<void> {
  * Writes a kubectl wrapper for a cluster without kubelets and returns its directory. `exec` runs on the client host,
  * whichever Pod is named. Other commands use the permissions of the example's Job, unless `isAdministrator` is set.
  */
-function kubectlDirectory(isAdministrator: boolean): string {
-  const directory = scratchDirectory('kubectl')
+function createKubectlWrapper(isAdministrator: boolean): string {
+  const directory = createScratchDirectory('kubectl')
   const script = `#!/bin/sh
-[ "$1" = exec ] || exec ${scene.server.kubectl} ${isAdministrator ? '' : `--as=${JOB}`} "$@"
+[ "$1" = exec ] || exec ${fixture.server.kubectl} ${isAdministrator ? '' : `--as=${JOB_SERVICE_ACCOUNT}`} "$@"
 case "$*" in *impostor*) echo 'the impostor is asked' >&2; exit 1 ;; esac
 while [ "$1" != -- ]; do shift; done
 shift 2
@@ -81,10 +81,10 @@ exec ip netns exec client ${METALLB} "$@"
   return directory
 }
 
-async function metallb(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const path = `${kubectlDirectory(args[0] === 'settle')}:${process.env['PATH']}`
-  const env = { ...process.env, PATH: path, KUBECONFIG: scene.server.kubeconfig }
-  const child = spawn(SCRIPT, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+async function runPlugin(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
+  const path = `${createKubectlWrapper(args[0] === 'settle')}:${process.env['PATH']}`
+  const env = { ...process.env, PATH: path, KUBECONFIG: fixture.server.kubeconfig }
+  const child = spawn(PLUGIN_PATH, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
   const [out, err] = await Promise.all([text(child.stdout), text(child.stderr)])
   await ended
@@ -93,40 +93,40 @@ async function metallb(...args: readonly string[]): Promise<{ status: number | n
 
 test('drain hands the address to the other node before the drained node stops announcing, and prints what moved where', async () => {
   drainedAtMs = monotonicMs()
-  const { status, out, err } = await metallb('drain', 'node-1', '--reason', 'new kernel')
+  const { status, out, err } = await runPlugin('drain', 'node-1', '--reason', 'new kernel')
   assert.match(out, /\nnode node-1 is drained \(new kernel, [\d:TZ-]+\) and announces nothing\n/, err)
   assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n$/)
   assert.equal(status, 0)
-  await prober.settled(scene.macOf('node-2'))
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
 })
 
 test('undrain moves the address back to the node without an outage', async () => {
-  const { status, out } = await metallb('undrain', 'node-1')
+  const { status, out } = await runPlugin('undrain', 'node-1')
   assert.deepEqual([status, out], [0, 'node-1 announces again\n'])
-  await prober.settled(scene.macOf('node-1'))
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
   const [address = ''] = prober.ips
-  const gapMs = prober.record.longestSilenceMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
-  assert.ok(gapMs <= NO_GAP_MS, `no node replied for ${gapMs} ms`)
+  const gapMs = prober.record.measureMaxReplyGapMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
+  assert.ok(gapMs <= MAX_GAP_MS, `no node replied for ${gapMs} ms`)
 })
 
-const waits = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
+const isFailbackPending = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
 
 test('with manual failback, a restarted node takes its address back only after the failback command', async () => {
-  await scene.on('node-1').kill()
-  await prober.settled(scene.macOf('node-2'))
-  await scene.start('node-1', MANUAL)
-  await observed(
-    scene.server.client,
+  await fixture.getSpeaker('node-1').kill()
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
+  await fixture.startSpeaker('node-1', MANUAL_FAILBACK_FLAGS)
+  await waitForObject(
+    fixture.server.client,
     { path: STATES, name: 'speaker-node-1' },
-    waits,
+    isFailbackPending,
     'node-1 reports a pending failback',
   )
-  await prober.settled(scene.macOf('node-2'))
-  const { status, out, err } = await metallb('settle', 'node-1')
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
+  const { status, out, err } = await runPlugin('settle', 'node-1')
   assert.deepEqual([status, out], [0, 'node-1 is settled, and answers for its own addresses\n'], err)
-  assert.equal((await metallb('settle', '--all')).out, 'nothing to do: no speaker says that it waits\n')
-  await prober.settled(scene.macOf('node-1'))
-  await scene.statusNames('web', 'node-1')
+  assert.equal((await runPlugin('settle', '--all')).out, 'nothing to do: no speaker says that it waits\n')
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
 })
 
 /**
@@ -136,8 +136,8 @@ async function addImpostor(): Promise<void> {
   const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' } }
   const spec = { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] }
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
-  await scene.server.client.create(pod)
-  await scene.server.client.patchStatus(pod, { phase: 'Running' })
+  await fixture.server.client.create(pod)
+  await fixture.server.client.patchStatus(pod, { phase: 'Running' })
 }
 
 /**
@@ -147,7 +147,7 @@ async function addImpostor(): Promise<void> {
 async function forgeEvents(node: string): Promise<void> {
   for (let second = 0; second < 60; second++) {
     const lastTimestamp = `${new Date(Date.now() + second * 1000).toISOString().slice(0, 19)}Z`
-    await scene.server.client.create({
+    await fixture.server.client.create({
       apiVersion: 'v1',
       kind: 'Event',
       metadata: { name: `forged-${second}`, namespace: 'default' },
@@ -162,26 +162,26 @@ async function forgeEvents(node: string): Promise<void> {
 
 test('failover-test connects continuously from a third node while the address moves away and back', async () => {
   const [address = ''] = prober.ips
-  for (const node of NODES) await serveOn(node, address)
+  for (const node of NODE_NAMES) await startBackend(node, address)
   await addImpostor()
-  await scene.addPod('node-3', '192.168.1.200')
-  const passed = await metallb('failover-test', 'service', 'default/web', '--limit', String(NO_GAP_MS))
+  await fixture.addPod('node-3', '192.168.1.200')
+  const passed = await runPlugin('failover-test', 'service', 'default/web', '--limit', String(MAX_GAP_MS))
   assert.match(passed.out, /^node-3: \d{3,} connections, \d+ failed, longest gap \d+ ms$/m, passed.err)
   assert.equal(passed.status, 0, passed.err)
-  await prober.settled(scene.macOf('node-1'))
-  const { metadata } = await scene.server.client.get('/api/v1/nodes/node-1')
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
   assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
 })
 
 test('drain keeps announcing an address that no other node can announce, and exits with status 1', async () => {
-  const local = await scene.serve('local', 'node-1')
-  await apply(scene.server.client, [
-    service('local', { externalTrafficPolicy: 'Local' }),
-    endpointSlice('local', ['node-1']),
+  const local = await fixture.createServiceOwnedBy('local', 'node-1')
+  await applyManifests(fixture.server.client, [
+    buildService('local', { externalTrafficPolicy: 'Local' }),
+    buildEndpointSlice('local', ['node-1']),
   ])
-  await scene.statusNames('local', 'node-1')
+  await fixture.waitForL2Status('local', 'node-1')
   await forgeEvents('node-1')
-  const { status, out } = await metallb('drain', 'node-1')
+  const { status, out } = await runPlugin('drain', 'node-1')
   assert.match(out, /is drained .*, but goes on announcing what no other node can: default\/local\n/, local)
   assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n/)
   assert.match(out, /\nstays {2}default\/local \(layer2\): no other node can announce it\n/)
@@ -189,9 +189,9 @@ test('drain keeps announcing an address that no other node can announce, and exi
 })
 
 test('the plugin rejects an unknown node, a missing argument and an unknown command', async () => {
-  const { status, err } = await metallb('drain', 'node-9')
+  const { status, err } = await runPlugin('drain', 'node-9')
   assert.equal(status, 2)
   assert.match(err, /no speaker of a node node-9 reports to namespace metallb-system\. See kubectl get nodes/)
-  assert.match((await metallb('drain')).err, /which node\?/)
-  assert.match((await metallb('dwain', 'node-1')).err, /there is no command dwain/)
+  assert.match((await runPlugin('drain')).err, /which node\?/)
+  assert.match((await runPlugin('dwain', 'node-1')).err, /there is no command dwain/)
 })

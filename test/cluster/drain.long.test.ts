@@ -10,44 +10,44 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { Child } from '../../lab/cluster/child.ts'
-import { componentDirectory } from '../../lab/cluster/components.ts'
+import { ManagedChildProcess } from '../../lab/cluster/child.ts'
+import { ensureKubernetesBinaries } from '../../lab/cluster/components.ts'
 import { createNode } from '../../lab/cluster/objects.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { until } from '../../lab/wait.ts'
-import { fieldAt, textAt } from '../../src/lib/unchecked.ts'
-import { CHART, helm } from '../../tools/chart.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { getNestedField, getNestedString } from '../../src/lib/unchecked.ts'
+import { CHART_DIRECTORY, runHelm } from '../../tools/chart.ts'
 
 const PODS = '/api/v1/namespaces/metallb-system/pods'
-const BUDGET = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/metallb-controller'
+const PDB_PATH = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/metallb-controller'
 const TIMEOUT_MS = 60_000
-const ONLY_ON_A = 'controller.nodeSelector.kubernetes\\.io/hostname=a'
+const PIN_TO_NODE_A = 'controller.nodeSelector.kubernetes\\.io/hostname=a'
 
 let server: ApiServer
-let components: readonly Child[] = []
+let components: readonly ManagedChildProcess[] = []
 let kubelets: Promise<void>
 const stopping = new AbortController()
 
 before(async () => {
-  const [directory, logs] = [await componentDirectory('node'), scratchDirectory('drain')]
+  const [directory, logs] = [await ensureKubernetesBinaries('node'), createScratchDirectory('drain')]
   server = await startApiServer({
     audit: false,
     flags: { 'disable-admission-plugins': 'ServiceAccount,TaintNodesByCondition', 'allow-privileged': 'true' },
   })
   const common = [`--kubeconfig=${server.kubeconfig}`, '--leader-elect=false', '--secure-port=0']
   const start = (name: string, ...flags: readonly string[]) =>
-    new Child(name, [join(directory, name), ...common, ...flags], join(logs, `${name}.log`))
+    new ManagedChildProcess(name, [join(directory, name), ...common, ...flags], join(logs, `${name}.log`))
   components = [
     start('kube-controller-manager', '--controllers=deployment,replicaset,daemonset,disruption'),
     start('kube-scheduler'),
   ]
   await addNode('a')
-  kubelets = runKubelets()
+  kubelets = runFakeKubelets()
 })
 after(async () => {
   stopping.abort()
   await kubelets
-  await Promise.all(components.map((child) => child.end()))
+  await Promise.all(components.map((child) => child.terminate()))
   await server.stop()
 })
 
@@ -57,34 +57,41 @@ async function addNode(name: string): Promise<void> {
   await server.client.patchStatus({ apiVersion: 'v1', kind: 'Node', metadata: { name } }, { allocatable })
 }
 
-async function runKubelets(): Promise<void> {
+async function runFakeKubelets(): Promise<void> {
   const ready = { status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } }
   for (; !stopping.signal.aborted; await sleep(100)) {
     for (const pod of (await server.client.list(PODS)).items) {
       const path = `${PODS}/${pod.metadata.name}`
-      if (fieldAt(pod, 'metadata', 'deletionTimestamp'))
+      if (getNestedField(pod, 'metadata', 'deletionTimestamp'))
         await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
-      else if (textAt(pod, 'spec', 'nodeName') !== '' && textAt(pod, 'status', 'phase') === 'Pending')
+      else if (getNestedString(pod, 'spec', 'nodeName') !== '' && getNestedString(pod, 'status', 'phase') === 'Pending')
         await server.client.send('PATCH', `${path}/status`, { body: ready, type: 'application/merge-patch+json' })
     }
   }
 }
 
 async function kubectl(...args: readonly string[]): Promise<string> {
-  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
-  return (await promisify(execFile)(server.kubectl, [...place, ...args])).stdout
+  const commonFlags = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
+  return (await promisify(execFile)(server.kubectl, [...commonFlags, ...args])).stdout
 }
 
 /** Installs or upgrades the chart with these `--set` values, and waits until all controllers run. */
 async function install(...values: readonly string[]): Promise<void> {
   await kubectl('uncordon', 'a')
-  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', '--create-namespace']
-  helm(['upgrade', '--install', 'metallb', CHART, ...place, ...values.flatMap((value) => ['--set', value])])
+  const commonFlags = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', '--create-namespace']
+  runHelm([
+    'upgrade',
+    '--install',
+    'metallb',
+    CHART_DIRECTORY,
+    ...commonFlags,
+    ...values.flatMap((value) => ['--set', value]),
+  ])
   await kubectl('rollout', 'status', 'deployment/metallb-controller', `--timeout=${TIMEOUT_MS}ms`)
 }
 
 async function allowsOneDisruption(): Promise<true | undefined> {
-  return fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
+  return getNestedField(await server.client.get(PDB_PATH), 'status', 'disruptionsAllowed') === 1 || undefined
 }
 
 const drain = (timeoutMs = TIMEOUT_MS) => kubectl('drain', 'a', '--ignore-daemonsets', `--timeout=${timeoutMs}ms`)
@@ -96,12 +103,12 @@ test('kubectl drain succeeds on a single-node cluster with the default chart val
 
 test('kubectl drain succeeds on the only one of three nodes that may run controllers', async () => {
   await Promise.all(['b', 'c'].map(addNode))
-  await install(ONLY_ON_A)
+  await install(PIN_TO_NODE_A)
   assert.match(await drain(), /node\/a drained/)
 })
 
 test('kubectl drain of the only controller node is blocked when podDisruptionBudget.enabled is set, as documented', async () => {
-  await install(ONLY_ON_A, 'podDisruptionBudget.enabled=true')
-  await until(allowsOneDisruption, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
+  await install(PIN_TO_NODE_A, 'podDisruptionBudget.enabled=true')
+  await pollUntil(allowsOneDisruption, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
   await assert.rejects(drain(3000), /would violate the pod's disruption budget/)
 })

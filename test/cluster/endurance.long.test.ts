@@ -7,30 +7,30 @@ import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds } from '../../lab/cluster/apply.ts'
-import { serviceAccount, writeKubeconfig } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
+import { applyCrds, applyManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser, writeKubeconfig } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
 import { FlakyProxy } from '../../lab/cluster/flaky-proxy.ts'
-import { namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { type Objects, observedAll } from '../../lab/cluster/observe.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { addressOf, rightsIn, startController } from './controller-stage.ts'
-import { agree, play } from './source-story.ts'
+import { buildNamespace, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { type ObjectsByName, waitForObjects } from '../../lab/cluster/observe.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { buildRbacManifests, startController, waitForAddress } from './controller-stage.ts'
+import { runInformerScenario, waitForInformerSync } from './source-story.ts'
 
 const OUTAGE_MS = 30_000
 const EVENTS = '/api/v1/namespaces/default/events?fieldSelector=reason%3DIPAllocated'
 const SOAK = join(import.meta.dirname, '../bench-cluster')
 /** The last backoff and a relist take 3 s. An informer that waited for one more backoff would need 15 s or more. */
-const FOLLOWED_MS = 10_000
+const MAX_RESYNC_MS = 10_000
 /** The controller requests the Lease within a second, then relists and writes each Service. */
-const SERVED_MS = 10_000
+const MAX_ALLOCATION_MS = 10_000
 /**
  * Maximum number of requests in 30 s. The Lease is requested once per second. Lists and watches back off like any
  * informer. Writes are retried for 3 s, while the controller still holds the Lease, with a backoff that doubles from 10
  * ms.
  */
-const MOST = { lease: 31, read: 8, write: 12 }
-const OF_NOBODY = { loadBalancerClass: 'example.com/nobody' }
+const MAX_REQUESTS = { lease: 31, read: 8, write: 12 }
+const FOREIGN_CLASS = { loadBalancerClass: 'example.com/nobody' }
 type Outage = Readonly<{ name: string; status: number; headers: Readonly<Record<string, string>>; range: string }>
 const OUTAGES: readonly Outage[] = [
   { name: '500', status: 500, headers: {}, range: '192.0.2.1-192.0.2.5' },
@@ -38,43 +38,45 @@ const OUTAGES: readonly Outage[] = [
 ]
 
 /** Returns the namespace of the controller that is exposed to this outage. */
-const homeOf = ({ status }: Outage) => `metallb-${status}`
+const getOutageNamespace = ({ status }: Outage) => `metallb-${status}`
 
 let server: ApiServer
 const proxies: FlakyProxy[] = []
-const controllers: ClusterProgram[] = []
+const controllers: MetallbProcess[] = []
 
 before(async () => {
-  server = await startApiServer({ users: OUTAGES.map((outage) => serviceAccount('controller', homeOf(outage))) })
+  server = await startApiServer({
+    users: OUTAGES.map((outage) => createServiceAccountUser('controller', getOutageNamespace(outage))),
+  })
   await applyCrds(server.client)
 })
 after(async () => {
-  for (const controller of controllers) if (!controller.hasEnded) await controller.kill()
+  for (const controller of controllers) if (!controller.hasExited) await controller.kill()
   for (const proxy of proxies) proxy.close()
   await server.stop()
 })
 
-async function openProxy(): Promise<FlakyProxy> {
+async function startProxy(): Promise<FlakyProxy> {
   const proxy = await FlakyProxy.start(server)
   proxies.push(proxy)
   return proxy
 }
 
 /** Fails every request for 30 s and runs `duringOutage` in that time. Returns the requests that were received. */
-async function refuse(
+async function runOutage(
   proxy: FlakyProxy,
   { status, headers }: Outage,
-  meanwhile: () => Promise<void>,
+  duringOutage: () => Promise<void>,
 ): Promise<readonly string[]> {
   const earlier = proxy.requests.length
   const begunAtMs = performance.now()
-  proxy.refuse(status, headers)
-  proxy.cut()
-  await meanwhile()
+  proxy.failWithStatus(status, headers)
+  proxy.closeConnections()
+  await duringOutage()
   await sleep(OUTAGE_MS - (performance.now() - begunAtMs))
-  const asked = proxy.requests.slice(earlier)
-  proxy.pass()
-  return asked
+  const requests = proxy.requests.slice(earlier)
+  proxy.clearFaults()
+  return requests
 }
 
 describe('API server outages and Service churn of 30 s', { concurrency: true }, () => {
@@ -84,45 +86,45 @@ describe('API server outages and Service churn of 30 s', { concurrency: true }, 
       ['long', 0.999],
     ] as const) {
       test(`an informer with ${jitter} jitter backs off during an outage with HTTP ${outage.name} and resyncs promptly`, (context) =>
-        followThrough(outage, { jitter, random, diagnose: (said) => context.diagnostic(said) }))
+        testInformerOutage(outage, { jitter, random, diagnose: (message) => context.diagnostic(message) }))
     }
     test(`the controller backs off during an outage with HTTP ${outage.name}, keeps its allocations and recovers promptly`, (context) =>
-      leadThrough(outage, (said) => context.diagnostic(said)))
+      testControllerOutage(outage, (message) => context.diagnostic(message)))
   }
 
   test('30 s of Service churn cause no resource growth and no duplicate or lost address', async (context) => {
     const env = { ...process.env, SOAK_SECONDS: '30' }
     const command = [process.execPath, join(SOAK, 'soak.ts')]
     const { stdout } = await promisify(execFile)(join(SOAK, 'alone'), command, { env }).catch((error: unknown) =>
-      assert.fail(`${String(fieldAt(error, 'stdout'))}${String(fieldAt(error, 'stderr'))}`),
+      assert.fail(`${String(getNestedField(error, 'stdout'))}${String(getNestedField(error, 'stderr'))}`),
     )
     for (const line of stdout.trimEnd().split('\n')) context.diagnostic(line)
   })
 })
 
-type Jitter = Readonly<{ jitter: string; random: number; diagnose: (said: string) => void }>
+type JitterCase = Readonly<{ jitter: string; random: number; diagnose: (message: string) => void }>
 
 /**
  * Tests an informer at one extreme of the jitter; all other values lie between the two. The backoff doubles from 0.25
  * or 0.5 s up to 15 or 30 s, so six or seven requests fit into 30 s and the last backoff ends 0.8 to 2.5 s after the
  * outage.
  */
-async function followThrough(outage: Outage, { jitter, random, diagnose }: Jitter): Promise<void> {
-  const proxy = await openProxy()
+async function testInformerOutage(outage: Outage, { jitter, random, diagnose }: JitterCase): Promise<void> {
+  const proxy = await startProxy()
   const name = `seen-${outage.status}-${jitter}`
-  await play(server, { url: proxy.url, random: () => random }, async ({ listener }) => {
-    await server.client.create(service(name, OF_NOBODY))
-    await agree(server, listener)
-    const asked = await refuse(proxy, outage, async () => {
-      await server.client.delete(service(name))
-      await server.client.create(service(`${name}-after`, OF_NOBODY))
+  await runInformerScenario(server, { url: proxy.url, random: () => random }, async ({ listener }) => {
+    await server.client.create(buildService(name, FOREIGN_CLASS))
+    await waitForInformerSync(server, listener)
+    const requests = await runOutage(proxy, outage, async () => {
+      await server.client.delete(buildService(name))
+      await server.client.create(buildService(`${name}-after`, FOREIGN_CLASS))
     })
     const sinceMs = performance.now()
-    assert.ok(asked.length >= 5 && asked.length <= 7, `${asked.length} requests`)
-    await agree(server, listener)
+    assert.ok(requests.length >= 5 && requests.length <= 7, `${requests.length} requests`)
+    await waitForInformerSync(server, listener)
     const tookMs = performance.now() - sinceMs
-    diagnose(`${asked.length} requests; resynced ${(tookMs / 1000).toFixed(1)} s after the outage`)
-    assert.ok(tookMs <= FOLLOWED_MS, `${tookMs} ms`)
+    diagnose(`${requests.length} requests; resynced ${(tookMs / 1000).toFixed(1)} s after the outage`)
+    assert.ok(tookMs <= MAX_RESYNC_MS, `${tookMs} ms`)
   })
 }
 
@@ -130,65 +132,65 @@ async function followThrough(outage: Outage, { jitter, random, diagnose }: Jitte
  * Tests a controller with its own class, namespace and Lease, because two of them run in this cluster. The Lease
  * expires during the outage. On reacquiring it, the controller relists everything without waiting for a backoff.
  */
-async function leadThrough(outage: Outage, diagnose: (said: string) => void): Promise<void> {
-  const [home, loadBalancerClass] = [homeOf(outage), `example.com/outage-${outage.status}`]
-  const proxy = await openProxy()
-  const range = { ...pool('a', outage.range), metadata: { name: 'a', namespace: home } }
-  await apply(server.client, [namespace(home), ...rightsIn(home), range])
-  const kubeconfig = join(server.directory, `${home}.kubeconfig`)
-  const user = { name: 'controller', groups: [], token: server.tokenFor('controller', home) }
+async function testControllerOutage(outage: Outage, diagnose: (message: string) => void): Promise<void> {
+  const [homeNamespace, loadBalancerClass] = [getOutageNamespace(outage), `example.com/outage-${outage.status}`]
+  const proxy = await startProxy()
+  const range = { ...buildPool('a', outage.range), metadata: { name: 'a', namespace: homeNamespace } }
+  await applyManifests(server.client, [buildNamespace(homeNamespace), ...buildRbacManifests(homeNamespace), range])
+  const kubeconfig = join(server.directory, `${homeNamespace}.kubeconfig`)
+  const user = { name: 'controller', groups: [], token: server.getToken('controller', homeNamespace) }
   writeKubeconfig(kubeconfig, { url: proxy.url, caFile: server.caFile, user })
-  const controller = startController(kubeconfig, ['--namespace', home, '--lb-class', loadBalancerClass])
+  const controller = startController(kubeconfig, ['--namespace', homeNamespace, '--lb-class', loadBalancerClass])
   controllers.push(controller)
-  await controller.said('leading')
-  const ours = (number: number) => service(`web-${outage.status}-${number}`, { loadBalancerClass })
-  const nameOf = (number: number) => ours(number).metadata.name
+  await controller.waitForLog('leading')
+  const ours = (number: number) => buildService(`web-${outage.status}-${number}`, { loadBalancerClass })
+  const getServiceName = (number: number) => ours(number).metadata.name
   for (const number of [1, 2, 3]) await server.client.create(ours(number))
-  const held = await Promise.all([1, 2, 3].map((number) => addressOf(server, nameOf(number))))
-  await observedAll(server.client, EVENTS, {
-    holds: saysOnce([1, 2, 3].map(nameOf)),
+  const addresses = await Promise.all([1, 2, 3].map((number) => waitForAddress(server, getServiceName(number))))
+  await waitForObjects(server.client, EVENTS, {
+    holds: hasOneEventEach([1, 2, 3].map(getServiceName)),
     what: 'all three Services have an event',
   })
-  const asked = await refuse(proxy, outage, async () => {
+  const requests = await runOutage(proxy, outage, async () => {
     await server.client.delete(ours(2))
     for (const number of [4, 5]) await server.client.create(ours(number))
   })
   const sinceMs = performance.now()
-  const later = await Promise.all([1, 3, 4, 5].map((number) => addressOf(server, nameOf(number))))
+  const later = await Promise.all([1, 3, 4, 5].map((number) => waitForAddress(server, getServiceName(number))))
   const tookMs = performance.now() - sinceMs
-  const counts = countsOf(asked.map((request) => request.split('?')[0] ?? ''))
-  diagnose(`${asked.length} requests; addresses assigned ${(tookMs / 1000).toFixed(1)} s after the outage`)
+  const counts = countOccurrences(requests.map((request) => request.split('?')[0] ?? ''))
+  diagnose(`${requests.length} requests; addresses assigned ${(tookMs / 1000).toFixed(1)} s after the outage`)
   await sleep(1500) // Any duplicate write would have happened by now.
   assert.equal(await controller.stop(), 0)
   for (const [request, count] of counts) {
     const kind = request.includes('/leases') ? 'lease' : request.startsWith('GET ') ? 'read' : 'write'
-    const waiting = request.startsWith('POST ') ? held.length : 1 // The Events of all Services are posted to one path.
-    assert.ok(count <= MOST[kind] * waiting, `${count} times ${request}`)
+    const waiting = request.startsWith('POST ') ? addresses.length : 1 // The Events of all Services are posted to one path.
+    assert.ok(count <= MAX_REQUESTS[kind] * waiting, `${count} times ${request}`)
   }
-  assert.ok(tookMs <= SERVED_MS, `${tookMs} ms`)
-  assert.deepEqual(later.slice(0, 2), [held[0], held[2]], 'Services that had an address keep it')
+  assert.ok(tookMs <= MAX_ALLOCATION_MS, `${tookMs} ms`)
+  assert.deepEqual(later.slice(0, 2), [addresses[0], addresses[2]], 'Services that had an address keep it')
   assert.equal(new Set(later).size, 4, `an address is assigned twice: ${later.join(' ')}`)
   const events = {
-    holds: saysOnce([1, 2, 3, 4, 5].map(nameOf)),
+    holds: hasOneEventEach([1, 2, 3, 4, 5].map(getServiceName)),
     what: 'each Service has exactly one event',
     deadlineMs: 1000,
   }
-  await observedAll(server.client, EVENTS, events)
+  await waitForObjects(server.client, EVENTS, events)
 }
 
 /** Returns a predicate that checks that each of these Services has exactly one Event, with a count of 1. */
-function saysOnce(names: readonly string[]): (events: Objects) => boolean {
+function hasOneEventEach(names: readonly string[]): (events: ObjectsByName) => boolean {
   return (events) => {
-    const told = [...events.values()]
+    const allEvents = [...events.values()]
     return names.every((name) => {
-      const about = told.filter((event) => fieldAt(event, 'involvedObject', 'name') === name)
-      return about.length === 1 && fieldAt(about[0], 'count') === 1
+      const about = allEvents.filter((event) => getNestedField(event, 'involvedObject', 'name') === name)
+      return about.length === 1 && getNestedField(about[0], 'count') === 1
     })
   }
 }
 
-function countsOf(words: readonly string[]): ReadonlyMap<string, number> {
+function countOccurrences(values: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>()
-  for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1)
+  for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1)
   return counts
 }

@@ -12,25 +12,25 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds } from '../../lab/cluster/apply.ts'
-import { createNode, metallb, namespace, service } from '../../lab/cluster/objects.ts'
-import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { addressOf, rightsIn, startLeader } from './controller-stage.ts'
+import { applyCrds, applyManifests } from '../../lab/cluster/apply.ts'
+import { buildMetallbObject, buildNamespace, buildService, createNode } from '../../lab/cluster/objects.ts'
+import { LAUNCHER, type MetallbProcess } from '../../lab/cluster/program.ts'
+import { buildRbacManifests, startLeader, waitForAddress } from './controller-stage.ts'
 
-const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
+const PLUGIN_PATH = join(import.meta.dirname, '../../bin/kubectl-metallb')
 /** A time limit that a busy machine can meet, in place of the figure in docs/performance.md. */
-const PATIENCE_MS = 5000
+const MAX_STATUS_MS = 5000
 let server: ApiServer
-let controller: ClusterProgram | undefined
+let controller: MetallbProcess | undefined
 let path = ''
 
 before(async () => {
   server = await startApiServer()
   await applyCrds(server.client)
-  await apply(server.client, [namespace(), ...rightsIn('metallb-system')])
+  await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system')])
   await createNode(server.client, 'node-1', { address: '10.0.0.1' })
-  controller = await startLeader(server.kubeconfigFor('controller'))
-  const { socket } = await controller.said('listening')
+  controller = await startLeader(server.createKubeconfig('controller'))
+  const { socket } = await controller.waitForLog('listening')
   const bin = join(dirname(server.kubeconfig), 'bin')
   mkdirSync(bin)
   writeFileSync(
@@ -40,7 +40,7 @@ if [ "$1" = exec ]; then
   while [ "$1" != -- ]; do shift; done
   shift 2
   [ "$1" != --version ] || exec ${LAUNCHER} --version
-  [ "$1" != check ] || exec ${LAUNCHER} "$@" --namespace metallb-system --kubeconfig ${server.kubeconfigFor('controller')}
+  [ "$1" != check ] || exec ${LAUNCHER} "$@" --namespace metallb-system --kubeconfig ${server.createKubeconfig('controller')}
   exec ${LAUNCHER} "$@" --run-dir ${dirname(String(socket))}
 fi
 exec ${server.kubectl} "$@"
@@ -66,70 +66,77 @@ async function run(
   return { status: child.exitCode, out, err }
 }
 
-const asking = (name: string, annotations: Record<string, string>) => service(name, {}, { annotations })
+const buildAnnotatedService = (name: string, annotations: Record<string, string>) =>
+  buildService(name, {}, { annotations })
 /**
  * Each case has the problem, the Service that stays without an address because of it, and the expected `explain`
  * output.
  */
-const STORY: [string, Manifest, RegExp][] = [
-  ['there is no pool', service('first'), /no IPAddressPool is configured/],
+const PENDING_SERVICE_CASES: [string, Manifest, RegExp][] = [
+  ['there is no pool', buildService('first'), /no IPAddressPool is configured/],
   [
     'the requested pool does not exist',
-    asking('second', { 'metallb.io/address-pool': 'frist' }),
+    buildAnnotatedService('second', { 'metallb.io/address-pool': 'frist' }),
     /unknown pool "frist"; did you mean first\?/,
   ],
   [
     'the requested address is in no pool',
-    asking('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
+    buildAnnotatedService('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
     /no pool holds 203\.0\.113\.7/,
   ],
 ]
-for (const [name, wrong, why] of STORY) {
+for (const [name, pending, expectedReason] of PENDING_SERVICE_CASES) {
   test(`explain prints the reason and a working fix when ${name}`, async () => {
-    await server.client.create(wrong)
-    const about = ['explain', 'service', `default/${wrong.metadata.name}`]
-    const { status, out, err } = await run(SCRIPT, ...about)
-    assert.match(out.replaceAll(/\s+/g, ' '), why, err)
+    await server.client.create(pending)
+    const explainArgs = ['explain', 'service', `default/${pending.metadata.name}`]
+    const { status, out, err } = await run(PLUGIN_PATH, ...explainArgs)
+    assert.match(out.replaceAll(/\s+/g, ' '), expectedReason, err)
     assert.equal(status, 1)
-    const { remedy } = JSON.parse((await run(SCRIPT, ...about, '-o', 'json')).out)
+    const { remedy } = JSON.parse((await run(PLUGIN_PATH, ...explainArgs, '-o', 'json')).out)
     const [, copied = ''] = /^WHAT HELPS\n([\s\S]*?)^ {2}[A-Z]/m.exec(out) ?? []
     assert.deepEqual((await run('sh', '-c', copied)).err, '')
-    assert.deepEqual([await addressOf(server, wrong.metadata.name)], remedy.addresses)
+    assert.deepEqual([await waitForAddress(server, pending.metadata.name)], remedy.addresses)
   })
 }
 
 test("explain accepts kubectl's ways of naming a Service, and the version and peers commands respond", async () => {
-  for (const typed of ['svc first', 'service/first -n default', 'services first -ndefault']) {
-    const { out, err } = await run(SCRIPT, 'explain', ...typed.split(' '))
+  for (const argument of ['svc first', 'service/first -n default', 'services first -ndefault']) {
+    const { out, err } = await run(PLUGIN_PATH, 'explain', ...argument.split(' '))
     assert.match(out, /^service \S*first: it has 192/, err)
   }
-  assert.match((await run(SCRIPT, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
-  assert.match((await run(SCRIPT, 'version')).out, /^plugin (\S+)\ncontroller \1\n$/)
-  assert.match((await run(SCRIPT, 'peers')).out, /^No node has a BGP session/)
+  assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
+  assert.match((await run(PLUGIN_PATH, 'version')).out, /^plugin (\S+)\ncontroller \1\n$/)
+  assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No node has a BGP session/)
 })
 
 test('check validates a manifest file against the live cluster', async () => {
   const file = join(dirname(server.kubeconfig), 'change.json')
-  const checked = async (object: Manifest) => {
+  const runCheck = async (object: Manifest) => {
     writeFileSync(file, JSON.stringify(object))
-    const { status, out, err } = await run(SCRIPT, 'check', file)
+    const { status, out, err } = await run(PLUGIN_PATH, 'check', file)
     return `${status} ${out}${err}`
   }
-  const held = (await addressOf(server, 'first')) ?? ''
-  assert.match(await checked(metallb('IPAddressPool', 'a', { addresses: [`${held}/32`] })), /^1 .*poolOverlap\b/s)
-  const twice = await checked(asking('a', { 'metallb.io/loadBalancerIPs': held }))
+  const address = (await waitForAddress(server, 'first')) ?? ''
+  assert.match(
+    await runCheck(buildMetallbObject('IPAddressPool', 'a', { addresses: [`${address}/32`] })),
+    /^1 .*poolOverlap\b/s,
+  )
+  const twice = await runCheck(buildAnnotatedService('a', { 'metallb.io/loadBalancerIPs': address }))
   assert.match(twice, /change\.json:1:.* is asked for by default\/first too/s)
-  const moved = await checked(metallb('IPAddressPool', 'first', { addresses: ['198.51.100.0/28'] }))
+  const moved = await runCheck(buildMetallbObject('IPAddressPool', 'first', { addresses: ['198.51.100.0/28'] }))
   assert.match(moved, /Services lose their addresses with this change of IPAddressPool first: default\/first/)
-  assert.match(await checked(asking('a', { 'metallb.io/address-pool': 'first' })), /^0 [^\n]*no problem[^\n]*\n$/i)
+  assert.match(
+    await runCheck(buildAnnotatedService('a', { 'metallb.io/address-pool': 'first' })),
+    /^0 [^\n]*no problem[^\n]*\n$/i,
+  )
 })
 
 test('explain, status and doctor escape terminal control characters in tenant input', async () => {
   const pool = 'x\u001b]0;OWNED\u0007\u009b2J\r\u202e'
-  const hostile = asking('hostile', { 'metallb.io/address-pool': pool })
+  const hostile = buildAnnotatedService('hostile', { 'metallb.io/address-pool': pool })
   await server.client.create(hostile)
   for (const args of [['explain', 'service', 'default/hostile'], ['status'], ['doctor'], ['status', '-o', 'json']]) {
-    const { out, err } = await run(SCRIPT, ...args)
+    const { out, err } = await run(PLUGIN_PATH, ...args)
     assert.match(out, /OWNED/, err)
     assert.doesNotMatch(out + err, /[^\n\P{Cc}]|\p{Cf}/u)
   }
@@ -137,10 +144,12 @@ test('explain, status and doctor escape terminal control characters in tenant in
 })
 
 test('status shows the leader, pool usage and configuration errors', async () => {
-  await apply(server.client, [metallb('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] })])
+  await applyManifests(server.client, [
+    buildMetallbObject('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] }),
+  ])
   const startMs = performance.now()
-  const { status, out } = await run(SCRIPT, 'status', '-n', 'metallb-system')
-  assert.ok(performance.now() - startMs < PATIENCE_MS)
+  const { status, out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
+  assert.ok(performance.now() - startMs < MAX_STATUS_MS)
   assert.match(out, /^metallb-ts \S+, led by \S+, /)
   assert.match(out, /the pools stay as they were/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
@@ -156,19 +165,19 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
   }
   await server.client.create(shared)
   await server.client.patchStatus(shared, { cluster: 'a', traffic: 'b', message: 'b serves, as a is drained' })
-  await server.client.create(asking('shared', { 'fleet.metallb.io/rank': 'withdrawn' }))
-  const explained = await run(SCRIPT, 'explain', 'service', 'default/shared')
+  await server.client.create(buildAnnotatedService('shared', { 'fleet.metallb.io/rank': 'withdrawn' }))
+  const explained = await run(PLUGIN_PATH, 'explain', 'service', 'default/shared')
   assert.match(
     explained.out.replaceAll(/\s+/g, ' '),
     /clients reach cluster b: b serves, as a is drained/,
     explained.err,
   )
-  const { out } = await run(SCRIPT, 'status', '-n', 'metallb-system')
+  const { out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
   assert.match(out, /\n {2}default\/shared served by b: b serves, as a is drained\n/)
 })
 
 test('status suggests where to look when no controller leads in the namespace', async () => {
-  const { status, err } = await run(SCRIPT, 'status', '--namespace=default')
+  const { status, err } = await run(PLUGIN_PATH, 'status', '--namespace=default')
   assert.equal(status, 2)
   assert.match(err, /no controller leads in namespace default\. See kubectl get pods --namespace default, or name/)
 })

@@ -9,10 +9,10 @@ import { Resolver } from 'node:dns/promises'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Child } from '../../lab/cluster/child.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { ManagedChildProcess } from '../../lab/cluster/child.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { SEARCH_PATH } from '../../lab/command.ts'
-import { until } from '../../lab/wait.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
 const BUILD = join(import.meta.dirname, '../../tools/build-external-dns')
 const ZONE = 'example.com'
@@ -20,28 +20,28 @@ const KEY = 'external-dns'
 /** BIND listens only on addresses that are assigned to an interface. */
 const ADDRESS = '127.0.0.1'
 const PORT = 15_353
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 const POLL_MS = 100
 
 const run = promisify(execFile)
 
 /** Builds ExternalDNS and returns the directory that contains the binary and the DNSEndpoint CRD. */
-export async function builtExternalDns(): Promise<string> {
+export async function buildExternalDns(): Promise<string> {
   return (await run(BUILD, { maxBuffer: 1 << 24 })).stdout.trim()
 }
 
-export class DnsServer {
+export class BindServer {
   readonly #secret = randomBytes(32).toString('base64')
   readonly #resolver = new Resolver({ timeout: 1000, tries: 3 })
-  readonly #server: Child
+  readonly #server: ManagedChildProcess
   /** One entry for each time that a monitored hostname resolved to no address. */
   readonly gaps: string[] = []
-  #isWatching = false
+  #isMonitoring = false
 
   /** Starts BIND with an empty zone. */
   constructor() {
     this.#resolver.setServers([`${ADDRESS}:${PORT}`])
-    const directory = scratchDirectory('bind')
+    const directory = createScratchDirectory('bind')
     const zone = `@ 60 IN SOA ns hostmaster 1 3600 600 86400 1\n@ 60 IN NS ns\nns 60 IN A ${ADDRESS}\n`
     writeFileSync(join(directory, 'zone'), zone)
     const configuration = `options {
@@ -56,11 +56,11 @@ zone "${ZONE}" {
 `
     const file = join(directory, 'named.conf')
     writeFileSync(file, configuration)
-    this.#server = new Child('named', ['named', '-g', '-n', '1', '-c', file], join(directory, 'log'))
+    this.#server = new ManagedChildProcess('named', ['named', '-g', '-n', '1', '-c', file], join(directory, 'log'))
   }
 
   /** Starts an ExternalDNS that updates this server from the cluster of the kubeconfig. `port` is its metrics port. */
-  externalDns(program: string, { kubeconfig, port, flags }: ExternalDnsPlan): Child {
+  startExternalDns(binary: string, { kubeconfig, port, flags }: ExternalDnsOptions): ManagedChildProcess {
     const common = {
       kubeconfig,
       'metrics-address': `${ADDRESS}:${port}`,
@@ -75,47 +75,51 @@ zone "${ZONE}" {
       'rfc2136-tsig-secret-alg': 'hmac-sha256',
     }
     const all = [...Object.entries(common).map(([name, value]) => `--${name}=${value}`), '--rfc2136-axfr', ...flags]
-    return new Child('external-dns', [program, ...all], join(scratchDirectory('external-dns'), 'log'))
+    return new ManagedChildProcess(
+      'external-dns',
+      [binary, ...all],
+      join(createScratchDirectory('external-dns'), 'log'),
+    )
   }
 
   /** Returns the addresses that `dig` prints for a hostname, sorted and separated by spaces. */
   async dig(name: string, type = 'A'): Promise<string> {
-    const asked = ['+short', '+tries=3', '-p', String(PORT), `@${ADDRESS}`, name, type]
-    const { stdout } = await run('dig', asked, { env: { PATH: SEARCH_PATH } })
+    const digArgs = ['+short', '+tries=3', '-p', String(PORT), `@${ADDRESS}`, name, type]
+    const { stdout } = await run('dig', digArgs, { env: { PATH: SEARCH_PATH } })
     return stdout.trim().split('\n').toSorted().join(' ')
   }
 
   /** Waits until the hostname resolves to exactly these addresses. */
-  async answers(name: string, expected: string): Promise<void> {
+  async waitForAddresses(name: string, expected: string): Promise<void> {
     let last = ''
     const probe = async () => {
-      last = (await this.#ask(name)).join(' ')
+      last = (await this.#resolve(name)).join(' ')
       return last === expected || undefined
     }
-    await until(
+    await pollUntil(
       probe,
-      () => `${name} resolves to "${last}", expected "${expected}"; ${this.#server.lastWords()}`,
-      PATIENCE_MS,
+      () => `${name} resolves to "${last}", expected "${expected}"; ${this.#server.formatLogTail()}`,
+      TIMEOUT_MS,
     )
   }
 
   /** Starts polling the hostname, and adds an entry to `gaps` whenever it has no address. */
-  watch(name: string): void {
-    this.#isWatching = true
-    const look = async () => {
-      if (!this.#isWatching) return
-      if ((await this.#ask(name)).length === 0) this.gaps.push(`${new Date().toISOString()} ${name} has no address`)
-      setTimeout(() => void look(), POLL_MS)
+  monitorGaps(name: string): void {
+    this.#isMonitoring = true
+    const poll = async () => {
+      if (!this.#isMonitoring) return
+      if ((await this.#resolve(name)).length === 0) this.gaps.push(`${new Date().toISOString()} ${name} has no address`)
+      setTimeout(() => void poll(), POLL_MS)
     }
-    void look()
+    void poll()
   }
 
   async stop(): Promise<void> {
-    this.#isWatching = false
-    await this.#server.end()
+    this.#isMonitoring = false
+    await this.#server.terminate()
   }
 
-  async #ask(name: string): Promise<readonly string[]> {
+  async #resolve(name: string): Promise<readonly string[]> {
     try {
       return (await this.#resolver.resolve4(name)).toSorted()
     } catch {
@@ -124,4 +128,4 @@ zone "${ZONE}" {
   }
 }
 
-type ExternalDnsPlan = Readonly<{ kubeconfig: string; port: number; flags: readonly string[] }>
+type ExternalDnsOptions = Readonly<{ kubeconfig: string; port: number; flags: readonly string[] }>

@@ -11,35 +11,37 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
-import type { Child } from '../../lab/cluster/child.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { fleetSecret } from '../../lab/cluster/fleet-secret.ts'
-import { createNode, endpointSlice, namespace, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { render } from '../../tools/chart.ts'
-import { builtExternalDns, DnsServer } from './external-dns-scene.ts'
+import { applyCrds, applyManifests, readManifests } from '../../lab/cluster/apply.ts'
+import type { ManagedChildProcess } from '../../lab/cluster/child.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildFleetSecret } from '../../lab/cluster/fleet-secret.ts'
+import { buildEndpointSlice, buildNamespace, buildService, createNode } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { renderChart } from '../../tools/chart.ts'
+import { BindServer, buildExternalDns } from './external-dns-scene.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const [ACCOUNT, READER] = ['fleet', 'metallb-fleet-reader'] as const
 const [NAME, WILDCARD] = ['shop.example.com', '*.apps.example.com'] as const
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 const ENDPOINTS = '/apis/externaldns.k8s.io/v1alpha1/namespaces/default/dnsendpoints'
-const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const CRDS_PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const PORT = 18_080
 const CONDITION = ['status', 'conditions', 0] as const
 /** The ExternalDNS flags, read from the guide. */
 const [, FLAGS = ''] =
   /```\n(--source=crd\n[^]*?)\n```/.exec(readFileSync(join(ROOT, 'docs/guides/one-name.md'), 'utf8')) ?? []
 
-const PLAIN = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
-const SWITCHED_ON = ['--set', 'fleet.enabled=true,fleet.externalDNS.enabled=true']
-const RIGHTS = [
+const MANIFEST_VALUES = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
+const ENABLE_EXTERNAL_DNS = ['--set', 'fleet.enabled=true,fleet.externalDNS.enabled=true']
+const RBAC_OBJECTS = [
   ...readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')),
-  ...readManifests(render(PLAIN, '--show-only', 'templates/fleet-external-dns.yaml', ...SWITCHED_ON)),
+  ...readManifests(
+    renderChart(MANIFEST_VALUES, '--show-only', 'templates/fleet-external-dns.yaml', ...ENABLE_EXTERNAL_DNS),
+  ),
 ].filter(({ kind }) => /^(?:Cluster)?Role(?:Binding)?$/.test(kind))
 
 class Cluster {
@@ -48,8 +50,8 @@ class Cluster {
   readonly address: string
   readonly server: ApiServer
   #app: Server | undefined
-  #fleet: ClusterProgram | undefined
-  #externalDns: Child | undefined
+  #fleet: MetallbProcess | undefined
+  #externalDns: ManagedChildProcess | undefined
 
   constructor(name: string, address: string, server: ApiServer) {
     this.name = name
@@ -66,83 +68,93 @@ class Cluster {
     return this.server.client
   }
 
-  async furnish(definition: string): Promise<void> {
+  async install(crd: string): Promise<void> {
     await applyCrds(this.client)
-    const shop = service('shop', { ports: [{ name: 'http', protocol: 'TCP', port: PORT }] })
-    await apply(this.client, [
-      namespace(),
-      ...readManifests(definition),
-      ...RIGHTS,
+    const shop = buildService('shop', { ports: [{ name: 'http', protocol: 'TCP', port: PORT }] })
+    await applyManifests(this.client, [
+      buildNamespace(),
+      ...readManifests(crd),
+      ...RBAC_OBJECTS,
       shop,
-      endpointSlice('shop', ['node']),
+      buildEndpointSlice('shop', ['node']),
     ])
     await createNode(this.client, 'node', { address: this.address })
     // Write the status in place of the controller, which does not run here.
     await this.client.patchStatus(shop, { loadBalancer: { ingress: [{ ip: this.address }, { ip: this.address6 }] } })
   }
 
-  async start(dns: DnsServer, program: string): Promise<void> {
+  async start(dns: BindServer, externalDnsBinary: string): Promise<void> {
     const { server, name } = this
     const flags = [
       `--cluster=${name}`,
-      `--kubeconfig=${server.kubeconfigFor(ACCOUNT)}`,
+      `--kubeconfig=${server.createKubeconfig(ACCOUNT)}`,
       '--pod-name=fleet-1',
       '--external-dns',
       '--cluster-networks=a=127.0.1.1/32,a=2001:db8::a/128,b=127.0.1.2/32,b=2001:db8::b/128',
     ]
-    const quiet = ['--port=0', '--health-probe-port=0', `--run-dir=${scratchDirectory('run')}`, '--log-level=debug']
-    this.#fleet = new ClusterProgram(['fleet-controller', ...flags, ...quiet])
-    this.#externalDns = dns.externalDns(program, {
+    const commonFlags = [
+      '--port=0',
+      '--health-probe-port=0',
+      `--run-dir=${createScratchDirectory('run')}`,
+      '--log-level=debug',
+    ]
+    this.#fleet = new MetallbProcess(['fleet-controller', ...flags, ...commonFlags])
+    this.#externalDns = dns.startExternalDns(externalDnsBinary, {
       kubeconfig: server.kubeconfig,
       port: 7979 + name.charCodeAt(0),
       flags: FLAGS.split('\n'),
     })
-    await this.answer(true)
+    await this.setBackendUp(true)
   }
 
   /** Starts or stops the HTTP server behind the Service. */
-  async answer(does: boolean): Promise<void> {
+  async setBackendUp(isUp: boolean): Promise<void> {
     this.#app?.close()
     this.#app?.closeAllConnections()
-    if (!does) return
+    if (!isUp) return
     this.#app = createServer((_, response) => response.end('ok')).listen(PORT, this.address)
     await once(this.#app, 'listening')
   }
 
   /** Kills all processes of the cluster at once. */
-  async lose(): Promise<void> {
-    await Promise.all([this.answer(false), this.#fleet?.kill(), this.#externalDns?.end(), this.server.kill()])
+  async killAll(): Promise<void> {
+    await Promise.all([
+      this.setBackendUp(false),
+      this.#fleet?.kill(),
+      this.#externalDns?.terminate(),
+      this.server.kill(),
+    ])
   }
 
   async stop(): Promise<void> {
-    await this.lose()
+    await this.killAll()
     await this.server.stop()
   }
 
-  lastWords(): string {
-    return `${this.#fleet?.lastWords()}\n${this.#externalDns?.lastWords()}`
+  getLogTail(): string {
+    return `${this.#fleet?.formatLogTail()}\n${this.#externalDns?.formatLogTail()}`
   }
 }
 
-let dns: DnsServer
-let program: string
+let dns: BindServer
+let externalDnsBinary: string
 let [a, b]: Cluster[] = []
 
 before(async () => {
-  const directory = await builtExternalDns()
-  program = join(directory, 'external-dns')
-  const users = [ACCOUNT, READER].map((name) => serviceAccount(name))
+  const directory = await buildExternalDns()
+  externalDnsBinary = join(directory, 'external-dns')
+  const users = [ACCOUNT, READER].map((name) => createServiceAccountUser(name))
   const [one, other] = await Promise.all([startApiServer({ users }), startApiServer({ users })])
-  dns = new DnsServer()
+  dns = new BindServer()
   a = new Cluster('a', '127.0.1.1', one)
   b = new Cluster('b', '127.0.1.2', other)
   const clusters = [a, b]
-  const definition = join(directory, 'dnsendpoints.externaldns.k8s.io.yaml')
-  await Promise.all(clusters.map((cluster) => cluster.furnish(definition)))
-  const secrets = clusters.map(({ name, server }) => fleetSecret(name, server, server.tokenFor(READER)))
+  const crd = join(directory, 'dnsendpoints.externaldns.k8s.io.yaml')
+  await Promise.all(clusters.map((cluster) => cluster.install(crd)))
+  const secrets = clusters.map(({ name, server }) => buildFleetSecret(name, server, server.getToken(READER)))
   for (const cluster of clusters) {
-    await apply(cluster.client, secrets)
-    await cluster.start(dns, program)
+    await applyManifests(cluster.client, secrets)
+    await cluster.start(dns, externalDnsBinary)
   }
 })
 after(async () => {
@@ -156,19 +168,19 @@ function globalService(hostnames: readonly string[]): Manifest {
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
 }
 
-function both(): [Cluster, Cluster] {
+function getClusters(): [Cluster, Cluster] {
   assert.ok(a && b)
   return [a, b]
 }
 
 /** Waits until the hostname resolves to the address of this cluster only. */
-async function leadsTo({ address }: Cluster): Promise<void> {
+async function waitForDnsTarget({ address }: Cluster): Promise<void> {
   try {
-    await dns.answers(NAME, address)
+    await dns.waitForAddresses(NAME, address)
   } catch (thrown) {
     throw new Error(
-      `${String(thrown)}\n${both()
-        .map((one) => one.lastWords())
+      `${String(thrown)}\n${getClusters()
+        .map((one) => one.getLogTail())
         .join('\n')}`,
       { cause: thrown },
     )
@@ -176,76 +188,79 @@ async function leadsTo({ address }: Cluster): Promise<void> {
 }
 
 /** Waits until only this cluster has the DNSEndpoint. */
-async function written(by: Cluster): Promise<Manifest | undefined> {
-  const place = { path: ENDPOINTS, name: 'metallb-shop' }
-  for (const one of both()) {
-    await observed(
+async function waitForDnsEndpointWriter(by: Cluster): Promise<Manifest | undefined> {
+  const target = { path: ENDPOINTS, name: 'metallb-shop' }
+  for (const one of getClusters()) {
+    await waitForObject(
       one.client,
-      place,
+      target,
       (found) => (found !== undefined) === (one === by),
       `only ${by.name} has the DNSEndpoint (checking ${one.name})`,
     )
   }
-  return await observed(by.client, place, (found) => found !== undefined, 'the DNSEndpoint exists')
+  return await waitForObject(by.client, target, (found) => found !== undefined, 'the DNSEndpoint exists')
 }
 
 test('ExternalDNS publishes the address of the active cluster and follows a failover', async () => {
-  const [first, second] = both()
-  for (const { client } of both()) await client.apply(globalService([NAME, WILDCARD]))
-  await leadsTo(first)
-  dns.watch(NAME)
-  const endpoint = await written(first)
+  const [first, second] = getClusters()
+  for (const { client } of getClusters()) await client.apply(globalService([NAME, WILDCARD]))
+  await waitForDnsTarget(first)
+  dns.monitorGaps(NAME)
+  const endpoint = await waitForDnsEndpointWriter(first)
   const { metadata } = await first.client.get(`${GLOBAL}/shop`)
   // The owner reference makes Kubernetes delete the DNSEndpoint with the GlobalService.
-  assert.equal(fieldAt(endpoint, 'metadata', 'ownerReferences', 0, 'uid'), metadata.uid)
+  assert.equal(getNestedField(endpoint, 'metadata', 'ownerReferences', 0, 'uid'), metadata.uid)
   assert.equal(await dns.dig(NAME), first.address)
   assert.equal(await dns.dig(NAME, 'AAAA'), first.address6)
   assert.equal(await dns.dig('any.apps.example.com'), first.address)
-  await first.answer(false)
-  await leadsTo(second)
-  await first.answer(true)
-  await leadsTo(first)
+  await first.setBackendUp(false)
+  await waitForDnsTarget(second)
+  await first.setBackendUp(true)
+  await waitForDnsTarget(first)
 })
 
 test('the other cluster takes over the DNSEndpoint when its writer is lost, and hands it back on recovery', async () => {
-  const [first, second] = both()
-  await first.lose()
-  await leadsTo(second)
+  const [first, second] = getClusters()
+  await first.killAll()
+  await waitForDnsTarget(second)
   await first.server.start()
-  await first.start(dns, program)
-  await written(first)
-  await leadsTo(first)
+  await first.start(dns, externalDnsBinary)
+  await waitForDnsEndpointWriter(first)
+  await waitForDnsTarget(first)
 })
 
 /** Waits until the Ready condition has this reason, and returns its message. */
-async function reason({ client }: Cluster, expected: string): Promise<string> {
-  const holds = (one: Manifest | undefined) => fieldAt(one, ...CONDITION, 'reason') === expected
-  const object = await observed(client, { path: GLOBAL, name: 'shop' }, holds, expected)
-  return String(fieldAt(object, ...CONDITION, 'message'))
+async function waitForReadyReason({ client }: Cluster, expected: string): Promise<string> {
+  const holds = (one: Manifest | undefined) => getNestedField(one, ...CONDITION, 'reason') === expected
+  const object = await waitForObject(client, { path: GLOBAL, name: 'shop' }, holds, expected)
+  return String(getNestedField(object, ...CONDITION, 'message'))
 }
 
 test('the GlobalService status reports duplicate and ignored hostname annotations and a missing DNSEndpoint CRD', async () => {
-  const [first, second] = both()
+  const [first, second] = getClusters()
   const annotate = async (annotations: object) => {
     const body = { metadata: { annotations } }
     const path = '/api/v1/namespaces/default/services/shop'
     await first.client.request('PATCH', path, { body, type: 'application/merge-patch+json' })
   }
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
-  assert.match(await reason(first, 'hostnameWrittenTwice'), /^the annotation .+ of Service default\/shop has the name/)
+  assert.match(
+    await waitForReadyReason(first, 'hostnameWrittenTwice'),
+    /^the annotation .+ of Service default\/shop has the name/,
+  )
   await annotate({
     'external-dns.kubernetes.io/hostname': null,
     'external-dns.alpha.kubernetes.io/hostname': 'old.example.com',
   })
-  assert.match(await reason(first, 'hostnameIgnored'), /nobody writes the name old\.example\.com/)
+  assert.match(await waitForReadyReason(first, 'hostnameIgnored'), /nobody writes the name old\.example\.com/)
   await annotate({ 'external-dns.alpha.kubernetes.io/hostname': null })
-  await reason(first, 'Ready')
-  const definition = { path: DEFINITIONS, name: 'dnsendpoints.externaldns.k8s.io' }
-  await second.client.request('DELETE', `${definition.path}/${definition.name}`)
-  await observed(second.client, definition, (found) => found === undefined, 'the CRD is deleted')
+  await waitForReadyReason(first, 'Ready')
+  const crd = { path: CRDS_PATH, name: 'dnsendpoints.externaldns.k8s.io' }
+  await second.client.request('DELETE', `${crd.path}/${crd.name}`)
+  await waitForObject(second.client, crd, (found) => found === undefined, 'the CRD is deleted')
   await second.client.apply(globalService([NAME]))
   assert.match(
-    await reason(second, 'dnsEndpointNotWritten'),
+    await waitForReadyReason(second, 'dnsEndpointNotWritten'),
     /there is no definition dnsendpoints\.externaldns\.k8s\.io/,
   )
 })

@@ -10,29 +10,29 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { startBalancer } from '../../lab/balancer.ts'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { fleetSecret } from '../../lab/cluster/fleet-secret.ts'
-import { createNode, endpointSlice, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { mountControlKeys, showServerPod } from '../../lab/control-port.ts'
-import type { Program } from '../../lab/program.ts'
-import { until } from '../../lab/wait.ts'
-import { testStolenCluster } from './stolen-cluster-cases.ts'
+import { applyCrds, applyManifests, readManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildFleetSecret } from '../../lab/cluster/fleet-secret.ts'
+import { buildEndpointSlice, buildNamespace, buildPool, buildService, createNode } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createServerPod, mountControlKeys } from '../../lab/control-port.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { testCompromisedCluster } from './stolen-cluster-cases.ts'
 
 const ADDRESS = '203.0.113.10'
 const SERVICES = '/api/v1/namespaces/default/services'
-const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const CRDS_PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-fleet'
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 
-type Cluster = { readonly name: string; readonly server: ApiServer; program: ClusterProgram }
+type Cluster = { readonly name: string; readonly server: ApiServer; program: MetallbProcess }
 /** Service accounts of the fleet controller in its local cluster and in remote clusters. */
 const [ACCOUNT, READER] = ['fleet', 'metallb-fleet-reader'] as const
-const RIGHTS = readManifests(join(import.meta.dirname, '../../deploy/manifests/fleet/fleet.yaml')).filter(
+const RBAC_OBJECTS = readManifests(join(import.meta.dirname, '../../deploy/manifests/fleet/fleet.yaml')).filter(
   ({ kind }) => {
     return /^(?:Cluster)?Role(?:Binding)?$/.test(kind)
   },
@@ -46,26 +46,26 @@ const SHARED = { 'fleet.metallb.io/shared': 'true' }
 /** Ports of the Service `web` in all clusters, and of the balancer in front of them. */
 const [WEB_PORT, BALANCER_PORT] = [28_480, 28_481]
 const BALANCER = {
-  directory: scratchDirectory('balancer'),
-  keys: await mountControlKeys(scratchDirectory('keys')),
+  directory: createScratchDirectory('balancer'),
+  keys: await mountControlKeys(createScratchDirectory('keys')),
   podIp: '127.0.28.1',
   ports: { [`127.0.0.1:${BALANCER_PORT}`]: `${WEB_PORT}:default:web` },
 }
 const clusters: Cluster[] = []
-let balancer: Program
+let balancer: LoggedProcess
 
-function cluster(name: string): Cluster {
+function getCluster(name: string): Cluster {
   const found = clusters.find((one) => one.name === name)
   assert.ok(found)
   return found
 }
 
 /** Builds the Secret with which other clusters read this cluster. */
-function secretFor(
+function buildClusterSecret(
   { name, server }: Pick<Cluster, 'name' | 'server'>,
-  token: string = server.tokenFor(READER),
+  token: string = server.getToken(READER),
 ): Manifest {
-  return fleetSecret(name, server, token)
+  return buildFleetSecret(name, server, token)
 }
 
 function globalService(spec: object): Manifest {
@@ -79,7 +79,7 @@ function globalService(spec: object): Manifest {
 }
 
 /** Builds a GlobalService with the clusters in this order. The first one that can serve gets the traffic. */
-const failover = (...names: readonly string[]) => {
+const buildFailoverService = (...names: readonly string[]) => {
   return globalService({ clusters: names.map((name) => ({ name })), policy: 'failover' })
 }
 
@@ -87,30 +87,30 @@ const failover = (...names: readonly string[]) => {
  * Installs CRDs, RBAC, the shared pool, a Service and a Node. The Node has a local address, so its node ports are
  * reachable.
  */
-async function furnish(client: ApiClient, node: string): Promise<void> {
+async function installFixtures(client: ApiClient, node: string): Promise<void> {
   await applyCrds(client)
-  await apply(client, [namespace(), ...RIGHTS])
-  const shared = pool('shared', `${ADDRESS}/32`)
+  await applyManifests(client, [buildNamespace(), ...RBAC_OBJECTS])
+  const shared = buildPool('shared', `${ADDRESS}/32`)
   const pools = [{ ...shared, metadata: { ...shared.metadata, annotations: SHARED } }]
-  await apply(client, [
-    namespace(),
+  await applyManifests(client, [
+    buildNamespace(),
     ...pools,
-    service('demo', { allocateLoadBalancerNodePorts: true }),
-    endpointSlice('demo', ['n1']),
+    buildService('demo', { allocateLoadBalancerNodePorts: true }),
+    buildEndpointSlice('demo', ['n1']),
   ])
   await createNode(client, 'n1', { address: node })
   // Write the status in place of the controller, which does not run here.
-  await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
+  await client.patchStatus(buildService('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
 }
 
-function start(name: string, server: ApiServer): ClusterProgram {
-  const flags = [`--cluster=${name}`, `--kubeconfig=${server.kubeconfigFor(ACCOUNT)}`, '--pod-name=fleet-1']
-  return new ClusterProgram([
+function startFleetController(name: string, server: ApiServer): MetallbProcess {
+  const flags = [`--cluster=${name}`, `--kubeconfig=${server.createKubeconfig(ACCOUNT)}`, '--pod-name=fleet-1']
+  return new MetallbProcess([
     'fleet-controller',
     ...flags,
     '--port=0',
     '--health-probe-port=0',
-    `--run-dir=${scratchDirectory('run')}`,
+    `--run-dir=${createScratchDirectory('run')}`,
     '--log-level=debug',
     NETWORKS,
     ...(name === 'a' ? ['--balancer', `--control-keys=${BALANCER.keys}`] : []),
@@ -118,17 +118,17 @@ function start(name: string, server: ApiServer): ClusterProgram {
 }
 
 before(async () => {
-  const users = [ACCOUNT, READER].map((name) => serviceAccount(name))
+  const users = [ACCOUNT, READER].map((name) => createServiceAccountUser(name))
   balancer = await startBalancer(BALANCER)
   const servers = [await startApiServer({ users }), await startApiServer({ users })]
-  await Promise.all(servers.map(({ client }, index) => furnish(client, NODES[index] ?? '')))
+  await Promise.all(servers.map(({ client }, index) => installFixtures(client, NODES[index] ?? '')))
   for (const [index, server] of servers.entries()) {
     const name = 'ab'[index] ?? ''
-    if (name === 'a') await showServerPod(server.client, 'balancer', BALANCER.podIp)
-    clusters.push({ name, server, program: start(name, server) })
+    if (name === 'a') await createServerPod(server.client, 'balancer', BALANCER.podIp)
+    clusters.push({ name, server, program: startFleetController(name, server) })
   }
-  const secrets = clusters.map((one) => secretFor(one))
-  for (const { server } of clusters) await apply(server.client, secrets)
+  const secrets = clusters.map((one) => buildClusterSecret(one))
+  for (const { server } of clusters) await applyManifests(server.client, secrets)
 })
 after(async () => {
   balancer.signal('SIGKILL')
@@ -137,32 +137,37 @@ after(async () => {
 })
 
 /** Waits until the GlobalService in this cluster has the given status message, and returns the status. */
-async function says(name: string, message: string): Promise<unknown> {
-  const { server, program } = cluster(name)
-  const holds = (one: Manifest | undefined) => fieldAt(one, 'status', 'message') === message
+async function waitForStatusMessage(name: string, message: string): Promise<unknown> {
+  const { server, program } = getCluster(name)
+  const holds = (one: Manifest | undefined) => getNestedField(one, 'status', 'message') === message
   try {
-    const object = await observed(server.client, { path: GLOBAL, name: 'demo' }, holds, `${name} reports "${message}"`)
-    return fieldAt(object, 'status')
+    const object = await waitForObject(
+      server.client,
+      { path: GLOBAL, name: 'demo' },
+      holds,
+      `${name} reports "${message}"`,
+    )
+    return getNestedField(object, 'status')
   } catch (thrown) {
-    throw new Error(`${String(thrown)}\n${program.lastWords()}`, { cause: thrown })
+    throw new Error(`${String(thrown)}\n${program.formatLogTail()}`, { cause: thrown })
   }
 }
 
-const condition = (one: Manifest | undefined) => [fieldAt(one, 'status', 'conditions')].flat()[0]
+const getReadyCondition = (one: Manifest | undefined) => [getNestedField(one, 'status', 'conditions')].flat()[0]
 
 const microTime = () => new Date().toISOString().replace('Z', '000Z')
 
-const isUp = (one: unknown) => fieldAt(one, 'health') === 'Up'
+const isUp = (one: unknown) => getNestedField(one, 'health') === 'Up'
 
 function isProbed(one: Manifest | undefined): boolean {
-  const [places, members] = [fieldAt(one, 'status', 'probeAt'), fieldAt(one, 'status', 'members')]
-  return Array.isArray(places) && places.length === 1 && [members].flat().every(isUp)
+  const [probeTargets, members] = [getNestedField(one, 'status', 'probeAt'), getNestedField(one, 'status', 'members')]
+  return Array.isArray(probeTargets) && probeTargets.length === 1 && [members].flat().every(isUp)
 }
 
 /** Waits until this cluster has applied the health check and reports all members as up. */
-async function probed(name: string): Promise<void> {
-  await observed(
-    cluster(name).server.client,
+async function waitForAllHealthy(name: string): Promise<void> {
+  await waitForObject(
+    getCluster(name).server.client,
     { path: GLOBAL, name: 'demo' },
     isProbed,
     `${name} reports all members up`,
@@ -170,14 +175,14 @@ async function probed(name: string): Promise<void> {
 }
 
 /** Waits until the Ready condition has this reason, and returns its message. */
-async function reason(name: string, expected: string): Promise<string> {
-  const { server, program } = cluster(name)
-  const holds = (one: Manifest | undefined) => fieldAt(condition(one), 'reason') === expected
+async function waitForReadyReason(name: string, expected: string): Promise<string> {
+  const { server, program } = getCluster(name)
+  const holds = (one: Manifest | undefined) => getNestedField(getReadyCondition(one), 'reason') === expected
   try {
-    const object = await observed(server.client, { path: GLOBAL, name: 'demo' }, holds, `${name} has ${expected}`)
-    return String(fieldAt(condition(object), 'message'))
+    const object = await waitForObject(server.client, { path: GLOBAL, name: 'demo' }, holds, `${name} has ${expected}`)
+    return String(getNestedField(getReadyCondition(object), 'message'))
   } catch (thrown) {
-    throw new Error(`${String(thrown)}\n${program.lastWords()}`, { cause: thrown })
+    throw new Error(`${String(thrown)}\n${program.formatLogTail()}`, { cause: thrown })
   }
 }
 
@@ -185,15 +190,15 @@ async function reason(name: string, expected: string): Promise<string> {
  * Waits until the Service in this cluster is annotated with this rank for the speakers, or with no rank if it is
  * omitted.
  */
-async function told(name: string, rank?: string): Promise<void> {
+async function waitForRank(name: string, rank?: string): Promise<void> {
   const address = rank && ADDRESS
   const holds = ({ metadata: { annotations = {} } }: Manifest) => {
     return annotations['fleet.metallb.io/rank'] === rank && annotations['fleet.metallb.io/address'] === address
   }
-  const place = { path: SERVICES, name: 'demo' }
-  await observed(
-    cluster(name).server.client,
-    place,
+  const target = { path: SERVICES, name: 'demo' }
+  await waitForObject(
+    getCluster(name).server.client,
+    target,
     (one) => one !== undefined && holds(one),
     `rank ${rank} in ${name}`,
   )
@@ -205,51 +210,51 @@ async function applyAll(object: Manifest): Promise<void> {
 
 async function annotate(name: string, annotations: Readonly<Record<string, string | null>>): Promise<void> {
   const content = { body: { metadata: { annotations } }, type: 'application/merge-patch+json' }
-  await cluster(name).server.client.request('PATCH', `${GLOBAL}/demo`, content)
+  await getCluster(name).server.client.request('PATCH', `${GLOBAL}/demo`, content)
 }
 
 test("each fleet controller reports the fleet's state and publishes the rank of its routes to its speakers", async () => {
-  await applyAll(failover('a', 'b'))
+  await applyAll(buildFailoverService('a', 'b'))
   for (const name of ['a', 'b']) {
-    const status = await says(name, 'a serves; b stands by')
-    assert.equal(fieldAt(status, 'endpoints'), 1)
-    assert.equal(fieldAt(status, 'connected'), true)
-    assert.equal(await reason(name, 'Ready'), '')
+    const status = await waitForStatusMessage(name, 'a serves; b stands by')
+    assert.equal(getNestedField(status, 'endpoints'), 1)
+    assert.equal(getNestedField(status, 'connected'), true)
+    assert.equal(await waitForReadyReason(name, 'Ready'), '')
   }
-  await told('a', '1')
-  await told('b', '2')
+  await waitForRank('a', '1')
+  await waitForRank('b', '2')
 })
 
 test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
-  await cluster('a').server.client.apply(failover('b', 'a'))
-  assert.match(await reason('a', 'specsDiffer'), /^cluster b has another spec\.clusters in /)
-  const { spec, ...object } = failover('b', 'a')
+  await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
+  assert.match(await waitForReadyReason('a', 'specsDiffer'), /^cluster b has another spec\.clusters in /)
+  const { spec, ...object } = buildFailoverService('b', 'a')
   // This is the default value.
-  await cluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
-  await reason('a', 'Ready')
-  await applyAll(failover('b', 'a'))
-  await told('b', '1')
-  await told('a', '2')
-  await applyAll(failover('a', 'b'))
-  await told('a', '1')
+  await getCluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
+  await waitForReadyReason('a', 'Ready')
+  await applyAll(buildFailoverService('b', 'a'))
+  await waitForRank('b', '1')
+  await waitForRank('a', '2')
+  await applyAll(buildFailoverService('a', 'b'))
+  await waitForRank('a', '1')
 })
 
 test('a drained cluster gets a worse rank and keeps it when another fleet controller replica takes over', async () => {
   await annotate('a', { 'fleet.metallb.io/drain': 'true' })
-  await says('b', 'b serves; a is drained')
-  await told('a', '5')
-  const one = cluster('a')
-  const standby = start('a', one.server)
-  await standby.said('another fleet controller leads')
+  await waitForStatusMessage('b', 'b serves; a is drained')
+  await waitForRank('a', '5')
+  const one = getCluster('a')
+  const standby = startFleetController('a', one.server)
+  await standby.waitForLog('another fleet controller leads')
   const { resourceVersion } = (await one.server.client.get(`${SERVICES}/demo`)).metadata
   assert.equal(await one.program.stop(), 0)
   one.program = standby
-  await standby.said('leading')
+  await standby.waitForLog('leading')
   await sleep(SEVERAL_DECISIONS_MS)
   assert.equal((await one.server.client.get(`${SERVICES}/demo`)).metadata.resourceVersion, resourceVersion)
   await annotate('a', { 'fleet.metallb.io/drain': null })
-  await told('a', '1')
-  await says('b', 'a serves; b stands by')
+  await waitForRank('a', '1')
+  await waitForStatusMessage('b', 'a serves; b stands by')
   const moves = standby.lines.filter(({ event }) => event === 'trafficMoved')
   assert.deepEqual(
     moves.map(({ msg }) => msg),
@@ -258,22 +263,22 @@ test('a drained cluster gets a worse rank and keeps it when another fleet contro
 })
 
 test('a cluster without endpoints does not serve, and the GlobalService is not Ready when no cluster serves', async () => {
-  const { client } = cluster('a').server
-  await client.delete(endpointSlice('demo', []))
-  await says('b', 'b serves; a has no endpoints')
-  await cluster('b').server.client.delete(endpointSlice('demo', []))
-  assert.equal(await reason('b', 'noClusterServes'), 'no cluster serves; a and b have no endpoints')
-  await cluster('b').server.client.create(endpointSlice('demo', ['n1']))
-  await client.create(endpointSlice('demo', ['n1']))
-  await says('b', 'a serves; b stands by')
+  const { client } = getCluster('a').server
+  await client.delete(buildEndpointSlice('demo', []))
+  await waitForStatusMessage('b', 'b serves; a has no endpoints')
+  await getCluster('b').server.client.delete(buildEndpointSlice('demo', []))
+  assert.equal(await waitForReadyReason('b', 'noClusterServes'), 'no cluster serves; a and b have no endpoints')
+  await getCluster('b').server.client.create(buildEndpointSlice('demo', ['n1']))
+  await client.create(buildEndpointSlice('demo', ['n1']))
+  await waitForStatusMessage('b', 'a serves; b stands by')
 })
 
 test('a cluster with an unavailable API server is reported, and its status is trusted again only after its new leader has written it', async () => {
-  const [one, { program }] = [cluster('a'), cluster('b')]
+  const [one, { program }] = [getCluster('a'), getCluster('b')]
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
-  assert.match(await reason('b', 'clusterUnreachable'), /^cluster a cannot be reached: /)
-  await says('b', 'b serves; a cannot be reached and may still announce')
+  assert.match(await waitForReadyReason('b', 'clusterUnreachable'), /^cluster a cannot be reached: /)
+  await waitForStatusMessage('b', 'b serves; a cannot be reached and may still announce')
   const seen = program.lines.length
   await server.start()
   // Simulate a leader that has not written any status yet.
@@ -284,122 +289,127 @@ test('a cluster with an unavailable API server is reported, and its status is tr
     await sleep(200)
     return program.lines.slice(seen).find(({ msg }) => msg === 'cluster a can be read again')
   }
-  await until(renew, () => program.lastWords(), 30_000)
+  await pollUntil(renew, () => program.formatLogTail(), 30_000)
   await renew()
   assert.deepEqual(
     program.lines.slice(seen).filter(({ event }) => event === 'trafficMoved'),
     [],
   )
-  one.program = start('a', server)
-  await says('b', 'a serves; b stands by')
+  one.program = startFleetController('a', server)
+  await waitForStatusMessage('b', 'a serves; b stands by')
 })
 
 /**
  * Starts a cluster's backend behind its node port. Set `status` on the result to change the HTTP status of its
  * responses.
  */
-async function app(name: string): Promise<{ status: number; server: Server }> {
-  const { spec } = await cluster(name).server.client.get(`${SERVICES}/demo`)
-  const answers = { status: 200, server: createServer((_, response) => response.writeHead(answers.status).end()) }
-  const port = Number(fieldAt([fieldAt(spec, 'ports')].flat()[0], 'nodePort'))
-  answers.server.listen(port, NODES[clusters.indexOf(cluster(name))])
-  await once(answers.server, 'listening')
-  return answers
+async function startNodePortBackend(name: string): Promise<{ status: number; server: Server }> {
+  const { spec } = await getCluster(name).server.client.get(`${SERVICES}/demo`)
+  const backend = { status: 200, server: createServer((_, response) => response.writeHead(backend.status).end()) }
+  const port = Number(getNestedField([getNestedField(spec, 'ports')].flat()[0], 'nodePort'))
+  backend.server.listen(port, NODES[clusters.indexOf(getCluster(name))])
+  await once(backend.server, 'listening')
+  return backend
 }
 
 test('traffic leaves a cluster that fails its health check, and returns according to the manual or timed failback policy', async () => {
-  const apps = { a: await app('a'), b: await app('b') }
+  const apps = { a: await startNodePortBackend('a'), b: await startNodePortBackend('b') }
   try {
     const healthCheck = { http: { path: '/health' }, interval: '1s', fails: 2 }
-    const { spec, ...object } = failover('a', 'b')
+    const { spec, ...object } = buildFailoverService('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: 'manual' } })
-    for (const { name } of clusters) await probed(name)
-    const { status } = await cluster('a').server.client.get(`${GLOBAL}/demo`)
-    assert.match(JSON.stringify(fieldAt(status, 'conditions')), /"reason":"failbackWithoutWitness"/)
+    for (const { name } of clusters) await waitForAllHealthy(name)
+    const { status } = await getCluster('a').server.client.get(`${GLOBAL}/demo`)
+    assert.match(JSON.stringify(getNestedField(status, 'conditions')), /"reason":"failbackWithoutWitness"/)
     apps.a.status = 500
     const beganMs = performance.now()
-    await told('a', '7')
+    await waitForRank('a', '7')
     // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(performance.now() - beganMs < 4000, `${performance.now() - beganMs} ms`)
-    await says('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
     apps.a.status = 200
-    await says('b', 'b serves; a can serve again and waits for its failback')
+    await waitForStatusMessage('b', 'b serves; a can serve again and waits for its failback')
     await annotate('b', { 'fleet.metallb.io/drain': 'true' })
-    await says('a', 'a serves; b is drained')
+    await waitForStatusMessage('a', 'a serves; b is drained')
     await annotate('b', { 'fleet.metallb.io/drain': null })
-    await says('a', 'a serves; b stands by')
+    await waitForStatusMessage('a', 'a serves; b stands by')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: '1s' } })
     apps.a.status = 500
-    await says('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
     apps.a.status = 200
-    await says('b', 'a serves; b stands by')
+    await waitForStatusMessage('b', 'a serves; b stands by')
   } finally {
     for (const { server } of Object.values(apps)) server.close()
   }
-  await applyAll(failover('a', 'b'))
+  await applyAll(buildFailoverService('a', 'b'))
 })
 
 test('when a cluster fails while its API server is unavailable, the next cluster announces a better route until it recovers', async () => {
-  const apps = { a: await app('a'), b: await app('b') }
-  const { server } = cluster('a')
+  const apps = { a: await startNodePortBackend('a'), b: await startNodePortBackend('b') }
+  const { server } = getCluster('a')
   try {
     const healthCheck = { http: { path: '/health' }, interval: '1s', fails: 2 }
-    const { spec, ...object } = failover('a', 'b')
+    const { spec, ...object } = buildFailoverService('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
-    for (const { name } of clusters) await probed(name)
+    for (const { name } of clusters) await waitForAllHealthy(name)
     await server.kill()
-    await reason('b', 'clusterUnreachable')
-    await says('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
+    await waitForReadyReason('b', 'clusterUnreachable')
+    await waitForStatusMessage('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
-    await told('b', '0')
-    await says('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForRank('b', '0')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
     apps.a.status = 200
-    await told('b', '2')
+    await waitForRank('b', '2')
   } finally {
     await server.start()
     for (const one of Object.values(apps)) one.server.close()
   }
-  await applyAll(failover('a', 'b'))
-  await says('b', 'a serves; b stands by')
+  await applyAll(buildFailoverService('a', 'b'))
+  await waitForStatusMessage('b', 'a serves; b stands by')
 })
 
 /**
  * Starts a cluster's Service `web` on a cluster-specific address. Responses have the HTTP `status` and the cluster's
  * name as body.
  */
-async function web(name: string): Promise<{ status: number; server: Server }> {
-  const address = NODES[clusters.indexOf(cluster(name))] ?? ''
-  const { client } = cluster(name).server
-  const object = service('web', { ports: [{ port: WEB_PORT }] })
-  await apply(client, [object, endpointSlice('web', ['n1'])])
+async function startWebBackend(name: string): Promise<{ status: number; server: Server }> {
+  const address = NODES[clusters.indexOf(getCluster(name))] ?? ''
+  const { client } = getCluster(name).server
+  const object = buildService('web', { ports: [{ port: WEB_PORT }] })
+  await applyManifests(client, [object, buildEndpointSlice('web', ['n1'])])
   await client.patchStatus(object, { loadBalancer: { ingress: [{ ip: address }] } })
-  const answers = { status: 200, server: createServer((_, response) => response.writeHead(answers.status).end(name)) }
-  answers.server.listen(WEB_PORT, address)
-  await once(answers.server, 'listening')
-  return answers
+  const backend = { status: 200, server: createServer((_, response) => response.writeHead(backend.status).end(name)) }
+  backend.server.listen(WEB_PORT, address)
+  await once(backend.server, 'listening')
+  return backend
 }
 
 /** Sends a request through the balancer. Returns the name of the responding cluster and the HTTP status. */
-async function visited(): Promise<string> {
+async function requestViaBalancer(): Promise<string> {
   const sent = request({ host: '127.0.0.1', port: BALANCER_PORT, agent: false }).end()
   const [response] = await once(sent, 'response')
   return `${await text(response)} ${response.statusCode}`
 }
 
 async function arrive(expected: string): Promise<void> {
-  const visit = async () => (await visited().catch(String)) === expected || undefined
-  await until(visit, () => `no client of the balancer gets '${expected}'`, 20_000)
+  const probe = async () => (await requestViaBalancer().catch(String)) === expected || undefined
+  await pollUntil(probe, () => `no client of the balancer gets '${expected}'`, 20_000)
 }
 
 test('the balancer sends clients to another cluster when one fails its health check', async () => {
-  const webs = { a: await web('a'), b: await web('b') }
+  const webs = { a: await startWebBackend('a'), b: await startWebBackend('b') }
   const healthCheck = { http: { path: '/' }, interval: '1s', timeout: '1s', fails: 2 }
   const spec = { clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', healthCheck }
   const metadata = { name: 'web', namespace: 'default' }
   const object = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
   try {
     await applyAll(object)
-    await observed(cluster('a').server.client, { path: GLOBAL, name: 'web' }, isProbed, 'a reports all members up')
+    await waitForObject(
+      getCluster('a').server.client,
+      { path: GLOBAL, name: 'web' },
+      isProbed,
+      'a reports all members up',
+    )
     await arrive('a 200')
     webs.a.status = 500
     const beganMs = performance.now()
@@ -408,7 +418,7 @@ test('the balancer sends clients to another cluster when one fails its health ch
     // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(tookMs < 4000, `${tookMs} ms`)
     process.stdout.write(`through the balancer: ${Math.round(tookMs)} ms\n`)
-    for (let count = 0; count < 50; count++) assert.equal(await visited(), 'b 200')
+    for (let count = 0; count < 50; count++) assert.equal(await requestViaBalancer(), 'b 200')
   } finally {
     for (const { server } of Object.values(webs)) server.close()
     for (const { server } of clusters) await server.client.delete(object)
@@ -416,68 +426,76 @@ test('the balancer sends clients to another cluster when one fails its health ch
 })
 
 test('the fleet controller reports an unusable kubeconfig until it is replaced, without logging its content', async () => {
-  const { server, program } = cluster('b')
-  const good = secretFor(cluster('a'))
-  await server.client.apply(secretFor(cluster('a'), 'expired-token'))
-  assert.match(await reason('b', 'credentialsRefused'), /^cluster a refuses our credentials: /)
+  const { server, program } = getCluster('b')
+  const good = buildClusterSecret(getCluster('a'))
+  await server.client.apply(buildClusterSecret(getCluster('a'), 'expired-token'))
+  assert.match(await waitForReadyReason('b', 'credentialsRefused'), /^cluster a refuses our credentials: /)
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
-  assert.match(await reason('b', 'badKubeconfig'), /^Secret cluster-a: this is no kubeconfig/)
+  assert.match(await waitForReadyReason('b', 'badKubeconfig'), /^Secret cluster-a: this is no kubeconfig/)
   await server.client.apply(good)
-  await says('b', 'a serves; b stands by')
-  const said = JSON.stringify(program.lines)
-  for (const token of ['expired-token', 'half-a-token', cluster('a').server.tokenFor(READER)])
-    assert.ok(!said.includes(token))
+  await waitForStatusMessage('b', 'a serves; b stands by')
+  const logText = JSON.stringify(program.lines)
+  for (const token of ['expired-token', 'half-a-token', getCluster('a').server.getToken(READER)])
+    assert.ok(!logText.includes(token))
 })
 
-const result = (word: string) => (one: Manifest | undefined) => fieldAt(one, 'status', 'result') === word
+const hasResult = (expected: string) => (one: Manifest | undefined) =>
+  getNestedField(one, 'status', 'result') === expected
 
 test('the fleet controller reports overlapping pools in its ConfigurationState until they are annotated as shared', async () => {
-  const place = { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates', name: 'fleet' }
-  const { client } = cluster('a').server
-  const own = pool('own', '192.0.2.0/24')
-  await applyAll(own)
-  const state = await observed(client, place, result('Invalid'), 'the overlap is reported')
+  const target = { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates', name: 'fleet' }
+  const { client } = getCluster('a').server
+  const overlapping = buildPool('own', '192.0.2.0/24')
+  await applyAll(overlapping)
+  const state = await waitForObject(client, target, hasResult('Invalid'), 'the overlap is reported')
   assert.match(
-    String(fieldAt(state, 'status', 'errorSummary')),
+    String(getNestedField(state, 'status', 'errorSummary')),
     /"192\.0\.2\.0\/24" overlaps .+ of pool own in cluster b/,
   )
-  await applyAll({ ...own, metadata: { ...own.metadata, annotations: SHARED } })
-  await observed(client, place, result('Valid'), 'the overlap is no longer reported')
+  await applyAll({ ...overlapping, metadata: { ...overlapping.metadata, annotations: SHARED } })
+  await waitForObject(client, target, hasResult('Valid'), 'the overlap is no longer reported')
 })
 
-testStolenCluster(() => {
-  const { server, program } = cluster('a')
-  return { server, program, node: NODES[0] ?? '', address: '203.0.113.11', web: () => web('a'), arrive }
+testCompromisedCluster(() => {
+  const { server, program } = getCluster('a')
+  return {
+    server,
+    program,
+    node: NODES[0] ?? '',
+    address: '203.0.113.11',
+    startWebBackend: () => startWebBackend('a'),
+    waitForBalancerResponse: arrive,
+  }
 })
 
 test('a cluster that is removed from spec.clusters stays withdrawn, even without the GlobalService, until its Service gets another address', async () => {
-  const { client } = cluster('b').server
-  await applyAll(failover('a'))
-  await told('b', 'withdrawn')
-  await says('b', 'a serves; b is not one of its clusters')
-  await client.delete(secretFor(cluster('a')))
-  await reason('b', 'clusterUnreachable')
-  await client.delete(failover())
+  const { client } = getCluster('b').server
+  await applyAll(buildFailoverService('a'))
+  await waitForRank('b', 'withdrawn')
+  await waitForStatusMessage('b', 'a serves; b is not one of its clusters')
+  await client.delete(buildClusterSecret(getCluster('a')))
+  await waitForReadyReason('b', 'clusterUnreachable')
+  await client.delete(buildFailoverService())
   await sleep(1000) // The rank must not change in this time.
-  await told('b', 'withdrawn')
-  await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } })
-  await told('b')
-  await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
-  await client.apply(secretFor(cluster('a')))
-  await applyAll(failover('a', 'b'))
-  await told('b', '2')
+  await waitForRank('b', 'withdrawn')
+  await client.patchStatus(buildService('demo'), { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } })
+  await waitForRank('b')
+  await client.patchStatus(buildService('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
+  await client.apply(buildClusterSecret(getCluster('a')))
+  await applyAll(buildFailoverService('a', 'b'))
+  await waitForRank('b', '2')
 })
 
 test('the fleet controller removes its annotations from the Service when the GlobalService is deleted', async () => {
-  for (const { server } of clusters) await server.client.delete(failover())
-  for (const { name } of clusters) await told(name)
+  for (const { server } of clusters) await server.client.delete(buildFailoverService())
+  for (const { name } of clusters) await waitForRank(name)
 })
 
 test('the fleet controller keeps the ranks when the GlobalService CRD is deleted with all its objects', async () => {
-  await applyAll(failover('a', 'b'))
-  await told('a', '1')
-  const { server, program } = cluster('a')
-  await server.client.request('DELETE', `${DEFINITIONS}/globalservices.fleet.metallb.io`)
-  await program.said('the configuration vanishes, which nobody decided: it stays in use as it was')
-  await told('a', '1')
+  await applyAll(buildFailoverService('a', 'b'))
+  await waitForRank('a', '1')
+  const { server, program } = getCluster('a')
+  await server.client.request('DELETE', `${CRDS_PATH}/globalservices.fleet.metallb.io`)
+  await program.waitForLog('the configuration vanishes, which nobody decided: it stays in use as it was')
+  await waitForRank('a', '1')
 })

@@ -6,27 +6,27 @@
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { observed } from '../../lab/cluster/observe.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
 import type { FleetCluster } from '../../lab/fleet/cluster.ts'
-import { globalService, namedService } from '../../lab/fleet/objects.ts'
-import { GLOBAL_SERVICES } from '../../lab/fleet/watching.ts'
-import { namesLeadTo, openWays, routersUse } from '../../lab/fleet/ways.ts'
-import { listAt, textAt } from '../../src/lib/unchecked.ts'
-import { scene } from './routers-fleet-open.ts'
+import { buildAnycastGlobalService, buildDnsGlobalService } from '../../lab/fleet/objects.ts'
+import { GLOBAL_SERVICES_PATH } from '../../lab/fleet/watching.ts'
+import { setUpTrafficPaths, waitForDnsTargets, waitForRouterNextHops } from '../../lab/fleet/ways.ts'
+import { getNestedList, getNestedString } from '../../src/lib/unchecked.ts'
+import { fixture } from './routers-fleet-open.ts'
 
-const [first, second, third] = scene.clusters
+const [first, second, third] = fixture.clusters
 assert.ok(first && second && third)
 export const [a, b, c] = [first, second, third]
-const resolver = await openWays(scene)
+const resolver = await setUpTrafficPaths(fixture)
 after(() => resolver.signal('SIGKILL'))
 
 /**
  * Builds the GlobalServices `demo-app` and `site` for these members. The probe timeout is 2 s, because a probe may take
  * longer than a second on a busy machine.
  */
-export function globalServices(members: readonly FleetCluster[]): readonly Manifest[] {
+export function buildGlobalServices(members: readonly FleetCluster[]): readonly Manifest[] {
   const order = members.map(({ name }) => ({ name }))
-  return [globalService(members.map(({ plan }) => plan)), namedService(order, 'failover')].map(
+  return [buildAnycastGlobalService(members.map(({ config }) => config)), buildDnsGlobalService(order, 'failover')].map(
     ({ spec, ...object }) => {
       const healthCheck = { ...Object(spec).healthCheck, timeout: '2s', passes: 1, fails: 2 }
       return { ...object, spec: { ...Object(spec), healthCheck } }
@@ -34,35 +34,48 @@ export function globalServices(members: readonly FleetCluster[]): readonly Manif
   )
 }
 
-export async function applyTo(clusters: readonly FleetCluster[], objects: readonly Manifest[]): Promise<void> {
+export async function applyToClusters(clusters: readonly FleetCluster[], objects: readonly Manifest[]): Promise<void> {
   await Promise.all(clusters.flatMap(({ server }) => objects.map(async (object) => await server.client.apply(object))))
 }
 
 /** Waits until a GlobalService in this cluster has the given status message. */
-export async function says({ server, name: cluster }: FleetCluster, message: string, name = 'demo-app'): Promise<void> {
-  const holds = (object: unknown) => textAt(object, 'status', 'message') === message
-  await observed(server.client, { path: GLOBAL_SERVICES, name }, holds, `cluster ${cluster} reports "${message}"`)
+export async function waitForGlobalServiceMessage(
+  { server, name: cluster }: FleetCluster,
+  message: string,
+  name = 'demo-app',
+): Promise<void> {
+  const holds = (object: unknown) => getNestedString(object, 'status', 'message') === message
+  await waitForObject(
+    server.client,
+    { path: GLOBAL_SERVICES_PATH, name },
+    holds,
+    `cluster ${cluster} reports "${message}"`,
+  )
 }
 
 /** Waits until the routers, and the DNS servers of `dnsClusters`, send traffic to this cluster. */
-export async function allLeadTo(cluster: FleetCluster, asked: readonly FleetCluster[] = scene.clusters): Promise<void> {
-  await Promise.all([routersUse(scene, [cluster]), namesLeadTo(scene, [cluster], asked)])
+export async function waitForTrafficTarget(
+  cluster: FleetCluster,
+  dnsClusters: readonly FleetCluster[] = fixture.clusters,
+): Promise<void> {
+  await Promise.all([waitForRouterNextHops(fixture, [cluster]), waitForDnsTargets(fixture, [cluster], dnsClusters)])
 }
 
-const isUp = (object: unknown) => listAt(object, 'status', 'members').every((one) => textAt(one, 'health') === 'Up')
+const isUp = (object: unknown) =>
+  getNestedList(object, 'status', 'members').every((one) => getNestedString(one, 'health') === 'Up')
 
 /** Waits until every cluster reports all members as up and cluster a as active. */
-export async function allIsWell(): Promise<void> {
-  for (const cluster of scene.clusters) {
+export async function waitForHealthyFleet(): Promise<void> {
+  for (const cluster of fixture.clusters) {
     for (const name of ['demo-app', 'site']) {
-      await says(cluster, 'a serves; b and c stand by', name)
-      await observed(
+      await waitForGlobalServiceMessage(cluster, 'a serves; b and c stand by', name)
+      await waitForObject(
         cluster.server.client,
-        { path: GLOBAL_SERVICES, name },
+        { path: GLOBAL_SERVICES_PATH, name },
         isUp,
         `${cluster.name} reports all members up`,
       )
     }
   }
-  await allLeadTo(a)
+  await waitForTrafficTarget(a)
 }

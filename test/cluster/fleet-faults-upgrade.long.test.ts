@@ -5,8 +5,8 @@
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('fleet traffic reaches a working cluster through API server upgrades, cluster removal and cluster loss', async () => {
-  await runScript([join(import.meta.dirname, 'fleet-faults-upgrade-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'fleet-faults-upgrade-cases.ts')])
 })

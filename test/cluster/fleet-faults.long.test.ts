@@ -5,8 +5,8 @@
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('a fleet of three clusters handles a missing GlobalService, a partition and an application failure', async () => {
-  await runScript([join(import.meta.dirname, 'fleet-faults-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'fleet-faults-cases.ts')])
 })

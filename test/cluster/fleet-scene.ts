@@ -12,40 +12,40 @@ import { delimiter, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { createNode, endpointSlice, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { furnishWorkstation } from '../../lab/fleet/workstation.ts'
-import { commandsOf } from '../rules/commands.ts'
+import { applyCrds, applyManifests, readManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { buildEndpointSlice, buildNamespace, buildPool, buildService, createNode } from '../../lab/cluster/objects.ts'
+import { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { writeKubectlWrapper } from '../../lab/fleet/workstation.ts'
+import { extractCommands } from '../rules/commands.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-export const READER = 'metallb-fleet-reader'
-const HOME = 'metallb-system'
+export const FLEET_READER_ACCOUNT = 'metallb-fleet-reader'
+const NAMESPACE = 'metallb-system'
 /** The objects that `kubectl apply -k deploy/manifests/fleet` applies. */
-export const INSTALLED: readonly Manifest[] = readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml'))
+export const FLEET_MANIFESTS: readonly Manifest[] = readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml'))
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/several-clusters.md'), 'utf8')
 const ADDRESS = '203.0.113.10'
 const NAMES = ['a', 'b'] as const
-export type Name = (typeof NAMES)[number]
+export type ClusterName = (typeof NAMES)[number]
 
-export class Cluster {
-  readonly name: Name
+export class FleetGuideCluster {
+  readonly name: ClusterName
   readonly server: ApiServer
   readonly metricsPort: number
   readonly #runDirectory: string
   readonly #nodePort: number
   readonly #web: Server
-  program: ClusterProgram | undefined
+  program: MetallbProcess | undefined
 
-  constructor(name: Name, server: ApiServer) {
+  constructor(name: ClusterName, server: ApiServer) {
     const index = NAMES.indexOf(name)
     this.name = name
     this.server = server
     this.metricsPort = 29_120 + index
     this.#nodePort = 30_081 + index
-    this.#runDirectory = scratchDirectory(`run-${name}`)
+    this.#runDirectory = createScratchDirectory(`run-${name}`)
     this.#web = createServer((_, response) => response.end('ok'))
   }
 
@@ -54,32 +54,37 @@ export class Cluster {
   }
 
   /** Creates the objects that the guide assumes, and those that its first step installs. */
-  async furnish(): Promise<void> {
+  async install(): Promise<void> {
     const { client } = this.server
     await applyCrds(client)
     const ports = [{ name: 'http', protocol: 'TCP', port: 80, nodePort: this.#nodePort }]
-    const shop = service('shop', { allocateLoadBalancerNodePorts: true, ports })
-    const token = Buffer.from(this.server.tokenFor(READER)).toString('base64')
-    const installed = INSTALLED.map((object) => {
+    const shop = buildService('shop', { allocateLoadBalancerNodePorts: true, ports })
+    const token = Buffer.from(this.server.getToken(FLEET_READER_ACCOUNT)).toString('base64')
+    const installed = FLEET_MANIFESTS.map((object) => {
       // In a real cluster, the token controller fills in the token.
       return object.kind === 'Secret' ? { ...object, data: { token } } : object
     })
-    await apply(client, [namespace(), pool('lan', `10.${this.metricsPort % 256}.0.0/24`), shop, ...installed])
+    await applyManifests(client, [
+      buildNamespace(),
+      buildPool('lan', `10.${this.metricsPort % 256}.0.0/24`),
+      shop,
+      ...installed,
+    ])
     await createNode(client, 'node', { address: '127.0.0.1' })
     await this.setEndpoints(true)
     // Write the status in place of the controller, which does not run here.
     await client.patchStatus(shop, { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
-    await this.answer(true)
+    await this.setBackendUp(true)
   }
 
   /** Adds or removes the ready endpoint of the Service. */
-  async setEndpoints(isThere: boolean): Promise<void> {
-    await this.server.client.apply(endpointSlice('shop', isThere ? ['node'] : []))
+  async setEndpoints(hasEndpoint: boolean): Promise<void> {
+    await this.server.client.apply(buildEndpointSlice('shop', hasEndpoint ? ['node'] : []))
   }
 
   /** Starts or stops the web server that replaces the Pods. */
-  async answer(does: boolean): Promise<void> {
-    if (does) await once(this.#web.listen(this.#nodePort, '127.0.0.1'), 'listening')
+  async setBackendUp(isUp: boolean): Promise<void> {
+    if (isUp) await once(this.#web.listen(this.#nodePort, '127.0.0.1'), 'listening')
     else {
       this.#web.close()
       this.#web.closeAllConnections()
@@ -87,25 +92,25 @@ export class Cluster {
   }
 
   /** Creates a Pod object with this name and starts a fleet controller for it. */
-  async start(pod: string, port: number = this.metricsPort): Promise<ClusterProgram> {
+  async startFleetController(pod: string, port: number = this.metricsPort): Promise<MetallbProcess> {
     const spec = { containers: [{ name: 'fleet', image: 'none' }], serviceAccountName: 'fleet' }
-    const metadata = { name: pod, namespace: HOME, labels: { component: 'fleet' } }
+    const metadata = { name: pod, namespace: NAMESPACE, labels: { component: 'fleet' } }
     await this.server.client.apply({ apiVersion: 'v1', kind: 'Pod', metadata, spec })
     const flags = [`--port=${port}`, '--metrics-secure', '--health-probe-port=0']
-    const runDirectory = port === this.metricsPort ? this.#runDirectory : scratchDirectory('run-other')
+    const runDirectory = port === this.metricsPort ? this.#runDirectory : createScratchDirectory('run-other')
     // The nodes of both clusters are the local machine.
     const nodes = NAMES.map((name) => `${name}=127.0.0.1/32`).join(',')
-    const own = { METALLB_CLUSTER: this.name, METALLB_NAMESPACE: HOME, METALLB_POD_NAME: pod }
-    const env = { ...own, METALLB_CLUSTER_NODE_NETWORKS: nodes }
-    const where = [`--kubeconfig=${this.server.kubeconfigFor('fleet')}`, `--run-dir=${runDirectory}`]
-    return new ClusterProgram(['fleet-controller', ...flags, ...where], { env })
+    const identity = { METALLB_CLUSTER: this.name, METALLB_NAMESPACE: NAMESPACE, METALLB_POD_NAME: pod }
+    const env = { ...identity, METALLB_CLUSTER_NODE_NETWORKS: nodes }
+    const pathFlags = [`--kubeconfig=${this.server.createKubeconfig('fleet')}`, `--run-dir=${runDirectory}`]
+    return new MetallbProcess(['fleet-controller', ...flags, ...pathFlags], { env })
   }
 
   /** Scrapes the fleet controller's metrics. Returns the value of each series. */
   async scrape(): Promise<ReadonlyMap<string, string>> {
     const headers = { Authorization: `Bearer ${this.server.adminToken}` }
-    const place = { host: '127.0.0.1', port: this.metricsPort, path: '/metrics' }
-    const sent = request({ ...place, headers, rejectUnauthorized: false, agent: false }).end()
+    const target = { host: '127.0.0.1', port: this.metricsPort, path: '/metrics' }
+    const sent = request({ ...target, headers, rejectUnauthorized: false, agent: false }).end()
     const [response] = await once(sent, 'response')
     const lines = (await text(response)).matchAll(/^(metallb_\S*) (\S+)$/gm)
     return new Map([...lines].map(([, series = '', value = '']) => [series, value]))
@@ -118,40 +123,40 @@ export class Cluster {
   }
 }
 
-type Said = Readonly<{ status: number | null; out: string; err: string }>
+type CommandResult = Readonly<{ status: number | null; out: string; err: string }>
 
-export class FleetScene {
-  readonly a: Cluster
-  readonly b: Cluster
-  readonly #directory = scratchDirectory('administrator')
+export class FleetGuideFixture {
+  readonly a: FleetGuideCluster
+  readonly b: FleetGuideCluster
+  readonly #directory = createScratchDirectory('administrator')
 
   /** Use `start` to create a fixture. */
-  constructor(a: Cluster, b: Cluster) {
+  constructor(a: FleetGuideCluster, b: FleetGuideCluster) {
     this.a = a
     this.b = b
   }
 
   /** Starts both clusters and follows the guide until both serve `default/shop`. */
-  static async open(): Promise<FleetScene> {
-    const users = [serviceAccount('fleet'), serviceAccount(READER)]
-    const scene = new FleetScene(
-      new Cluster('a', await startApiServer({ users })),
-      new Cluster('b', await startApiServer({ users })),
+  static async start(): Promise<FleetGuideFixture> {
+    const users = [createServiceAccountUser('fleet'), createServiceAccountUser(FLEET_READER_ACCOUNT)]
+    const fixture = new FleetGuideFixture(
+      new FleetGuideCluster('a', await startApiServer({ users })),
+      new FleetGuideCluster('b', await startApiServer({ users })),
     )
-    const clusters = [scene.a, scene.b]
-    await Promise.all(clusters.map((cluster) => cluster.furnish()))
-    for (const cluster of clusters) cluster.program = await cluster.start(`fleet-${cluster.name}`)
-    scene.#prepare()
-    return scene
+    const clusters = [fixture.a, fixture.b]
+    await Promise.all(clusters.map((cluster) => cluster.install()))
+    for (const cluster of clusters) cluster.program = await cluster.startFleetController(`fleet-${cluster.name}`)
+    fixture.#prepare()
+    return fixture
   }
 
   /** Returns the guide's commands that contain this substring, verbatim. */
-  typed(words: string): readonly string[] {
-    return commandsOf(GUIDE).filter((command) => command.includes(words))
+  findGuideCommands(substring: string): readonly string[] {
+    return extractCommands(GUIDE).filter((command) => command.includes(substring))
   }
 
   /** Returns the output that the guide shows for a command, without the interactive confirmation prompt. */
-  printedBy(command: string): string {
+  getDocumentedOutput(command: string): string {
     const [printed = ''] = GUIDE.split(`$ ${command}\n`)[1]?.split(/^(?:\$ |```)/m) ?? []
     return printed.replace(/^.*\[y\/N\].*\n/m, '')
   }
@@ -160,7 +165,7 @@ export class FleetScene {
    * Runs a shell command as the administrator of both clusters, in a directory with the guide's `global.yaml`. The web
    * servers keep responding while it runs. The command gets its own process group, as in a terminal.
    */
-  async run(command: string, meanwhile?: (group: ChildProcess) => Promise<void>): Promise<Said> {
+  async run(command: string, whileRunning?: (group: ChildProcess) => Promise<void>): Promise<CommandResult> {
     const env = { ...process.env, PATH: [this.#directory, process.env['PATH']].join(delimiter) }
     const child = spawn('sh', ['-c', command], {
       cwd: this.#directory,
@@ -172,7 +177,7 @@ export class FleetScene {
       text(child.stdout),
       text(child.stderr),
       once(child, 'close'),
-      meanwhile?.(child),
+      whileRunning?.(child),
     ])
     return { status: child.exitCode, out, err }
   }
@@ -182,7 +187,7 @@ export class FleetScene {
   }
 
   #prepare(): void {
-    furnishWorkstation(this.#directory, [this.b, this.a])
+    writeKubectlWrapper(this.#directory, [this.b, this.a])
     const [, manifests = ''] = /```yaml\n(# global\.yaml\n[^]*?)```/.exec(GUIDE) ?? []
     writeFileSync(join(this.#directory, 'global.yaml'), manifests)
   }

@@ -5,8 +5,8 @@
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('a fleet in strict mode never serves from two data centres at once', async () => {
-  await runScript([join(import.meta.dirname, 'fleet-strict-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'fleet-strict-cases.ts')])
 })

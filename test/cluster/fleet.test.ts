@@ -10,23 +10,23 @@ import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { namespace, pool } from '../../lab/cluster/objects.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { applyCrds, applyManifests, readManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { buildNamespace, buildPool } from '../../lab/cluster/objects.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const METALLB = join(ROOT, 'bin/metallb')
-const READER = serviceAccount('metallb-fleet-reader')
+const READER = createServiceAccountUser('metallb-fleet-reader')
 const servers: ApiServer[] = []
 let directory: string
 let kubeconfig: string
 
-type Named = Record<string, unknown>
-type Kubeconfig = Record<'clusters' | 'users' | 'contexts', readonly Named[]>
+type NamedEntry = Record<string, unknown>
+type Kubeconfig = Record<'clusters' | 'users' | 'contexts', readonly NamedEntry[]>
 
 /** Merges the clusters' kubeconfigs into that of an administrator, and adds a context for an unreachable cluster. */
-function together(files: readonly string[]): object {
+function mergeKubeconfigs(files: readonly string[]): object {
   const parts = files.map((file, at): Kubeconfig => {
     const { clusters, users }: Kubeconfig = JSON.parse(readFileSync(file, 'utf8'))
     const name = `cluster-${'abc'[at]}`
@@ -44,45 +44,45 @@ function together(files: readonly string[]): object {
   }
 }
 
-async function fill(client: ApiClient, addresses: string): Promise<void> {
+async function installPool(client: ApiClient, addresses: string): Promise<void> {
   await applyCrds(client)
-  await apply(client, [namespace(), pool('lan', addresses)])
+  await applyManifests(client, [buildNamespace(), buildPool('lan', addresses)])
 }
 
 /** Returns an environment with kubectl and the plugin in PATH. */
-function environment(): NodeJS.ProcessEnv {
+function buildEnv(): NodeJS.ProcessEnv {
   const PATH = [dirname(servers[0]?.kubectl ?? ''), join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
   return { ...process.env, PATH, KUBECONFIG: kubeconfig }
 }
 
-function fleetCheck(...args: readonly string[]) {
-  return spawnSync(METALLB, ['fleet', 'check', ...args], { encoding: 'utf8', env: environment() })
+function runFleetCheck(...args: readonly string[]) {
+  return spawnSync(METALLB, ['fleet', 'check', ...args], { encoding: 'utf8', env: buildEnv() })
 }
 
-function shell(command: string) {
-  return spawnSync('sh', ['-c', command], { encoding: 'utf8', env: environment() })
+function runShell(command: string) {
+  return spawnSync('sh', ['-c', command], { encoding: 'utf8', env: buildEnv() })
 }
 
 /** Writes the token into the Secret from which `fleet secret` reads the token of cluster a. */
 function setToken(token: string): void {
   const patch = JSON.stringify({ data: { token: Buffer.from(token).toString('base64') } })
-  shell(`kubectl --context cluster-a -n metallb-system patch secret metallb-fleet-reader -p '${patch}'`)
+  runShell(`kubectl --context cluster-a -n metallb-system patch secret metallb-fleet-reader -p '${patch}'`)
 }
 
 before(async () => {
-  directory = scratchDirectory('fleet')
+  directory = createScratchDirectory('fleet')
   const users = [READER]
   servers.push(await startApiServer({ users }), await startApiServer({ users }))
-  await Promise.all(servers.map(({ client }, at) => fill(client, `192.0.2.${at * 8}-192.0.2.${at * 8 + 8}`)))
+  await Promise.all(servers.map(({ client }, at) => installPool(client, `192.0.2.${at * 8}-192.0.2.${at * 8 + 8}`)))
   kubeconfig = join(directory, 'config')
-  writeFileSync(kubeconfig, JSON.stringify(together(servers.map((server) => server.kubeconfig))))
+  writeFileSync(kubeconfig, JSON.stringify(mergeKubeconfigs(servers.map((server) => server.kubeconfig))))
 })
 after(async () => {
   for (const server of servers) await server.stop()
 })
 
 test('fleet check reports an address overlap between two live clusters and names both pools', () => {
-  const { status, stdout } = fleetCheck('--contexts', 'cluster-a,cluster-b')
+  const { status, stdout } = runFleetCheck('--contexts', 'cluster-a,cluster-b')
   assert.match(
     stdout,
     /^context cluster-b: error: IPAddressPool lan spec\.addresses\[0\]: "192\.0\.2\.8-192\.0\.2\.16" overlaps "192\.0\.2\.0-192\.0\.2\.8" of pool lan in context cluster-a;/,
@@ -97,12 +97,12 @@ test('fleet check compares the manifests of a planned cluster with a live cluste
     file,
     JSON.stringify({ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: { name: 'new' }, spec }),
   )
-  assert.equal(fleetCheck(file, '--contexts', 'cluster-a').status, 0)
-  assert.equal(fleetCheck(file, '--contexts', 'cluster-b').status, 1)
+  assert.equal(runFleetCheck(file, '--contexts', 'cluster-a').status, 0)
+  assert.equal(runFleetCheck(file, '--contexts', 'cluster-b').status, 1)
 })
 
 test('fleet check lists every unreachable cluster and prints no partial result', () => {
-  const { status, stdout, stderr } = fleetCheck('--contexts', 'cluster-a,gone,unknown')
+  const { status, stdout, stderr } = runFleetCheck('--contexts', 'cluster-a,gone,unknown')
   assert.equal(stdout, '')
   assert.match(stderr, /cannot read the pools of context gone: .+\ncannot read the pools of context unknown: .+\n$/)
   assert.equal(status, 2)
@@ -111,32 +111,35 @@ test('fleet check lists every unreachable cluster and prints no partial result',
 test("fleet secret creates credentials that can read only the cluster's GlobalServices, pools and fleet Lease", async () => {
   const [a] = servers
   assert.ok(a)
-  const asked = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
-  assert.match(shell(asked).stderr, /metallb-system has no fleet controller with a name/)
-  await apply(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
-  shell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
-  assert.match(shell(asked).stderr, /Kubernetes has not yet put a token into the Secret/)
+  const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
+  assert.match(runShell(secretCommand).stderr, /metallb-system has no fleet controller with a name/)
+  await applyManifests(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  runShell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
+  assert.match(runShell(secretCommand).stderr, /Kubernetes has not yet put a token into the Secret/)
   setToken(READER.token) // Do what the token controller of Kubernetes would do.
   assert.match(
-    shell(asked.replace('secret a', 'secret b')).stderr,
+    runShell(secretCommand.replace('secret a', 'secret b')).stderr,
     /talks to cluster a, and not to b\. Name the context/,
   )
-  assert.match(shell(asked.replace(/ --server.*/, '')).stderr, /only this machine reaches\. Name the address/)
+  assert.match(
+    runShell(secretCommand.replace(/ --server.*/, '')).stderr,
+    /only this machine reaches\. Name the address/,
+  )
 
-  const { stdout, stderr } = shell(`${asked} | kubectl --context cluster-b apply -f -`)
+  const { stdout, stderr } = runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
   assert.equal(stdout, 'secret/metallb-fleet-a created\n', stderr)
   const copy = join(directory, 'copy')
   const found = 'get secret -n metallb-system -l fleet.metallb.io/cluster=a'
   const field = "'go-template={{(index .items 0).data.kubeconfig | base64decode}}'"
-  shell(`kubectl --context cluster-b ${found} -o ${field} >${copy}`)
+  runShell(`kubectl --context cluster-b ${found} -o ${field} >${copy}`)
   assert.equal(
     JSON.parse(readFileSync(copy, 'utf8')).kind,
     'Config',
     'the kubeconfig is JSON, so the fleet controller needs no YAML parser',
   )
-  const may = (what: string) => shell(`kubectl --kubeconfig ${copy} auth can-i ${what}`).stdout.trim()
+  const canI = (what: string) => runShell(`kubectl --kubeconfig ${copy} auth can-i ${what}`).stdout.trim()
   assert.equal(
-    shell(`kubectl --kubeconfig ${copy} get ipaddresspools -o name`).stdout,
+    runShell(`kubectl --kubeconfig ${copy} get ipaddresspools -o name`).stdout,
     'ipaddresspool.metallb.io/lan\n',
   )
   const allowed = ['watch globalservices.fleet.metallb.io -A', 'get lease/metallb-fleet']
@@ -146,28 +149,31 @@ test("fleet secret creates credentials that can read only the cluster's GlobalSe
     'patch globalservices.fleet.metallb.io',
     'get lease/metallb-controller',
   ]
-  assert.deepEqual([...allowed, ...forbidden].map(may), [...allowed.map(() => 'yes'), ...forbidden.map(() => 'no')])
+  assert.deepEqual([...allowed, ...forbidden].map(canI), [...allowed.map(() => 'yes'), ...forbidden.map(() => 'no')])
 })
 
 test('fleet join shares no credentials with a cluster that has a duplicate or invalid name or references an unknown cluster', async () => {
   const [a, b] = servers
   assert.ok(a && b)
-  await apply(b.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  await applyManifests(b.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
   const inB = 'kubectl --context cluster-b -n metallb-system'
-  const joining = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
-  const secrets = shell('kubectl --context cluster-a get secrets -A -o name').stdout
-  shell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
-  assert.match(shell(joining).stderr, /contexts cluster-b and cluster-a both lead to a cluster with the name a\./)
-  shell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
-  assert.match(shell(joining).stderr, /the name of the cluster in context cluster-b is refused/)
-  shell(
+  const joinCommand = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
+  const secrets = runShell('kubectl --context cluster-a get secrets -A -o name').stdout
+  runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
+  assert.match(
+    runShell(joinCommand).stderr,
+    /contexts cluster-b and cluster-a both lead to a cluster with the name a\./,
+  )
+  runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
+  assert.match(runShell(joinCommand).stderr, /the name of the cluster in context cluster-b is refused/)
+  runShell(
     `${inB} set env deployment/fleet METALLB_CLUSTER=b; ${inB} label secret metallb-fleet-reader fleet.metallb.io/cluster=gone`,
   )
-  assert.match(shell(joining).stderr, /cluster b also reads cluster gone\. Add the context of gone to --with/)
-  assert.equal(shell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
+  assert.match(runShell(joinCommand).stderr, /cluster b also reads cluster gone\. Add the context of gone to --with/)
+  assert.equal(runShell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
 })
 
-const RIGHTS = `x"}}]}
+const YAML_INJECTION_TOKEN = `x"}}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -182,14 +188,22 @@ data:
   x: |`
 
 test('fleet secret rejects a malicious token from a compromised cluster, so nothing is injected into other clusters', () => {
-  const asked = `kubectl metallb fleet secret a --context cluster-a --server ${servers[0]?.url}`
-  for (const token of [RIGHTS, 'eyJ\n---\nkind: Pod', 'eyJ", "x": "', 'eyJ\\', 'eyJ\u00e9', '$(id)', '-x']) {
+  const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${servers[0]?.url}`
+  for (const token of [
+    YAML_INJECTION_TOKEN,
+    'eyJ\n---\nkind: Pod',
+    'eyJ", "x": "',
+    'eyJ\\',
+    'eyJ\u00e9',
+    '$(id)',
+    '-x',
+  ]) {
     setToken(token)
-    const { status, stdout, stderr } = shell(asked)
+    const { status, stdout, stderr } = runShell(secretCommand)
     assert.deepEqual([status, stdout], [2, ''], token)
     assert.match(stderr, /^kubectl metallb: the token in the Secret metallb-fleet-reader is refused: .*\n$/)
   }
-  setToken(RIGHTS)
-  shell(`${asked} | kubectl --context cluster-b apply -f -`)
-  assert.match(shell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)
+  setToken(YAML_INJECTION_TOKEN)
+  runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
+  assert.match(runShell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)
 })

@@ -3,30 +3,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { service } from '../../lab/cluster/objects.ts'
-import { until } from '../../lab/wait.ts'
-import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK } from '../../src/model/fleet.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildService } from '../../lab/cluster/objects.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_PERMITS_ANNOTATION, FLEET_RANK_ANNOTATION } from '../../src/model/fleet.ts'
 
 /** Service account of a tenant that may change Services and their status in the namespace `default`. */
-export const TENANT = serviceAccount('tenant', 'default')
+export const TENANT_ACCOUNT = createServiceAccountUser('tenant', 'default')
 const SERVICES = '/api/v1/namespaces/default/services'
 const RBAC = 'rbac.authorization.k8s.io'
 
 const assertDenied = ({ status, body }: Readonly<{ status: number; body: unknown }>) => {
   assert.equal(status, 403)
-  assert.match(String(fieldAt(body, 'message')), /only the fleet controller sets the annotations/)
+  assert.match(String(getNestedField(body, 'message')), /only the fleet controller sets the annotations/)
 }
 
 /**
  * Registers the admission policy tests. The cluster needs the install manifests, those of the fleet controller, and the
  * user `TENANT_ACCOUNT`.
  */
-export function testForgedAnnotations(server: () => ApiServer): void {
+export function testFleetAnnotationPolicy(server: () => ApiServer): void {
   const annotate = (user: string, path: string, annotations: object) => {
     const request = { body: { metadata: { annotations } }, type: 'application/merge-patch+json' } as const
-    return server().clientFor(user).send('PATCH', `${SERVICES}/${path}`, request)
+    return server().createClient(user).send('PATCH', `${SERVICES}/${path}`, request)
   }
 
   test('the admission policy lets a tenant create and annotate ordinary Services', async () => {
@@ -34,34 +34,34 @@ export function testForgedAnnotations(server: () => ApiServer): void {
     const rules = [{ apiGroups: [''], resources: ['services', 'services/status'], verbs: ['*'] }]
     await server().client.create({ ...common, kind: 'Role', rules })
     const roleRef = { apiGroup: RBAC, kind: 'Role', name: 'tenant' }
-    const subjects = [{ apiGroup: RBAC, kind: 'User', name: TENANT.name }]
+    const subjects = [{ apiGroup: RBAC, kind: 'User', name: TENANT_ACCOUNT.name }]
     await server().client.create({ ...common, kind: 'RoleBinding', roleRef, subjects })
     const create = () =>
       server()
-        .clientFor(TENANT.name)
-        .send('POST', SERVICES, { body: service('own') })
-    await until(
+        .createClient(TENANT_ACCOUNT.name)
+        .send('POST', SERVICES, { body: buildService('own') })
+    await pollUntil(
       async () => (await create()).status === 201 || undefined,
       () => 'the tenant cannot create a Service',
       20_000,
     )
-    assert.equal((await annotate(TENANT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
+    assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
   })
 
-  test(`the admission policy lets a tenant set ${FLEET_PERMITS}, whose value speakers ignore`, async () => {
-    assert.equal((await annotate(TENANT.name, 'own', { [FLEET_PERMITS]: '1' })).status, 200)
+  test(`the admission policy lets a tenant set ${FLEET_PERMITS_ANNOTATION}, whose value speakers ignore`, async () => {
+    assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { [FLEET_PERMITS_ANNOTATION]: '1' })).status, 200)
   })
 
-  for (const key of [FLEET_ADDRESS, FLEET_RANK]) {
+  for (const key of [FLEET_ADDRESS_ANNOTATION, FLEET_RANK_ANNOTATION]) {
     test(`the admission policy lets a tenant keep or remove ${key}, but not set or change it`, async () => {
-      const body = service('forged', {}, { annotations: { [key]: '1' } })
-      assertDenied(await server().clientFor(TENANT.name).send('POST', SERVICES, { body }))
-      for (const path of ['own', 'own/status']) assertDenied(await annotate(TENANT.name, path, { [key]: '1' }))
-      assertDenied(await annotate(serviceAccount('controller').name, 'own/status', { [key]: '1' }))
-      assert.equal((await annotate(serviceAccount('fleet').name, 'own/status', { [key]: '1' })).status, 200)
-      assertDenied(await annotate(TENANT.name, 'own', { [key]: '2' }))
-      assert.equal((await annotate(TENANT.name, 'own', { note: key })).status, 200)
-      assert.equal((await annotate(TENANT.name, 'own', { [key]: null })).status, 200)
+      const body = buildService('forged', {}, { annotations: { [key]: '1' } })
+      assertDenied(await server().createClient(TENANT_ACCOUNT.name).send('POST', SERVICES, { body }))
+      for (const path of ['own', 'own/status']) assertDenied(await annotate(TENANT_ACCOUNT.name, path, { [key]: '1' }))
+      assertDenied(await annotate(createServiceAccountUser('controller').name, 'own/status', { [key]: '1' }))
+      assert.equal((await annotate(createServiceAccountUser('fleet').name, 'own/status', { [key]: '1' })).status, 200)
+      assertDenied(await annotate(TENANT_ACCOUNT.name, 'own', { [key]: '2' }))
+      assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { note: key })).status, 200)
+      assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { [key]: null })).status, 200)
     })
   }
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Models the address-related fields of the Service that each Gateway API controller creates for a Gateway. */
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { service } from '../../lab/cluster/objects.ts'
-import { fieldAt, listAt, textAt, textsOf } from '../../src/lib/unchecked.ts'
+import { buildService } from '../../lab/cluster/objects.ts'
+import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../src/lib/unchecked.ts'
 
 /**
  * Describes how a Gateway controller maps spec.addresses to its Service. `status` means that it writes them to the
  * Service status.
  */
-type Habit = (ips: readonly string[]) => Readonly<{ spec?: object; annotations?: object; status?: true }>
+type GatewayQuirk = (ips: readonly string[]) => Readonly<{ spec?: object; annotations?: object; status?: true }>
 
 export const NGINX_CLASS = 'gateway.nginx.org/nginx-gateway-controller'
 
-export const HABITS = {
+export const GATEWAY_QUIRKS = {
   // istio/istio.io, pull request 10481
   istio: ([loadBalancerIP]) => ({ spec: { loadBalancerIP } }),
   // kgateway-dev/kgateway, SetLoadBalancerIPFromGateway
@@ -24,17 +24,23 @@ export const HABITS = {
   nginx: () => ({ spec: { loadBalancerClass: NGINX_CLASS }, status: true }),
   // cilium/cilium, Documentation/network/servicemesh/gateway-api/addresses.rst
   cilium: (ips) => ({ annotations: { 'io.cilium/lb-ipam-ips': ips.join() } }),
-} as const satisfies Record<string, Habit>
+} as const satisfies Record<string, GatewayQuirk>
 
 /** Returns the Service for a stored Gateway, and the status that the Gateway controller then writes, if any. */
-export function serviceFor(
+export function buildGatewayService(
   { metadata, spec }: Manifest,
-  habit: Habit,
+  quirk: GatewayQuirk,
 ): Readonly<{ made: Manifest; status: object | null }> {
-  const ips = listAt(spec, 'addresses').map((address) => textAt(address, 'value'))
-  const own = ips.length === 0 ? {} : habit(ips)
-  const ports = listAt(spec, 'listeners').map((one) => ({ name: textAt(one, 'name'), port: fieldAt(one, 'port') }))
-  const annotations = { ...textsOf(fieldAt(spec, 'infrastructure', 'annotations')), ...own.annotations }
-  const made = service(metadata.name, { ports, ...own.spec }, { annotations })
-  return { made, status: own.status ? { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } } : null }
+  const ips = getNestedList(spec, 'addresses').map((address) => getNestedString(address, 'value'))
+  const overrides = ips.length === 0 ? {} : quirk(ips)
+  const ports = getNestedList(spec, 'listeners').map((one) => ({
+    name: getNestedString(one, 'name'),
+    port: getNestedField(one, 'port'),
+  }))
+  const annotations = {
+    ...toStringMap(getNestedField(spec, 'infrastructure', 'annotations')),
+    ...overrides.annotations,
+  }
+  const made = buildService(metadata.name, { ports, ...overrides.spec }, { annotations })
+  return { made, status: overrides.status ? { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } } : null }
 }

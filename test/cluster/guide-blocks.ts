@@ -9,58 +9,65 @@
  * starts with the block's number: the API server tests (guides-*-cases.ts), the router tests (routers-*-cases.ts) or
  * the e2e tests with real Pods. Otherwise it is an explicit file and title, or the reason why there is no test.
  */
-export type Place = 'here' | 'wire' | 'whole' | Readonly<{ file: string; title: string }> | Readonly<{ not: string }>
+export type GuideTestLocation =
+  | 'here'
+  | 'wire'
+  | 'whole'
+  | Readonly<{ file: string; title: string }>
+  | Readonly<{ not: string }>
 /**
  * One code block of a guide. `outcome` states whether it works as written and, if not, what must change or what rejects
  * it and why.
  */
-type Block = readonly [id: string, what: string, outcome: string, ...places: readonly Place[]]
+type GuideBlock = readonly [id: string, what: string, outcome: string, ...places: readonly GuideTestLocation[]]
 
 /** Number of code blocks in each of the five guides. */
-export const COUNTS = [26, 23, 22, 13, 20] as const
+export const BLOCK_COUNT_PER_GUIDE = [26, 23, 22, 13, 20] as const
 
-const world = (title: string): Place => ({ file: 'test/worlds/guides.test.ts', title })
-const not = (why: string): Place => ({ not: why })
+const goldenTest = (title: string): GuideTestLocation => ({ file: 'test/worlds/guides.test.ts', title })
+const untested = (reason: string): GuideTestLocation => ({ not: reason })
 
-const INSTALLED: Place = {
+const INSTALLED: GuideTestLocation = {
   file: 'test/cluster/manifests.test.ts',
   title: 'one kubectl apply of the install manifests creates every object without a warning',
 }
-const story = (title: string): Place => ({ file: 'lab/whole-cluster/cluster-story.ts', title })
-const ADOPTED: Place = {
+const e2eTest = (title: string): GuideTestLocation => ({ file: 'lab/whole-cluster/cluster-story.ts', title })
+const ADOPTED: GuideTestLocation = {
   file: 'test/cluster/switch-over.long.test.ts',
   title:
     'the controller adopts Services from MetalLB without writing them, even if no speaker reports them, and stores the last valid configuration',
 }
-const BY_HELM: Place = {
+const BY_HELM: GuideTestLocation = {
   file: 'test/cluster-whole/chart-cases.ts',
   title: 'a pool applied during helm install gets its first address announced within 20 s',
 }
-const BY_HELM_WITH_VALUES: Place = {
+const BY_HELM_WITH_VALUES: GuideTestLocation = {
   file: 'test/cluster-whole/chart-cases.ts',
   title: 'helm uninstall keeps the pool and the address, and a new installation with a guide’s values adopts them',
 }
-const rendered = (title: string): Place => ({ file: 'test/build/guides.test.ts', title })
-const REPOSITORY = rendered('0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository')
-const CLUSTER = rendered('0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container')
-const VALUES = rendered('4.3: the chart accepts legacy value names and prints notices for values without effect')
-const drawn = (title: string): Place => ({ file: 'test/cluster/dashboards-cases.ts', title })
-const FAILURES: Place = { file: 'test/cluster/alerts-failures.ts', title: 'alerts when a router stops' }
-const SLOW: Place = {
+const chartTest = (title: string): GuideTestLocation => ({ file: 'test/build/guides.test.ts', title })
+const REPOSITORY = chartTest(
+  '0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository',
+)
+const CLUSTER = chartTest('0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container')
+const VALUES = chartTest('4.3: the chart accepts legacy value names and prints notices for values without effect')
+const dashboardTest = (title: string): GuideTestLocation => ({ file: 'test/cluster/dashboards-cases.ts', title })
+const FAILURES: GuideTestLocation = { file: 'test/cluster/alerts-failures.ts', title: 'alerts when a router stops' }
+const SLOW: GuideTestLocation = {
   file: 'test/cluster/alerts-slow.long.test.ts',
   title: 'MetalLBAllocationFailure fires when a Service has no address for five minutes',
 }
-const scraped = (title: string): Place => ({ file: 'test/cluster/alerts-monitors-cases.ts', title })
-const HEALTH: Place = {
+const monitorTest = (title: string): GuideTestLocation => ({ file: 'test/cluster/alerts-monitors-cases.ts', title })
+const HEALTH: GuideTestLocation = {
   file: 'test/lab/health-cases.ts',
   title: "the address moves when the owner's health check fails, and returns when it passes or fails on every node",
 }
-const PARTITION: Place = {
+const PARTITION: GuideTestLocation = {
   file: 'test/lab/failover-network-cases.ts',
   title: 'both sides of a partition announce every address, and the split brain ends within 2 s of healing',
 }
 
-export const BLOCKS: readonly Block[] = [
+export const GUIDE_BLOCKS: readonly GuideBlock[] = [
   ['0.1', 'add a chart repository', "corrected: the repository's address is ours", REPOSITORY],
   ['0.2', 'install in cluster a', 'as written', CLUSTER, BY_HELM],
   ['0.3', 'install in cluster b', 'as written', CLUSTER, BY_HELM],
@@ -86,8 +93,8 @@ export const BLOCKS: readonly Block[] = [
     'its Service',
     'refused: no pool contains the address; with such a pool, it is assigned',
     'here',
-    world('multi-cluster guide: a global address that is in no pool is rejected'),
-    world('multi-cluster guide: the global address is assigned when a pool contains it'),
+    goldenTest('multi-cluster guide: a global address that is in no pool is rejected'),
+    goldenTest('multi-cluster guide: the global address is assigned when a pool contains it'),
     'wire',
   ],
   [
@@ -140,14 +147,14 @@ export const BLOCKS: readonly Block[] = [
     'layer 2',
     'as written',
     'here',
-    world('high availability guide: a Service gets an address from the Layer 2 pool'),
+    goldenTest('high availability guide: a Service gets an address from the Layer 2 pool'),
   ],
   [
     '1.7',
     'BGP',
     'as written',
     'here',
-    world('high availability guide: the BGP pool skips .0, and three nodes advertise to two routers'),
+    goldenTest('high availability guide: the BGP pool skips .0, and three nodes advertise to two routers'),
     'wire',
   ],
   ['1.8', 'labels of nodes', 'as written', 'here', 'wire'],
@@ -163,14 +170,14 @@ export const BLOCKS: readonly Block[] = [
     'a Service',
     'as written',
     'here',
-    world('high availability guide: a Service gets an address from the Layer 2 pool'),
+    goldenTest('high availability guide: a Service gets an address from the Layer 2 pool'),
   ],
   [
     '1.11',
     'a node is cordoned and drained',
     'as written, but nothing moves: a drained node keeps its speaker. `kubectl metallb drain` moves the addresses',
     'here',
-    story('the announcing speaker is deleted'),
+    e2eTest('the announcing speaker is deleted'),
     'whole',
   ],
   ['1.12', 'without a controller', 'as written', 'here'],
@@ -187,17 +194,19 @@ export const BLOCKS: readonly Block[] = [
     'a ServiceMonitor',
     'as written',
     'here',
-    scraped('1.16: one ServiceMonitor scrapes the controller and the speakers, with the job name from a Service label'),
+    monitorTest(
+      '1.16: one ServiceMonitor scrapes the controller and the speakers, with the job name from a Service label',
+    ),
   ],
   ['1.17', 'alerts', 'as written', FAILURES, SLOW],
-  ['1.18', 'a dashboard', 'as written', drawn('1.18: every panel of the high-availability dashboard has data')],
+  ['1.18', 'a dashboard', 'as written', dashboardTest('1.18: every panel of the high-availability dashboard has data')],
   ['1.19', 'an infrastructure node', 'as written', 'here'],
   ['1.20', 'disruption budgets', 'as written', 'here', 'whole'],
   [
     '1.21',
     'resources',
     "corrected: as the chart's `controller.resources` and `speaker.resources`",
-    rendered("1.21: the chart applies the guide's resource limits to the controller and the speaker"),
+    chartTest("1.21: the chart applies the guide's resource limits to the controller and the speaker"),
   ],
   [
     '1.22',
@@ -211,7 +220,7 @@ export const BLOCKS: readonly Block[] = [
 
   ['2.1', 'install from manifests', 'corrected: our file of the same name', INSTALLED, ADOPTED],
   ['2.2', 'install by Helm', "corrected: the repository's address is ours", REPOSITORY, BY_HELM],
-  ['2.3', 'verify the installation', 'as written', 'here', story('metallb-ts is installed')],
+  ['2.3', 'verify the installation', 'as written', 'here', e2eTest('metallb-ts is installed')],
   ['2.4', 'two pools', 'as written', 'here'],
   ['2.5', 'apply them', 'as written', 'here'],
   ['2.6', 'three peers', 'as written: only the node that has `sourceAddress` opens sessions', 'here', 'wire'],
@@ -221,7 +230,7 @@ export const BLOCKS: readonly Block[] = [
     'an advertisement',
     'as written',
     'here',
-    world('routers guide: one advertisement reaches three routers'),
+    goldenTest('routers guide: one advertisement reaches three routers'),
     'wire',
   ],
   [
@@ -229,7 +238,7 @@ export const BLOCKS: readonly Block[] = [
     'an aggregate that is wider than its pool',
     'refused: the pool is narrower than `aggregationLength`; with a pool as wide, it works',
     'here',
-    world('routers guide: an aggregate that is wider than the pool is rejected'),
+    goldenTest('routers guide: an aggregate that is wider than the pool is rejected'),
     'wire',
   ],
   [
@@ -237,7 +246,7 @@ export const BLOCKS: readonly Block[] = [
     'a peer for each node',
     'as written; refused together with 2.6: two BGPPeers with one address',
     'here',
-    world('routers guide: each node advertises only to its own router'),
+    goldenTest('routers guide: each node advertises only to its own router'),
     'wire',
   ],
   [
@@ -245,7 +254,7 @@ export const BLOCKS: readonly Block[] = [
     'ECMP',
     'as written',
     'here',
-    world('routers guide: a second ECMP advertisement with the same localPref does not conflict'),
+    goldenTest('routers guide: a second ECMP advertisement with the same localPref does not conflict'),
     'wire',
   ],
   ['2.11', 'ECMP on the router', 'as written on FRR; the lines for Cisco were not tried', 'wire'],
@@ -254,7 +263,7 @@ export const BLOCKS: readonly Block[] = [
     'graceful restart',
     'corrected: with the BFDProfile that it names',
     'here',
-    world('routers guide: the graceful restart peer is invalid without its BFDProfile'),
+    goldenTest('routers guide: the graceful restart peer is invalid without its BFDProfile'),
     'wire',
   ],
   [
@@ -262,7 +271,7 @@ export const BLOCKS: readonly Block[] = [
     'BFD',
     'as written; refused together with 2.6: two BGPPeers with one address',
     'here',
-    world('routers guide: the BFD peer is rejected together with another peer at the same address'),
+    goldenTest('routers guide: the BFD peer is rejected together with another peer at the same address'),
     'wire',
   ],
   ['2.14', 'verification commands', 'as written', 'here'],
@@ -280,7 +289,7 @@ export const BLOCKS: readonly Block[] = [
     'an advertisement for some Services',
     'as written; not announced together with 2.8a: their `localPref` values differ',
     'here',
-    world(
+    goldenTest(
       'routers guide: a filtered advertisement with a conflicting localPref is accepted, but its Service is not announced',
     ),
     'wire',
@@ -291,14 +300,14 @@ export const BLOCKS: readonly Block[] = [
     'as written',
     'here',
     'wire',
-    world('routers guide: a filtered advertisement announces only the selected Service'),
+    goldenTest('routers guide: a filtered advertisement announces only the selected Service'),
   ],
   [
     '2.19',
     'prepending',
     'refused together with 2.8a: their `localPref` values differ; it works alone',
     'here',
-    world('routers guide: a prepending advertisement on its own reaches only router-3'),
+    goldenTest('routers guide: a prepending advertisement on its own reaches only router-3'),
     'wire',
   ],
   ['2.20', 'a policy of the router', 'for a Cisco router, which we do not have; the same policy works on FRR', 'wire'],
@@ -307,7 +316,7 @@ export const BLOCKS: readonly Block[] = [
     'a pinned Service',
     'as written',
     'here',
-    world('routers guide: a Service pinned to one node is advertised only from that node'),
+    goldenTest('routers guide: a Service pinned to one node is advertised only from that node'),
     'wire',
   ],
   ['2.22', 'a router that fails', 'as written', 'here', 'wire', 'whole'],
@@ -318,12 +327,12 @@ export const BLOCKS: readonly Block[] = [
     'a pool and its advertisement',
     'as written',
     'here',
-    world('basics guide: a Service and an ingress get addresses from the Layer 2 pool'),
+    goldenTest('basics guide: a Service and an ingress get addresses from the Layer 2 pool'),
   ],
   ['3.3', 'apply them', 'as written', 'here'],
   ['3.4', 'a Deployment', 'as written', 'here'],
   ['3.5', 'apply it', 'as written', 'here'],
-  ['3.6', 'its Service', 'as written', 'here', story('the client reaches all Pods')],
+  ['3.6', 'its Service', 'as written', 'here', e2eTest('the client reaches all Pods')],
   ['3.7', 'apply it', 'as written', 'here'],
   ['3.8', 'get services', 'as written', 'here'],
   [
@@ -331,7 +340,7 @@ export const BLOCKS: readonly Block[] = [
     'BGP',
     'corrected: `peers` has names of BGPPeers, not of hosts',
     'here',
-    world("basics guide: hostnames in an advertisement's peers cause a warning and no routes"),
+    goldenTest("basics guide: hostnames in an advertisement's peers cause a warning and no routes"),
     'wire',
   ],
   [
@@ -339,7 +348,7 @@ export const BLOCKS: readonly Block[] = [
     'one interface',
     'as written; refused together with 3.2: two pools with one range',
     'here',
-    world('basics guide: a pool advertised on one interface assigns an address'),
+    goldenTest('basics guide: a pool advertised on one interface assigns an address'),
   ],
   [
     '3.11',
@@ -351,12 +360,12 @@ export const BLOCKS: readonly Block[] = [
   ['3.12', 'an Ingress controller', 'as written', 'here'],
   ['3.13', 'troubleshooting commands', 'as written', 'here'],
 
-  ['4.1', 'a network diagram', 'nothing to run', not('there is nothing to run')],
+  ['4.1', 'a network diagram', 'nothing to run', untested('there is nothing to run')],
   [
     '4.2',
     'a Cisco router',
     'for a Cisco router, which we do not have; the same policy works on FRR',
-    not('no Cisco router is available'),
+    untested('no Cisco router is available'),
     'wire',
   ],
   ['4.3', 'values of the chart', 'corrected: without the names of MetalLB’s images', VALUES, BY_HELM_WITH_VALUES],
@@ -366,7 +375,7 @@ export const BLOCKS: readonly Block[] = [
     'pools for both protocols',
     'corrected: with the missing `---`, the Secret and the BFDProfile that it names',
     'here',
-    world('enterprise guide: the Layer 2 and BGP pools assign an address'),
+    goldenTest('enterprise guide: the Layer 2 and BGP pools assign an address'),
     'wire',
   ],
   [
@@ -374,7 +383,7 @@ export const BLOCKS: readonly Block[] = [
     'a primary and a secondary router',
     'as written, after 4.10',
     'here',
-    world('enterprise guide: the primary and the secondary router both receive the route'),
+    goldenTest('enterprise guide: the primary and the secondary router both receive the route'),
     'wire',
   ],
   [
@@ -382,14 +391,16 @@ export const BLOCKS: readonly Block[] = [
     'zones',
     'as written',
     'here',
-    world('enterprise guide: each Service gets an address from the pool of its zone'),
+    goldenTest('enterprise guide: each Service gets an address from the pool of its zone'),
   ],
   [
     '4.8',
     'classes',
     'as written',
     'here',
-    world('enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node'),
+    goldenTest(
+      'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
+    ),
   ],
   [
     '4.9',
@@ -412,7 +423,7 @@ export const BLOCKS: readonly Block[] = [
     'corrected: `(metallb_.*)` in the relabelling, which otherwise removes all metric names',
     'here',
     VALUES,
-    scraped(
+    monitorTest(
       '4.12: one ServiceMonitor per component scrapes the speakers only if the relabeling regex has a capture group',
     ),
   ],
@@ -420,7 +431,7 @@ export const BLOCKS: readonly Block[] = [
     '4.13',
     'a dashboard',
     'as written',
-    drawn('4.13: every panel of the enterprise dashboard has data for its namespace variable'),
+    dashboardTest('4.13: every panel of the enterprise dashboard has data for its namespace variable'),
   ],
   ['4.14', 'alerts', 'as written', FAILURES, SLOW],
   [
@@ -428,14 +439,16 @@ export const BLOCKS: readonly Block[] = [
     'frontends',
     'as written',
     'here',
-    world('enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node'),
+    goldenTest(
+      'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
+    ),
   ],
   [
     '4.16',
     'databases',
     'refused: the Services do not have the label that the pool selects; it works with the label',
     'here',
-    world("enterprise guide: database Services without the pool's label get no address"),
+    goldenTest("enterprise guide: database Services without the pool's label get no address"),
   ],
   ['4.17', 'a diagnostic script', 'as written', 'wire', 'whole'],
   ['4.18', 'a session that does not come up', 'as written, with the images whose tag ends in `-debug`', 'wire'],

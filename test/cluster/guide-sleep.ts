@@ -2,16 +2,16 @@
 /** Replaces `sleep` in the guides' shell scripts, so that a test controls how long they wait. */
 import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readText } from '../../lab/read-text.ts'
+import { readFileIfExists } from '../../lab/read-text.ts'
 
-export type Sleep = Readonly<{
+export type FakeSleep = Readonly<{
   /** Directory that contains the fake `sleep`. Put it first in PATH. */
   directory: string
   /** Returns the number of short sleeps so far. */
-  asked(): number
+  countShortSleeps(): number
   /** Reports whether the script has started its 30 s sleep with this 1-based index. */
-  begun(at: number): boolean
-  end(at: number): void
+  hasLongSleepStarted(index: number): boolean
+  endLongSleep(index: number): void
 }>
 
 /**
@@ -19,20 +19,20 @@ export type Sleep = Readonly<{
  * effect, so that call blocks until the test ends it. Other sleeps, of which one follows each request of the script,
  * take their real time.
  */
-export function makeSleep(directory: string): Sleep {
-  const file = (name: string, at: number) => join(directory, `${name}-${at}`)
-  const program = `#!/bin/sh
+export function createFakeSleep(directory: string): FakeSleep {
+  const file = (name: string, index: number) => join(directory, `${name}-${index}`)
+  const script = `#!/bin/sh
 [ "$1" = 30 ] || { echo >> "${directory}/asked"; exec /bin/sleep "$1"; }
 at=1; while [ -e "${directory}/begun-$at" ]; do at=$((at + 1)); done
 : > "${directory}/begun-$at"
 while [ ! -e "${directory}/end-$at" ]; do /bin/sleep 0.05; done
 `
-  writeFileSync(join(directory, 'sleep'), program)
+  writeFileSync(join(directory, 'sleep'), script)
   chmodSync(join(directory, 'sleep'), 0o755)
   return {
     directory,
-    asked: () => (readText(join(directory, 'asked')) ?? '').length,
-    begun: (at) => existsSync(file('begun', at)),
-    end: (at) => writeFileSync(file('end', at), ''),
+    countShortSleeps: () => (readFileIfExists(join(directory, 'asked')) ?? '').length,
+    hasLongSleepStarted: (index) => existsSync(file('begun', index)),
+    endLongSleep: (index) => writeFileSync(file('end', index), ''),
   }
 }

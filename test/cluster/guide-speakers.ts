@@ -6,37 +6,37 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { until } from '../../lab/wait.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import type { GuideWorld } from './guide-world.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { LAUNCHER, type MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import type { GuideClusterFixture } from './guide-world.ts'
 
 const DAEMON_SET = '/apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
 /** Mount path of the memberlist key in the Pods. */
 const KEY_PATH = '/etc/ml_secret_key'
-const WATCHING_MS = 30_000
+const BFD_MESH_TIMEOUT_MS = 30_000
 
-export type Surroundings = Readonly<{
+export type GuideSpeakerDeps = Readonly<{
   /** Returns the address of a node, which is also that of its speaker Pod. */
-  addressOf(node: string): string
+  getNodeAddress(node: string): string
   /** Returns `secretkey` of the memberlist Secret, base64-encoded as in the API server. */
-  secret(): Promise<string>
+  readSecretKey(): Promise<string>
 }>
 
-type Running = Readonly<{ program: ClusterProgram; runDirectory: string }>
+type RunningSpeaker = Readonly<{ program: MetallbProcess; runDirectory: string }>
 
-export class GuideSpeakers {
-  readonly #world: GuideWorld
-  readonly #surroundings: Surroundings
+export class GuideSpeakerRunner {
+  readonly #cluster: GuideClusterFixture
+  readonly #deps: GuideSpeakerDeps
   /** Speakers by node name. */
-  readonly #running = new Map<string, Running>()
+  readonly #running = new Map<string, RunningSpeaker>()
   #starts = 0
 
-  constructor(world: GuideWorld, surroundings: Surroundings) {
-    this.#world = world
-    this.#surroundings = surroundings
+  constructor(cluster: GuideClusterFixture, deps: GuideSpeakerDeps) {
+    this.#cluster = cluster
+    this.#deps = deps
   }
 
   /**
@@ -44,9 +44,9 @@ export class GuideSpeakers {
    * namespace.
    */
   async addPod(node: string): Promise<void> {
-    const { client } = this.#world
-    const podIP = this.#surroundings.addressOf(node)
-    ip('address', 'add', `${podIP}/32`, 'dev', 'lo')
+    const { client } = this.#cluster
+    const podIP = this.#deps.getNodeAddress(node)
+    runIp('address', 'add', `${podIP}/32`, 'dev', 'lo')
     const labels = { app: 'metallb', component: 'speaker' }
     const metadata = { name: `speaker-${node}`, namespace: 'metallb-system', labels }
     const spec = { nodeName: node, containers: [{ name: 'speaker', image: 'none' }] }
@@ -56,73 +56,75 @@ export class GuideSpeakers {
   }
 
   /** Starts a node's speaker and resolves when it is ready. */
-  async start(node: string): Promise<ClusterProgram> {
+  async start(node: string): Promise<MetallbProcess> {
     // Use distinct ports, because all speakers and the controller share one network namespace.
     const offset = ++this.#starts
     const args = ['--log-level=info', `--port=${7472 + offset}`, `--health-probe-port=${17_472 + offset}`]
-    const runDirectory = scratchDirectory(`run-${node}`)
-    const program = this.#world.start('speaker', { args, env: await this.#variables(node), runDirectory })
+    const runDirectory = createScratchDirectory(`run-${node}`)
+    const program = this.#cluster.start('speaker', { args, env: await this.#buildEnv(node), runDirectory })
     this.#running.set(node, { program, runDirectory })
-    await program.said('ready')
+    await program.waitForLog('ready')
     return program
   }
 
   /** Returns a node's speaker process, whether or not it is still running. */
-  on(node: string): ClusterProgram {
-    return this.#started(node).program
+  getSpeaker(node: string): MetallbProcess {
+    return this.#getRunning(node).program
   }
 
   /** Returns the lines that `/speaker --memberlist-debug` prints for a node, without column padding. */
-  async tables(node: string): Promise<string[]> {
-    const asking = [LAUNCHER, 'speaker', '--memberlist-debug', '--run-dir', this.#started(node).runDirectory]
-    const { status, stdout, stderr } = await this.#world.run(asking)
+  async readMemberlistDebug(node: string): Promise<string[]> {
+    const command = [LAUNCHER, 'speaker', '--memberlist-debug', '--run-dir', this.#getRunning(node).runDirectory]
+    const { status, stdout, stderr } = await this.#cluster.run(command)
     assert.deepEqual([status, stderr], [0, ''])
     return stdout.split('\n').map((line) => line.trim().replaceAll(/ {2,}/g, ' '))
   }
 
   /** Waits until the BFD mesh session between two nodes' speakers is up on both sides. */
-  async watching(one: string, other: string): Promise<void> {
+  async waitForBfdMesh(one: string, other: string): Promise<void> {
     const isUp = async (node: string, name: string) =>
-      (await this.tables(node)).some((line) => line.startsWith(`${name} `) && line.includes(' up ')) ? true : undefined
-    await until(
+      (await this.readMemberlistDebug(node)).some((line) => line.startsWith(`${name} `) && line.includes(' up '))
+        ? true
+        : undefined
+    await pollUntil(
       () => isUp(one, other),
       () => `${one} has no BFD mesh session with ${other}`,
-      WATCHING_MS,
+      BFD_MESH_TIMEOUT_MS,
     )
-    await until(
+    await pollUntil(
       () => isUp(other, one),
       () => `${other} has no BFD mesh session with ${one}`,
-      WATCHING_MS,
+      BFD_MESH_TIMEOUT_MS,
     )
   }
 
-  #started(node: string): Running {
+  #getRunning(node: string): RunningSpeaker {
     const running = this.#running.get(node)
     assert.ok(running, `no speaker was started on ${node}`)
     return running
   }
 
-  async #variables(node: string): Promise<Record<string, string>> {
-    const daemonSet = await this.#world.client.get(DAEMON_SET)
-    const env = fieldAt(daemonSet, 'spec', 'template', 'spec', 'containers', 0, 'env')
+  async #buildEnv(node: string): Promise<Record<string, string>> {
+    const daemonSet = await this.#cluster.client.get(DAEMON_SET)
+    const env = getNestedField(daemonSet, 'spec', 'template', 'spec', 'containers', 0, 'env')
     assert.ok(Array.isArray(env))
-    const variables = Object.fromEntries(env.map((variable) => this.#variable(variable, node)))
+    const variables = Object.fromEntries(env.map((variable) => this.#resolveEnvVar(variable, node)))
     assert.equal(variables['METALLB_ML_SECRET_KEY_PATH'], KEY_PATH)
-    const mounted = scratchDirectory('secret')
-    writeFileSync(join(mounted, 'secretkey'), Buffer.from(await this.#surroundings.secret(), 'base64'))
+    const mounted = createScratchDirectory('secret')
+    writeFileSync(join(mounted, 'secretkey'), Buffer.from(await this.#deps.readSecretKey(), 'base64'))
     return { ...variables, METALLB_ML_SECRET_KEY_PATH: mounted }
   }
 
-  #variable(variable: unknown, node: string): [name: string, value: string] {
-    const address = this.#surroundings.addressOf(node)
+  #resolveEnvVar(variable: unknown, node: string): [name: string, value: string] {
+    const address = this.#deps.getNodeAddress(node)
     const fields = new Map<unknown, string>([
       ['spec.nodeName', node],
       ['status.hostIP', address],
       ['status.podIP', address],
     ])
-    const field = fieldAt(variable, 'valueFrom', 'fieldRef', 'fieldPath')
-    const value = field === undefined ? fieldAt(variable, 'value') : fields.get(field)
+    const field = getNestedField(variable, 'valueFrom', 'fieldRef', 'fieldPath')
+    const value = field === undefined ? getNestedField(variable, 'value') : fields.get(field)
     assert.ok(typeof value === 'string', JSON.stringify(variable))
-    return [String(fieldAt(variable, 'name')), value]
+    return [String(getNestedField(variable, 'name')), value]
   }
 }

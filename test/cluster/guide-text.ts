@@ -11,20 +11,22 @@ import { join } from 'node:path'
 const GUIDES = join(import.meta.dirname, 'guides')
 
 /** Returns the text of a guide's code block, given its file name. */
-export function guide(name: string): string {
+export function readGuideBlock(name: string): string {
   return readFileSync(join(GUIDES, name), 'utf8')
 }
 
 /** Replaces a passage as `String.replace` does, and fails if the text does not change. */
-export function corrected(text: string, from: string | RegExp, to: string): string {
+export function replaceOrFail(text: string, from: string | RegExp, to: string): string {
   const result = text.replace(from, to)
   assert.notEqual(result, text, `the text does not contain ${String(from)}`)
   return result
 }
 
 /** Returns the documents of a YAML stream that contain all the given substrings. Fails if there is none. */
-export function only(text: string, ...words: readonly string[]): string {
-  const found = text.split(/^---\n/m).filter((document) => words.every((word) => document.includes(word)))
-  assert.ok(found.length > 0, `no YAML document contains ${words.join(', ')}`)
+export function selectYamlDocuments(text: string, ...substrings: readonly string[]): string {
+  const found = text
+    .split(/^---\n/m)
+    .filter((document) => substrings.every((substring) => document.includes(substring)))
+  assert.ok(found.length > 0, `no YAML document contains ${substrings.join(', ')}`)
   return found.join('---\n')
 }

@@ -5,34 +5,34 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { namespace } from '../../lab/cluster/objects.ts'
-import { bgpOf, CLUSTERS, demoOf, GLOBAL_POOL, poolOf } from './guide-clusters.ts'
-import { corrected, guide } from './guide-text.ts'
-import { GuideWorld } from './guide-world.ts'
+import { buildNamespace } from '../../lab/cluster/objects.ts'
+import { buildBgpYaml, buildDemoAppYaml, buildPoolYaml, GLOBAL_POOL_YAML, GUIDE_CLUSTERS } from './guide-clusters.ts'
+import { readGuideBlock, replaceOrFail } from './guide-text.ts'
+import { GuideClusterFixture } from './guide-world.ts'
 
-let world: GuideWorld
+let cluster: GuideClusterFixture
 
 before(async () => {
-  world = await GuideWorld.open()
+  cluster = await GuideClusterFixture.create()
   const nodes = [1, 2, 3].map((at) => [`node-${at}`, { address: `10.0.0.1${at}` }] as const)
-  await world.addNodes(Object.fromEntries(nodes))
-  await world.startController()
+  await cluster.addNodes(Object.fromEntries(nodes))
+  await cluster.startController()
 })
-after(async () => await world.close())
+after(async () => await cluster.close())
 
-for (const cluster of CLUSTERS) {
-  const { letter, first, chosen } = cluster
+for (const parameters of GUIDE_CLUSTERS) {
+  const { letter, first, chosen } = parameters
 
   test(`0.5, 0.6, 0.7, 0.8: the pool of cluster ${letter} is created and has 50 available addresses`, async () => {
-    await world.clear()
-    const { stdout } = await world.applied(poolOf(cluster))
+    await cluster.clear()
+    const { stdout } = await cluster.applyOrFail(buildPoolYaml(parameters))
     const [pool, advertisement] = [`cluster-${letter}-pool`, `cluster-${letter}-l2`]
     assert.match(
       stdout,
       new RegExp(`^ipaddresspool.metallb.io/${pool} created\nl2advertisement.*/${advertisement} created$`, 'm'),
     )
-    await world.available({ [pool]: 50 })
-    const { stdout: shown } = await world.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
+    await cluster.waitForAvailableAddresses({ [pool]: 50 })
+    const { stdout: shown } = await cluster.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
     assert.match(
       shown,
       new RegExp(
@@ -42,71 +42,74 @@ for (const cluster of CLUSTERS) {
   })
 
   test(`0.9, 0.10, 0.11, 0.12: the BGP configuration of cluster ${letter} is valid although its BFDProfile is applied last`, async () => {
-    const { stdout } = await world.applied(bgpOf(cluster))
+    const { stdout } = await cluster.applyOrFail(buildBgpYaml(parameters))
     assert.deepEqual(stdout.trimEnd().split('\n'), [
       'bgppeer.metallb.io/router-1 created',
       'bgppeer.metallb.io/router-2 created',
       `bgpadvertisement.metallb.io/cluster-${letter}-advertisement created`,
       'bfdprofile.metallb.io/production created',
     ])
-    await world.configured('Valid')
+    await cluster.waitForConfigState('Valid')
   })
 
   test(`0.16, 0.17: the application of cluster ${letter} gets the first address of its pool`, async () => {
-    await world.applied(demoOf(cluster))
-    assert.equal(await world.addressOf('demo-app'), `192.168.100.${first}`)
-    await world.events('demo-app', ['Normal IPAllocated 1', 'Warning deprecatedAnnotation 1'])
+    await cluster.applyOrFail(buildDemoAppYaml(parameters))
+    assert.equal(await cluster.waitForAddress('demo-app'), `192.168.100.${first}`)
+    await cluster.waitForEvents('demo-app', ['Normal IPAllocated 1', 'Warning deprecatedAnnotation 1'])
   })
 
   test(`0.16, 0.17: the application of cluster ${letter} gets the address that it requests`, async () => {
-    await world.applied(demoOf(cluster, `192.168.100.${chosen}`))
-    await world.holds('demo-app', `192.168.100.${chosen}`)
+    await cluster.applyOrFail(buildDemoAppYaml(parameters, `192.168.100.${chosen}`))
+    await cluster.waitForSpecificAddress('demo-app', `192.168.100.${chosen}`)
   })
 }
 
 test('0.25: the troubleshooting commands for an unannounced address show the pool and the Service', async () => {
-  const pools = await world.kubectl('get', 'ipaddresspools', '-n', 'metallb-system', '-o', 'yaml')
+  const pools = await cluster.kubectl('get', 'ipaddresspools', '-n', 'metallb-system', '-o', 'yaml')
   assert.match(pools.stdout, /^ {4}- 192\.168\.100\.101-192\.168\.100\.150$/m)
   const template =
     '{range .items[?(@.spec.type=="LoadBalancer")]}{.metadata.namespace}/{.metadata.name}: {.status.loadBalancer.ingress[0].ip}{"\\n"}{end}'
-  const { status, stdout } = await world.kubectl('get', 'services', '-A', '-o', `jsonpath=${template}`)
+  const { status, stdout } = await cluster.kubectl('get', 'services', '-A', '-o', `jsonpath=${template}`)
   assert.deepEqual([status, stdout], [0, 'default/demo-app: 192.168.100.110\n'])
 })
 
 test('0.5, 0.6, 0.7: the pools of all three clusters do not overlap when applied to one cluster', async () => {
-  await world.clear()
-  await world.applied(CLUSTERS.map(poolOf).join('---\n'))
-  await world.available({ 'cluster-a-pool': 50, 'cluster-b-pool': 50, 'cluster-c-pool': 50 })
-  await world.configured('Valid')
+  await cluster.clear()
+  await cluster.applyOrFail(GUIDE_CLUSTERS.map(buildPoolYaml).join('---\n'))
+  await cluster.waitForAvailableAddresses({ 'cluster-a-pool': 50, 'cluster-b-pool': 50, 'cluster-c-pool': 50 })
+  await cluster.waitForConfigState('Valid')
 })
 
 test('0.13: the API server accepts the ExternalDNS manifests', async () => {
-  assert.equal((await world.applied(guide('0.13-external-dns.yaml'))).stdout.trimEnd().split('\n').length, 4)
+  assert.equal(
+    (await cluster.applyOrFail(readGuideBlock('0.13-external-dns.yaml'))).stdout.trimEnd().split('\n').length,
+    4,
+  )
 })
 
 test('0.15: a request for an address outside all pools fails, with an event and a condition', async () => {
-  await world.clear()
-  await world.applied(poolOf(CLUSTERS[0]))
-  await world.applied(guide('0.15-global-lb.yaml'))
-  await world.assigned('global-lb', 'False addressInNoPool', 'global-lb')
-  await world.events('global-lb', ['Warning AllocationFailed 1'], 'global-lb')
+  await cluster.clear()
+  await cluster.applyOrFail(buildPoolYaml(GUIDE_CLUSTERS[0]))
+  await cluster.applyOrFail(readGuideBlock('0.15-global-lb.yaml'))
+  await cluster.waitForAssignedCondition('global-lb', 'False addressInNoPool', 'global-lb')
+  await cluster.waitForEvents('global-lb', ['Warning AllocationFailed 1'], 'global-lb')
 })
 
 test('0.15: the address is assigned once a pool contains it, and the deprecated annotation is reported once', async () => {
-  await world.applied(GLOBAL_POOL)
-  assert.equal(await world.addressOf('global-lb', 'global-lb'), '192.168.100.200')
-  await world.assigned('global-lb', 'True Assigned', 'global-lb')
+  await cluster.applyOrFail(GLOBAL_POOL_YAML)
+  assert.equal(await cluster.waitForAddress('global-lb', 'global-lb'), '192.168.100.200')
+  await cluster.waitForAssignedCondition('global-lb', 'True Assigned', 'global-lb')
   const all = ['Warning AllocationFailed 1', 'Normal IPAllocated 1', 'Warning deprecatedAnnotation 1']
-  await world.events('global-lb', all, 'global-lb')
+  await cluster.waitForEvents('global-lb', all, 'global-lb')
 })
 
 test('0.14, 0.18: the nginx and health check manifests are accepted only if their namespace exists', async () => {
-  const nginx = guide('0.14-nginx-global-lb.yaml')
-  const { status, stderr } = await world.apply(corrected(nginx, 'namespace: global-lb', 'namespace: forgotten'))
+  const nginx = readGuideBlock('0.14-nginx-global-lb.yaml')
+  const { status, stderr } = await cluster.apply(replaceOrFail(nginx, 'namespace: global-lb', 'namespace: forgotten'))
   assert.equal(status, 1)
   assert.match(stderr, /namespaces "forgotten" not found/)
-  await world.applied(nginx)
-  await world.applied(guide('0.18-health-check.yaml'))
+  await cluster.applyOrFail(nginx)
+  await cluster.applyOrFail(readGuideBlock('0.18-health-check.yaml'))
 })
 
 test('0.19, 0.20: the API server rejects Istio kinds when Istio is not installed', async () => {
@@ -114,17 +117,17 @@ test('0.19, 0.20: the API server rejects Istio kinds when Istio is not installed
     ['0.19-istio-operator.yaml', 'IstioOperator'],
     ['0.20-istio-traffic.yaml', 'VirtualService'],
   ] as const) {
-    const { status, stderr } = await world.apply(guide(name))
+    const { status, stderr } = await cluster.apply(readGuideBlock(name))
     assert.equal(status, 1)
     assert.match(stderr, new RegExp(`no matches for kind "${kind}" in version "[a-z.]*istio.io/`))
   }
 })
 
 test('0.21, 0.22: the API server accepts the Prometheus and Grafana ConfigMaps', async () => {
-  await world.client.create(namespace('monitoring'))
-  await world.applied(guide('0.21-prometheus.yaml'))
-  await world.applied(guide('0.22-grafana.yaml'))
+  await cluster.client.create(buildNamespace('monitoring'))
+  await cluster.applyOrFail(readGuideBlock('0.21-prometheus.yaml'))
+  await cluster.applyOrFail(readGuideBlock('0.22-grafana.yaml'))
   const dashboard = ['configmap', 'metallb-multicluster-dashboard', '-n', 'monitoring', '-o', 'json']
-  const { data } = JSON.parse((await world.kubectl('get', ...dashboard)).stdout)
+  const { data } = JSON.parse((await cluster.kubectl('get', ...dashboard)).stdout)
   assert.equal(JSON.parse(data['metallb-multicluster.json']).dashboard.panels.length, 4)
 })

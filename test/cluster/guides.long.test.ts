@@ -10,11 +10,11 @@ import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
 /** The guides, in the order of their numbers. */
 const GUIDES = ['clusters', 'availability', 'routers', 'basics', 'enterprise'] as const
-const casesOf = (guide: string) => join(import.meta.dirname, `guides-${guide}-cases.ts`)
+const getCasesFile = (guide: string) => join(import.meta.dirname, `guides-${guide}-cases.ts`)
 
 // The guides run concurrently because most of the time is spent starting API servers.
 suite('third-party MetalLB guides against a real API server', { concurrency: 2 }, () => {
   for (const guide of GUIDES)
     test(`the manifests and commands of the ${guide} guide have their documented outcome`, () =>
-      runTestsInNamespace(casesOf(guide)))
+      runTestsInNamespace(getCasesFile(guide)))
 })

@@ -11,14 +11,14 @@ import { after, before, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { fieldAt, fieldsOf } from '../../src/lib/unchecked.ts'
-import { CHART, helm, helmProgram, render } from '../../tools/chart.ts'
-import { renderParent } from '../build/parent-chart.ts'
-import { handBack, oldChart } from '../cluster-whole/take-over-scene.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { asRecord, getNestedField } from '../../src/lib/unchecked.ts'
+import { CHART_DIRECTORY, ensureHelmBinary, renderChart, runHelm } from '../../tools/chart.ts'
+import { renderParentChart } from '../build/parent-chart.ts'
+import { createUpstreamChart, revertToMetallb } from '../cluster-whole/take-over-scene.ts'
 
-type File = Readonly<{ source: string; values: object; parent?: true; noticed?: readonly string[] }>
-const { files }: { files: readonly File[] } = parse(
+type PublicValuesFile = Readonly<{ source: string; values: object; parent?: true; noticed?: readonly string[] }>
+const { files }: { files: readonly PublicValuesFile[] } = parse(
   readFileSync(join(import.meta.dirname, 'public-values.yaml'), 'utf8'),
   { merge: true, maxAliasCount: -1 },
 )
@@ -27,7 +27,7 @@ let server: ApiServer
 before(async () => {
   server = await startApiServer({ audit: false })
   kubectl(['create', 'namespace', 'metallb-system'])
-  apply(['ServiceMonitor', 'PodMonitor', 'PrometheusRule'].map(operatorDefinition))
+  apply(['ServiceMonitor', 'PodMonitor', 'PrometheusRule'].map(buildOperatorCrd))
   kubectl(['wait', '--for=condition=Established', 'customresourcedefinitions', '--all'])
 })
 after(async () => await server.stop())
@@ -43,7 +43,7 @@ function apply(items: readonly object[], ...flags: readonly string[]): void {
 }
 
 /** Builds a schemaless CRD for a kind of the Prometheus operator. */
-function operatorDefinition(kind: string): object {
+function buildOperatorCrd(kind: string): object {
   const [group, plural] = ['monitoring.coreos.com', `${kind.toLowerCase()}s`]
   const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
   const versions = [{ name: 'v1', served: true, storage: true, schema }]
@@ -56,14 +56,14 @@ function operatorDefinition(kind: string): object {
  * Returns the Pod of a workload, if it has a template. Some validation, such as that of host ports, applies only to
  * Pods.
  */
-function podsOf({ metadata, spec }: Manifest): object[] {
-  const template = fieldAt(spec, 'template')
-  return template ? [{ ...fieldsOf(template), apiVersion: 'v1', kind: 'Pod', metadata }] : []
+function buildWorkloadPods({ metadata, spec }: Manifest): object[] {
+  const template = getNestedField(spec, 'template')
+  return template ? [{ ...asRecord(template), apiVersion: 'v1', kind: 'Pod', metadata }] : []
 }
 
 for (const { source, values, parent, noticed = [] } of files) {
   test(source, () => {
-    const text = parent ? renderParent(JSON.stringify({ metallb: values })) : render(JSON.stringify(values))
+    const text = parent ? renderParentChart(JSON.stringify({ metallb: values })) : renderChart(JSON.stringify(values))
     const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works;)/gm)].map(([, key = '']) => key)
     assert.deepEqual(notices.toSorted(), noticed)
     const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
@@ -71,39 +71,42 @@ for (const { source, values, parent, noticed = [] } of files) {
     // Skip the CRDs. No value changes them, and the next test installs them.
     const documents = text.split(/^---$/m).filter((one) => !/^kind: CustomResourceDefinition$/m.test(one))
     const objects = parseAllDocuments(documents.join('---')).flatMap((document): Manifest[] => document.toJS() ?? [])
-    apply([...objects, ...objects.flatMap(podsOf)], '--dry-run=server')
+    apply([...objects, ...objects.flatMap(buildWorkloadPods)], '--dry-run=server')
   })
 }
 
 /** Runs Helm and returns the NOTES section of its output. */
-function release(...args: readonly string[]): string {
-  const said = helm(['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', ...args])
-  return said.split(/^NOTES:$/m)[1]?.trim() ?? ''
+function runHelmForNotes(...args: readonly string[]): string {
+  const output = runHelm(['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', ...args])
+  return output.split(/^NOTES:$/m)[1]?.trim() ?? ''
 }
 
 const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
 
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
   const plain = ['--set', 'prometheus.metricsPort=7472']
-  assert.match(release('install', 'metallb', CHART, ...plain), /kind: IPAddressPool/)
-  const said = release('upgrade', 'metallb', CHART, '--dry-run=server', '--reset-values')
-  assert.match(said, /upgrade with --set prometheus\.metricsPort=7472/)
-  assert.doesNotMatch(said, /IPAddressPool/)
+  assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, ...plain), /kind: IPAddressPool/)
+  const output = runHelmForNotes('upgrade', 'metallb', CHART_DIRECTORY, '--dry-run=server', '--reset-values')
+  assert.match(output, /upgrade with --set prometheus\.metricsPort=7472/)
+  assert.doesNotMatch(output, /IPAddressPool/)
   const metadata = { name: 'lan', namespace: 'metallb-system' }
   apply([{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses: ['192.0.2.0/24'] } }])
-  assert.match(release('install', 'metallb', CHART, '--dry-run=server', ...plain), INSTALLED)
+  assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, '--dry-run=server', ...plain), INSTALLED)
 })
 
 test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field that a controller manages', async () => {
-  const admin = { server, directory: scratchDirectory('hand-back') }
+  const admin = { server, directory: createScratchDirectory('hand-back') }
   const caBundle = readFileSync(server.caFile, 'base64')
   const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })
   kubectl(['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
-  assert.throws(() => release('upgrade', 'metallb', oldChart(admin, '0.14.9')), /conflict with "MetalLB".*caBundle/s)
-  await handBack(admin, helmProgram(), '0.14.9')
-  const ours = ['--namespace', 'metallb-system', 'get']
-  assert.equal(kubectl([...ours, 'poddisruptionbudgets', '-o', 'name']), '')
-  const strategy = kubectl([...ours, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
+  assert.throws(
+    () => runHelmForNotes('upgrade', 'metallb', createUpstreamChart(admin, '0.14.9')),
+    /conflict with "MetalLB".*caBundle/s,
+  )
+  await revertToMetallb(admin, ensureHelmBinary(), '0.14.9')
+  const getArgs = ['--namespace', 'metallb-system', 'get']
+  assert.equal(kubectl([...getArgs, 'poddisruptionbudgets', '-o', 'name']), '')
+  const strategy = kubectl([...getArgs, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
   assert.equal(strategy, 'RollingUpdate')
-  assert.match(kubectl([...ours, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
+  assert.match(kubectl([...getArgs, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
 })

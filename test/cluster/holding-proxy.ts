@@ -12,11 +12,11 @@ import { join } from 'node:path'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { writeKubeconfig } from '../../lab/cluster/credentials.ts'
 
-type Exchange = Readonly<{ incoming: IncomingMessage; body: Buffer; response: ServerResponse }>
+type BufferedRequest = Readonly<{ incoming: IncomingMessage; body: Buffer; response: ServerResponse }>
 
-let proxies = 0
+let proxyCount = 0
 
-export class HoldingProxy {
+export class RequestDelayingProxy {
   /** Path of a kubeconfig for the controller's service account that points to this proxy. */
   readonly kubeconfig: string
   /** Every request that was forwarded to the API server, as `METHOD PATH`. */
@@ -24,14 +24,14 @@ export class HoldingProxy {
   readonly #target: URL
   readonly #agent: Agent
   readonly #server: Server
-  #holds: ((request: string) => boolean) | null = null
+  #shouldHold: ((request: string) => boolean) | null = null
   #held: (() => void)[] = []
-  #arrived: (() => void)[] = []
+  #arrivalWaiters: (() => void)[] = []
 
-  static async start(server: ApiServer): Promise<HoldingProxy> {
+  static async start(server: ApiServer): Promise<RequestDelayingProxy> {
     const listening = createServer().listen(0, '127.0.0.1')
     await once(listening, 'listening')
-    return new HoldingProxy(server, listening)
+    return new RequestDelayingProxy(server, listening)
   }
 
   constructor(server: ApiServer, listening: Server) {
@@ -40,28 +40,28 @@ export class HoldingProxy {
     this.#target = new URL(server.url)
     this.#agent = new Agent({ ca: readFileSync(server.caFile), keepAlive: true })
     this.#server = listening.on('request', (incoming, response) => {
-      this.#take(incoming, response).catch(() => response.destroy())
+      this.#handleRequest(incoming, response).catch(() => response.destroy())
     })
-    this.kubeconfig = join(server.directory, `proxy-${proxies++}.kubeconfig`)
-    const user = { name: 'controller', groups: [], token: server.tokenFor('controller') }
+    this.kubeconfig = join(server.directory, `proxy-${proxyCount++}.kubeconfig`)
+    const user = { name: 'controller', groups: [], token: server.getToken('controller') }
     writeKubeconfig(this.kubeconfig, { url: `http://127.0.0.1:${port}`, caFile: server.caFile, user })
   }
 
   /** Holds the requests (`METHOD PATH`) that match the predicate. Resolves when the first one has arrived. */
-  hold(holds: (request: string) => boolean): Promise<void> {
-    this.#holds = holds
-    return new Promise((resolve) => this.#arrived.push(resolve))
+  hold(shouldHold: (request: string) => boolean): Promise<void> {
+    this.#shouldHold = shouldHold
+    return new Promise((resolve) => this.#arrivalWaiters.push(resolve))
   }
 
   /** Forwards all held requests and stops holding new ones. */
   release(): void {
-    this.#holds = null
-    for (const go of this.#held.splice(0)) go()
+    this.#shouldHold = null
+    for (const forward of this.#held.splice(0)) forward()
   }
 
   /** Discards all held requests and stops holding new ones. */
   drop(): void {
-    this.#holds = null
+    this.#shouldHold = null
     this.#held = []
   }
 
@@ -71,32 +71,32 @@ export class HoldingProxy {
     this.#agent.destroy()
   }
 
-  async #take(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handleRequest(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const chunks: Buffer[] = []
     for await (const chunk of incoming) chunks.push(chunk)
-    const exchange = { incoming, body: Buffer.concat(chunks), response }
-    if (this.#holds?.(nameOf(incoming)) !== true) return this.#forward(exchange)
-    this.#held.push(() => this.#forward(exchange))
-    for (const resolve of this.#arrived.splice(0)) resolve()
+    const buffered = { incoming, body: Buffer.concat(chunks), response }
+    if (this.#shouldHold?.(formatRequestLine(incoming)) !== true) return this.#forward(buffered)
+    this.#held.push(() => this.#forward(buffered))
+    for (const resolve of this.#arrivalWaiters.splice(0)) resolve()
   }
 
-  #forward({ incoming, body, response }: Exchange): void {
-    this.forwarded.push(nameOf(incoming))
+  #forward({ incoming, body, response }: BufferedRequest): void {
+    this.forwarded.push(formatRequestLine(incoming))
     const { hostname, port } = this.#target
     const { host: _, ...headers } = incoming.headers
     const options = { hostname, port, method: incoming.method, path: incoming.url, headers, agent: this.#agent }
-    const outgoing = request(options, (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers)
+    const outgoing = request(options, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 502, upstream.headers)
       response.flushHeaders()
-      answer.on('error', () => response.destroy())
-      answer.pipe(response)
-      if (incoming.method === 'GET') response.on('close', () => answer.destroy())
+      upstream.on('error', () => response.destroy())
+      upstream.pipe(response)
+      if (incoming.method === 'GET') response.on('close', () => upstream.destroy())
     })
     outgoing.on('error', () => response.destroy())
     outgoing.end(body)
   }
 }
 
-function nameOf({ method, url }: IncomingMessage): string {
+function formatRequestLine({ method, url }: IncomingMessage): string {
   return `${method} ${url}`
 }

@@ -8,20 +8,26 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { createNode, endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
-import { observed, observedAll } from '../../lab/cluster/observe.ts'
-import type { ClusterProgram, LogLine } from '../../lab/cluster/program.ts'
-import { ip, Tap, until } from '../lab/wire-namespace.ts'
-import { answers, answersSoon } from './answers.ts'
-import { addressOf, conditionOf, SERVICES } from './controller-stage.ts'
-import { install, NODE, startPod } from './installation.ts'
-import { PlainRouter } from './plain-router.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import {
+  buildEndpointSlice,
+  buildMetallbObject,
+  buildPool,
+  buildService,
+  createNode,
+} from '../../lab/cluster/objects.ts'
+import { waitForObject, waitForObjects } from '../../lab/cluster/observe.ts'
+import type { LogLine, MetallbProcess } from '../../lab/cluster/program.ts'
+import { EthernetTap, runIp, waitUntil } from '../lab/wire-namespace.ts'
+import { getsArpReply, waitForArpReplyState } from './answers.ts'
+import { formatCondition, SERVICES_PATH, waitForAddress } from './controller-stage.ts'
+import { NODE_NAME, startInstalledCluster, startPod } from './installation.ts'
+import { StubBgpRouter } from './plain-router.ts'
 
-const OTHER = 'node-2'
-const OURS = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
-const KEPT = '/api/v1/namespaces/metallb-system/configmaps/metallb-last-valid'
+const OTHER_NODE = 'node-2'
+const METALLB_API_PATH = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
+const LAST_VALID_CONFIGMAP_PATH = '/api/v1/namespaces/metallb-system/configmaps/metallb-last-valid'
 const SPEAKER_PORT = 9122
 const READYZ = `http://127.0.0.1:${SPEAKER_PORT + 1000}/readyz`
 const ROUTER = { port: 1790, asn: 64501 }
@@ -35,29 +41,33 @@ const SECRET: Manifest = {
 
 let server: ApiServer
 let client: ApiClient
-let tap: Tap
-let speaker: ClusterProgram
-let controller: ClusterProgram
+let tap: EthernetTap
+let speaker: MetallbProcess
+let controller: MetallbProcess
 let starts = 0
-const tor = new PlainRouter(ROUTER.asn)
-const spine = new PlainRouter(ROUTER.asn)
+const tor = new StubBgpRouter(ROUTER.asn)
+const spine = new StubBgpRouter(ROUTER.asn)
 
 before(async () => {
-  server = await install()
+  server = await startInstalledCluster()
   client = server.client
-  await createNode(client, OTHER, { address: '10.0.0.99' })
-  ip('link', 'set', 'far', 'arp', 'off') // The client's end of the veth pair must not act as an interface of the node.
-  tap = new Tap('far')
+  await createNode(client, OTHER_NODE, { address: '10.0.0.99' })
+  runIp('link', 'set', 'far', 'arp', 'off') // The client's end of the veth pair must not act as an interface of the node.
+  tap = new EthernetTap('far')
   await tap.ready
   for (const [router, address] of [[tor, '10.0.0.2'] as const, [spine, '10.0.0.3'] as const]) {
-    ip('address', 'add', `${address}/32`, 'dev', 'lo')
+    runIp('address', 'add', `${address}/32`, 'dev', 'lo')
     await router.listen(address, ROUTER.port)
   }
   await startBoth()
-  await controller.said('webhooks are ready')
-  await apply(client, [pool('lan', '192.0.2.0/24'), metallb('L2Advertisement', 'lan', {})])
-  await apply(client, [metallb('BGPAdvertisement', 'lan', {}), SECRET, peer('tor', '10.0.0.2', NODE)])
-  await serve('held')
+  await controller.waitForLog('webhooks are ready')
+  await applyManifests(client, [buildPool('lan', '192.0.2.0/24'), buildMetallbObject('L2Advertisement', 'lan', {})])
+  await applyManifests(client, [
+    buildMetallbObject('BGPAdvertisement', 'lan', {}),
+    SECRET,
+    buildPeer('tor', '10.0.0.2', NODE_NAME),
+  ])
+  await createAnnouncedService('held')
 })
 after(async () => {
   tor.stop()
@@ -71,7 +81,7 @@ async function startBoth(): Promise<void> {
   starts++
   controller = await startPod(server, { program: 'controller', name: `controller-${starts}`, port: 9120 })
   speaker = await startPod(server, { program: 'speaker', name: `speaker-${starts}`, port: SPEAKER_PORT })
-  await controller.said('leading')
+  await controller.waitForLog('leading')
 }
 
 /** Restarts both components. The controller stops gracefully, so that its successor need not wait for the Lease. */
@@ -80,83 +90,87 @@ async function restartBoth(): Promise<void> {
   await startBoth()
 }
 
-function peer(name: string, address: string, node: string, fields: object = {}): Manifest {
+function buildPeer(name: string, address: string, node: string, fields: object = {}): Manifest {
   const nodeSelectors = [{ matchLabels: { 'kubernetes.io/hostname': node } }]
   const session = { myASN: 64500, peerASN: ROUTER.asn, peerAddress: address, peerPort: ROUTER.port }
-  return metallb('BGPPeer', name, { ...session, nodeSelectors, ...fields }, 'v1beta2')
+  return buildMetallbObject('BGPPeer', name, { ...session, nodeSelectors, ...fields }, 'v1beta2')
 }
 
 /** Creates a Service and returns its address once it gets ARP replies and the router has a route to it. */
-async function serve(name: string, annotations: Record<string, string> = {}): Promise<string> {
-  await apply(client, [service(name, {}, { annotations }), endpointSlice(name, [NODE])])
-  const address = await addressOf(server, name)
-  await answersSoon(tap, address, true)
-  await routed(tor, address)
+async function createAnnouncedService(name: string, annotations: Record<string, string> = {}): Promise<string> {
+  await applyManifests(client, [buildService(name, {}, { annotations }), buildEndpointSlice(name, [NODE_NAME])])
+  const address = await waitForAddress(server, name)
+  await waitForArpReplyState(tap, address, true)
+  await waitForRoute(tor, address)
   return address
 }
 
-async function routed(router: PlainRouter, address: string): Promise<void> {
-  await until(() => router.routes.has(`${address}/32`), `a router to receive a route to ${address}`, 15_000)
+async function waitForRoute(router: StubBgpRouter, address: string): Promise<void> {
+  await waitUntil(() => router.routes.has(`${address}/32`), `a router to receive a route to ${address}`, 15_000)
 }
 
-async function summaryMatches(name: string, words: RegExp): Promise<void> {
-  const place = { path: `${OURS}/configurationstates`, name }
-  const says = (object: Manifest | undefined) => words.test(String(fieldAt(object, 'status', 'errorSummary')))
-  await observed(client, place, says, `${name} reports ${words}`)
+async function waitForErrorSummary(name: string, pattern: RegExp): Promise<void> {
+  const target = { path: `${METALLB_API_PATH}/configurationstates`, name }
+  const matches = (object: Manifest | undefined) =>
+    pattern.test(String(getNestedField(object, 'status', 'errorSummary')))
+  await waitForObject(client, target, matches, `${name} reports ${pattern}`)
 }
 
-const waits = (object: Manifest | undefined) => conditionOf(object) === 'False notConfigured'
-const isMissing = ({ code }: LogLine) => code === 'unknownBfdProfile'
+const isNotConfigured = (object: Manifest | undefined) => formatCondition(object) === 'False notConfigured'
+const isUnknownProfileLine = ({ code }: LogLine) => code === 'unknownBfdProfile'
 
 test('the speaker applies new BGP configuration although a BGPPeer for another node is invalid', async () => {
-  await apply(client, [peer('odd', '10.0.0.4', OTHER, { bfdProfile: 'none' })])
-  await speaker.said(isMissing)
-  await apply(client, [peer('spine', '10.0.0.3', NODE)])
-  await routed(spine, await addressOf(server, 'held'))
-  for (const name of [`speaker-${NODE}`, 'controller']) await summaryMatches(name, /^$/)
+  await applyManifests(client, [buildPeer('odd', '10.0.0.4', OTHER_NODE, { bfdProfile: 'none' })])
+  await speaker.waitForLog(isUnknownProfileLine)
+  await applyManifests(client, [buildPeer('spine', '10.0.0.3', NODE_NAME)])
+  await waitForRoute(spine, await waitForAddress(server, 'held'))
+  for (const name of [`speaker-${NODE_NAME}`, 'controller']) await waitForErrorSummary(name, /^$/)
 })
 
 test('an invalid BGPPeer for this node freezes its BGP configuration, while new pools, Services and layer 2 keep working', async () => {
-  await apply(client, [peer('spine', '10.0.0.3', NODE, { bfdProfile: 'none' })])
-  await summaryMatches(`speaker-${NODE}`, /^BGP stays as it was/)
-  await controller.said((line) => isMissing(line) && String(line['object']).endsWith('/spine'))
-  await summaryMatches('controller', /^$/)
-  await apply(client, [pool('more', '198.51.100.0/24')])
-  const address = await serve('new', { 'metallb.io/address-pool': 'more' })
+  await applyManifests(client, [buildPeer('spine', '10.0.0.3', NODE_NAME, { bfdProfile: 'none' })])
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^BGP stays as it was/)
+  await controller.waitForLog((line) => isUnknownProfileLine(line) && String(line['object']).endsWith('/spine'))
+  await waitForErrorSummary('controller', /^$/)
+  await applyManifests(client, [buildPool('more', '198.51.100.0/24')])
+  const address = await createAnnouncedService('new', { 'metallb.io/address-pool': 'more' })
   assert.match(address, /^198\.51\.100\./)
-  await routed(spine, address)
+  await waitForRoute(spine, address)
   const selector = encodeURIComponent('involvedObject.name=new,source=metallb-controller')
   const what = "IPAllocated is the controller's only event for the Service"
-  await observedAll(client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
-    holds: (all) => [...all.values()].map((event) => fieldAt(event, 'reason')).join() === 'IPAllocated',
+  await waitForObjects(client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
+    holds: (all) => [...all.values()].map((event) => getNestedField(event, 'reason')).join() === 'IPAllocated',
     what,
   })
 })
 
 test('a controller and speaker that restart with an invalid BGPPeer announce as before and handle new Services', async () => {
-  const held = [await addressOf(server, 'held'), await addressOf(server, 'new')]
+  const addresses = [await waitForAddress(server, 'held'), await waitForAddress(server, 'new')]
   await restartBoth()
-  await speaker.said('ready')
+  await speaker.waitForLog('ready')
   assert.equal((await fetch(READYZ)).status, 200)
-  for (const address of held) {
-    await answersSoon(tap, address, true)
-    for (const router of [tor, spine]) await routed(router, address)
+  for (const address of addresses) {
+    await waitForArpReplyState(tap, address, true)
+    for (const router of [tor, spine]) await waitForRoute(router, address)
   }
-  await serve('later')
+  await createAnnouncedService('later')
 })
 
 test('the stored last valid configuration has no passwords, and after a restart only the peer without its Secret waits', async () => {
   const locked = { passwordSecret: { name: 'password' } }
-  await apply(client, [peer('spine', '10.0.0.3', NODE), peer('odd', '10.0.0.4', NODE, locked)])
-  await summaryMatches(`speaker-${NODE}`, /^$/)
+  await applyManifests(client, [
+    buildPeer('spine', '10.0.0.3', NODE_NAME),
+    buildPeer('odd', '10.0.0.4', NODE_NAME, locked),
+  ])
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^$/)
   await client.delete(SECRET)
-  await summaryMatches(`speaker-${NODE}`, /BGP on node-1 stays as it was/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /BGP on node-1 stays as it was/)
   await restartBoth()
-  await speaker.said('ready')
-  const address = await addressOf(server, 'held')
-  for (const router of [tor, spine]) await routed(router, address)
-  const kept = await client.get(KEPT)
-  assert.doesNotMatch(JSON.stringify(kept), /sesame|c2VzYW1l/)
+  await speaker.waitForLog('ready')
+  const address = await waitForAddress(server, 'held')
+  for (const router of [tor, spine]) await waitForRoute(router, address)
+  const lastValid = await client.get(LAST_VALID_CONFIGMAP_PATH)
+  assert.doesNotMatch(JSON.stringify(lastValid), /sesame|c2VzYW1l/)
 })
 
 test('components that start with invalid pools use the last valid pools', async () => {
@@ -165,39 +179,39 @@ test('components that start with invalid pools use the last valid pools', async 
     kind: 'ValidatingWebhookConfiguration',
     metadata: { name: 'metallb-webhook-configuration' },
   })
-  await apply(client, [pool('clash', '192.0.2.128/25')])
-  await summaryMatches('controller', /the pools stay as they were/)
+  await applyManifests(client, [buildPool('clash', '192.0.2.128/25')])
+  await waitForErrorSummary('controller', /the pools stay as they were/)
   await restartBoth()
-  await speaker.said('ready')
-  await serve('latest')
+  await speaker.waitForLog('ready')
+  await createAnnouncedService('latest')
 })
 
 test('without a last valid configuration, a new Service reports why it is pending and the speaker is not ready until the error is fixed', async () => {
   await Promise.all([controller.stop(), speaker.kill()])
-  await client.delete({ ...(await client.get(KEPT)), apiVersion: 'v1', kind: 'ConfigMap' })
+  await client.delete({ ...(await client.get(LAST_VALID_CONFIGMAP_PATH)), apiVersion: 'v1', kind: 'ConfigMap' })
   await startBoth()
-  const said = await speaker.said(({ msg }) => msg.startsWith('not ready: '))
-  assert.match(said.msg, /IPAddressPool lan spec\.addresses\[0\]: /)
-  const answer = await fetch(READYZ)
-  assert.equal(answer.status, 503)
-  assert.equal(await answers(tap, await addressOf(server, 'held')), false)
-  await apply(client, [service('waits')])
-  const place = { path: SERVICES, name: 'waits' }
-  const told = await observed(client, place, waits, 'the condition has the reason notConfigured')
-  assert.match(String(fieldAt(told, 'status', 'conditions', 0, 'message')), /IPAddressPool lan/)
-  await client.delete(pool('clash'))
-  await addressOf(server, 'waits')
-  await apply(client, [SECRET])
-  await speaker.said('ready')
-  await answersSoon(tap, await addressOf(server, 'held'), true)
+  const line = await speaker.waitForLog(({ msg }) => msg.startsWith('not ready: '))
+  assert.match(line.msg, /IPAddressPool lan spec\.addresses\[0\]: /)
+  const response = await fetch(READYZ)
+  assert.equal(response.status, 503)
+  assert.equal(await getsArpReply(tap, await waitForAddress(server, 'held')), false)
+  await applyManifests(client, [buildService('waits')])
+  const target = { path: SERVICES_PATH, name: 'waits' }
+  const pending = await waitForObject(client, target, isNotConfigured, 'the condition has the reason notConfigured')
+  assert.match(String(getNestedField(pending, 'status', 'conditions', 0, 'message')), /IPAddressPool lan/)
+  await client.delete(buildPool('clash'))
+  await waitForAddress(server, 'waits')
+  await applyManifests(client, [SECRET])
+  await speaker.waitForLog('ready')
+  await waitForArpReplyState(tap, await waitForAddress(server, 'held'), true)
 })
 
 test('the API server denied no request of the controller or speaker during starts with invalid configuration', async () => {
-  const refused = server.auditEvents().filter(({ responseStatus, user }) => {
+  const denied = server.readAuditEvents().filter(({ responseStatus, user }) => {
     return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')
   })
   assert.deepEqual(
-    refused.map(({ user, verb, requestURI }) => `${user.username} ${verb} ${requestURI}`),
+    denied.map(({ user, verb, requestURI }) => `${user.username} ${verb} ${requestURI}`),
     [],
   )
 })

@@ -8,37 +8,37 @@ import { execFile, execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { endpointSlice, metallb } from '../../lab/cluster/objects.ts'
-import { observed, observedAll } from '../../lab/cluster/observe.ts'
-import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { buildEndpointSlice, buildMetallbObject } from '../../lab/cluster/objects.ts'
+import { waitForObject, waitForObjects } from '../../lab/cluster/observe.ts'
+import { LAUNCHER, type MetallbProcess } from '../../lab/cluster/program.ts'
 import { run } from '../../lab/command.ts'
-import { until } from '../../lab/wait.ts'
-import { conditionOf, SERVICES, startLeader } from './controller-stage.ts'
-import { NODES, type NodeName, RingScene } from './speaker-ring-scene.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { formatCondition, SERVICES_PATH, startLeader } from './controller-stage.ts'
+import { MemberlistFixture, NODE_NAMES, type NodeName } from './speaker-ring-scene.ts'
 
 /** Allows for a busy machine. */
-const SAID_MS = 40_000
-let scene: RingScene
-let controller: ClusterProgram
+const TIMEOUT_MS = 40_000
+let fixture: MemberlistFixture
+let controller: MetallbProcess
 let directory = ''
 
 before(async () => {
-  scene = await RingScene.open()
-  await scene.correctNodes()
-  for (const [at, node] of NODES.entries())
+  fixture = await MemberlistFixture.create()
+  await fixture.fixNodeAddresses()
+  for (const [at, node] of NODE_NAMES.entries())
     await run(['ip', '-n', node, 'address', 'add', `192.0.2.25${at}/24`, 'dev', 'eth0'])
-  controller = await startLeader(scene.server.kubeconfigFor('controller'))
-  directory = dirname(String((await controller.said('listening'))['socket']))
-  for (const node of NODES) await scene.start(node)
+  controller = await startLeader(fixture.server.createKubeconfig('controller'))
+  directory = dirname(String((await controller.waitForLog('listening'))['socket']))
+  for (const node of NODE_NAMES) await fixture.startSpeaker(node)
 })
 after(async () => {
   await controller.stop()
-  await scene.close()
+  await fixture.close()
 })
 
 /** Repeats a CLI command until its output, joined into one line, matches. Returns its exit status. */
-async function says(expected: RegExp, ...command: readonly string[]): Promise<number | null> {
+async function waitForCliOutput(expected: RegExp, ...command: readonly string[]): Promise<number | null> {
   let printed = ''
   const attempt = () =>
     new Promise<{ status: number | null } | undefined>((resolve) => {
@@ -47,41 +47,52 @@ async function says(expected: RegExp, ...command: readonly string[]): Promise<nu
         resolve(expected.test(printed) ? { status: child.exitCode } : undefined)
       })
     })
-  return (await until(attempt, () => `${command.join(' ')} prints ${printed}`, SAID_MS)).status
+  return (await pollUntil(attempt, () => `${command.join(' ')} prints ${printed}`, TIMEOUT_MS)).status
 }
 
 test("status, explain and doctor report an external host that responds for a Service's address, until the conflict ends", async () => {
-  const address = await scene.serve('web', 'node-1')
-  await scene.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
-  const about = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
-  await observedAll(scene.server.client, `/api/v1/namespaces/default/events?fieldSelector=${about}`, {
+  const address = await fixture.createServiceOwnedBy('web', 'node-1')
+  await fixture.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
+  const selector = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
+  await waitForObjects(fixture.server.client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
     holds: ({ size }) => size > 0,
     what: 'an addressConflict event exists',
-    deadlineMs: SAID_MS,
+    deadlineMs: TIMEOUT_MS,
   })
-  const sentence = `${address}: station ${scene.client.plan.mac} answers for the address on interface eth0 of node-2`
-  assert.equal(await says(new RegExp(`default/web ${address} disputed ${sentence}.* LAYER 2 1 wrong`), 'status'), 1)
-  assert.equal(await says(new RegExp(sentence), 'explain', 'service', 'default/web'), 1)
-  assert.equal(await says(new RegExp(`✗ no speaker hears wrong answers .*${sentence}`), 'doctor'), 1)
-  const asked = (node: NodeName) =>
-    execFileSync(LAUNCHER, ['who-has', address, '--run-dir', scene.runDirectory(node)], { encoding: 'utf8' })
-  assert.equal(asked('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
-  const now = `node-2:? has asked on interface eth0 ✓ node-1:? answers ✗ ${scene.client.plan.mac}:? answers, and is no Node`
-  await says(new RegExp(now), 'explain', 'address', address, `--heard=${asked('node-2')}`)
-  await scene.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
-  await says(/SERVICES 1 announced LAYER 2 1 seen from outside/, 'status')
-  await says(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
+  const message = `${address}: station ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
+  assert.equal(
+    await waitForCliOutput(new RegExp(`default/web ${address} disputed ${message}.* LAYER 2 1 wrong`), 'status'),
+    1,
+  )
+  assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
+  assert.equal(await waitForCliOutput(new RegExp(`✗ no speaker hears wrong answers .*${message}`), 'doctor'), 1)
+  const runWhoHas = (node: NodeName) =>
+    execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
+  assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
+  const expectedProbe = `node-2:? has asked on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is no Node`
+  await waitForCliOutput(new RegExp(expectedProbe), 'explain', 'address', address, `--heard=${runWhoHas('node-2')}`)
+  await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
+  await waitForCliOutput(/SERVICES 1 announced LAYER 2 1 seen from outside/, 'status')
+  await waitForCliOutput(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
 })
 
-const isTold = (web?: Manifest) => conditionOf(web, 'Announced') === 'False announceFailed'
+const reportsAnnounceFailed = (web?: Manifest) => formatCondition(web, 'Announced') === 'False announceFailed'
 
 test('a Service reports within 15 s that no node has the advertised interface, despite constant EndpointSlice churn', async () => {
-  const { client } = scene.server
+  const { client } = fixture.server
   const sinceMs = performance.now()
-  await apply(client, [metallb('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
-  const churn = setInterval(() => void apply(client, [endpointSlice('web', [NODES[Date.now() % 2] ?? ''])]), 700)
+  await applyManifests(client, [buildMetallbObject('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
+  const churn = setInterval(
+    () => void applyManifests(client, [buildEndpointSlice('web', [NODE_NAMES[Date.now() % 2] ?? ''])]),
+    700,
+  )
   try {
-    const web = await observed(client, { path: SERVICES, name: 'web' }, isTold, 'web reports announceFailed')
+    const web = await waitForObject(
+      client,
+      { path: SERVICES_PATH, name: 'web' },
+      reportsAnnounceFailed,
+      'web reports announceFailed',
+    )
     assert.ok(performance.now() - sinceMs < 15_000)
     assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)
   } finally {

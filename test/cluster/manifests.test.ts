@@ -8,20 +8,20 @@ import { after, before, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { CRDS } from '../../lab/cluster/apply.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { render } from '../../tools/chart.ts'
-import { TENANT, testForgedAnnotations } from './forged-annotations.ts'
+import { CRD_DIRECTORY } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { renderChart } from '../../tools/chart.ts'
+import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from './forged-annotations.ts'
 import { testStolenTokens } from './stolen-tokens.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const FOLDER = join(ROOT, 'deploy/manifests')
-const RENDERED = join(FOLDER, 'metallb-native.yaml')
+const MANIFESTS_DIRECTORY = join(ROOT, 'deploy/manifests')
+const RENDERED = join(MANIFESTS_DIRECTORY, 'metallb-native.yaml')
 let server: ApiServer
 
 before(async () => {
-  const users = [serviceAccount('controller'), serviceAccount('fleet'), TENANT]
+  const users = [createServiceAccountUser('controller'), createServiceAccountUser('fleet'), TENANT_ACCOUNT]
   // Enable the ServiceAccount admission plugin, which mounts tokens into Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
 })
@@ -32,13 +32,13 @@ function kubectl(...args: readonly string[]): string {
 }
 
 /** Parses YAML into a map that is keyed and sorted by kind and name, because kubectl reorders objects. */
-function objectsOf(text: string): Map<string, Manifest> {
+function parseObjectsByName(text: string): Map<string, Manifest> {
   const objects = parseAllDocuments(text).map((document): Manifest => document.toJS())
-  const sorted = objects.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
-  return new Map(sorted.map((object) => [nameOf(object), object]))
+  const sorted = objects.toSorted((a, b) => (formatKindAndName(a) < formatKindAndName(b) ? -1 : 1))
+  return new Map(sorted.map((object) => [formatKindAndName(object), object]))
 }
 
-function nameOf({ kind, metadata }: Manifest): string {
+function formatKindAndName({ kind, metadata }: Manifest): string {
   return `${kind} ${metadata.name}`
 }
 
@@ -48,7 +48,7 @@ test('one kubectl apply of the install manifests creates every object without a 
     lines.filter((line) => !line.endsWith(' created')),
     [],
   )
-  assert.equal(lines.length, objectsOf(readFileSync(RENDERED, 'utf8')).size)
+  assert.equal(lines.length, parseObjectsByName(readFileSync(RENDERED, 'utf8')).size)
 })
 
 /** If the API server defaulted a value inside an atomic field, two field managers would conflict over that field. */
@@ -57,7 +57,7 @@ test('a second field manager, such as a GitOps tool, can server-side apply the i
 })
 
 test('applying the kustomization over the install manifests changes nothing', () => {
-  const changed = kubectl('apply', '-k', FOLDER)
+  const changed = kubectl('apply', '-k', MANIFESTS_DIRECTORY)
     .trimEnd()
     .split('\n')
     .filter((line) => !line.endsWith(' unchanged'))
@@ -65,54 +65,54 @@ test('applying the kustomization over the install manifests changes nothing', ()
 })
 
 test('applying the CRD directory over the install manifests changes nothing', () => {
-  const lines = kubectl('apply', '-f', CRDS).trimEnd().split('\n')
+  const lines = kubectl('apply', '-f', CRD_DIRECTORY).trimEnd().split('\n')
   assert.deepEqual(
     lines.map((line) => line.replace(/^.* /, '')),
-    readdirSync(CRDS).map(() => 'unchanged'),
+    readdirSync(CRD_DIRECTORY).map(() => 'unchanged'),
   )
 })
 
 test('reapplying the fleet manifests keeps the cluster name that was set on the Deployment', () => {
-  const fleet = join(FOLDER, 'fleet')
+  const fleet = join(MANIFESTS_DIRECTORY, 'fleet')
   assert.match(kubectl('apply', '-k', fleet, '--warnings-as-errors'), /^deployment.apps\/fleet created$/m)
-  const ours = ['--namespace', 'metallb-system']
-  kubectl('set', 'env', ...ours, 'deployment/fleet', 'METALLB_CLUSTER=a')
+  const namespaceFlags = ['--namespace', 'metallb-system']
+  kubectl('set', 'env', ...namespaceFlags, 'deployment/fleet', 'METALLB_CLUSTER=a')
   assert.doesNotMatch(kubectl('apply', '-k', fleet), /created$/m)
-  assert.match(kubectl('set', 'env', ...ours, 'deployment/fleet', '--list'), /^METALLB_CLUSTER=a$/m)
+  assert.match(kubectl('set', 'env', ...namespaceFlags, 'deployment/fleet', '--list'), /^METALLB_CLUSTER=a$/m)
 })
 
-const STRANGERS = `{enabled: true, cluster: a,
+const PUBLIC_SERVERS_VALUES = `{enabled: true, cluster: a,
   dns: {enabled: true, zones: [lb.example.com], nameServers: {a: 192.0.2.53}},
   balancer: {enabled: true, address: 192.0.2.80, ports: {80: default/shop}}}`
 
-const has = (what: unknown, part: string) => JSON.stringify(what).includes(part)
+const containsText = (what: unknown, part: string) => JSON.stringify(what).includes(part)
 
 test("the publicly reachable PowerDNS and HAProxy Pods have neither a service account token nor the fleet controller's key", async () => {
-  const objects = objectsOf(render(`fleet: ${STRANGERS}`))
+  const objects = parseObjectsByName(renderChart(`fleet: ${PUBLIC_SERVERS_VALUES}`))
   for (const name of ['fleet', 'dns', 'balancer']) {
-    const template = fieldAt(objects.get(`Deployment metallb-${name}`), 'spec', 'template')
-    const spec = { ...Object(fieldAt(template, 'spec')), serviceAccountName: 'fleet' }
+    const template = getNestedField(objects.get(`Deployment metallb-${name}`), 'spec', 'template')
+    const spec = { ...Object(getNestedField(template, 'spec')), serviceAccountName: 'fleet' }
     const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }
     const pod = await server.client.request('POST', '/api/v1/namespaces/metallb-system/pods?dryRun=All', { body })
-    const volumes = [fieldAt(pod, 'spec', 'volumes')].flat()
+    const volumes = [getNestedField(pod, 'spec', 'volumes')].flat()
     for (const secret of ['serviceAccountToken', 'fleet.pem'])
-      assert.equal(has(volumes, secret), name === 'fleet', name)
+      assert.equal(containsText(volumes, secret), name === 'fleet', name)
     // A volume without `items` would expose all keys of its Secret.
-    assert.ok(volumes.every((volume) => has(volume, '"items"') || !has(volume, 'secretName')))
+    assert.ok(volumes.every((volume) => containsText(volume, '"items"') || !containsText(volume, 'secretName')))
   }
 })
 
 testStolenTokens(() => server)
-testForgedAnnotations(() => server)
+testFleetAnnotationPolicy(() => server)
 
 test('every Pod of the install manifests uses the RuntimeDefault seccomp profile', () => {
-  const workloads = [...objectsOf(readFileSync(RENDERED, 'utf8'))].filter(([, object]) =>
-    fieldAt(object, 'spec', 'template'),
+  const workloads = [...parseObjectsByName(readFileSync(RENDERED, 'utf8'))].filter(([, object]) =>
+    getNestedField(object, 'spec', 'template'),
   )
   assert.deepEqual(
     workloads.map(([name, object]) => [
       name,
-      fieldAt(object, 'spec', 'template', 'spec', 'securityContext', 'seccompProfile', 'type'),
+      getNestedField(object, 'spec', 'template', 'spec', 'securityContext', 'seccompProfile', 'type'),
     ]),
     [
       ['DaemonSet speaker', 'RuntimeDefault'],
@@ -124,7 +124,7 @@ test('every Pod of the install manifests uses the RuntimeDefault seccomp profile
 test('the kustomization in examples/monitoring gives each alert an absolute runbook URL', () => {
   const directory = join(ROOT, 'examples/monitoring')
   const alerts = /^ *(?:- )?alert: (\w+)$/gm
-  const names = [...readFileSync(join(FOLDER, 'monitoring/monitoring.yaml'), 'utf8').matchAll(alerts)]
+  const names = [...readFileSync(join(MANIFESTS_DIRECTORY, 'monitoring/monitoring.yaml'), 'utf8').matchAll(alerts)]
   const links = [...kubectl('kustomize', directory).matchAll(/runbook_url: (\S+)$/gm)].map(([, link = '']) => link)
   assert.equal(links.length, names.length)
   for (const link of links) assert.match(link, /^https:\/\/[\w./-]+\/docs\/runbooks\/\w+\.md$/)

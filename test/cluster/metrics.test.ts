@@ -9,20 +9,20 @@ import { createServer } from 'node:net'
 import { after, before, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, installation } from '../../lab/cluster/apply.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { namespace } from '../../lab/cluster/objects.ts'
+import { applyManifests, readInstallManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { buildNamespace } from '../../lab/cluster/objects.ts'
 import type { KubeApi } from '../../src/kube/api.ts'
-import { openClient } from '../../src/kube/client.ts'
+import { createKubeClient } from '../../src/kube/client.ts'
 import { readKubeconfig } from '../../src/kube/kubeconfig.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { Metrics } from '../../src/lib/metrics.ts'
-import { type Listeners, openListeners } from '../../src/programs/listeners/open-listeners.ts'
-import { Readiness } from '../../src/programs/listeners/readiness.ts'
+import { MetricRegistry } from '../../src/lib/metrics.ts'
+import { type DaemonServers, startDaemonServers } from '../../src/programs/listeners/open-listeners.ts'
+import { ReadinessChecks } from '../../src/programs/listeners/readiness.ts'
 
 const MONITORING = 'monitoring'
-const READER: readonly Manifest[] = [
+const METRICS_READER_RBAC: readonly Manifest[] = [
   {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'ClusterRole',
@@ -39,15 +39,15 @@ const READER: readonly Manifest[] = [
 ]
 const BINDING = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/metrics-reader'
 
-const nothing = () => ({})
+const emptyResponse = () => ({})
 
 let server: ApiServer
 let api: KubeApi
-let listeners: Listeners
+let listeners: DaemonServers
 /** Offset by which the tests advance the clock, because authorization decisions are cached for 10 s. */
 let skippedMs = 0
 
-async function freePort(): Promise<number> {
+async function findFreePort(): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>()
   const socket = createServer().listen(0, () => {
     const address = socket.address()
@@ -58,19 +58,24 @@ async function freePort(): Promise<number> {
 
 before(async () => {
   const accounts = [
-    serviceAccount('controller'),
-    serviceAccount('prometheus', MONITORING),
-    serviceAccount('other', MONITORING),
+    createServiceAccountUser('controller'),
+    createServiceAccountUser('prometheus', MONITORING),
+    createServiceAccountUser('other', MONITORING),
   ]
   server = await startApiServer({ users: accounts })
-  await apply(server.client, [namespace(), namespace(MONITORING), ...READER, ...installation('rights')])
-  api = openClient(await readKubeconfig(server.kubeconfigFor('controller')), { userAgent: 'metrics/1' })
-  const metrics = new Metrics()
-  metrics.gauge('answer', 'A.').readFrom(() => [[{}, 42]])
-  listeners = await openListeners({
-    program: 'controller',
+  await applyManifests(server.client, [
+    buildNamespace(),
+    buildNamespace(MONITORING),
+    ...METRICS_READER_RBAC,
+    ...readInstallManifests('rights'),
+  ])
+  api = createKubeClient(await readKubeconfig(server.createKubeconfig('controller')), { userAgent: 'metrics/1' })
+  const metrics = new MetricRegistry()
+  metrics.gauge('answer', 'A.').setCollector(() => [[{}, 42]])
+  listeners = await startDaemonServers({
+    component: 'controller',
     flags: {
-      port: await freePort(),
+      port: await findFreePort(),
       'metrics-secure': true,
       'secure-port': null,
       'metrics-cert-dir': '',
@@ -79,9 +84,15 @@ before(async () => {
       'tls-curve-preferences': '',
       'health-probe-port': 0,
     },
-    readiness: new Readiness(),
+    readiness: new ReadinessChecks(),
     metrics,
-    documents: () => ({ state: nothing, plan: nothing, peers: nothing, members: nothing, history: nothing }),
+    adminHandlers: () => ({
+      state: emptyResponse,
+      plan: emptyResponse,
+      peers: emptyResponse,
+      members: emptyResponse,
+      history: emptyResponse,
+    }),
     directory: { usable: true, path: server.directory },
     api: () => api,
     clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
@@ -94,12 +105,12 @@ after(async () => {
   await server.stop()
 })
 
-async function statusOf(path: string, token: string | undefined): Promise<number> {
+async function getHttpStatus(path: string, token: string | undefined): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>()
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
   const port = listeners.metricsPort
-  const where = { host: '127.0.0.1', port, path, headers, rejectUnauthorized: false, agent: false } as const
-  request(where, (response) => {
+  const options = { host: '127.0.0.1', port, path, headers, rejectUnauthorized: false, agent: false } as const
+  request(options, (response) => {
     response.resume().on('end', () => resolve(response.statusCode ?? 0))
   })
     .on('error', reject)
@@ -107,51 +118,51 @@ async function statusOf(path: string, token: string | undefined): Promise<number
   return await promise
 }
 
-const tokenOf = (name: string) => server.tokenFor(name, MONITORING)
+const getToken = (name: string) => server.getToken(name, MONITORING)
 
 test('the metrics server authorizes requests through the API server', async (t) => {
   const cases: [string, string, string | undefined, number][] = [
-    ['allows /metrics with permission for it', '/metrics', tokenOf('prometheus'), 200],
+    ['allows /metrics with permission for it', '/metrics', getToken('prometheus'), 200],
     [
       'allows the admin API with the /metrics permission and the default /api/* permission',
       '/api/v1/state',
-      tokenOf('prometheus'),
+      getToken('prometheus'),
       200,
     ],
-    ['denies the admin API with only the default /api/* permission', '/api/v1/state', tokenOf('other'), 403],
-    ['denies a path that no role grants', '/secret', tokenOf('prometheus'), 403],
-    ['denies /metrics to an account without permissions', '/metrics', tokenOf('other'), 403],
+    ['denies the admin API with only the default /api/* permission', '/api/v1/state', getToken('other'), 403],
+    ['denies a path that no role grants', '/secret', getToken('prometheus'), 403],
+    ['denies /metrics to an account without permissions', '/metrics', getToken('other'), 403],
     ['rejects an invalid token', '/metrics', 'made-up', 401],
     ['rejects a request without a token', '/metrics', undefined, 401],
     ['allows the administrator', '/api/v1/plan', server.adminToken, 200],
   ]
   for (const [name, path, token, status] of cases) {
-    await t.test(name, async () => assert.equal(await statusOf(path, token), status))
+    await t.test(name, async () => assert.equal(await getHttpStatus(path, token), status))
   }
 })
 
 test('the metrics server caches an authorization for 10 s and then applies a revoked permission', async () => {
-  const reviews = () => server.auditEvents().filter(({ requestURI }) => requestURI.includes('reviews')).length
-  const asked = reviews()
-  for (let scrape = 0; scrape < 5; scrape++) assert.equal(await statusOf('/metrics', tokenOf('prometheus')), 200)
-  assert.equal(reviews(), asked)
+  const countReviews = () => server.readAuditEvents().filter(({ requestURI }) => requestURI.includes('reviews')).length
+  const reviewsBefore = countReviews()
+  for (let scrape = 0; scrape < 5; scrape++) assert.equal(await getHttpStatus('/metrics', getToken('prometheus')), 200)
+  assert.equal(countReviews(), reviewsBefore)
   await server.client.request('DELETE', BINDING)
   skippedMs += 10_000
   // The API server's authorizer learns of the deletion through its own watch.
   const endMs = performance.now() + 10_000
-  while ((await statusOf('/metrics', tokenOf('prometheus'))) !== 403) {
+  while ((await getHttpStatus('/metrics', getToken('prometheus'))) !== 403) {
     assert.ok(performance.now() < endMs, 'the permission still applies 10 s after it was revoked')
     skippedMs += 10_000
   }
-  assert.ok(reviews() > asked)
+  assert.ok(countReviews() > reviewsBefore)
 })
 
 test('the metrics server admits only cached tokens while the API server is unavailable', async () => {
   skippedMs += 10_000
-  assert.equal(await statusOf('/metrics', server.adminToken), 200)
+  assert.equal(await getHttpStatus('/metrics', server.adminToken), 200)
   await server.kill()
-  assert.equal(await statusOf('/metrics', server.adminToken), 200, 'the decision is still cached')
-  assert.equal(await statusOf('/metrics', tokenOf('other')), 503)
+  assert.equal(await getHttpStatus('/metrics', server.adminToken), 200, 'the decision is still cached')
+  assert.equal(await getHttpStatus('/metrics', getToken('other')), 503)
   skippedMs += 10_000
-  assert.equal(await statusOf('/metrics', server.adminToken), 503)
+  assert.equal(await getHttpStatus('/metrics', server.adminToken), 503)
 })

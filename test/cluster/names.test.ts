@@ -13,21 +13,21 @@ import { after, before, test } from 'node:test'
 import { startBalancer } from '../../lab/balancer.ts'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { NAMESPACE, serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { endpointSlice, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import { ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { createServiceAccountUser, NAMESPACE } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildEndpointSlice, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import { LAUNCHER, MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { run } from '../../lab/command.ts'
-import { mountControlKeys, showServerPod, startHaproxy } from '../../lab/control-port.ts'
+import { createServerPod, mountControlKeys, startHaproxy } from '../../lab/control-port.ts'
 import { startNameServer } from '../../lab/name-server.ts'
-import type { Program } from '../../lab/program.ts'
-import { until } from '../../lab/wait.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { sleep, systemClock } from '../../src/lib/clock.ts'
-import { fieldsOf, listAt } from '../../src/lib/unchecked.ts'
-import { CHART, helm } from '../../tools/chart.ts'
+import { asRecord, getNestedList } from '../../src/lib/unchecked.ts'
+import { CHART_DIRECTORY, runHelm } from '../../tools/chart.ts'
 
 const VALUES = `
 fleet:
@@ -46,54 +46,57 @@ const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservice
 const PORT = 21_053
 /** Two PowerDNS Pods. */
 const DNS_PODS = [1, 2].map((number) => ({
-  directory: scratchDirectory('names'),
+  directory: createScratchDirectory('names'),
   podIp: `127.0.21.${number}`,
   address: `127.0.21.${number}`,
   port: PORT,
   apiPort: 21_080 + number,
 }))
-const AT = '@127.0.21.1'
+const DIG_SERVER = '@127.0.21.1'
 /** A resolver to which the fleet's zone is not delegated. */
-const RESOLVER = { directory: scratchDirectory('resolver'), address: '127.0.0.1', port: 21_054, apiPort: 21_083 }
+const RESOLVER = { directory: createScratchDirectory('resolver'), address: '127.0.0.1', port: 21_054, apiPort: 21_083 }
 const [BALANCER_IP, BALANCER_PORT, WEB_PORT] = ['127.0.21.3', 21_080, 21_088]
 /** Address of the Service `web` before and after it changes. */
 const [WEB, MOVED] = ['127.0.21.4', '127.0.21.5']
-const keys = scratchDirectory('keys')
+const keys = createScratchDirectory('keys')
 let runDirectory = ''
 let server: ApiServer
-const nameServers: Program[] = []
-const others: Program[] = []
-let balancer: Program
-const programs: ClusterProgram[] = []
+const nameServers: LoggedProcess[] = []
+const others: LoggedProcess[] = []
+let balancer: LoggedProcess
+const programs: MetallbProcess[] = []
 /** The most recently started fleet controller. */
-let program: ClusterProgram
+let fleetController: MetallbProcess
 
 function install(...args: readonly string[]): void {
-  helm([...args, 'metallb', CHART, '-n', NAMESPACE, '--kubeconfig', server.kubeconfig, '--values', '-'], VALUES)
+  runHelm(
+    [...args, 'metallb', CHART_DIRECTORY, '-n', NAMESPACE, '--kubeconfig', server.kubeconfig, '--values', '-'],
+    VALUES,
+  )
 }
 
 /** Returns the file contents that a Pod would see when it mounts the control key Secret. */
-async function secretFiles(): Promise<Readonly<Record<string, string>>> {
+async function readControlKeyFiles(): Promise<Readonly<Record<string, string>>> {
   const secret = await server.client.get(`/api/v1/namespaces/${NAMESPACE}/secrets/metallb-control-keys`)
-  const files = Object.entries(fieldsOf(fieldAt(secret, 'data')))
+  const files = Object.entries(asRecord(getNestedField(secret, 'data')))
   return Object.fromEntries(files.map(([name, data]) => [name, Buffer.from(String(data), 'base64').toString()]))
 }
 
-async function deployment(name: string): Promise<Manifest> {
+async function getDeployment(name: string): Promise<Manifest> {
   return await server.client.get(`/apis/apps/v1/namespaces/${NAMESPACE}/deployments/metallb-${name}`)
 }
 
-async function containerOf(name: string): Promise<unknown> {
-  return listAt(await deployment(name), 'spec', 'template', 'spec', 'containers')[0]
+async function getFirstContainer(name: string): Promise<unknown> {
+  return getNestedList(await getDeployment(name), 'spec', 'template', 'spec', 'containers')[0]
 }
 
 /** Starts a component with the service account and the DNS and balancer arguments that the chart gives it. */
-async function start(name: 'controller' | 'fleet', ...more: readonly string[]): Promise<ClusterProgram> {
-  const args = listAt(await containerOf(name), 'args').map(String)
-  runDirectory = scratchDirectory('run')
-  const started = new ClusterProgram([
+async function startComponent(name: 'controller' | 'fleet', ...more: readonly string[]): Promise<MetallbProcess> {
+  const args = getNestedList(await getFirstContainer(name), 'args').map(String)
+  runDirectory = createScratchDirectory('run')
+  const started = new MetallbProcess([
     name === 'fleet' ? 'fleet-controller' : name,
-    `--kubeconfig=${server.kubeconfigFor(`metallb-${name}`)}`,
+    `--kubeconfig=${server.createKubeconfig(`metallb-${name}`)}`,
     '--port=0',
     '--health-probe-port=0',
     `--run-dir=${runDirectory}`,
@@ -104,42 +107,44 @@ async function start(name: 'controller' | 'fleet', ...more: readonly string[]): 
   return started
 }
 
-async function startFleetController(pod: string): Promise<ClusterProgram> {
+async function startFleetController(pod: string): Promise<MetallbProcess> {
   const resolver = `--dns-resolver=${RESOLVER.address}:${RESOLVER.port}`
-  return await start('fleet', '--cluster=a', `--pod-name=${pod}`, `--control-keys=${keys}`, resolver)
+  return await startComponent('fleet', '--cluster=a', `--pod-name=${pod}`, `--control-keys=${keys}`, resolver)
 }
 
 /** Runs the chart's readiness probe for each PowerDNS Pod, and returns whether each one passed. */
-async function readiness(): Promise<readonly boolean[]> {
-  const command = listAt(await containerOf('dns'), 'readinessProbe', 'exec', 'command').map(String)
+async function runReadinessProbes(): Promise<readonly boolean[]> {
+  const command = getNestedList(await getFirstContainer('dns'), 'readinessProbe', 'exec', 'command').map(String)
   const probes = DNS_PODS.map(({ directory }) =>
-    run(command.map((word) => word.replace('/var/lib/powerdns', directory))),
+    run(command.map((argument) => argument.replace('/var/lib/powerdns', directory))),
   )
   return (await Promise.allSettled(probes)).map(({ status }) => status === 'fulfilled')
 }
 
-function globalService(name: string, ...hostnames: readonly string[]): Manifest {
+function buildGlobalService(name: string, ...hostnames: readonly string[]): Manifest {
   const metadata = { name, namespace: 'default' }
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec: { hostnames } }
 }
 
 before(async () => {
-  server = await startApiServer({ users: ['metallb-fleet', 'metallb-controller'].map((name) => serviceAccount(name)) })
+  server = await startApiServer({
+    users: ['metallb-fleet', 'metallb-controller'].map((name) => createServiceAccountUser(name)),
+  })
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
-  const controller = await start('controller', '--webhook-mode=disabled', '--page-port=0')
-  await controller.said('created the Secret of the control ports')
+  const controller = await startComponent('controller', '--webhook-mode=disabled', '--page-port=0')
+  await controller.waitForLog('created the Secret of the control ports')
   await controller.stop()
-  await mountControlKeys(keys, await secretFiles())
+  await mountControlKeys(keys, await readControlKeyFiles())
   for (const pod of DNS_PODS) {
     nameServers.push(await startNameServer({ ...pod, keys }))
     others.push(startHaproxy({ ...pod, keys }, `127.0.0.1:${pod.apiPort}`))
-    await showServerPod(server.client, 'dns', pod.podIp)
+    await createServerPod(server.client, 'dns', pod.podIp)
   }
   others.push(await startNameServer({ ...RESOLVER, keys }))
   const ports = { [`${BALANCER_IP}:${BALANCER_PORT}`]: `80:default:web:${WEB_PORT}` }
-  balancer = await startBalancer({ directory: scratchDirectory('balancer'), keys, podIp: BALANCER_IP, ports })
-  await showServerPod(server.client, 'balancer', BALANCER_IP)
+  balancer = await startBalancer({ directory: createScratchDirectory('balancer'), keys, podIp: BALANCER_IP, ports })
+  await createServerPod(server.client, 'balancer', BALANCER_IP)
 })
 after(async () => {
   await Promise.all(programs.map((one) => one.stop()))
@@ -147,61 +152,61 @@ after(async () => {
   await server.stop()
 })
 
-function conditionOf(one: Manifest | undefined): unknown {
-  return [fieldAt(one, 'status', 'conditions')].flat()[0]
+function getReadyCondition(one: Manifest | undefined): unknown {
+  return [getNestedField(one, 'status', 'conditions')].flat()[0]
 }
 
 /** Waits until the Ready condition of a GlobalService has this reason, and returns its message. */
-async function ready(name: string, reason: string): Promise<string> {
-  const holds = (one: Manifest | undefined) => fieldAt(conditionOf(one), 'reason') === reason
-  const found = await observed(server.client, { path: GLOBAL, name }, holds, `${name} has the reason ${reason}`)
-  return String(fieldAt(conditionOf(found), 'message'))
+async function waitForReadyReason(name: string, reason: string): Promise<string> {
+  const holds = (one: Manifest | undefined) => getNestedField(getReadyCondition(one), 'reason') === reason
+  const found = await waitForObject(server.client, { path: GLOBAL, name }, holds, `${name} has the reason ${reason}`)
+  return String(getNestedField(getReadyCondition(found), 'message'))
 }
 
 test('PowerDNS Pods become ready once they have their zone, even without any GlobalService', async () => {
-  assert.deepEqual(await readiness(), [false, false])
-  program = await startFleetController('fleet-1')
-  await until(
-    async () => (await readiness()).every(Boolean) || undefined,
-    () => `a Pod is not ready; ${program.lastWords()}`,
+  assert.deepEqual(await runReadinessProbes(), [false, false])
+  fleetController = await startFleetController('fleet-1')
+  await pollUntil(
+    async () => (await runReadinessProbes()).every(Boolean) || undefined,
+    () => `a Pod is not ready; ${fleetController.formatLogTail()}`,
     30_000,
   )
-  const ask = ['dig', AT, '-p', String(PORT), 'lb.example.com', 'NS', '+short']
-  assert.match(await run(ask), /^ns-b\.lb\.example\.com\.$/m)
+  const digCommand = ['dig', DIG_SERVER, '-p', String(PORT), 'lb.example.com', 'NS', '+short']
+  assert.match(await run(digCommand), /^ns-b\.lb\.example\.com\.$/m)
 })
 
 test('PowerDNS resolves the hostname of a GlobalService to the address of its Service', async () => {
-  await apply(server.client, [service('shop'), endpointSlice('shop', ['node'])])
+  await applyManifests(server.client, [buildService('shop'), buildEndpointSlice('shop', ['node'])])
   // Write the status in place of the controller, which does not run here.
-  await server.client.patchStatus(service('shop'), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
-  await apply(server.client, [globalService('shop', 'shop.lb.example.com')])
-  const ask = ['dig', AT, '-p', String(PORT), 'shop.lb.example.com', '+short']
-  const isThere = async () => (await run(ask)).trim() === '192.0.2.10' || undefined
-  await until(isThere, () => `there is no answer; ${program.lastWords()}`, 30_000)
+  await server.client.patchStatus(buildService('shop'), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
+  await applyManifests(server.client, [buildGlobalService('shop', 'shop.lb.example.com')])
+  const digCommand = ['dig', DIG_SERVER, '-p', String(PORT), 'shop.lb.example.com', '+short']
+  const isThere = async () => (await run(digCommand)).trim() === '192.0.2.10' || undefined
+  await pollUntil(isThere, () => `there is no answer; ${fleetController.formatLogTail()}`, 30_000)
 })
 
 test('a duplicate hostname or one outside all zones is reported only on the offending GlobalService', async () => {
-  await apply(server.client, [
-    globalService('too-late', 'shop.lb.example.com'),
-    globalService('out', 'shop.example.org'),
+  await applyManifests(server.client, [
+    buildGlobalService('too-late', 'shop.lb.example.com'),
+    buildGlobalService('out', 'shop.example.org'),
   ])
   assert.match(
-    await ready('too-late', 'hostnameTaken'),
+    await waitForReadyReason('too-late', 'hostnameTaken'),
     /^GlobalService default\/shop is older and has shop\.lb\.example\.com/,
   )
-  assert.match(await ready('out', 'hostnameInNoZone'), /^shop\.example\.org is in no zone/)
+  assert.match(await waitForReadyReason('out', 'hostnameInNoZone'), /^shop\.example\.org is in no zone/)
   const shop = await server.client.get(`${GLOBAL}/shop`)
-  assert.doesNotMatch(JSON.stringify(fieldAt(shop, 'status', 'conditions')), /hostname/)
+  assert.doesNotMatch(JSON.stringify(getNestedField(shop, 'status', 'conditions')), /hostname/)
 })
 
 test('metallb fleet dns prints the delegation records for the parent zone', () => {
-  const said = execFileSync(LAUNCHER, ['fleet', 'dns', '--run-dir', runDirectory], { encoding: 'utf8' })
-  assert.ok(said.includes('\nlb.example.com. 3600 IN NS ns-b.lb.example.com.\n'), said)
-  assert.ok(said.includes('forward . 127.0.0.1 198.51.100.53 {'), said)
+  const output = execFileSync(LAUNCHER, ['fleet', 'dns', '--run-dir', runDirectory], { encoding: 'utf8' })
+  assert.ok(output.includes('\nlb.example.com. 3600 IN NS ns-b.lb.example.com.\n'), output)
+  assert.ok(output.includes('forward . 127.0.0.1 198.51.100.53 {'), output)
 })
 
 /** Returns the address, or the error, that a client of `web` gets from each PowerDNS Pod and through HAProxy. */
-async function visit(): Promise<string> {
+async function queryAllPaths(): Promise<string> {
   const byName = DNS_PODS.map(async ({ address }) => {
     const resolver = new Resolver({ timeout: 5000, tries: 1 })
     resolver.setServers([`${address}:${PORT}`])
@@ -209,15 +214,19 @@ async function visit(): Promise<string> {
   })
   const sent = get({ host: BALANCER_IP, port: BALANCER_PORT, agent: false, signal: AbortSignal.timeout(5000) })
   const byBalancer = once(sent, 'response').then(([response]) => text(response))
-  return (await Promise.all([...byName, byBalancer].map((way) => way.catch(String)))).join(' ')
+  return (await Promise.all([...byName, byBalancer].map((lookup) => lookup.catch(String)))).join(' ')
 }
 
-const allAt = (ip: string) => [ip, ip, ip].join(' ')
+const formatAllPaths = (ip: string) => [ip, ip, ip].join(' ')
 
-async function moveTo(ip: string): Promise<void> {
-  await server.client.patchStatus(service('web'), { loadBalancer: { ingress: [{ ip }] } })
-  const isThere = async () => (await visit()) === allAt(ip) || undefined
-  await until(isThere, () => `DNS and balancer do not all lead to ${ip}; ${program.lastWords()}`, 30_000)
+async function moveServiceAddress(ip: string): Promise<void> {
+  await server.client.patchStatus(buildService('web'), { loadBalancer: { ingress: [{ ip }] } })
+  const isThere = async () => (await queryAllPaths()) === formatAllPaths(ip) || undefined
+  await pollUntil(
+    isThere,
+    () => `DNS and balancer do not all lead to ${ip}; ${fleetController.formatLogTail()}`,
+    30_000,
+  )
 }
 
 test('no DNS query or HTTP request fails while the fleet controller is replaced or restarted', async (context) => {
@@ -225,65 +234,74 @@ test('no DNS query or HTTP request fails while the fleet controller is replaced 
     const web = createServer((_, response) => response.end(ip)).listen(WEB_PORT, ip)
     context.after(() => web.close())
   }
-  await apply(server.client, [
-    service('web'),
-    endpointSlice('web', ['node']),
-    globalService('web', 'web.lb.example.com'),
+  await applyManifests(server.client, [
+    buildService('web'),
+    buildEndpointSlice('web', ['node']),
+    buildGlobalService('web', 'web.lb.example.com'),
   ])
-  await moveTo(WEB)
+  await moveServiceAddress(WEB)
   const [seen, done] = [[] as string[], new AbortController()]
-  const visiting = (async () => {
-    for (; !done.signal.aborted; await sleep(systemClock, 10)) seen.push(await visit())
+  const polling = (async () => {
+    for (; !done.signal.aborted; await sleep(systemClock, 10)) seen.push(await queryAllPaths())
   })()
   try {
-    const old = program
-    program = await startFleetController('fleet-2')
-    await program.said(({ code }) => code === 'hostnameTaken') // It has evaluated the GlobalServices.
+    const old = fleetController
+    fleetController = await startFleetController('fleet-2')
+    await fleetController.waitForLog(({ code }) => code === 'hostnameTaken') // It has evaluated the GlobalServices.
     await old.stop()
-    await program.said('leading')
-    await program.stop()
-    program = await startFleetController('fleet-3')
-    await program.said('leading')
+    await fleetController.waitForLog('leading')
+    await fleetController.stop()
+    fleetController = await startFleetController('fleet-3')
+    await fleetController.waitForLog('leading')
     await sleep(systemClock, 300)
   } finally {
     done.abort()
-    await visiting
+    await polling
   }
-  assert.deepEqual(new Set(seen), new Set([allAt(WEB)]))
+  assert.deepEqual(new Set(seen), new Set([formatAllPaths(WEB)]))
   context.diagnostic(`${seen.length} rounds, each through both PowerDNS Pods and HAProxy`)
-  await moveTo(MOVED)
+  await moveServiceAddress(MOVED)
 })
 
 test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's GlobalService unchanged", async () => {
-  const made = await secretFiles()
+  const made = await readControlKeyFiles()
   const { metadata } = await server.client.get(BALANCER)
   // Set the webhook path in place of the controllers, which do not run here.
   const path = { webhooks: [{ name: 'comparisonwebhook.metallb.io', clientConfig: { service: { path: '/secret' } } }] }
   const content = { body: path, type: 'application/strategic-merge-patch+json' }
   const filled = await server.client.request('PATCH', `${WEBHOOKS}?fieldManager=MetalLB`, content)
   install('upgrade', '--set', 'image.tag=v9')
-  const found = await Promise.all(['dns', 'balancer', 'fleet'].map(deployment))
+  const found = await Promise.all(['dns', 'balancer', 'fleet'].map(getDeployment))
   assert.deepEqual(
-    found.map((one) => fieldAt(one, 'metadata', 'generation')),
+    found.map((one) => getNestedField(one, 'metadata', 'generation')),
     [1, 1, 2],
   )
   const kept = await server.client.get(WEBHOOKS)
-  assert.deepEqual(fieldAt(kept, 'webhooks'), fieldAt(filled, 'webhooks'), 'Helm keeps the secret webhook path')
+  assert.deepEqual(
+    getNestedField(kept, 'webhooks'),
+    getNestedField(filled, 'webhooks'),
+    'Helm keeps the secret webhook path',
+  )
   assert.equal((await server.client.get(BALANCER)).metadata.uid, metadata.uid)
-  assert.deepEqual(await secretFiles(), made)
+  assert.deepEqual(await readControlKeyFiles(), made)
   const [, key = ''] = /^api-key=(\w{40})\n$/.exec(made['pdns.conf'] ?? '') ?? []
   assert.notEqual(key, '')
-  assert.ok(!program.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is never logged')
+  assert.ok(!fleetController.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is never logged')
 })
 
-const namesHaproxy = (one: Manifest | undefined) =>
-  /\nHAProxy takes no orders.*: Pod balancer-/.test(String(fieldAt(conditionOf(one), 'message')))
+const mentionsHaproxy = (one: Manifest | undefined) =>
+  /\nHAProxy takes no orders.*: Pod balancer-/.test(String(getNestedField(getReadyCondition(one), 'message')))
 
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
-  const message = await ready('shop', 'zoneNotDelegated')
+  const message = await waitForReadyReason('shop', 'zoneNotDelegated')
   assert.match(message, /^clients do not find lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
-  await observed(server.client, { path: GLOBAL, name: 'web' }, namesHaproxy, 'web reports the unreachable HAProxy')
+  await waitForObject(
+    server.client,
+    { path: GLOBAL, name: 'web' },
+    mentionsHaproxy,
+    'web reports the unreachable HAProxy',
+  )
   nameServers[1]?.signal('SIGKILL')
-  assert.match(await ready('shop', 'dnsUnreachable'), /^the names of lb\.example\.com stay as they are: /)
+  assert.match(await waitForReadyReason('shop', 'dnsUnreachable'), /^the names of lb\.example\.com stay as they are: /)
 })

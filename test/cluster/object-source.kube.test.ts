@@ -3,19 +3,19 @@
 import { after, before } from 'node:test'
 import type { Manifest as Stored } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds } from '../../lab/cluster/apply.ts'
-import { namespace } from '../../lab/cluster/objects.ts'
+import { applyCrds, applyManifests } from '../../lab/cluster/apply.ts'
+import { buildNamespace } from '../../lab/cluster/objects.ts'
 import type { KubeApi } from '../../src/kube/api.ts'
-import { openClient } from '../../src/kube/client.ts'
+import { createKubeClient } from '../../src/kube/client.ts'
 import { readKubeconfig } from '../../src/kube/kubeconfig.ts'
-import { IP_ADDRESS_POOLS, pathOf, SERVICES } from '../../src/kube/resource.ts'
-import { openSink } from '../../src/kube/sink.ts'
-import { openSource } from '../../src/kube/source.ts'
-import { Versions } from '../../src/kube/versions.ts'
+import { buildResourcePath, IP_ADDRESS_POOLS, SERVICES } from '../../src/kube/resource.ts'
+import { createStatusWriter } from '../../src/kube/sink.ts'
+import { createInformerSet } from '../../src/kube/source.ts'
+import { ResourceVersionTracker } from '../../src/kube/versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { ObjectSink, ObjectSource } from '../../src/lib/object.ts'
-import { asObject, type Manifest, objectSourceContract } from '../contract/object-source.ts'
+import { defineObjectSourceTests, type Manifest, toKubeObject } from '../contract/object-source.ts'
 
 let server: ApiServer
 let api: KubeApi
@@ -23,8 +23,8 @@ let api: KubeApi
 before(async () => {
   server = await startApiServer({ audit: false })
   await applyCrds(server.client)
-  await apply(server.client, [namespace()])
-  api = openClient(await readKubeconfig(server.kubeconfig), { userAgent: 'contract/1' })
+  await applyManifests(server.client, [buildNamespace()])
+  api = createKubeClient(await readKubeconfig(server.kubeconfig), { userAgent: 'contract/1' })
 })
 after(async () => {
   api.close()
@@ -38,16 +38,16 @@ const WANTED = [
 const log = createLog('none')
 
 function openController(): ObjectSource & ObjectSink {
-  const versions = new Versions()
-  const source = openSource({ api, wanted: WANTED, versions, log, clock: systemClock, random: Math.random })
-  const sink = openSink({
+  const versions = new ResourceVersionTracker()
+  const source = createInformerSet({ api, resources: WANTED, versions, log, clock: systemClock, random: Math.random })
+  const sink = createStatusWriter({
     api,
     versions,
     mayWrite: () => true,
     clock: systemClock,
     component: 'controller',
     nodeName: '',
-    owner: () => null,
+    getOwner: () => null,
   })
   return {
     start: (listener) => source.start(listener),
@@ -63,32 +63,39 @@ function openController(): ObjectSource & ObjectSink {
  * Converts a manifest of the suite into one that the API server accepts: Services get ports, and the namespace defaults
  * to `default`.
  */
-function written(manifest: Manifest): Stored {
-  const { metadata, ...rest } = asObject(manifest)
-  const { labels, annotations, name, namespace: place } = metadata
-  const object = { ...rest, metadata: { name, namespace: place, labels, annotations } }
+function toApiManifest(manifest: Manifest): Stored {
+  const { metadata, ...rest } = toKubeObject(manifest)
+  const { labels, annotations, name, namespace: objectNamespace } = metadata
+  const object = { ...rest, metadata: { name, namespace: objectNamespace, labels, annotations } }
   if (object.kind !== 'Service') return object
   const spec = { allocateLoadBalancerNodePorts: false, ports: [{ name: 'http', port: 80, protocol: 'TCP' }] }
   return { ...object, spec: { ...spec, ...Object(manifest['spec']) } }
 }
 
 /** Deletes all test objects, because the tests run one after the other against the same API server. */
-async function clear(): Promise<void> {
-  const services = `${pathOf(SERVICES)}?${new URLSearchParams({ fieldSelector: 'spec.type=LoadBalancer' }).toString()}`
-  for (const path of [services, pathOf(IP_ADDRESS_POOLS)]) {
+async function deleteAllObjects(): Promise<void> {
+  const services = `${buildResourcePath(SERVICES)}?${new URLSearchParams({ fieldSelector: 'spec.type=LoadBalancer' }).toString()}`
+  for (const path of [services, buildResourcePath(IP_ADDRESS_POOLS)]) {
     const resource = path === services ? SERVICES : IP_ADDRESS_POOLS
     for (const { metadata } of (await server.client.list(path)).items) {
-      const { name, namespace: place = '' } = metadata
-      await server.client.request('DELETE', pathOf(resource, { namespace: place, name }))
+      const { name, namespace: objectNamespace = '' } = metadata
+      await server.client.request('DELETE', buildResourcePath(resource, { namespace: objectNamespace, name }))
     }
   }
 }
 
-objectSourceContract('API server', async () => ({
+defineObjectSourceTests('API server', async () => ({
   openController,
   openSpeaker: () =>
-    openSource({ api, wanted: WANTED, versions: new Versions(), log, clock: systemClock, random: Math.random }),
-  apply: async (manifest) => void (await server.client.apply(written(manifest))),
-  delete: async (manifest) => await server.client.delete(written(manifest)),
-  close: clear,
+    createInformerSet({
+      api,
+      resources: WANTED,
+      versions: new ResourceVersionTracker(),
+      log,
+      clock: systemClock,
+      random: Math.random,
+    }),
+  apply: async (manifest) => void (await server.client.apply(toApiManifest(manifest))),
+  delete: async (manifest) => await server.client.delete(toApiManifest(manifest)),
+  close: deleteAllObjects,
 }))

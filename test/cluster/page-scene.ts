@@ -5,18 +5,25 @@
  */
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds } from '../../lab/cluster/apply.ts'
-import { createNode, endpointSlice, metallb, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { addressOf, rightsIn } from './controller-stage.ts'
+import { applyCrds, applyManifests } from '../../lab/cluster/apply.ts'
+import {
+  buildEndpointSlice,
+  buildMetallbObject,
+  buildNamespace,
+  buildPool,
+  buildService,
+  createNode,
+} from '../../lab/cluster/objects.ts'
+import { buildRbacManifests, waitForAddress } from './controller-stage.ts'
 
 const NODES = ['worker-1', 'worker-2', 'worker-3']
 const ROUTERS = { 'tor-a': '10.0.0.253', 'tor-b': '10.0.0.254' }
 /** The node that announces each layer 2 Service. */
 const OWNERS = { web: 'worker-1', api: 'worker-2', mail: 'worker-3', dns: 'worker-1' }
 /** A cross-site scripting payload that a browser would execute if it were rendered as HTML. */
-export const HOSTILE = `<img src=x onerror="document.title='run'">`
+export const XSS_PAYLOAD = `<img src=x onerror="document.title='run'">`
 
-const NO_IMAGE = {
+const IMAGE_PULL_BACKOFF_STATUS = {
   phase: 'Pending',
   conditions: [],
   containerStatuses: [
@@ -31,31 +38,32 @@ const NO_IMAGE = {
   ],
 }
 
-const asking = (name: string, annotations: Readonly<Record<string, string>>) => service(name, {}, { annotations })
+const buildAnnotatedService = (name: string, annotations: Readonly<Record<string, string>>) =>
+  buildService(name, {}, { annotations })
 
 /** Creates the configuration, Nodes and speaker Pods: everything that does not depend on assigned addresses. */
-export async function configure({ client }: ApiServer): Promise<void> {
+export async function configureUiCluster({ client }: ApiServer): Promise<void> {
   await applyCrds(client)
   const peers = Object.entries(ROUTERS).map(([name, peerAddress]) => {
-    return metallb('BGPPeer', name, { myASN: 64512, peerASN: 64513, peerAddress }, 'v1beta2')
+    return buildMetallbObject('BGPPeer', name, { myASN: 64512, peerASN: 64513, peerAddress }, 'v1beta2')
   })
   const configuration = [
-    pool('lan', '192.0.2.0/26'),
-    metallb('IPAddressPool', 'edge', { addresses: ['198.51.100.1-198.51.100.2'], autoAssign: false }),
-    metallb('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
-    metallb('BGPAdvertisement', 'edge', { ipAddressPools: ['edge'] }),
+    buildPool('lan', '192.0.2.0/26'),
+    buildMetallbObject('IPAddressPool', 'edge', { addresses: ['198.51.100.1-198.51.100.2'], autoAssign: false }),
+    buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
+    buildMetallbObject('BGPAdvertisement', 'edge', { ipAddressPools: ['edge'] }),
   ]
-  await apply(client, [namespace(), ...rightsIn('metallb-system'), ...peers, ...configuration])
+  await applyManifests(client, [buildNamespace(), ...buildRbacManifests('metallb-system'), ...peers, ...configuration])
   for (const [index, name] of NODES.entries()) {
     await createNode(client, name, { address: `10.0.0.${index + 1}` })
-    await speakerOn(client, name)
+    await createSpeakerPod(client, name)
   }
   await createNode(client, 'worker-4', { address: '10.0.0.4' })
-  await speakerOn(client, 'worker-4', NO_IMAGE)
+  await createSpeakerPod(client, 'worker-4', IMAGE_PULL_BACKOFF_STATUS)
 }
 
 /** Creates a speaker Pod as the DaemonSet controller and the kubelet would. */
-async function speakerOn(client: ApiClient, nodeName: string, status: object = {}): Promise<void> {
+async function createSpeakerPod(client: ApiClient, nodeName: string, status: object = {}): Promise<void> {
   const metadata = { name: `speaker-${nodeName}`, namespace: 'metallb-system', labels: { component: 'speaker' } }
   const spec = { nodeName, containers: [{ name: 'speaker', image: 'speaker' }] }
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
@@ -69,36 +77,39 @@ async function speakerOn(client: ApiClient, nodeName: string, status: object = {
 }
 
 /** Creates the Services, waits for their addresses, and writes the status objects that show them as announced. */
-export async function serve(server: ApiServer): Promise<void> {
+export async function createAnnouncedServices(server: ApiServer): Promise<void> {
   const { client } = server
   const edge = { 'metallb.io/address-pool': 'edge' }
   const [first, second] = ['shop', 'shop-admin']
-  await apply(client, [
-    ...Object.keys(OWNERS).map((name) => service(name)),
-    asking(first, edge),
-    asking(second, edge),
-    ...[...Object.keys(OWNERS), first, second].map((name) => endpointSlice(name, NODES)),
+  await applyManifests(client, [
+    ...Object.keys(OWNERS).map((name) => buildService(name)),
+    buildAnnotatedService(first, edge),
+    buildAnnotatedService(second, edge),
+    ...[...Object.keys(OWNERS), first, second].map((name) => buildEndpointSlice(name, NODES)),
   ])
-  for (const name of [...Object.keys(OWNERS), first, second]) await addressOf(server, name)
-  await apply(client, [asking('late', edge), asking('hostile', { 'metallb.io/address-pool': HOSTILE })])
-  for (const [name, node] of Object.entries(OWNERS)) await announced(client, { name, node, peers: [] })
+  for (const name of [...Object.keys(OWNERS), first, second]) await waitForAddress(server, name)
+  await applyManifests(client, [
+    buildAnnotatedService('late', edge),
+    buildAnnotatedService('hostile', { 'metallb.io/address-pool': XSS_PAYLOAD }),
+  ])
+  for (const [name, node] of Object.entries(OWNERS)) await recordAnnouncement(client, { name, node, peers: [] })
   for (const name of [first, second]) {
-    for (const node of NODES) await announced(client, { name, node, peers: Object.keys(ROUTERS) })
+    for (const node of NODES) await recordAnnouncement(client, { name, node, peers: Object.keys(ROUTERS) })
   }
-  for (const node of NODES) for (const peer of Object.keys(ROUTERS)) await session(client, node, peer)
+  for (const node of NODES) for (const peer of Object.keys(ROUTERS)) await createSessionState(client, node, peer)
 }
 
 type Announcement = Readonly<{ name: string; node: string; peers: readonly string[] }>
 
-async function announced(client: ApiClient, { name, node, peers }: Announcement): Promise<void> {
+async function recordAnnouncement(client: ApiClient, { name, node, peers }: Announcement): Promise<void> {
   const isBgp = peers.length > 0
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': name, 'metallb.io/service-namespace': 'default' }
   const kind = isBgp ? 'ServiceBGPStatus' : 'ServiceL2Status'
-  const object = metallb(kind, `${isBgp ? 'bgp' : 'l2'}-${name}-${node}`, {})
+  const object = buildMetallbObject(kind, `${isBgp ? 'bgp' : 'l2'}-${name}-${node}`, {})
   const made: Manifest = { ...object, metadata: { ...object.metadata, labels } }
   await client.create(made)
-  const about = { node, serviceName: name, serviceNamespace: 'default' }
-  await client.patchStatus(made, isBgp ? { ...about, peers } : about)
+  const status = { node, serviceName: name, serviceNamespace: 'default' }
+  await client.patchStatus(made, isBgp ? { ...status, peers } : status)
   const at = new Date().toISOString().replace(/\.\d+/, '')
   await client.create({
     apiVersion: 'v1',
@@ -114,8 +125,8 @@ async function announced(client: ApiClient, { name, node, peers }: Announcement)
 }
 
 /** Creates a BGPSessionState. The session between worker-2 and tor-b is down. */
-async function session(client: ApiClient, node: string, peer: string): Promise<void> {
-  const object = metallb('BGPSessionState', `${node}-${peer}`, {})
+async function createSessionState(client: ApiClient, node: string, peer: string): Promise<void> {
+  const object = buildMetallbObject('BGPSessionState', `${node}-${peer}`, {})
   await client.create(object)
   const isDown = node === 'worker-2' && peer === 'tor-b'
   const state = isDown
@@ -133,14 +144,14 @@ async function session(client: ApiClient, node: string, peer: string): Promise<v
 }
 
 /** What the speaker of a node says in its ConfigurationState, by code, and further status fields. */
-export async function reports(
+export async function writeSpeakerConditions(
   client: ApiClient,
   node: string,
-  { said, fields }: Readonly<{ said: Readonly<Record<string, string>>; fields: object }>,
+  { said: messages, fields }: Readonly<{ said: Readonly<Record<string, string>>; fields: object }>,
 ): Promise<void> {
-  const object = metallb('ConfigurationState', `speaker-${node}`, {})
+  const object = buildMetallbObject('ConfigurationState', `speaker-${node}`, {})
   await client.create(object)
-  const conditions = Object.entries(said).map(([reason, message]) => {
+  const conditions = Object.entries(messages).map(([reason, message]) => {
     return { type: `metallb.io/${reason}`, status: 'True', reason, message, lastTransitionTime: '2026-01-31T12:00:00Z' }
   })
   await client.patchStatus(object, { conditions, ...fields })

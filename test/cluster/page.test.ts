@@ -14,36 +14,36 @@ import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { service } from '../../lab/cluster/objects.ts'
-import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { buildPage } from '../../tools/page.ts'
-import { addressOf, HOME, startController } from './controller-stage.ts'
-import { configure, HOSTILE, reports, serve } from './page-scene.ts'
+import { buildService } from '../../lab/cluster/objects.ts'
+import { LAUNCHER, type MetallbProcess } from '../../lab/cluster/program.ts'
+import { buildWebUi } from '../../tools/page.ts'
+import { NAMESPACE_FLAGS, startController, waitForAddress } from './controller-stage.ts'
+import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './page-scene.ts'
 
 const PORT = 17_480
-const URL_OF_PAGE = `http://127.0.0.1:${PORT}/`
-const PICTURES = join(import.meta.dirname, '../../build/test/page')
-const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
+const UI_URL = `http://127.0.0.1:${PORT}/`
+const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../build/test/page')
+const PLUGIN_PATH = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
-const LOOKS = [
+const VIEWPORTS = [
   { name: 'phone', width: 360, height: 780, colorScheme: 'light' },
   { name: 'laptop', width: 1280, height: 900, colorScheme: 'light' },
   { name: 'dark', width: 1280, height: 900, colorScheme: 'dark' },
   { name: 'wall', width: 3840, height: 2160, colorScheme: 'light' },
 ] as const
 let server: ApiServer
-let controller: ClusterProgram | undefined
+let controller: MetallbProcess | undefined
 let browser: Browser
 
 before(async () => {
-  const path = await buildPage()
+  const path = await buildWebUi()
   assert.ok(readFileSync(path).length < 60_000)
-  mkdirSync(PICTURES, { recursive: true })
+  mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
   server = await startApiServer()
-  await configure(server)
-  controller = startController(server.kubeconfigFor('controller'), [...HOME, `--page-port=${PORT}`])
-  await controller.said('leading')
-  await serve(server)
+  await configureUiCluster(server)
+  controller = startController(server.createKubeconfig('controller'), [...NAMESPACE_FLAGS, `--page-port=${PORT}`])
+  await controller.waitForLog('leading')
+  await createAnnouncedServices(server)
   // CI runs as root, where Chromium has no sandbox.
   browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] })
 })
@@ -53,10 +53,10 @@ after(async () => {
   await server?.stop()
 })
 
-type Look = Readonly<{ width: number; height: number; colorScheme: 'light' | 'dark' }>
+type Viewport = Readonly<{ width: number; height: number; colorScheme: 'light' | 'dark' }>
 
 /** Opens the UI, and fails the test on a script error or a Content Security Policy violation. */
-async function opened(url: string, { width, height, colorScheme }: Look = LOOKS[1]): Promise<Page> {
+async function openPage(url: string, { width, height, colorScheme }: Viewport = VIEWPORTS[1]): Promise<Page> {
   const page = await browser.newPage({ viewport: { width, height }, colorScheme })
   page.on('pageerror', (error) => assert.fail(error))
   page.on('console', (message) => assert.notEqual(message.type(), 'error', message.text()))
@@ -65,7 +65,7 @@ async function opened(url: string, { width, height, colorScheme }: Look = LOOKS[
 }
 
 test('the UI lists unhealthy Services first, and a click shows the cause and a suggested fix', async () => {
-  const page = await opened(URL_OF_PAGE)
+  const page = await openPage(UI_URL)
   const first = page.locator('#service-list a').first()
   await first.filter({ hasText: 'default/hostile' }).waitFor()
   await page
@@ -78,7 +78,7 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
 })
 
 test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
-  const page = await opened(`${URL_OF_PAGE}#service/default/api`)
+  const page = await openPage(`${UI_URL}#service/default/api`)
   // The controller may still be reading the speakers' status objects, and the UI updates as it does.
   await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
   await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
@@ -90,25 +90,25 @@ test("the UI's map shows the path of the selected Service and the BGP session th
 
 test('the UI groups Services with the same cause into one finding, and shows the Pod state of a missing speaker', async () => {
   const annotations = { 'metallb.io/address-pool': 'edge' }
-  for (const name of ['later', 'latest']) await server.client.create(service(name, {}, { annotations }))
-  const page = await opened(URL_OF_PAGE)
+  for (const name of ['later', 'latest']) await server.client.create(buildService(name, {}, { annotations }))
+  const page = await openPage(UI_URL)
   await page.locator('#answer li', { hasText: '3 Services: default/late, default/later, default/latest' }).waitFor()
   await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
-  const words = await page.locator('main').innerText()
-  assert.equal(words.split('pool edge is full').length, 2)
-  assert.match(words, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
-  await page.screenshot({ path: join(PICTURES, 'findings.png') })
+  const mainText = await page.locator('main').innerText()
+  assert.equal(mainText.split('pool edge is full').length, 2)
+  assert.match(mainText, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
+  await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
   await page.close()
 })
 
 test('the UI shows L2 probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
-  const results = [{ result: 'OK', node: 'worker-1', addresses: [await addressOf(server, 'web')] }]
-  await reports(server.client, 'worker-2', {
+  const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
+  await writeSpeakerConditions(server.client, 'worker-2', {
     said: { speakerRelayed: relayed },
     fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
   })
-  const page = await opened(URL_OF_PAGE)
+  const page = await openPage(UI_URL)
   await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
   await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
   await page.locator('#answer li', { hasText: 'kept on 1 of 3 nodes, 12 found on another node' }).waitFor()
@@ -118,12 +118,12 @@ test('the UI shows L2 probe results, indirectly reachable speakers and the numbe
 })
 
 test('the UI shows a new Service without a reload, in the list and in the grid of its pool', async () => {
-  const page = await opened(URL_OF_PAGE)
+  const page = await openPage(UI_URL)
   await page
     .getByRole('link', { name: /default\/web/ })
     .first()
     .waitFor()
-  await server.client.create(service('young'))
+  await server.client.create(buildService('young'))
   await page.locator('.cell[title$="default/young"]').waitFor()
   await page
     .getByText(/^The next free addresses are /)
@@ -135,22 +135,22 @@ test('the UI shows a new Service without a reload, in the list and in the grid o
 })
 
 test('the UI never renders text from the cluster as HTML', async () => {
-  const page = await opened(`${URL_OF_PAGE}#service/default/hostile`)
+  const page = await openPage(`${UI_URL}#service/default/hostile`)
   await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
-  assert.ok((await page.locator('#answer').innerText()).includes(HOSTILE.slice(0, 10)))
+  assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
   assert.equal(await page.locator('img').count(), 0)
   assert.equal(await page.title(), 'MetalLB')
   await page.close()
 })
 
 test('the UI lets the keyboard select a Service and keeps the focus when the data changes', async () => {
-  const page = await opened(URL_OF_PAGE)
+  const page = await openPage(UI_URL)
   await page.locator('#service-list a').first().waitFor()
   await page.getByRole('searchbox').focus()
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
   await page.getByRole('heading', { name: 'Service default/hostile' }).waitFor()
-  await server.client.create(service('younger'))
+  await server.client.create(buildService('younger'))
   await page
     .getByRole('link', { name: /default\/younger/ })
     .first()
@@ -159,17 +159,20 @@ test('the UI lets the keyboard select a Service and keeps the focus when the dat
   await page.close()
 })
 
-for (const look of LOOKS) {
-  test(`the UI has no horizontal overflow and no axe accessibility violations in the ${look.name} viewport`, async () => {
-    const page = await opened(`${URL_OF_PAGE}#service/default/late`, look)
+for (const viewport of VIEWPORTS) {
+  test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
+    const page = await openPage(`${UI_URL}#service/default/late`, viewport)
     await page.getByRole('heading', { name: 'What would help' }).waitFor()
-    if (look.name === 'wall')
+    if (viewport.name === 'wall')
       await page
         .getByRole('link', { name: /default\/api/ })
         .first()
         .click()
-    await page.screenshot({ path: join(PICTURES, `${look.name}.png`), fullPage: look.name === 'phone' })
-    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), look.width)
+    await page.screenshot({
+      path: join(SCREENSHOT_DIRECTORY, `${viewport.name}.png`),
+      fullPage: viewport.name === 'phone',
+    })
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), viewport.width)
     await page.evaluate(AXE) // This runs through the debugger, to which the Content Security Policy does not apply.
     const found = await page.evaluate('axe.run().then(({ violations }) => violations)')
     assert.deepEqual(found, [])
@@ -177,24 +180,24 @@ for (const look of LOOKS) {
   })
 }
 
-async function answerTo(
+async function sendRequest(
   path: string,
   headers: Readonly<Record<string, string>>,
 ): Promise<[number | undefined, string]> {
   const { promise, resolve, reject } = Promise.withResolvers<[number | undefined, string]>()
-  const asked = request({ host: '127.0.0.1', port: PORT, path, headers }, (answer) => {
-    text(answer).then((body) => resolve([answer.statusCode, body]), reject)
+  const outgoing = request({ host: '127.0.0.1', port: PORT, path, headers }, (response) => {
+    text(response).then((body) => resolve([response.statusCode, body]), reject)
   })
-  asked.on('error', reject).end()
+  outgoing.on('error', reject).end()
   return await promise
 }
 
 test('the UI server rejects DNS rebinding and cross-site requests', async () => {
-  const [status] = await answerTo('/api/v1/status', {})
+  const [status] = await sendRequest('/api/v1/status', {})
   assert.equal(status, 200)
-  assert.equal((await answerTo('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
-  assert.equal((await answerTo('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
-  assert.equal((await answerTo('/api/v1/state', {}))[0], 404)
+  assert.equal((await sendRequest('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
+  assert.equal((await sendRequest('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
+  assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
 })
 
 test("the plugin's UI command forwards a port to the leader Pod and prints the URL", () => {
@@ -204,17 +207,17 @@ test("the plugin's UI command forwards a port to the leader Pod and prints the U
   const forwards = `[ "$1" != port-forward ] || { echo "$@" >&2; echo "Forwarding from 127.0.0.1:${PORT} -> 7480"; exit; }`
   writeFileSync(kubectl, `#!/bin/sh\n${forwards}\nexec ${server.kubectl} "$@"\n`, { mode: 0o755 })
   const env = { HOME: home, PATH: `${home}:${process.env['PATH']}`, KUBECONFIG: server.kubeconfig }
-  const { stdout, stderr } = spawnSync(SCRIPT, ['page'], { env, encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync(PLUGIN_PATH, ['page'], { env, encoding: 'utf8' })
   assert.match(stderr, /^port-forward --namespace metallb-system pod\/[\w.-]+ :7480\n$/)
-  assert.equal(stdout, `${URL_OF_PAGE} shows the cluster until you press ctrl-C\n`)
+  assert.equal(stdout, `${UI_URL} shows the cluster until you press ctrl-C\n`)
 })
 
 test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
-  const listening = await controller?.said('listening')
+  const listening = await controller?.waitForLog('listening')
   const path = join(dirname(server.kubeconfig), 'page.html')
   execFileSync(LAUNCHER, ['page', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
   const html = readFileSync(path, 'utf8')
-  const page = await opened(`${pathToFileURL(path).href}#service/default/late`)
+  const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
   await page.getByRole('heading', { name: 'What would help' }).waitFor()
   assert.match(await page.locator('#freshness').innerText(), /^Written /)
   await page.close()
@@ -234,12 +237,12 @@ test('the UI exports to a standalone HTML file that renders 2,000 Services withi
   )
   // Use the best of a few attempts, because other load on the machine slows down rendering.
   let seconds = Number.POSITIVE_INFINITY
-  for (let tries = 0; tries < 5 && seconds >= 1; tries++) seconds = Math.min(seconds, await secondsToDraw(path))
+  for (let tries = 0; tries < 5 && seconds >= 1; tries++) seconds = Math.min(seconds, await measureRenderSeconds(path))
   assert.ok(seconds < 1, `${seconds} s`)
 })
 
 /** Returns the CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
-async function secondsToDraw(path: string): Promise<number> {
+async function measureRenderSeconds(path: string): Promise<number> {
   const page = await browser.newPage()
   const session = await page.context().newCDPSession(page)
   await session.send('Performance.enable', { timeDomain: 'threadTicks' })
@@ -252,7 +255,7 @@ async function secondsToDraw(path: string): Promise<number> {
 
 test('the UI reports that the controller is unreachable and how to reconnect', async () => {
   const page = await browser.newPage()
-  await page.goto(URL_OF_PAGE)
+  await page.goto(UI_URL)
   await page.locator('#service-list a').first().waitFor()
   await controller?.stop()
   await page.locator('#freshness', { hasText: 'run kubectl metallb page again' }).waitFor()

@@ -10,21 +10,21 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { metallb, pool } from '../../lab/cluster/objects.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { buildMetallbObject, buildPool } from '../../lab/cluster/objects.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
 import { run } from '../../lab/command.ts'
-import { ip, until } from '../lab/wire-namespace.ts'
-import { commandsOf } from '../rules/commands.ts'
-import { install, startPod } from './installation.ts'
-import { PlainRouter } from './plain-router.ts'
+import { runIp, waitUntil } from '../lab/wire-namespace.ts'
+import { extractCommands } from '../rules/commands.ts'
+import { startInstalledCluster, startPod } from './installation.ts'
+import { StubBgpRouter } from './plain-router.ts'
 
 const SECRETS = '/api/v1/namespaces/metallb-system/secrets'
-const COPY = 'metallb-bgp-passwords'
+const PASSWORDS_COPY_NAME = 'metallb-bgp-passwords'
 const CONTROLLER_PORT = 9120
 const SPEAKER_PORT = 9122
 const ROUTER = { address: '10.0.0.2', port: 1790, asn: 64501 }
-const PEER = metallb(
+const PEER = buildMetallbObject(
   'BGPPeer',
   'tor',
   {
@@ -39,20 +39,20 @@ const PEER = metallb(
 
 let server: ApiServer
 let client: ApiClient
-let controller: ClusterProgram
-let speaker: ClusterProgram
-const programs: ClusterProgram[] = []
-const router = new PlainRouter(ROUTER.asn)
+let controller: MetallbProcess
+let speaker: MetallbProcess
+const programs: MetallbProcess[] = []
+const router = new StubBgpRouter(ROUTER.asn)
 
 before(async () => {
-  server = await install()
+  server = await startInstalledCluster()
   client = server.client
-  ip('address', 'add', `${ROUTER.address}/32`, 'dev', 'lo')
+  runIp('address', 'add', `${ROUTER.address}/32`, 'dev', 'lo')
   await router.listen(ROUTER.address, ROUTER.port, 'first')
-  controller = await start('controller', 'controller-a', CONTROLLER_PORT)
-  await Promise.all([controller.said('leading'), controller.said('webhooks are ready')])
-  speaker = await start('speaker', 'speaker-a', SPEAKER_PORT)
-  await speaker.said('ready')
+  controller = await startComponent('controller', 'controller-a', CONTROLLER_PORT)
+  await Promise.all([controller.waitForLog('leading'), controller.waitForLog('webhooks are ready')])
+  speaker = await startComponent('speaker', 'speaker-a', SPEAKER_PORT)
+  await speaker.waitForLog('ready')
 })
 after(async () => {
   router.stop()
@@ -60,32 +60,38 @@ after(async () => {
   await server.stop()
 })
 
-async function start(program: 'controller' | 'speaker', name: string, port: number): Promise<ClusterProgram> {
+async function startComponent(program: 'controller' | 'speaker', name: string, port: number): Promise<MetallbProcess> {
   const started = await startPod(server, { program, name, port })
   programs.push(started)
   return started
 }
 
-function secret(password: string): Manifest {
+function buildPasswordSecret(password: string): Manifest {
   const metadata = { name: 'tor-password', namespace: 'metallb-system' }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', stringData: { password } }
 }
 
 test('the speaker can read the Secret with the copied BGP passwords and no other Secret', async () => {
-  const asked = server.clientFor('system:serviceaccount:metallb-system:speaker')
-  const answers = await Promise.all(
-    ['', '/metallb-webhook-cert', '/memberlist', named('metallb-webhook-cert'), named(COPY)].map(async (path) => {
-      return (await asked.send('GET', `${SECRETS}${path}`)).status
+  const speakerClient = server.createClient('system:serviceaccount:metallb-system:speaker')
+  const statuses = await Promise.all(
+    [
+      '',
+      '/metallb-webhook-cert',
+      '/memberlist',
+      buildNameSelector('metallb-webhook-cert'),
+      buildNameSelector(PASSWORDS_COPY_NAME),
+    ].map(async (path) => {
+      return (await speakerClient.send('GET', `${SECRETS}${path}`)).status
     }),
   )
-  assert.deepEqual(answers, [403, 403, 403, 403, 200])
+  assert.deepEqual(statuses, [403, 403, 403, 403, 200])
 })
 
-const named = (name: string) => `?fieldSelector=metadata.name%3D${name}`
+const buildNameSelector = (name: string) => `?fieldSelector=metadata.name%3D${name}`
 
 test('a BGPPeer with a password Secret establishes a session, and the speaker logs no error while the password is copied', async () => {
-  await apply(client, [secret('first'), pool('a', '192.0.2.0/24'), PEER])
-  await until(() => router.open === 1, 'a session with the password', 20_000)
+  await applyManifests(client, [buildPasswordSecret('first'), buildPool('a', '192.0.2.0/24'), PEER])
+  await waitUntil(() => router.activeSessions === 1, 'a session with the password', 20_000)
   assert.deepEqual(
     speaker.lines.filter(({ level }) => level === 'error'),
     [],
@@ -95,11 +101,11 @@ test('a BGPPeer with a password Secret establishes a session, and the speaker lo
 test('a changed BGP password takes effect within a second', async () => {
   const tookMs: number[] = []
   for (const password of ['second', 'third', 'fourth']) {
-    const { sessions } = router
+    const { totalSessions } = router
     router.setPassword(password)
     const startedMs = performance.now()
-    await apply(client, [secret(password)])
-    await until(() => router.sessions > sessions, `a session with ${password}`, 20_000)
+    await applyManifests(client, [buildPasswordSecret(password)])
+    await waitUntil(() => router.totalSessions > totalSessions, `a session with ${password}`, 20_000)
     tookMs.push(Math.round(performance.now() - startedMs))
   }
   assert.ok(Math.min(...tookMs) < 1000, `it took ${tookMs.join()} ms`)
@@ -107,29 +113,33 @@ test('a changed BGP password takes effect within a second', async () => {
 
 test('the command in the password rotation guide re-establishes the BGP session', async () => {
   const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/change-a-password.md'), 'utf8')
-  const [command = ''] = commandsOf(guide)
-  const { sessions } = router
+  const [command = ''] = extractCommands(guide)
+  const { totalSessions } = router
   router.setPassword('NEW')
   const kubectl = `${server.kubectl} --kubeconfig ${server.kubeconfig}`
   await run(['sh', '-c', command.replace('kubectl', kubectl).replace(' router ', ' tor-password ')])
-  await until(() => router.sessions > sessions, 'a session with the new password', 20_000)
+  await waitUntil(() => router.totalSessions > totalSessions, 'a session with the new password', 20_000)
 })
 
 test('the BGP session stays up without controllers and without the copied passwords', async () => {
-  const { sessions } = router
+  const { totalSessions } = router
   await controller.stop()
-  await client.delete({ apiVersion: 'v1', kind: 'Secret', metadata: { name: COPY, namespace: 'metallb-system' } })
+  await client.delete({
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name: PASSWORDS_COPY_NAME, namespace: 'metallb-system' },
+  })
   await sleep(3000)
-  assert.deepEqual([router.open, router.sessions], [1, sessions])
+  assert.deepEqual([router.activeSessions, router.totalSessions], [1, totalSessions])
 })
 
 test('a speaker that starts without the copied passwords reports the pending Secret and connects once a controller runs', async () => {
   await speaker.kill()
-  speaker = await start('speaker', 'speaker-b', SPEAKER_PORT)
-  const said = await speaker.said(({ code }) => code === 'awaitedSecret')
-  assert.match(said.msg, /^Secret tor-password has not reached this speaker/)
-  await speaker.said('ready') // The rest of the configuration is unaffected.
-  const { sessions } = router
-  controller = await start('controller', 'controller-b', CONTROLLER_PORT)
-  await until(() => router.sessions > sessions, 'a session of the new speaker', 20_000)
+  speaker = await startComponent('speaker', 'speaker-b', SPEAKER_PORT)
+  const line = await speaker.waitForLog(({ code }) => code === 'awaitedSecret')
+  assert.match(line.msg, /^Secret tor-password has not reached this speaker/)
+  await speaker.waitForLog('ready') // The rest of the configuration is unaffected.
+  const { totalSessions } = router
+  controller = await startComponent('controller', 'controller-b', CONTROLLER_PORT)
+  await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
 })

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import { decode, encode } from '../../src/bgp/codec/codec.ts'
-import { Framer } from '../../src/bgp/codec/framer.ts'
-import { INITIAL_DIALECT, type Message } from '../../src/bgp/codec/message.ts'
-import { notification } from '../../src/bgp/fsm-state.ts'
-import type { PeerAccess, PeerListener, PeerStream } from '../../src/lib/peer-sockets.ts'
+import { decodeBgpMessage, encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
+import { BgpMessageFramer } from '../../src/bgp/codec/framer.ts'
+import { type BgpMessage, INITIAL_CODEC_OPTIONS } from '../../src/bgp/codec/message.ts'
+import { buildNotification } from '../../src/bgp/fsm-state.ts'
+import type { BgpListenSocket, BgpPeerSecurity, BgpStream } from '../../src/lib/peer-sockets.ts'
 import { formatCidr } from '../../src/lib/prefix.ts'
 import { listenTcp } from '../../src/os/bgp-tcp-listen.ts'
 
@@ -13,16 +13,16 @@ const KEEPALIVE_MS = 20_000
  * A minimal in-process BGP router that accepts every session and records IPv4 routes, which is enough for the API
  * server tests.
  */
-export class PlainRouter {
+export class StubBgpRouter {
   /** Prefixes that were advertised to this router and not withdrawn. */
   readonly routes = new Set<string>()
   /** Total number of sessions accepted so far. */
-  sessions = 0
+  totalSessions = 0
   /** If false, an OPEN with capabilities is rejected with NOTIFICATION 2/4 (Unsupported Optional Parameter). */
-  takesCapabilities = true
+  acceptsCapabilities = true
   readonly #asn: number
-  #listener: PeerListener | null = null
-  readonly #streams = new Set<PeerStream>()
+  #listener: BgpListenSocket | null = null
+  readonly #streams = new Set<BgpStream>()
 
   constructor(asn: number) {
     this.#asn = asn
@@ -32,19 +32,19 @@ export class PlainRouter {
   async listen(address: string, port: number, password?: string): Promise<void> {
     this.#listener = await listenTcp({
       local: { address, port },
-      peers: whoKnows(password),
+      peers: buildPeerAccess(password),
       onStream: (stream) => this.#serve(stream),
-      onFault: () => {},
+      onError: () => {},
     })
   }
 
   /** Sets the TCP MD5 password for future sessions. */
   setPassword(password: string): void {
-    this.#listener?.setPeers(whoKnows(password))
+    this.#listener?.setPeers(buildPeerAccess(password))
   }
 
   /** Number of currently open BGP connections. */
-  get open(): number {
+  get activeSessions(): number {
     return this.#streams.size
   }
 
@@ -54,17 +54,17 @@ export class PlainRouter {
     for (const stream of this.#streams) stream.destroy()
   }
 
-  #serve(stream: PeerStream): void {
+  #serve(stream: BgpStream): void {
     this.#streams.add(stream)
-    const framer = new Framer()
-    const say = (message: Message) => stream.write(encode(message, INITIAL_DIALECT))
-    const timer = setInterval(() => say({ type: 'keepalive' }), KEEPALIVE_MS)
+    const framer = new BgpMessageFramer()
+    const send = (message: BgpMessage) => stream.write(encodeBgpMessage(message, INITIAL_CODEC_OPTIONS))
+    const timer = setInterval(() => send({ type: 'keepalive' }), KEEPALIVE_MS)
     stream.listen({
       onData: (bytes) => {
         framer.push(bytes)
-        for (let whole = framer.next(4096); whole !== null && !('malformed' in whole); whole = framer.next(4096)) {
-          const message = decode(whole, INITIAL_DIALECT)
-          if ('type' in message) this.#hear(message, say)
+        for (let frame = framer.next(4096); frame !== null && !('malformed' in frame); frame = framer.next(4096)) {
+          const message = decodeBgpMessage(frame, INITIAL_CODEC_OPTIONS)
+          if ('type' in message) this.#handleMessage(message, send)
         }
       },
       onEnd: () => stream.end(),
@@ -76,13 +76,13 @@ export class PlainRouter {
     })
   }
 
-  #hear(message: Message, say: (message: Message) => void): void {
-    if (message.type === 'open' && message.capabilities.length > 0 && !this.takesCapabilities)
-      return say(notification(2, 4))
+  #handleMessage(message: BgpMessage, send: (message: BgpMessage) => void): void {
+    if (message.type === 'open' && message.capabilities.length > 0 && !this.acceptsCapabilities)
+      return send(buildNotification(2, 4))
     if (message.type === 'open') {
-      this.sessions++
-      say({ type: 'open', asn: this.#asn, holdSeconds: 90, routerId: 0x0a00_0002, capabilities: [] })
-      say({ type: 'keepalive' })
+      this.totalSessions++
+      send({ type: 'open', asn: this.#asn, holdSeconds: 90, routerId: 0x0a00_0002, capabilities: [] })
+      send({ type: 'keepalive' })
     }
     if (message.type !== 'update') return
     for (const prefix of message.unreach.flatMap(({ prefixes }) => prefixes)) this.routes.delete(formatCidr(prefix))
@@ -90,6 +90,6 @@ export class PlainRouter {
   }
 }
 
-function whoKnows(password?: string): ReadonlyMap<string, PeerAccess> {
+function buildPeerAccess(password?: string): ReadonlyMap<string, BgpPeerSecurity> {
   return new Map([['10.0.0.0/24', password === undefined ? {} : { md5: password }]])
 }

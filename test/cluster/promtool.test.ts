@@ -6,45 +6,45 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { Metrics } from '../../src/lib/metrics.ts'
-import { Allocations } from '../../src/programs/controller/allocations.ts'
+import { MetricRegistry } from '../../src/lib/metrics.ts'
+import { AllocationCounters } from '../../src/programs/controller/allocations.ts'
 import { registerAllocatorMetrics, registerWebhookMetrics } from '../../src/programs/controller/metrics.ts'
 import { registerClientMetrics } from '../../src/programs/daemon/client-metrics.ts'
 import { registerProcessMetrics } from '../../src/programs/listeners/process-metrics.ts'
-import { registerRingMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
+import { registerMemberlistMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
 
-const LARGEST = 2n ** 63n - 1n
-const configuration = { model: null, problems: [], problemsOf: () => [], updates: 3 }
+const MAX_INT64 = 2n ** 63n - 1n
+const configuration = { model: null, problems: [], listReportedProblems: () => [], updates: 3 }
 const SERVICE = 'default/we\\"b\n'
 
 const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
 
 /** Renders every metric of the controller and the speaker, with at least one series each. */
-function everything(): string {
-  const metrics = new Metrics()
+function renderAllMetrics(): string {
+  const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, 'both', systemClock)
-  registerClientMetrics(metrics, { errors: () => 1, configuration })
-  const counters = { assignedIPv4: 1n, availableIPv4: 2n, assignedIPv6: 0n, availableIPv6: LARGEST }
+  registerClientMetrics(metrics, { getErrorCount: () => 1, configuration })
+  const counters = { assignedIPv4: 1n, availableIPv4: 2n, assignedIPv6: 0n, availableIPv6: MAX_INT64 }
   registerAllocatorMetrics(metrics, {
-    counters: () => [{ name: 'a', ...counters }],
-    allocations: new Allocations(systemClock),
+    getPoolCounters: () => [{ name: 'a', ...counters }],
+    allocations: new AllocationCounters(systemClock),
   })
   registerWebhookMetrics(metrics, { expiresAtMs: () => 1_800_000_000_000 })
-  registerRingMetrics(metrics, 'node-1', { members: () => [], absent: () => [] })
+  registerMemberlistMetrics(metrics, 'node-1', { members: () => [], listMissing: () => [] })
   registerSpeakerMetrics(metrics, {
     node: 'node-1',
     configuration,
-    errors: () => 0,
+    getErrorCount: () => 0,
     leaders: () => [],
     reportsBgp: () => false,
-    otherSender: () => null,
-    duties: () => [],
-    whySilent: () => null,
+    findOtherBgpSender: () => null,
+    listProbeTargets: () => [],
+    findNotAnnouncedReason: () => null,
     members: () => new Set(),
     conflicts: { active: () => [], counts: () => [['192.0.2.1', 1]] },
-    decisions: () => [[SERVICE, { text: '', ips: ['192.0.2.1'], why: {} }]],
+    decisions: () => [[SERVICE, { fingerprint: '', ips: ['192.0.2.1'], why: {} }]],
     counters: () => ({
       addresses: [{ ip: '192.0.2.1', sinceMs: 1, requests: 1, replies: 1, gratuitous: 2 }],
       drops: { arp: DROPS, ndp: { ...DROPS, hopLimit: 1, checksum: 0, option: 0, source: 0 } },
@@ -57,7 +57,7 @@ function everything(): string {
  * Expected lint warnings. These metric names from MetalLB and the guides break Prometheus conventions, but dashboards
  * and alerts rely on them.
  */
-const AGAINST_CUSTOM = [
+const INHERITED_LINT_WARNINGS = [
   'metallb_allocator_addresses_in_use_total non-counter metrics should not have "_total" suffix',
   'metallb_allocator_addresses_total non-counter metrics should not have "_total" suffix',
   'metallb_allocator_ipv4_addresses_in_use_total non-counter metrics should not have "_total" suffix',
@@ -72,9 +72,9 @@ const AGAINST_CUSTOM = [
 ]
 
 test('promtool parses all metrics and warns only about inherited metric names', () => {
-  const { error, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: everything(), encoding: 'utf8' })
+  const { error, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: renderAllMetrics(), encoding: 'utf8' })
   assert.ifError(error)
-  assert.deepEqual(stderr.trim().split('\n').toSorted(), AGAINST_CUSTOM)
+  assert.deepEqual(stderr.trim().split('\n').toSorted(), INHERITED_LINT_WARNINGS)
 })
 
 test('promtool reports a malformed metrics line, which shows that the lint check can fail', () => {
@@ -94,7 +94,7 @@ test('the example Prometheus configuration without the operator discovers Pods w
     ])
     return { targets: ['pod'], labels: { __meta_kubernetes_pod_ip: address, ...Object.fromEntries(labels) } }
   })
-  const file = join(scratchDirectory('prometheus'), 'prometheus.json') // JSON is valid YAML.
+  const file = join(createScratchDirectory('prometheus'), 'prometheus.json') // JSON is valid YAML.
   writeFileSync(file, JSON.stringify({ scrape_configs: [{ ...job, static_configs: found }] }))
   const check = ['check', 'service-discovery', '--timeout=3s'] // promtool always waits for the full timeout.
   const { stdout } = spawnSync('promtool', [...check, file, job.job_name], { encoding: 'utf8' })

@@ -9,19 +9,19 @@ import { request } from 'node:https'
 import { after, before, test } from 'node:test'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { apply } from '../../lab/cluster/apply.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
-import { serviceAccount } from '../../lab/cluster/credentials.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
-import { observed, observedAll } from '../../lab/cluster/observe.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { until } from '../../lab/wait.ts'
-import { fieldsOf } from '../../src/lib/unchecked.ts'
-import { install, installed, NODE, startPod } from './installation.ts'
-import { grantedTo, usesOf, wrongRights } from './used-rights.ts'
+import { createServiceAccountUser } from '../../lab/cluster/credentials.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildEndpointSlice, buildMetallbObject, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject, waitForObjects } from '../../lab/cluster/observe.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { asRecord } from '../../src/lib/unchecked.ts'
+import { installedObjects, NODE_NAME, startInstalledCluster, startPod } from './installation.ts'
+import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from './used-rights.ts'
 
-const PROMETHEUS = serviceAccount('prometheus', 'monitoring')
+const PROMETHEUS = createServiceAccountUser('prometheus', 'monitoring')
 const SERVICES = '/api/v1/namespaces/default/services'
 const EVENTS = '/api/v1/namespaces/default/events'
 const L2_STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
@@ -36,10 +36,10 @@ const ANOTHER_PORT = 9123
 
 let server: ApiServer
 let client: ApiClient
-const programs: ClusterProgram[] = []
+const programs: MetallbProcess[] = []
 
 before(async () => {
-  server = await install([PROMETHEUS])
+  server = await startInstalledCluster([PROMETHEUS])
   client = server.client
 })
 after(async () => {
@@ -50,39 +50,39 @@ after(async () => {
 test('the controller and speaker are never denied a request and use every RBAC permission that they are granted', async () => {
   await startAll()
   await configure()
-  await refuseAndServe()
+  await repeatAllocationFailure()
   await scrape()
-  await moveAround()
-  await silence()
-  await tidyUp()
+  await withdrawAndReannounce()
+  await createServiceWithoutEndpoints()
+  await createAndDeleteEachKind()
   await replaceSpeaker()
-  await endTheDay()
-  const wrong = ['controller', 'speaker'].flatMap((name) => {
+  await handOverAndStop()
+  const mismatches = ['controller', 'speaker'].flatMap((name) => {
     const account = { name, namespace: 'metallb-system' }
-    const uses = usesOf(`system:serviceaccount:metallb-system:${name}`, server.auditEvents())
-    return wrongRights(account, grantedTo(account, installed), uses)
+    const uses = listAuditedRequests(`system:serviceaccount:metallb-system:${name}`, server.readAuditEvents())
+    return findPermissionMismatches(account, listGrantedPermissions(account, installedObjects), uses)
   })
-  assert.deepEqual(wrong, [])
-  assert.deepEqual([...new Set(podLists())], ['app=metallb,component=speaker', 'spec.nodeName=node-1'])
+  assert.deepEqual(mismatches, [])
+  assert.deepEqual([...new Set(getPodListSelectors())], ['app=metallb,component=speaker', 'spec.nodeName=node-1'])
 })
 
 test("the memberlist Secret has the format that MetalLB's speakers also accept, and is owned by the controller Deployment", async () => {
   const secret = await client.get('/api/v1/namespaces/metallb-system/secrets/memberlist')
-  assert.deepEqual(Object.keys(Object(fieldAt(secret, 'data'))), ['secretkey'])
-  const key = Buffer.from(String(fieldAt(secret, 'data', 'secretkey')), 'base64').toString()
+  assert.deepEqual(Object.keys(Object(getNestedField(secret, 'data'))), ['secretkey'])
+  const key = Buffer.from(String(getNestedField(secret, 'data', 'secretkey')), 'base64').toString()
   assert.match(key, /^[A-Za-z0-9+/]{22}$/)
   assert.equal(Buffer.from(key, 'base64').length, 16)
   const { metadata } = await client.get('/apis/apps/v1/namespaces/metallb-system/deployments/controller')
   const owner = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'controller', uid: metadata.uid }
-  assert.deepEqual(fieldAt(secret, 'metadata', 'ownerReferences'), [owner])
+  assert.deepEqual(getNestedField(secret, 'metadata', 'ownerReferences'), [owner])
 })
 
 /**
  * Returns the selectors with which speakers listed Pods: for memberlist peers, and for their own Pod if its name is not
  * in the environment.
  */
-function podLists(): string[] {
-  const lists = server.auditEvents().filter(({ verb, objectRef, user }) => {
+function getPodListSelectors(): string[] {
+  const lists = server.readAuditEvents().filter(({ verb, objectRef, user }) => {
     return verb === 'list' && objectRef?.resource === 'pods' && user.username.endsWith(':speaker')
   })
   return lists.map(({ requestURI }) => {
@@ -95,16 +95,16 @@ function podLists(): string[] {
 async function startAll(): Promise<void> {
   const controller = await startPod(server, { program: 'controller', name: 'controller-a', port: CONTROLLER_PORT })
   programs.push(controller)
-  await Promise.all([controller.said('leading'), controller.said('webhooks are ready')])
+  await Promise.all([controller.waitForLog('leading'), controller.waitForLog('webhooks are ready')])
   const args = ['--webhook-mode=disabled'] // The first controller already uses the webhook port.
   const standby = await startPod(server, { program: 'controller', name: 'controller-b', port: STANDBY_PORT, args })
   programs.push(standby)
-  await standby.said('ready')
+  await standby.waitForLog('ready')
   const speaker = await startPod(server, { program: 'speaker', name: 'speaker-a', port: SPEAKER_PORT })
   programs.push(speaker)
-  await speaker.said('ready')
-  const { details } = await speaker.said('the ring of speakers is set up')
-  const { bind, encryption } = fieldsOf(details)
+  await speaker.waitForLog('ready')
+  const { details } = await speaker.waitForLog('the ring of speakers is set up')
+  const { bind, encryption } = asRecord(details)
   assert.deepEqual({ bind, encryption }, { bind: '10.0.0.1:7946', encryption: 'AES-GCM' })
 }
 
@@ -116,48 +116,51 @@ async function configure(): Promise<void> {
   const passwordSecret = { name: 'tor-password' }
   const peering = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9', enableGracefulRestart: true, passwordSecret }
   const spec = { addresses: ['192.0.2.1-192.0.2.9'], keepFor: '1s', announceClasses: ['example.com/gateway'] }
-  await apply(client, [metallb('IPAddressPool', 'a', spec)])
-  await apply(client, [metallb('L2Advertisement', 'a', {}), metallb('BGPAdvertisement', 'a', {})])
-  await apply(client, [metallb('BGPPeer', 'tor', peering, 'v1beta2'), password('first')])
-  await apply(client, [service('web'), endpointSlice('web', [NODE])])
-  const web = await observed(client, { path: SERVICES, name: 'web' }, hasAddress, 'web has an address')
-  assert.equal(fieldAt(web, 'status', 'loadBalancer', 'ingress', 0, 'ip'), '192.0.2.1')
-  await statuses('the speaker reports that it announces', (subjects) => subjects.includes('web'))
-  const first = await copyOfPasswords(() => true)
-  await apply(client, [password('second')])
-  await copyOfPasswords((copy) => copy.metadata.resourceVersion !== first?.metadata.resourceVersion)
+  await applyManifests(client, [buildMetallbObject('IPAddressPool', 'a', spec)])
+  await applyManifests(client, [
+    buildMetallbObject('L2Advertisement', 'a', {}),
+    buildMetallbObject('BGPAdvertisement', 'a', {}),
+  ])
+  await applyManifests(client, [buildMetallbObject('BGPPeer', 'tor', peering, 'v1beta2'), buildPasswordSecret('first')])
+  await applyManifests(client, [buildService('web'), buildEndpointSlice('web', [NODE_NAME])])
+  const web = await waitForObject(client, { path: SERVICES, name: 'web' }, hasAddress, 'web has an address')
+  assert.equal(getNestedField(web, 'status', 'loadBalancer', 'ingress', 0, 'ip'), '192.0.2.1')
+  await waitForServiceStatuses('the speaker reports that it announces', (subjects) => subjects.includes('web'))
+  const first = await waitForPasswordsCopy(() => true)
+  await applyManifests(client, [buildPasswordSecret('second')])
+  await waitForPasswordsCopy((copy) => copy.metadata.resourceVersion !== first?.metadata.resourceVersion)
 }
 
-function password(text: string): Manifest {
+function buildPasswordSecret(text: string): Manifest {
   const metadata = { name: 'tor-password', namespace: 'metallb-system' }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'Opaque', stringData: { password: text } }
 }
 
-function copyOfPasswords(holds: (copy: Manifest) => boolean): Promise<Manifest | undefined> {
-  const place = { path: '/api/v1/namespaces/metallb-system/secrets', name: 'metallb-bgp-passwords' }
-  return observed(client, place, (copy) => copy !== undefined && holds(copy), 'the passwords are copied')
+function waitForPasswordsCopy(holds: (copy: Manifest) => boolean): Promise<Manifest | undefined> {
+  const target = { path: '/api/v1/namespaces/metallb-system/secrets', name: 'metallb-bgp-passwords' }
+  return waitForObject(client, target, (copy) => copy !== undefined && holds(copy), 'the passwords are copied')
 }
 
-function asks(address: string): Manifest {
-  return service('asks', {}, { annotations: { 'metallb.io/loadBalancerIPs': address } })
+function buildServiceRequestingIp(address: string): Manifest {
+  return buildService('asks', {}, { annotations: { 'metallb.io/loadBalancerIPs': address } })
 }
 
 /** Provokes the same allocation failure twice, so that its Event is created and then patched with a new count. */
-async function refuseAndServe(): Promise<void> {
-  await client.create(asks('203.0.113.1'))
-  await eventAbout('asks', 1)
-  await client.apply(asks('192.0.2.2'))
-  await observed(client, { path: SERVICES, name: 'asks' }, hasAddress, 'asks has an address')
-  await client.apply(asks('203.0.113.1'))
-  await eventAbout('asks', 2)
+async function repeatAllocationFailure(): Promise<void> {
+  await client.create(buildServiceRequestingIp('203.0.113.1'))
+  await waitForEventCount('asks', 1)
+  await client.apply(buildServiceRequestingIp('192.0.2.2'))
+  await waitForObject(client, { path: SERVICES, name: 'asks' }, hasAddress, 'asks has an address')
+  await client.apply(buildServiceRequestingIp('203.0.113.1'))
+  await waitForEventCount('asks', 2)
 }
 
 async function scrape(): Promise<void> {
-  await apply(client, [service('shared', {}, { annotations: { 'fleet.metallb.io/rank': '0' } })])
+  await applyManifests(client, [buildService('shared', {}, { annotations: { 'fleet.metallb.io/rank': '0' } })])
   const rules = [
     { nonResourceURLs: ['/metrics', '/api/v1/status', '/api/v1/doctor', '/api/v1/explain'], verbs: ['get'] },
   ]
-  await apply(client, [
+  await applyManifests(client, [
     { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name: 'scraper' }, rules },
     {
       apiVersion: 'rbac.authorization.k8s.io/v1',
@@ -167,13 +170,13 @@ async function scrape(): Promise<void> {
       subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: PROMETHEUS.name }],
     },
   ])
-  for (const port of [CONTROLLER_PORT, SPEAKER_PORT]) assert.equal(await statusAt(port, '/metrics'), 200)
-  assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/status'), 200)
-  assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/doctor'), 200)
-  assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/explain?kind=service&name=default/web'), 200)
+  for (const port of [CONTROLLER_PORT, SPEAKER_PORT]) assert.equal(await getHttpStatus(port, '/metrics'), 200)
+  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/status'), 200)
+  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/doctor'), 200)
+  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/explain?kind=service&name=default/web'), 200)
 }
 
-async function statusAt(port: number, path: string): Promise<number> {
+async function getHttpStatus(port: number, path: string): Promise<number> {
   const headers = { Authorization: `Bearer ${PROMETHEUS.token}` }
   const sent = request({ host: '127.0.0.1', port, path, headers, rejectUnauthorized: false, agent: false })
   sent.end()
@@ -183,81 +186,86 @@ async function statusAt(port: number, path: string): Promise<number> {
 }
 
 /** Makes the speaker withdraw a Service, announce it again, and finally delete its status objects. */
-async function moveAround(): Promise<void> {
-  await client.delete(endpointSlice('web', [NODE]))
-  await statuses('the speaker reports that it does not announce', (subjects) => !subjects.includes('web'))
-  await client.create(endpointSlice('web', [NODE]))
-  await statuses('the speaker reports that it announces again', (subjects) => subjects.includes('web'))
-  await client.delete(service('web'))
-  await statuses('the speaker has no status for the deleted Service', (subjects) => !subjects.includes('web'))
+async function withdrawAndReannounce(): Promise<void> {
+  await client.delete(buildEndpointSlice('web', [NODE_NAME]))
+  await waitForServiceStatuses('the speaker reports that it does not announce', (subjects) => !subjects.includes('web'))
+  await client.create(buildEndpointSlice('web', [NODE_NAME]))
+  await waitForServiceStatuses('the speaker reports that it announces again', (subjects) => subjects.includes('web'))
+  await client.delete(buildService('web'))
+  await waitForServiceStatuses(
+    'the speaker has no status for the deleted Service',
+    (subjects) => !subjects.includes('web'),
+  )
 }
 
 /**
  * Creates a Service without endpoints, which no node announces. The controller then reads its EndpointSlices and
  * reports the reason.
  */
-async function silence(): Promise<void> {
-  await client.create(service('quiet'))
-  const quiet = await observed(
+async function createServiceWithoutEndpoints(): Promise<void> {
+  await client.create(buildService('quiet'))
+  const quiet = await waitForObject(
     client,
     { path: SERVICES, name: 'quiet' },
     isUnannounced,
     'quiet is reported as not announced',
   )
-  assert.match(String(announcedOf(quiet)?.['message']), /^default\/quiet has no endpoint that can serve/)
-  await client.create(endpointSlice('quiet', [NODE]))
-  await observed(client, { path: SERVICES, name: 'quiet' }, isAnnounced, 'quiet is reported as announced')
+  assert.match(String(getAnnouncedCondition(quiet)?.['message']), /^default\/quiet has no endpoint that can serve/)
+  await client.create(buildEndpointSlice('quiet', [NODE_NAME]))
+  await waitForObject(client, { path: SERVICES, name: 'quiet' }, isAnnounced, 'quiet is reported as announced')
 }
 
 /**
  * Creates and deletes one object of each kind, so that each of the three processes checks whether its CRD was removed.
  */
-async function tidyUp(): Promise<void> {
+async function createAndDeleteEachKind(): Promise<void> {
   const extra = [
-    pool('extra', '198.51.100.0/28'),
-    ...['L2Advertisement', 'BGPAdvertisement', 'BFDProfile', 'Community'].map((kind) => metallb(kind, 'extra', {})),
-    metallb('BGPPeer', 'extra', { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.8' }, 'v1beta2'),
+    buildPool('extra', '198.51.100.0/28'),
+    ...['L2Advertisement', 'BGPAdvertisement', 'BFDProfile', 'Community'].map((kind) =>
+      buildMetallbObject(kind, 'extra', {}),
+    ),
+    buildMetallbObject('BGPPeer', 'extra', { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.8' }, 'v1beta2'),
   ]
-  await apply(client, extra)
+  await applyManifests(client, extra)
   // The session state is written after three seconds, by which time all three processes have seen these objects.
-  await observedAll(client, SESSION_STATES, {
-    holds: (all) => [...all.values()].some(({ status }) => fieldAt(status, 'bgpPeer') === 'extra'),
+  await waitForObjects(client, SESSION_STATES, {
+    holds: (all) => [...all.values()].some(({ status }) => getNestedField(status, 'bgpPeer') === 'extra'),
     what: 'the speaker reports that it has no session with extra',
   })
-  await client.create(service('brief'))
-  const note = { path: RESERVATIONS, name: 'service.default.brief' }
-  await observed(client, note, (object) => object !== undefined, 'the controller creates a retention record')
-  await client.delete(service('brief'))
-  await observed(client, note, (object) => object === undefined, 'the address is no longer retained')
+  await client.create(buildService('brief'))
+  const record = { path: RESERVATIONS, name: 'service.default.brief' }
+  await waitForObject(client, record, (object) => object !== undefined, 'the controller creates a retention record')
+  await client.delete(buildService('brief'))
+  await waitForObject(client, record, (object) => object === undefined, 'the address is no longer retained')
   for (const object of extra) await client.delete(object)
   const expected = programs.length * (extra.length + 1) // Each process also reads a CRD once at startup.
-  await until(
-    () => countLooks() >= expected || undefined,
-    () => `${countLooks()} CRD reads`,
+  await pollUntil(
+    () => countCrdReads() >= expected || undefined,
+    () => `${countCrdReads()} CRD reads`,
     10_000,
   )
 }
 
-function countLooks(): number {
-  return server.auditEvents().filter(isLook).length
+function countCrdReads(): number {
+  return server.readAuditEvents().filter(isCrdRead).length
 }
 
-function isLook({ verb, objectRef }: AuditEvent): boolean {
+function isCrdRead({ verb, objectRef }: AuditEvent): boolean {
   return verb === 'get' && objectRef?.resource === 'customresourcedefinitions' && !OLD_KINDS.has(objectRef.name ?? '')
 }
 
-function announcedOf(object: Manifest | undefined): Readonly<Record<string, unknown>> | undefined {
-  const conditions = fieldAt(object, 'status', 'conditions')
+function getAnnouncedCondition(object: Manifest | undefined): Readonly<Record<string, unknown>> | undefined {
+  const conditions = getNestedField(object, 'status', 'conditions')
   const all: readonly Readonly<Record<string, unknown>>[] = Array.isArray(conditions) ? conditions : []
   return all.find(({ type }) => type === 'metallb.io/Announced')
 }
 
 function isUnannounced(object: Manifest | undefined): boolean {
-  return announcedOf(object)?.['status'] === 'False'
+  return getAnnouncedCondition(object)?.['status'] === 'False'
 }
 
 function isAnnounced(object: Manifest | undefined): boolean {
-  return announcedOf(object)?.['status'] === 'True'
+  return getAnnouncedCondition(object)?.['status'] === 'True'
 }
 
 /**
@@ -266,60 +274,60 @@ function isAnnounced(object: Manifest | undefined): boolean {
  */
 async function replaceSpeaker(): Promise<void> {
   const [, , speaker] = programs
-  const odd = metallb(
+  const invalidPeer = buildMetallbObject(
     'BGPPeer',
     'odd',
     { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.8', bfdProfile: 'x' },
     'v1beta2',
   )
-  await client.create(odd)
+  await client.create(invalidPeer)
   assert.ok(speaker)
   await speaker.stop()
   await client.delete({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'speaker-a', namespace: 'metallb-system' } })
-  const plan = { program: 'speaker', name: 'speaker-b', port: SPEAKER_PORT, isUnnamed: true } as const
-  programs[2] = await startPod(server, plan)
-  await client.create(service('owned'))
-  await client.create(endpointSlice('owned', [NODE]))
-  await observedAll(client, L2_STATUSES, {
+  const podOptions = { program: 'speaker', name: 'speaker-b', port: SPEAKER_PORT, isUnnamed: true } as const
+  programs[2] = await startPod(server, podOptions)
+  await client.create(buildService('owned'))
+  await client.create(buildEndpointSlice('owned', [NODE_NAME]))
+  await waitForObjects(client, L2_STATUSES, {
     holds: (all) =>
-      [...all.values()].some((one) => fieldAt(one, 'metadata', 'ownerReferences', 0, 'name') === 'speaker-b'),
+      [...all.values()].some((one) => getNestedField(one, 'metadata', 'ownerReferences', 0, 'name') === 'speaker-b'),
     what: 'a status is owned by the Pod of the second speaker',
   })
   const args = ['--webhook-mode=disabled']
   const another = await startPod(server, { program: 'controller', name: 'controller-c', port: ANOTHER_PORT, args })
   programs.push(another)
-  await another.said('ready')
+  await another.waitForLog('ready')
   await another.stop()
-  await client.delete(odd)
+  await client.delete(invalidPeer)
 }
 
 /** Stops the leader, lets the standby take over, and then stops all components. */
-async function endTheDay(): Promise<void> {
+async function handOverAndStop(): Promise<void> {
   const [leader, standby, speaker] = programs
   assert.ok(leader && standby && speaker)
   await leader.stop()
-  await standby.said('leading')
-  await client.create(service('late'))
-  await observed(client, { path: SERVICES, name: 'late' }, hasAddress, 'late has an address')
+  await standby.waitForLog('leading')
+  await client.create(buildService('late'))
+  await waitForObject(client, { path: SERVICES, name: 'late' }, hasAddress, 'late has an address')
   await Promise.all([standby.stop(), speaker.stop()])
 }
 
 function hasAddress(object: Manifest | undefined): boolean {
-  return fieldAt(object, 'status', 'loadBalancer', 'ingress', 0, 'ip') !== undefined
+  return getNestedField(object, 'status', 'loadBalancer', 'ingress', 0, 'ip') !== undefined
 }
 
-async function eventAbout(name: string, times: number): Promise<void> {
-  await observedAll(client, `${EVENTS}?fieldSelector=involvedObject.name%3D${name}`, {
-    holds: (events) => [...events.values()].some((event) => Number(fieldAt(event, 'count')) >= times),
+async function waitForEventCount(name: string, times: number): Promise<void> {
+  await waitForObjects(client, `${EVENTS}?fieldSelector=involvedObject.name%3D${name}`, {
+    holds: (events) => [...events.values()].some((event) => Number(getNestedField(event, 'count')) >= times),
     what: `an Event for ${name} has a count of ${times}`,
   })
 }
 
 /** Waits until the Service names in both the ServiceL2Status and the ServiceBGPStatus objects satisfy the predicate. */
-async function statuses(what: string, holds: (services: readonly unknown[]) => boolean): Promise<void> {
+async function waitForServiceStatuses(what: string, holds: (services: readonly unknown[]) => boolean): Promise<void> {
   for (const path of [L2_STATUSES, BGP_STATUSES]) {
-    await observedAll(client, path, {
-      holds: (all) => holds([...all.values()].map((one) => fieldAt(one, 'status', 'serviceName'))),
+    await waitForObjects(client, path, {
+      holds: (all) => holds([...all.values()].map((one) => getNestedField(one, 'status', 'serviceName'))),
       what: `${what} (${path})`,
     })
   }

@@ -8,38 +8,41 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { run } from '../../lab/command.ts'
-import { readDashboard } from '../../lab/dashboard.ts'
+import { parseDashboard } from '../../lab/dashboard.ts'
 import { type Prometheus, startPrometheus } from '../../lab/prometheus.ts'
-import { until } from '../../lab/wait.ts'
-import { textAt } from '../../src/lib/unchecked.ts'
-import { corrected, guide } from './guide-text.ts'
-import { type Member, members, PATIENCE_MS } from './routers-fleet-open.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { getNestedString } from '../../src/lib/unchecked.ts'
+import { readGuideBlock, replaceOrFail } from './guide-text.ts'
+import { type FleetGuideMember, members, TIMEOUT_MS } from './routers-fleet-open.ts'
 
 /**
  * Corrects the relabeling rule that replaces the discovered port by the annotated one. As written, it drops the
  * address.
  */
-const WITH_PORT = [
+const PORT_RELABEL_FIX = [
   /source_labels: \[__meta_kubernetes_pod_annotation_prometheus_io_port\]([^]*?)regex: \(\.\+\)\n(.*)\$\{1\}:7472/,
   'source_labels: [__address__, __meta_kubernetes_pod_annotation_prometheus_io_port]$1regex: ([^:]+)(?::\\d+)?;(\\d+)\n$2$$1:$$2',
 ] as const
-const [CONFIG = '', RULES = ''] = parseAllDocuments(corrected(guide('0.21-prometheus.yaml'), ...WITH_PORT)).map(
-  (document, at) => textAt(document.toJS(), 'data', ['prometheus.yml', 'metallb-alerts.yml'][at] ?? ''),
-)
+const [CONFIG = '', RULES = ''] = parseAllDocuments(
+  replaceOrFail(readGuideBlock('0.21-prometheus.yaml'), ...PORT_RELABEL_FIX),
+).map((document, at) => getNestedString(document.toJS(), 'data', ['prometheus.yml', 'metallb-alerts.yml'][at] ?? ''))
 /** Listen addresses of the Prometheus servers, in the order of the clusters. */
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 let servers: readonly Prometheus[] = []
-after(async () => void (await Promise.all(servers.map(async (server) => await server.end()))))
+after(async () => void (await Promise.all(servers.map(async (server) => await server.stop()))))
 
 /**
  * Starts Prometheus with the guide's configuration and a shorter interval. Only the one for cluster a federates the
  * others.
  */
-async function start({ letter, cluster: { plan } }: Member, address = ''): Promise<Prometheus> {
+async function startClusterPrometheus(
+  { letter, cluster: { config: plan } }: FleetGuideMember,
+  address = '',
+): Promise<Prometheus> {
   const config = parse(CONFIG)
-  const [{ kubernetes_sd_configs: _, ...own }, ...others] = config.scrape_configs
+  const [{ kubernetes_sd_configs: _, ...localJob }, ...others] = config.scrape_configs
   // Debian's Prometheus has no Kubernetes service discovery, so imitate it with one target for each port of a Pod.
   const found = [plan, ...plan.nodes].map((machine) => ({
     targets: [`${machine.address}:7472`, `${machine.address}:9443`],
@@ -48,61 +51,68 @@ async function start({ letter, cluster: { plan } }: Member, address = ''): Promi
       __meta_kubernetes_pod_annotation_prometheus_io_port: '7472',
     },
   }))
-  const jobs = [{ ...own, static_configs: found }, ...(letter === 'a' ? others : [])]
+  const jobs = [{ ...localJob, static_configs: found }, ...(letter === 'a' ? others : [])]
   const global = { scrape_interval: '1s', scrape_timeout: '1s', evaluation_interval: '1s' }
-  const directory = scratchDirectory(`prometheus-${letter}`)
+  const directory = createScratchDirectory(`prometheus-${letter}`)
   return await startPrometheus({ directory, address, port: 9090, config: { ...config, global, scrape_configs: jobs } })
 }
 
 /**
  * Waits until the Prometheus of cluster a returns `count` series for a query. Returns their distinct `cluster` labels.
  */
-async function clustersIn(expr: string, count: number): Promise<string[]> {
+async function waitForClusterLabels(expr: string, count: number): Promise<string[]> {
   let found = 0
   const probe = async () => {
     const series = (await servers[0]?.query(expr)) ?? []
     found = series.length
     return found === count ? series.map(({ metric }) => metric['cluster'] ?? 'none') : undefined
   }
-  const clusters = await until(probe, () => `${expr}: ${found} series, not ${count}`, PATIENCE_MS)
+  const clusters = await pollUntil(probe, () => `${expr}: ${found} series, not ${count}`, TIMEOUT_MS)
   return [...new Set(clusters)].toSorted()
 }
 
 /** Federation adds the `cluster` label, so the metrics of the local cluster have none. */
-const ALL = ['cluster-b', 'cluster-c', 'none']
+const ALL_CLUSTER_LABELS = ['cluster-b', 'cluster-c', 'none']
 
 test('0.21: the Prometheus of one cluster federates the metrics of all three', async () => {
-  const hosts = join(scratchDirectory('names'), 'hosts')
+  const hosts = join(createScratchDirectory('names'), 'hosts')
   const names = members.map(({ letter }, at) => `${ADDRESSES[at]} prometheus-cluster-${letter}.monitoring.svc\n`)
   writeFileSync(hosts, names.join(''))
   await run(['mount', '--bind', hosts, '/etc/hosts'])
   await run(['mount', '-t', 'tmpfs', 'lab', '/etc/prometheus'])
   mkdirSync('/etc/prometheus/rules')
   writeFileSync('/etc/prometheus/rules/metallb-alerts.yml', RULES)
-  servers = await Promise.all(members.map(async (member, at) => await start(member, ADDRESSES[at])))
+  servers = await Promise.all(members.map(async (member, at) => await startClusterPrometheus(member, ADDRESSES[at])))
   // The controller and both speakers of each cluster.
-  assert.deepEqual(await clustersIn('up{job="metallb"} == 1', 9), ALL)
+  assert.deepEqual(await waitForClusterLabels('up{job="metallb"} == 1', 9), ALL_CLUSTER_LABELS)
 })
 
 test('0.22: the multi-cluster dashboard shows all three clusters', async () => {
-  const { panels } = readDashboard(textAt(parse(guide('0.22-grafana.yaml')), 'data', 'metallb-multicluster.json'))
+  const { panels } = parseDashboard(
+    getNestedString(parse(readGuideBlock('0.22-grafana.yaml')), 'data', 'metallb-multicluster.json'),
+  )
   const queries = new Map(panels.map(({ title, targets: [target] }) => [title, target?.expr ?? '']))
-  const value = async (title: string) => (await servers[0]?.query(queries.get(title) ?? ''))?.[0]?.values[0]?.[1]
-  assert.deepEqual([await value('Active Clusters'), await value('Total IPs Allocated')], ['9', '3'])
+  const queryPanelValue = async (title: string) =>
+    (await servers[0]?.query(queries.get(title) ?? ''))?.[0]?.values[0]?.[1]
+  assert.deepEqual([await queryPanelValue('Active Clusters'), await queryPanelValue('Total IPs Allocated')], ['9', '3'])
   // Each of six nodes has a session with both routers.
-  assert.deepEqual(await clustersIn(queries.get('BGP Sessions by Cluster') ?? '', 12), ALL)
-  assert.deepEqual(await clustersIn(queries.get('IP Pool Usage by Cluster') ?? '', 3), ALL)
+  assert.deepEqual(await waitForClusterLabels(queries.get('BGP Sessions by Cluster') ?? '', 12), ALL_CLUSTER_LABELS)
+  assert.deepEqual(await waitForClusterLabels(queries.get('IP Pool Usage by Cluster') ?? '', 3), ALL_CLUSTER_LABELS)
 })
 
 /** Returns the distinct summaries of the firing and pending alerts. */
-async function summaries(): Promise<string> {
-  const alerts = (await servers[0]?.alerts()) ?? []
+async function getAlertSummaries(): Promise<string> {
+  const alerts = (await servers[0]?.listAlerts()) ?? []
   return [...new Set(alerts.map(({ annotations }) => annotations['summary']))].join()
 }
 
 test('0.21: the alert for a lost cluster names that cluster', async () => {
   const [, , lost] = members
-  await lost?.cluster.lose()
+  await lost?.cluster.powerOff()
   const expected = 'MetalLB is down on cluster cluster-c'
-  await until(async () => ((await summaries()) === expected ? true : undefined), summaries, PATIENCE_MS)
+  await pollUntil(
+    async () => ((await getAlertSummaries()) === expected ? true : undefined),
+    getAlertSummaries,
+    TIMEOUT_MS,
+  )
 })

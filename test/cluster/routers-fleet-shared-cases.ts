@@ -10,63 +10,70 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { pool } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
+import { buildPool } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
 import type { FleetCluster } from '../../lab/fleet/cluster.ts'
-import { ADDRESS, demoEndpoints, demoObjects, globalService } from '../../lab/fleet/objects.ts'
+import {
+  ANYCAST_ADDRESS,
+  buildAnycastGlobalService,
+  buildDemoEndpointSlice,
+  buildDemoObjects,
+} from '../../lab/fleet/objects.ts'
 import { ROUTERS } from '../../lab/fleet/plans.ts'
-import { cutLink, healLink } from '../../lab/fleet/scene.ts'
-import { routersUse } from '../../lab/fleet/ways.ts'
-import { until } from '../../lab/wait.ts'
-import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
-import { inEach, members, PATIENCE_MS, scene } from './routers-fleet-open.ts'
+import { healPartitions, partitionClusters } from '../../lab/fleet/scene.ts'
+import { waitForRouterNextHops } from '../../lab/fleet/ways.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unchecked.ts'
+import { fixture, forEachMember, members, TIMEOUT_MS } from './routers-fleet-open.ts'
 
-const { client, clusters, routers } = scene
+const { client, clusters, routers } = fixture
 const [a, b, c] = clusters
 const [witness] = ROUTERS
 const [primary] = members
 assert.ok(a && b && c && witness && primary)
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/several-clusters.md'), 'utf8')
-const PAGE = `http://${ADDRESS}/`
-const EVERY_MS = 20
+const SERVICE_URL = `http://${ANYCAST_ADDRESS}/`
+const REQUEST_INTERVAL_MS = 20
 /** Long enough for several evaluations by each fleet controller. */
-const CALM_MS = 3000
+const SETTLE_MS = 3000
 /** Command prefix that runs a component with its clock an hour ahead. */
 const AN_HOUR_AHEAD = [
   'env',
   'NODE_OPTIONS=--import="data:text/javascript,const now = Date.now; Date.now = () => now() + 3_600_000"',
 ]
 
-async function applyTo(cluster: FleetCluster, objects: readonly Manifest[]): Promise<void> {
+async function applyObjects(cluster: FleetCluster, objects: readonly Manifest[]): Promise<void> {
   await cluster.kubectl(['apply', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
 }
 
 /** Applies the demo application without BFD, which could drop a session and move routes on a busy machine. */
 async function applyApplication(cluster: FleetCluster): Promise<void> {
-  const objects = demoObjects(cluster.plan).map(({ spec, ...object }) => {
+  const objects = buildDemoObjects(cluster.config).map(({ spec, ...object }) => {
     const { bfdProfile: _, ...rest } = Object(spec)
     return { ...object, ...(spec !== undefined && { spec: rest }) }
   })
-  await applyTo(cluster, objects)
+  await applyObjects(cluster, objects)
 }
 
 /** Applies the same GlobalService with these spec fields to all clusters. */
-async function share(spec: object): Promise<void> {
-  const { spec: common, ...object } = globalService([])
+async function applyGlobalService(spec: object): Promise<void> {
+  const { spec: common, ...object } = buildAnycastGlobalService([])
   const { address, healthCheck } = Object(common)
-  await inEach(async ({ cluster }) => await applyTo(cluster, [{ ...object, spec: { address, healthCheck, ...spec } }]))
+  await forEachMember(
+    async ({ cluster }) => await applyObjects(cluster, [{ ...object, spec: { address, healthCheck, ...spec } }]),
+  )
 }
 
 /** Waits until `kubectl get globalservices` shows this message in each of the clusters. */
-async function says(why: string, observers: readonly FleetCluster[] = clusters): Promise<void> {
+async function waitForMessage(expected: string, observers: readonly FleetCluster[] = clusters): Promise<void> {
   for (const cluster of observers) {
     let seen = ''
     const probe = async () => {
       seen = await cluster.kubectl(['get', 'globalservices'])
-      return seen.replaceAll(/ +/g, ' ').includes(` ${why} `) ? true : undefined
+      return seen.replaceAll(/ +/g, ' ').includes(` ${expected} `) ? true : undefined
     }
-    await until(probe, () => `cluster ${cluster.name} does not report "${why}":\n${seen}`, PATIENCE_MS)
+    await pollUntil(probe, () => `cluster ${cluster.name} does not report "${expected}":\n${seen}`, TIMEOUT_MS)
   }
 }
 
@@ -74,13 +81,13 @@ async function says(why: string, observers: readonly FleetCluster[] = clusters):
  * Sends a request and returns the responding cluster. The timeout allows for a busy machine, so only an unanswered
  * request is lost.
  */
-async function answerer(): Promise<string> {
+async function fetchRespondingCluster(): Promise<string> {
   for (let attempt = 1; ; attempt++) {
-    const answer = await client.fetch(PAGE, PATIENCE_MS)
-    if (answer.ok) return textAt(JSON.parse(answer.body), 'node').slice(0, 1)
+    const response = await client.fetch(SERVICE_URL, TIMEOUT_MS)
+    if (response.ok) return getNestedString(JSON.parse(response.body), 'node').slice(0, 1)
     // Allow one reset, because a change in the number of ECMP paths moves open connections to nodes that do not know
     // them.
-    assert.ok(attempt === 1 && answer.interruption === 'reset', answer.reason)
+    assert.ok(attempt === 1 && response.interruption === 'reset', response.reason)
   }
 }
 
@@ -88,44 +95,47 @@ async function answerer(): Promise<string> {
  * Sends requests continuously while `work` runs, then waits until each of `servers` has responded. Returns the clusters
  * that responded during `work`.
  */
-async function visited(servers: readonly FleetCluster[], work: () => Promise<void>): Promise<ReadonlySet<string>> {
-  const answered = new Set<string>()
-  const over = new AbortController()
-  const requests = async () => {
-    while (!over.signal.aborted) {
-      answered.add(await answerer())
-      await sleep(EVERY_MS)
+async function runWithTraffic(
+  servers: readonly FleetCluster[],
+  work: () => Promise<void>,
+): Promise<ReadonlySet<string>> {
+  const responders = new Set<string>()
+  const stopRequests = new AbortController()
+  const sendRequests = async () => {
+    while (!stopRequests.signal.aborted) {
+      responders.add(await fetchRespondingCluster())
+      await sleep(REQUEST_INTERVAL_MS)
     }
   }
-  const done = async () => await work().finally(() => over.abort())
-  await Promise.all([requests(), done()])
+  const runWork = async () => await work().finally(() => stopRequests.abort())
+  await Promise.all([sendRequests(), runWork()])
   const missing = new Set(servers.map(({ name }) => name))
-  const probe = async () => (missing.delete(await answerer()), missing.size === 0 || undefined)
-  await until(probe, () => `clients do not reach ${[...missing].join()}`, PATIENCE_MS)
-  return answered
+  const probe = async () => (missing.delete(await fetchRespondingCluster()), missing.size === 0 || undefined)
+  await pollUntil(probe, () => `clients do not reach ${[...missing].join()}`, TIMEOUT_MS)
+  return responders
 }
 
-type Sight = Readonly<Record<'health' | 'code' | 'message', unknown>>
+type MemberHealth = Readonly<Record<'health' | 'code' | 'message', unknown>>
 
 /** Waits until the predicate holds for the observer's view of another member, and for the observer's whole status. */
-async function sees(
+async function waitForMemberHealth(
   [observer, member]: readonly [FleetCluster, FleetCluster],
-  holds: (sight: Sight, status: unknown) => boolean,
+  holds: (observedHealth: MemberHealth, status: unknown) => boolean,
 ): Promise<void> {
   let status: unknown
   const probe = async () => {
     const object: unknown = JSON.parse(await observer.kubectl(['get', 'globalservice', 'demo-app', '-o', 'json']))
-    status = fieldAt(object, 'status')
-    const found = listAt(status, 'members').find((one) => fieldAt(one, 'cluster') === member.name)
-    const [health, code, message] = ['health', 'code', 'message'].map((field) => fieldAt(found, field))
+    status = getNestedField(object, 'status')
+    const found = getNestedList(status, 'members').find((one) => getNestedField(one, 'cluster') === member.name)
+    const [health, code, message] = ['health', 'code', 'message'].map((field) => getNestedField(found, field))
     return holds({ health, code, message }, status) ? true : undefined
   }
-  await until(probe, () => `cluster ${observer.name} reports ${JSON.stringify(status)}`, PATIENCE_MS)
+  await pollUntil(probe, () => `cluster ${observer.name} reports ${JSON.stringify(status)}`, TIMEOUT_MS)
 }
 
 /** Returns a predicate for a member of unknown health, as reported by an observer that is, or is not, connected. */
-const isUnseen = (isConnected: boolean) => (sight: Sight, status: unknown) => {
-  return sight.health === 'Unknown' && fieldAt(status, 'connected') === isConnected
+const isHealthUnknown = (isConnected: boolean) => (observedHealth: MemberHealth, status: unknown) => {
+  return observedHealth.health === 'Unknown' && getNestedField(status, 'connected') === isConnected
 }
 
 /**
@@ -133,118 +143,118 @@ const isUnseen = (isConnected: boolean) => (sight: Sight, status: unknown) => {
  * address.
  */
 const setUp = async () => {
-  for (const { router, plan } of routers) {
-    await router.command(`configure terminal\nrouter bgp ${plan.asn}\nbgp bestpath as-path multipath-relax`)
+  for (const { router, config } of routers) {
+    await router.runCommand(`configure terminal\nrouter bgp ${config.asn}\nbgp bestpath as-path multipath-relax`)
   }
   const secrets: string[] = []
-  await inEach(async ({ cluster }) => {
-    await cluster.kubectl(['apply', '-f', '-'], JSON.stringify(pool('lan', '192.168.100.0/24')))
+  await forEachMember(async ({ cluster }) => {
+    await cluster.kubectl(['apply', '-f', '-'], JSON.stringify(buildPool('lan', '192.168.100.0/24')))
     await applyApplication(cluster)
-    await cluster.forward(ADDRESS)
+    await cluster.installServiceRules(ANYCAST_ADDRESS)
     secrets.push(await cluster.joinFleet([`--witness=${witness.address}`]))
   })
-  await inEach(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
+  await forEachMember(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
 }
 
 test('with the policy all, routers spread clients over all clusters except one that fails its health check', async () => {
   await setUp()
-  await share({})
-  await says('a, b and c serve')
-  await routersUse(scene, [a, b, c])
-  await visited([a, b, c], async () => await sleep(CALM_MS / 3))
+  await applyGlobalService({})
+  await waitForMessage('a, b and c serve')
+  await waitForRouterNextHops(fixture, [a, b, c])
+  await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
   b.toggleFailure()
-  await routersUse(scene, [a, c])
-  await says('a and c serve; b fails the health check (the answer has status 500)')
-  await visited([a, c], async () => {
+  await waitForRouterNextHops(fixture, [a, c])
+  await waitForMessage('a and c serve; b fails the health check (the answer has status 500)')
+  await runWithTraffic([a, c], async () => {
     b.toggleFailure()
-    await routersUse(scene, [a, b, c])
+    await waitForRouterNextHops(fixture, [a, b, c])
   })
 })
 
 test('the fleet reports clock skew, a missing Service and a missing pool while traffic continues', async () => {
-  await visited([a], async () => {
+  await runWithTraffic([a], async () => {
     await b.kubectl(['delete', 'service', 'demo-app'])
     await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
     await a.restartFleetController(AN_HOUR_AHEAD)
-    await says('a serves; b has no such Service; c has no pool with the address')
-    await sees([a, b], ({ code }) => code === 'memberMissing')
-    await sees([b, c], ({ code }) => code === 'addressInNoPool')
-    await sees([c, a], ({ code, message }) => {
+    await waitForMessage('a serves; b has no such Service; c has no pool with the address')
+    await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
+    await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
+    await waitForMemberHealth([c, a], ({ code, message }) => {
       return code === 'clocksDiffer' && message === 'the clock of cluster a is 60 min ahead of ours; set both by NTP'
     })
   })
   await a.restartFleetController()
-  await inEach(async ({ cluster }) => await applyApplication(cluster))
-  await says('a, b and c serve')
+  await forEachMember(async ({ cluster }) => await applyApplication(cluster))
+  await waitForMessage('a, b and c serve')
 })
 
 test('a cut link between two clusters with a witness moves no traffic', async () => {
-  await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
-  await says('a serves; b stands by', [a, b])
-  await routersUse(scene, [a])
+  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
+  await waitForMessage('a serves; b stands by', [a, b])
+  await waitForRouterNextHops(fixture, [a])
   // With a failback policy, one cluster must first claim the top rank.
-  await sees([a, b], (_, status) => fieldAt(status, 'rank') === 1)
-  await sleep(CALM_MS)
-  const answered = await visited([a], async () => {
-    await cutLink(a, b)
-    await sees([a, b], isUnseen(true))
-    await sees([b, a], isUnseen(true))
-    await sleep(CALM_MS)
-    await healLink()
+  await waitForMemberHealth([a, b], (_, status) => getNestedField(status, 'rank') === 1)
+  await sleep(SETTLE_MS)
+  const responders = await runWithTraffic([a], async () => {
+    await partitionClusters(a, b)
+    await waitForMemberHealth([a, b], isHealthUnknown(true))
+    await waitForMemberHealth([b, a], isHealthUnknown(true))
+    await sleep(SETTLE_MS)
+    await healPartitions()
   })
-  assert.deepEqual([...answered], ['a'])
-  await says('a serves; b stands by', [a, b])
+  assert.deepEqual([...responders], ['a'])
+  await waitForMessage('a serves; b stands by', [a, b])
 })
 
 test('a cluster that reaches neither its peer nor the witness is isolated and takes no traffic', async () => {
   await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
-  await says('b serves; a can serve again and waits for its failback', [a, b])
-  await routersUse(scene, [b])
-  const answered = await visited([b], async () => {
-    await cutLink(a, b)
-    await cutLink({ machines: [a.plan.host] }, { machines: [witness.name] })
-    await sees([a, b], isUnseen(false))
-    await sleep(CALM_MS)
-    await healLink()
+  await waitForMessage('b serves; a can serve again and waits for its failback', [a, b])
+  await waitForRouterNextHops(fixture, [b])
+  const responders = await runWithTraffic([b], async () => {
+    await partitionClusters(a, b)
+    await partitionClusters({ hostNames: [a.config.host] }, { hostNames: [witness.name] })
+    await waitForMemberHealth([a, b], isHealthUnknown(false))
+    await sleep(SETTLE_MS)
+    await healPartitions()
   })
-  assert.deepEqual([...answered], ['b'])
-  await says('b serves; a can serve again and waits for its failback', [a, b])
+  assert.deepEqual([...responders], ['b'])
+  await waitForMessage('b serves; a can serve again and waits for its failback', [a, b])
 })
 
 /** Updates the endpoints as the Deployment is scaled, in place of the Kubernetes controllers and kubelets. */
 async function followReplicas(cluster: FleetCluster, replicas: readonly number[]): Promise<void> {
-  const place = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'demo-app' }
+  const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'demo-app' }
   for (const count of replicas) {
-    const isSo = (object: unknown) => fieldAt(object, 'spec', 'replicas') === count
-    await observed(cluster.server.client, place, isSo, `cluster ${cluster.name} gets ${count} replicas`)
-    const slice = demoEndpoints(cluster.plan)
-    await applyTo(cluster, [count === 0 ? { ...slice, endpoints: [] } : slice])
+    const hasReplicas = (object: unknown) => getNestedField(object, 'spec', 'replicas') === count
+    await waitForObject(cluster.server.client, target, hasReplicas, `cluster ${cluster.name} gets ${count} replicas`)
+    const slice = buildDemoEndpointSlice(cluster.config)
+    await applyObjects(cluster, [count === 0 ? { ...slice, endpoints: [] } : slice])
   }
 }
 
 /** The output that the guide shows for the command. */
-const [, PRINTED = ''] = /^\$ kubectl metallb fleet failover-test .*\n([^]*?)```/m.exec(GUIDE) ?? []
+const [, DOCUMENTED_OUTPUT = ''] = /^\$ kubectl metallb fleet failover-test .*\n([^]*?)```/m.exec(GUIDE) ?? []
 
-function withoutFigures(text: string): string {
+function stripMeasurements(text: string): string {
   const named = text.replaceAll('demo-app', 'shop').replace('--context a ', '')
   return named.replaceAll(/\d+ requests, .*|after \d+ s/g, '')
 }
 
 test('fleet failover-test scales one cluster down, measures the failover at the client, and restores the cluster', async () => {
-  await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-  await says('a serves; b stands by', [a, b])
-  await routersUse(scene, [a])
+  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
+  await waitForMessage('a serves; b stands by', [a, b])
+  await waitForRouterNextHops(fixture, [a])
   const labels = { app: 'demo-app' }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'demo-app', image: 'none' }] } }
   const spec = { replicas: 2, selector: { matchLabels: labels }, template }
   const metadata = { name: 'demo-app', namespace: 'default' }
-  await applyTo(a, [{ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec }])
+  await applyObjects(a, [{ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec }])
   const [{ status, stdout, stderr }] = await Promise.all([
-    primary.world.run(['ip', 'netns', 'exec', client.name, PLUGIN, 'fleet', 'failover-test', 'demo-app']),
+    primary.guideCluster.run(['ip', 'netns', 'exec', client.name, PLUGIN, 'fleet', 'failover-test', 'demo-app']),
     // If the command does not scale the Deployment, its own output gives the reason.
     followReplicas(a, [0, 2]).catch(() => {}),
   ])
   assert.equal(status, 0, stdout + stderr)
-  assert.equal(withoutFigures(stdout), withoutFigures(PRINTED))
+  assert.equal(stripMeasurements(stdout), stripMeasurements(DOCUMENTED_OUTPUT))
 })

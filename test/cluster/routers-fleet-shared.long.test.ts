@@ -2,8 +2,8 @@
 /** Tests one anycast address in three clusters, with two routers and a client behind them. */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('three clusters share one anycast address through health check failures, misconfiguration and partitions', async () => {
-  await runScript([join(import.meta.dirname, 'routers-fleet-shared-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'routers-fleet-shared-cases.ts')])
 })

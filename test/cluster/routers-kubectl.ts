@@ -5,39 +5,42 @@
  */
 import { chmodSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import type { Outcome } from './guide-world.ts'
-import { type HostName, NODES, type NodeName, type RoutersScene } from './routers-scene.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import type { CommandResult } from './guide-world.ts'
+import { type HostName, NODE_NAMES, type NodeName, type RoutersFixture } from './routers-scene.ts'
 
 /**
  * Runs a script on a host as a user would, with a snapshot of the current logs. `exec` in a speaker Pod runs on the
  * node `speaker`.
  */
-export async function runScript(
-  scene: RoutersScene,
+export async function runGuideScript(
+  fixture: RoutersFixture,
   { host, text, speaker = 'node-1' }: { host: HostName; text: string; speaker?: NodeName },
-): Promise<Outcome> {
-  const directory = scratchDirectory('kubectl-stand-in')
-  writeLog(join(directory, 'controller.log'), scene.controller)
-  for (const node of NODES) writeLog(join(directory, `speaker-${node}.log`), scene.speaker(node))
-  const { kubectl } = scene.world.server
-  const inPods = { speaker: scene.podCommand(speaker, 'vtysh'), controller: scene.podCommand('controller', 'vtysh') }
-  writeFileSync(join(directory, 'kubectl'), standIn(directory, kubectl, inPods))
+): Promise<CommandResult> {
+  const directory = createScratchDirectory('kubectl-stand-in')
+  writeLog(join(directory, 'controller.log'), fixture.controller)
+  for (const node of NODE_NAMES) writeLog(join(directory, `speaker-${node}.log`), fixture.speaker(node))
+  const { kubectl } = fixture.cluster.server
+  const podCommands = {
+    speaker: fixture.buildPodCommand(speaker, 'vtysh'),
+    controller: fixture.buildPodCommand('controller', 'vtysh'),
+  }
+  writeFileSync(join(directory, 'kubectl'), buildKubectlWrapper(directory, kubectl, podCommands))
   writeFileSync(join(directory, 'script'), text)
   chmodSync(join(directory, 'kubectl'), 0o755)
   const within = ['ip', 'netns', 'exec', host, 'bash', '-c', `PATH=$0${delimiter}$PATH exec bash "$0/script"`]
-  return await scene.world.run([...within, directory])
+  return await fixture.cluster.run([...within, directory])
 }
 
-function writeLog(file: string, { lines }: ClusterProgram): void {
+function writeLog(file: string, { lines }: MetallbProcess): void {
   writeFileSync(file, lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
 }
 
-type InPods = Readonly<{ speaker: readonly string[]; controller: readonly string[] }>
+type PodCommands = Readonly<{ speaker: readonly string[]; controller: readonly string[] }>
 
 /** Returns the wrapper script. Its `logs` prints the last ten lines of each selected Pod unless --tail is given. */
-function standIn(directory: string, kubectl: string, { speaker, controller }: InPods): string {
+function buildKubectlWrapper(directory: string, kubectl: string, { speaker, controller }: PodCommands): string {
   return `#!/bin/bash
 case " $* " in *controller*) which=controller ;; *) which=speaker ;; esac
 case "$1" in

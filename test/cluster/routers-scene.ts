@@ -7,120 +7,133 @@
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { LAUNCHER, MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { run, SEARCH_PATH } from '../../lab/command.ts'
-import type { Host, HostPlan } from '../../lab/host.ts'
+import type { HostConfig, NetnsHost } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
-import { Bird } from '../../lab/routers/bird.ts'
-import { Frr } from '../../lab/routers/frr.ts'
-import type { NeighborPlan, Router } from '../../lab/routers/router.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { askLocal } from '../../src/programs/listeners/ask-local.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { ADDRESS, GuideWorld, type Outcome, type StartOptions } from './guide-world.ts'
+import { BirdRouter } from '../../lab/routers/bird.ts'
+import { FrrRouter } from '../../lab/routers/frr.ts'
+import type { RouterNeighborConfig, TestRouter } from '../../lab/routers/router.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { queryLocalDaemon } from '../../src/programs/listeners/ask-local.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import {
+  CONTROL_PLANE_ADDRESS,
+  type CommandResult,
+  type ComponentStartOptions,
+  GuideClusterFixture,
+} from './guide-world.ts'
 
-export const NODES = ['node-1', 'node-2', 'node-3'] as const
-export const ROUTERS = ['router-1', 'router-2', 'router-3'] as const
-export type NodeName = (typeof NODES)[number]
-export type RouterName = (typeof ROUTERS)[number]
+export const NODE_NAMES = ['node-1', 'node-2', 'node-3'] as const
+export const ROUTER_NAMES = ['router-1', 'router-2', 'router-3'] as const
+export type NodeName = (typeof NODE_NAMES)[number]
+export type RouterName = (typeof ROUTER_NAMES)[number]
 export type HostName = NodeName | RouterName | 'client'
-const HOSTS: readonly HostName[] = [...NODES, ...ROUTERS, 'client']
+const HOSTS: readonly HostName[] = [...NODE_NAMES, ...ROUTER_NAMES, 'client']
 /** Address of each host for one guide, in CIDR notation. */
-export type Addresses = Readonly<Partial<Record<HostName, string>>>
+export type HostAddresses = Readonly<Partial<Record<HostName, string>>>
 /** BGP settings of a test router for its sessions with the cluster's nodes. */
-export type Told = Readonly<
+export type RouterOptions = Readonly<
   {
     asn: number
     /** Nodes that the router peers with. Defaults to all. */
     nodes?: readonly NodeName[]
-  } & Pick<NeighborPlan, 'remoteAs' | 'password' | 'bfd' | 'holdS'>
+  } & Pick<RouterNeighborConfig, 'remoteAs' | 'password' | 'bfd' | 'holdS'>
 >
 
 type SpeakerOptions = Readonly<{ capability?: string; variables?: Readonly<Record<string, string>> }>
 
 /** Directory for the routers' files, in the sandbox's private /run. Some routers write there as their own users. */
-const FILES = '/run/routers'
+const ROUTER_STATE_DIRECTORY = '/run/routers'
 /** The Debian package that provides each required binary. */
-const TOOLS = { vtysh: 'frr', bird: 'bird2', arping: 'arping', nc: 'netcat-openbsd', curl: 'curl' }
+const REQUIRED_PACKAGES = { vtysh: 'frr', bird: 'bird2', arping: 'arping', nc: 'netcat-openbsd', curl: 'curl' }
 
-export class RoutersScene {
-  readonly world: GuideWorld
-  readonly controller: ClusterProgram
-  readonly frr: Readonly<Record<'router-1' | 'router-2', Frr>>
-  readonly #hosts: ReadonlyMap<string, Host>
-  readonly #routers: ReadonlyMap<RouterName, Router>
-  readonly #speakers = new Map<NodeName, ClusterProgram>()
+export class RoutersFixture {
+  readonly cluster: GuideClusterFixture
+  readonly controller: MetallbProcess
+  readonly frr: Readonly<Record<'router-1' | 'router-2', FrrRouter>>
+  readonly #hosts: ReadonlyMap<string, NetnsHost>
+  readonly #routers: ReadonlyMap<RouterName, TestRouter>
+  readonly #speakers = new Map<NodeName, MetallbProcess>()
   readonly controllerDirectory: string
-  #addresses: Addresses = {}
+  #addresses: HostAddresses = {}
 
-  constructor(hosts: readonly Host[], world: GuideWorld, controller: { program: ClusterProgram; directory: string }) {
+  constructor(
+    hosts: readonly NetnsHost[],
+    cluster: GuideClusterFixture,
+    controller: { program: MetallbProcess; directory: string },
+  ) {
     this.#hosts = new Map(hosts.map((host) => [host.name, host]))
-    this.world = world
+    this.cluster = cluster
     this.controller = controller.program
     this.controllerDirectory = controller.directory
-    const place = (name: RouterName) => ({ name, host: this.host(name), directory: filesOf(name) })
-    const frr = (name: RouterName) => new Frr(place(name), ['zebra', 'bfdd'])
-    this.frr = { 'router-1': frr('router-1'), 'router-2': frr('router-2') }
-    this.#routers = new Map<RouterName, Router>([
+    const buildRouterLocation = (name: RouterName) => ({
+      name,
+      host: this.host(name),
+      directory: createRouterDirectory(name),
+    })
+    const createFrr = (name: RouterName) => new FrrRouter(buildRouterLocation(name), ['zebra', 'bfdd'])
+    this.frr = { 'router-1': createFrr('router-1'), 'router-2': createFrr('router-2') }
+    this.#routers = new Map<RouterName, TestRouter>([
       ['router-1', this.frr['router-1']],
       ['router-2', this.frr['router-2']],
-      ['router-3', new Bird(place('router-3'))],
+      ['router-3', new BirdRouter(buildRouterLocation('router-3'))],
     ])
   }
 
   /**
    * Starts everything except routers and speakers, in the sandbox of this process. `options` apply to the controller.
    */
-  static async open(options: StartOptions = {}): Promise<RoutersScene> {
-    const directory = sandboxDirectory()
+  static async start(options: ComponentStartOptions = {}): Promise<RoutersFixture> {
+    const directory = getSandboxDirectory()
     assert.ok(directory, 'this file must be run in a sandbox by routers.long.test.ts')
-    for (const [tool, name] of Object.entries(TOOLS)) {
+    for (const [tool, name] of Object.entries(REQUIRED_PACKAGES)) {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert.ok(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
-    await settleIn()
+    await initSandbox()
     process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
     process.env['TMPDIR'] = directory
     // FRR writes its crash data to /var/tmp regardless of where its other files are.
     await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
-    const hosts = await buildNetwork(HOSTS.map(hostPlan))
-    ip('address', 'add', `${ADDRESS}/24`, 'dev', 'switch')
-    const world = await GuideWorld.open({ isWired: true })
-    const runDirectory = scratchDirectory('run-controller')
-    const program = await world.startController({ ...options, runDirectory })
-    return new RoutersScene(hosts, world, { program, directory: runDirectory })
+    const hosts = await buildNetwork(HOSTS.map(buildHostPlan))
+    runIp('address', 'add', `${CONTROL_PLANE_ADDRESS}/24`, 'dev', 'switch')
+    const cluster = await GuideClusterFixture.create({ isWired: true })
+    const runDirectory = createScratchDirectory('run-controller')
+    const program = await cluster.startController({ ...options, runDirectory })
+    return new RoutersFixture(hosts, cluster, { program, directory: runDirectory })
   }
 
   async close(): Promise<void> {
     await Promise.all([...this.#routers.values()].map((router) => router.stop('SIGKILL')))
-    await this.world.close()
+    await this.cluster.close()
   }
 
-  host(name: HostName): Host {
+  host(name: HostName): NetnsHost {
     const host = this.#hosts.get(name)
     assert.ok(host, `there is no host ${name}`)
     return host
   }
 
-  router(name: RouterName): Router {
+  router(name: RouterName): TestRouter {
     const router = this.#routers.get(name)
     assert.ok(router, `there is no ${name}`)
     return router
   }
 
   /** Returns the currently assigned address of a host, or '' if it has none. */
-  addressOf(name: HostName): string {
+  getAddress(name: HostName): string {
     return this.#addresses[name]?.split('/')[0] ?? ''
   }
 
-  nodeAt(address: string): NodeName | undefined {
-    return NODES.find((name) => this.addressOf(name) === address)
+  findNodeByAddress(address: string): NodeName | undefined {
+    return NODE_NAMES.find((name) => this.getAddress(name) === address)
   }
 
   /** Replaces the addresses of all hosts, and updates the Node objects to match. */
-  async move(addresses: Addresses): Promise<void> {
+  async assignAddresses(addresses: HostAddresses): Promise<void> {
     for (const name of HOSTS) {
       const [before, after] = [this.#addresses[name], addresses[name]]
       if (before !== undefined) await this.host(name).run(['ip', 'address', 'delete', before, 'dev', 'eth0'])
@@ -128,28 +141,28 @@ export class RoutersScene {
     }
     const isFirst = Object.keys(this.#addresses).length === 0
     this.#addresses = addresses
-    const { client } = this.world
+    const { client } = this.cluster
     if (isFirst) {
       const labels = { 'kubernetes.io/os': 'linux' }
-      await this.world.addNodes(
-        Object.fromEntries(NODES.map((name) => [name, { address: this.addressOf(name), labels }])),
+      await this.cluster.addNodes(
+        Object.fromEntries(NODE_NAMES.map((name) => [name, { address: this.getAddress(name), labels }])),
       )
     }
-    for (const name of NODES.filter((each) => addresses[each] !== undefined)) {
+    for (const name of NODE_NAMES.filter((each) => addresses[each] !== undefined)) {
       const node = { apiVersion: 'v1', kind: 'Node', metadata: { name } }
-      const found = [{ type: 'InternalIP', address: this.addressOf(name) }]
+      const found = [{ type: 'InternalIP', address: this.getAddress(name) }]
       if (!isFirst) await client.patchStatus(node, { addresses: found })
     }
   }
 
   /** Starts or restarts a router. */
-  async startRouter(name: RouterName, { asn, nodes = NODES, ...told }: Told): Promise<void> {
+  async startRouter(name: RouterName, { asn, nodes = NODE_NAMES, ...neighborOptions }: RouterOptions): Promise<void> {
     const router = this.router(name)
     await router.stop('SIGKILL')
-    const localAddress = this.addressOf(name)
+    const localAddress = this.getAddress(name)
     const neighbors = nodes.flatMap((node) => {
-      const address = this.addressOf(node)
-      return address === '' ? [] : [{ address, localAddress, families: ['ipv4' as const], ...told }]
+      const address = this.getAddress(node)
+      return address === '' ? [] : [{ address, localAddress, families: ['ipv4' as const], ...neighborOptions }]
     })
     await router.start({ asn, routerId: localAddress, neighbors })
   }
@@ -163,41 +176,46 @@ export class RoutersScene {
    * `capability` is the only Linux capability that it keeps, as in a Pod that drops all others. `variables` are the
    * environment variables with which it joins a memberlist.
    */
-  async startSpeaker(node: NodeName, { capability, variables }: SpeakerOptions = {}): Promise<ClusterProgram> {
-    const own = ['--kubeconfig', this.world.server.kubeconfigFor('speaker'), '--run-dir', runDirectoryOf(node)]
+  async startSpeaker(node: NodeName, { capability, variables }: SpeakerOptions = {}): Promise<MetallbProcess> {
+    const commonFlags = [
+      '--kubeconfig',
+      this.cluster.server.createKubeconfig('speaker'),
+      '--run-dir',
+      getRunDirectory(node),
+    ]
     const env = { METALLB_NODE_NAME: node, METALLB_NAMESPACE: 'metallb-system', ...variables }
-    const alone = ['--bounding-set', `-all,+${capability}`, '--inh-caps', `-all,+${capability}`]
-    const within = ['ip', 'netns', 'exec', node, ...(capability === undefined ? [] : ['setpriv', ...alone])]
-    const speaker = new ClusterProgram(['speaker', '--log-level=info', ...own], { env, within })
-    this.world.programs.push(speaker)
+    const capabilityFlags = ['--bounding-set', `-all,+${capability}`, '--inh-caps', `-all,+${capability}`]
+    const within = ['ip', 'netns', 'exec', node, ...(capability === undefined ? [] : ['setpriv', ...capabilityFlags])]
+    const speaker = new MetallbProcess(['speaker', '--log-level=info', ...commonFlags], { env, wrapperCommand: within })
+    this.cluster.programs.push(speaker)
     this.#speakers.set(node, speaker)
-    await speaker.said('ready')
+    await speaker.waitForLog('ready')
     return speaker
   }
 
-  speaker(node: NodeName): ClusterProgram {
+  speaker(node: NodeName): MetallbProcess {
     const speaker = this.#speakers.get(node)
     assert.ok(speaker, `no speaker was started on ${node}`)
     return speaker
   }
 
   /** Runs a command of the image as if in the Pod of a node's speaker or of the controller. */
-  async inPod(pod: NodeName | 'controller', ...command: readonly string[]): Promise<Outcome> {
+  async execInPod(pod: NodeName | 'controller', ...command: readonly string[]): Promise<CommandResult> {
     const [program = '', ...args] = command
-    return await this.world.run([...this.podCommand(pod, program), ...args])
+    return await this.cluster.run([...this.buildPodCommand(pod, program), ...args])
   }
 
   /** Returns the command line that starts a binary as if in the given Pod. */
-  podCommand(pod: NodeName | 'controller', program: string): readonly string[] {
-    const directory = pod === 'controller' ? this.controllerDirectory : runDirectoryOf(pod)
+  buildPodCommand(pod: NodeName | 'controller', program: string): readonly string[] {
+    const directory = pod === 'controller' ? this.controllerDirectory : getRunDirectory(pod)
     const tool = program === 'vtysh' ? [LAUNCHER, 'vtysh', '--run-dir', directory] : [program]
     return pod === 'controller' ? tool : ['ip', 'netns', 'exec', pod, ...tool]
   }
 
   /** Returns the BGP peers that a node's speaker reports. */
-  async peersOf(node: NodeName): Promise<readonly PeerSeen[]> {
-    const asking = [LAUNCHER, 'peers', '-o', 'json', '--run-dir', runDirectoryOf(node)]
-    const { status, stdout, stderr } = await this.world.run(asking)
+  async getPeers(node: NodeName): Promise<readonly PeerSummary[]> {
+    const command = [LAUNCHER, 'peers', '-o', 'json', '--run-dir', getRunDirectory(node)]
+    const { status, stdout, stderr } = await this.cluster.run(command)
     assert.deepEqual([status, stderr], [0, ''])
     return JSON.parse(stdout).peers
   }
@@ -206,15 +224,15 @@ export class RoutersScene {
    * Returns why a node does not announce a Service of the default namespace over BGP, or null if it does or does not
    * know the Service.
    */
-  async whySilent(node: NodeName, service: string): Promise<string | null> {
-    const plan = await askLocal({ program: 'speaker', runDirectory: runDirectoryOf(node) }, 'plan')
-    const { services }: Plan = JSON.parse(plan)
+  async getSkipReason(node: NodeName, service: string): Promise<string | null> {
+    const plan = await queryLocalDaemon({ component: 'speaker', runDirectory: getRunDirectory(node) }, 'plan')
+    const { services }: PlanResponse = JSON.parse(plan)
     const found = services.find((one) => one.protocol === 'bgp' && one.service === `default/${service}`)
     return found?.reason ?? null
   }
 
   /** Returns the values of one of a speaker's metrics, keyed by the `peer` label. */
-  async metric(node: NodeName, name: string): Promise<Record<string, number>> {
+  async readPeerMetric(node: NodeName, name: string): Promise<Record<string, number>> {
     const text = await this.host(node).run(['curl', '-sf', 'http://127.0.0.1:7472/metrics'])
     const lines = text.matchAll(new RegExp(`^${name}\\{[^}]*peer="([^"]*)"[^}]*\\} (\\S+)$`, 'gm'))
     return Object.fromEntries([...lines].map(([, peer = '', value = '']) => [peer, Number(value)]))
@@ -222,7 +240,7 @@ export class RoutersScene {
 }
 
 /** One BGP peer in the JSON output of `metallb peers`. */
-export type PeerSeen = Readonly<{
+export type PeerSummary = Readonly<{
   name: string
   state: string
   withheld: Readonly<{ reason: string }> | null
@@ -230,18 +248,18 @@ export type PeerSeen = Readonly<{
   routerId: string
 }>
 
-type Plan = Readonly<{ services: readonly Readonly<{ service: string; protocol: string; reason?: string }>[] }>
+type PlanResponse = Readonly<{ services: readonly Readonly<{ service: string; protocol: string; reason?: string }>[] }>
 
 const runDirectories = new Map<string, string>()
 
-function runDirectoryOf(node: NodeName): string {
-  const directory = runDirectories.get(node) ?? scratchDirectory(`run-${node}`)
+function getRunDirectory(node: NodeName): string {
+  const directory = runDirectories.get(node) ?? createScratchDirectory(`run-${node}`)
   runDirectories.set(node, directory)
   return directory
 }
 
-function filesOf(name: RouterName): string {
-  const directory = join(FILES, name)
+function createRouterDirectory(name: RouterName): string {
+  const directory = join(ROUTER_STATE_DIRECTORY, name)
   mkdirSync(directory, { recursive: true })
   chmodSync(directory, 0o755)
   return directory
@@ -250,8 +268,8 @@ function filesOf(name: RouterName): string {
 /**
  * Builds a host's network plan. The host reaches the API server through this address, which is the same for all guides.
  */
-function hostPlan(name: HostName, at: number): HostPlan {
-  const last = 11 + at
+function buildHostPlan(name: HostName, index: number): HostConfig {
+  const last = 11 + index
   // A router forwards packets back onto the same link, and must not send redirects that would take it out of the path.
   const forwarding = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
   const isRouter = name.startsWith('router')
@@ -259,8 +277,8 @@ function hostPlan(name: HostName, at: number): HostPlan {
     name,
     address: `172.31.0.${last}`,
     mac: `02:00:00:00:00:${last.toString(16).padStart(2, '0')}`,
-    ownAddresses: [],
+    loopbackAddresses: [],
     routes: [],
-    settings: isRouter ? forwarding : {},
+    sysctls: isRouter ? forwarding : {},
   }
 }

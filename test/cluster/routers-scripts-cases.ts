@@ -3,35 +3,36 @@
 import assert from 'node:assert/strict'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { makeSleep } from './guide-sleep.ts'
-import { guide } from './guide-text.ts'
-import { runScript } from './routers-kubectl.ts'
-import { scene } from './routers-open.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createFakeSleep } from './guide-sleep.ts'
+import { readGuideBlock } from './guide-text.ts'
+import { runGuideScript } from './routers-kubectl.ts'
+import { fixture } from './routers-open.ts'
 import type { HostName } from './routers-scene.ts'
-import { becomes, kubectl, routesAre, sessionId, sessionsAre } from './routers-sights.ts'
-import * as worlds from './routers-worlds.ts'
+import { getBgpSessionId, kubectlOrFail, waitForBgpSessions, waitForRoutes, waitUntilTrue } from './routers-sights.ts'
+import * as guideSetup from './routers-worlds.ts'
 
-const { world } = scene
-const { atAll, SERVICE_ROUTE, SYSTEM } = worlds
+const { cluster } = fixture
+const { forAllRouters, SERVICE_ROUTE, NAMESPACE_ARGS } = guideSetup
 const SCRIPTS = join(import.meta.dirname, 'guides')
-const PAGE = "require('node:http').createServer((_, answer) => answer.end('page')).listen(80, '192.168.1.240')"
+const WEB_SERVER_SCRIPT =
+  "require('node:http').createServer((_, answer) => answer.end('page')).listen(80, '192.168.1.240')"
 /** The client's network is behind router-1, on the same link. */
 const [CLIENT, GATEWAY] = ['10.9.9.9/24', '10.9.9.1']
-const seen = atAll([`${SERVICE_ROUTE} node-1 [64500] 64500:100`])
-const lines = (text: string) => text.trimEnd().split('\n')
+const expectedRoutes = forAllRouters([`${SERVICE_ROUTE} node-1 [64500] 64500:100`])
+const splitLines = (text: string) => text.trimEnd().split('\n')
 
 test('2.16, 0.24: vtysh shows the BGP sessions in a speaker Pod and the planned routes in the controller Pod', async () => {
-  await worlds.serve(guide('2.6-peers.yaml'))
-  await routesAre(scene, seen)
-  const summary = await scene.inPod('node-1', 'vtysh', '-c', 'show bgp summary')
+  await guideSetup.applyBgpScenario(readGuideBlock('2.6-peers.yaml'))
+  await waitForRoutes(fixture, expectedRoutes)
+  const summary = await fixture.execInPod('node-1', 'vtysh', '-c', 'show bgp summary')
   assert.deepEqual([summary.status, summary.stderr], [0, ''])
   for (const at of [1, 2, 3]) assert.match(summary.stdout, new RegExp(`^192\\.168\\.1\\.${at} +4 +64501 .*`, 'm'))
-  const planned = await scene.inPod('controller', 'vtysh', '-c', 'show ip bgp')
+  const planned = await fixture.execInPod('controller', 'vtysh', '-c', 'show ip bgp')
   assert.deepEqual([planned.status, planned.stderr], [0, ''])
   for (const word of ['192.168.1.240/32', 'plan', 'node-1']) assert.ok(planned.stdout.includes(word), planned.stdout)
-  await scene.speaker('node-1').said(({ msg }) => msg.includes('announcing'))
-  const { stdout } = await world.kubectl('describe', 'bgppeer', ...SYSTEM, 'router-1')
+  await fixture.speaker('node-1').waitForLog(({ msg }) => msg.includes('announcing'))
+  const { stdout } = await cluster.kubectl('describe', 'bgppeer', ...NAMESPACE_ARGS, 'router-1')
   assert.match(stdout, /^Events:\n(?:.*\n)*.*BGPSessionUp/m)
 })
 
@@ -44,14 +45,14 @@ test("2.16, 0.24: the guides' kubectl logs and exec commands succeed as written"
     'kubectl exec -n metallb-system ds/speaker -- vtysh -c "show bgp summary"',
   ]
   for (const text of commands) {
-    const { status, stdout, stderr } = await runScript(scene, { host: 'client', text })
+    const { status, stdout, stderr } = await runGuideScript(fixture, { host: 'client', text })
     assert.equal(status, 0, `${text}: ${stderr}`)
     assert.notEqual(stdout, '')
   }
 })
 
 test('2.15: the monitoring script shows the BGP session events', async () => {
-  const { status, stdout } = await world.run(['bash', join(SCRIPTS, '2.15-monitor.sh')])
+  const { status, stdout } = await cluster.run(['bash', join(SCRIPTS, '2.15-monitor.sh')])
   assert.equal(status, 0)
   const [, events = ''] = stdout.split('Recent BGP Events:\n')
   assert.match(events, /\bBGPSessionUp\b.*bgppeer\/router-\d/)
@@ -60,74 +61,82 @@ test('2.15: the monitoring script shows the BGP session events', async () => {
   assert.match(stdout, /addresses:\n *- 192\.168\.1\.240-192\.168\.1\.250$/m)
 })
 
-const within = async (name: HostName, commands: readonly string[]) =>
-  await scene.host(name).run(['ip', '-batch', '-'], `${commands.join('\n')}\n`)
+const runIpBatch = async (name: HostName, commands: readonly string[]) =>
+  await fixture.host(name).run(['ip', '-batch', '-'], `${commands.join('\n')}\n`)
 
 /**
  * Gives the node the Service address as kube-proxy would, and routes the client through router-1, which falls back to
  * router-2.
  */
 async function wireClient(): Promise<void> {
-  await scene.host('node-1').run(['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore'])
-  await within('node-1', ['address add 192.168.1.240/32 dev lo', `route add 10.9.9.0/24 via 192.168.1.1`])
-  await within('router-1', [`address add ${GATEWAY}/24 dev eth0`, 'route add 192.168.1.240/29 via 192.168.1.2'])
-  await within('router-2', ['route add 10.9.9.0/24 via 192.168.1.1'])
-  await within('client', [`address add ${CLIENT} dev eth0`, `route add 192.168.1.0/24 via ${GATEWAY}`])
+  await fixture.host('node-1').run(['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore'])
+  await runIpBatch('node-1', ['address add 192.168.1.240/32 dev lo', `route add 10.9.9.0/24 via 192.168.1.1`])
+  await runIpBatch('router-1', [`address add ${GATEWAY}/24 dev eth0`, 'route add 192.168.1.240/29 via 192.168.1.2'])
+  await runIpBatch('router-2', ['route add 10.9.9.0/24 via 192.168.1.1'])
+  await runIpBatch('client', [`address add ${CLIENT} dev eth0`, `route add 192.168.1.0/24 via ${GATEWAY}`])
 }
 
-const nextHop = async () => await scene.host('router-1').run(['ip', 'route', 'get', '192.168.1.240'])
+const getNextHop = async () => await fixture.host('router-1').run(['ip', 'route', 'get', '192.168.1.240'])
 
 test('2.22: the client is served while the failover script points a BGPPeer to a wrong address and back', async () => {
   await wireClient()
-  const server = scene.host('node-1').spawn([process.execPath, '-e', PAGE], 'pipe')
+  const server = fixture.host('node-1').spawn([process.execPath, '-e', WEB_SERVER_SCRIPT], 'pipe')
   try {
-    const ask = ['curl', '-s', '--max-time', '2', 'http://192.168.1.240/']
-    const fetched = async () =>
-      (await scene
+    const curl = ['curl', '-s', '--max-time', '2', 'http://192.168.1.240/']
+    const isServed = async () =>
+      (await fixture
         .host('client')
-        .run(ask)
+        .run(curl)
         .catch(() => '')) === 'page'
-    await becomes('the client is served', fetched)
-    const [others, first] = [await sessionIds(), await sessionId(scene, 'router-1', 'node-1')]
-    const sleep = makeSleep(scratchDirectory('sleep'))
+    await waitUntilTrue('the client is served', isServed)
+    const [others, first] = [await getOtherSessionIds(), await getBgpSessionId(fixture, 'router-1', 'node-1')]
+    const sleep = createFakeSleep(createScratchDirectory('sleep'))
     const script = `PATH=$0${delimiter}$PATH exec bash "$1"`
     const byClient = ['ip', 'netns', 'exec', 'client', 'bash', '-c', script, sleep.directory]
-    const running = world.run([...byClient, join(SCRIPTS, '2.22-failover.sh')])
-    await becomes('the script has changed the address of router-1', async () => sleep.begun(1))
-    await sessionsAre(scene, { 'router-1': [], 'router-2': ['node-1'] })
-    await becomes('router-1 falls back', async () => (await nextHop()).includes('via 192.168.1.2 '))
-    assert.ok(await fetched())
-    const asked = sleep.asked()
-    await becomes('the script has sent requests over the fallback path', async () => sleep.asked() >= asked + 2)
-    const said = scene
+    const running = cluster.run([...byClient, join(SCRIPTS, '2.22-failover.sh')])
+    await waitUntilTrue('the script has changed the address of router-1', async () => sleep.hasLongSleepStarted(1))
+    await waitForBgpSessions(fixture, { 'router-1': [], 'router-2': ['node-1'] })
+    await waitUntilTrue('router-1 falls back', async () => (await getNextHop()).includes('via 192.168.1.2 '))
+    assert.ok(await isServed())
+    const sleepsBefore = sleep.countShortSleeps()
+    await waitUntilTrue(
+      'the script has sent requests over the fallback path',
+      async () => sleep.countShortSleeps() >= sleepsBefore + 2,
+    )
+    const downLine = fixture
       .speaker('node-1')
       .lines.findLast(({ event, bgpPeer }) => event === 'sessionDown' && bgpPeer === 'router-1')
-    assert.match(String(said?.msg), /^session down: /)
-    assert.match(scene.router('router-1').log(), /NOTIFICATION: received from neighbor 192\.168\.1\.10 6\/\d+ \(Cease/)
-    sleep.end(1)
-    await becomes('the script has restored the address', async () => sleep.begun(2))
-    await sessionsAre(scene, { 'router-1': ['node-1'] })
-    await becomes('router-1 has its own route', async () => (await nextHop()).includes('via 192.168.1.10 '))
-    sleep.end(2)
+    assert.match(String(downLine?.msg), /^session down: /)
+    assert.match(
+      fixture.router('router-1').readLog(),
+      /NOTIFICATION: received from neighbor 192\.168\.1\.10 6\/\d+ \(Cease/,
+    )
+    sleep.endLongSleep(1)
+    await waitUntilTrue('the script has restored the address', async () => sleep.hasLongSleepStarted(2))
+    await waitForBgpSessions(fixture, { 'router-1': ['node-1'] })
+    await waitUntilTrue('router-1 has its own route', async () => (await getNextHop()).includes('via 192.168.1.10 '))
+    sleep.endLongSleep(2)
     const { status, stdout } = await running
     assert.equal(status, 0)
-    assert.equal(lines(stdout).at(-1), 'Failover test complete')
-    assert.equal(lines(stdout).filter((line) => line === 'bgppeer.metallb.io/router-1 patched').length, 2)
+    assert.equal(splitLines(stdout).at(-1), 'Failover test complete')
+    assert.equal(splitLines(stdout).filter((line) => line === 'bgppeer.metallb.io/router-1 patched').length, 2)
     assert.doesNotMatch(stdout, /Service UNREACHABLE/)
-    assert.ok(lines(stdout).filter((line) => line.endsWith('Service reachable')).length >= 2, stdout)
-    assert.deepEqual(await sessionIds(), others)
-    assert.notEqual(await sessionId(scene, 'router-1', 'node-1'), first)
+    assert.ok(splitLines(stdout).filter((line) => line.endsWith('Service reachable')).length >= 2, stdout)
+    assert.deepEqual(await getOtherSessionIds(), others)
+    assert.notEqual(await getBgpSessionId(fixture, 'router-1', 'node-1'), first)
   } finally {
     server.kill('SIGKILL')
-    await within('node-1', ['address delete 192.168.1.240/32 dev lo'])
-    await within('router-1', ['route delete 192.168.1.240/29 via 192.168.1.2'])
+    await runIpBatch('node-1', ['address delete 192.168.1.240/32 dev lo'])
+    await runIpBatch('router-1', ['route delete 192.168.1.240/29 via 192.168.1.2'])
   }
 })
 
-const sessionIds = async () =>
-  await Promise.all((['router-2', 'router-3'] as const).map(async (name) => await sessionId(scene, name, 'node-1')))
+const getOtherSessionIds = async () =>
+  await Promise.all(
+    (['router-2', 'router-3'] as const).map(async (name) => await getBgpSessionId(fixture, name, 'node-1')),
+  )
 
 test('2.15: a BGPSessionDown event names the peer whose address was changed', async () => {
-  const events = await kubectl(scene, 'get', 'events', ...SYSTEM)
+  const events = await kubectlOrFail(fixture, 'get', 'events', ...NAMESPACE_ARGS)
   assert.match(events, /\bBGPSessionDown\b.*bgppeer\/router-1\b/)
 })

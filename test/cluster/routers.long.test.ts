@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { buildTool } from '../lab/wire-namespace.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { buildNativeTestTool } from '../lab/wire-namespace.ts'
 
 test('FRR and BIRD get the sessions and routes that the third-party BGP guides describe', async () => {
-  buildTool('test/lab/tap.c') // This also builds the native addon.
-  await runScript([join(import.meta.dirname, 'routers-cases.ts')])
+  buildNativeTestTool('test/lab/tap.c') // This also builds the native addon.
+  await runScriptInSandbox([join(import.meta.dirname, 'routers-cases.ts')])
 })

@@ -9,20 +9,26 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { buildEndpointSlice, buildMetallbObject, buildPool, buildService } from '../../lab/cluster/objects.ts'
 import { createPod } from '../../lab/cluster/pod.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { makeCertificate } from '../../src/lib/certificate.ts'
-import { startMember } from './routers-members.ts'
-import { RoutersScene } from './routers-scene.ts'
-import { sessionsAre } from './routers-sights.ts'
-import { type Controller, followed, OF_FLEET, type Page, RUNBOOKS } from './runbooks-scene.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createSelfSignedCertificate } from '../../src/lib/certificate.ts'
+import { startSpeakerPod } from './routers-members.ts'
+import { RoutersFixture } from './routers-scene.ts'
+import { waitForBgpSessions } from './routers-sights.ts'
+import {
+  FLEET_RUNBOOKS,
+  RUNBOOKS_DIRECTORY,
+  type RunbookOptions,
+  type RunningController,
+  runRunbookCommands,
+} from './runbooks-scene.ts'
 
-const HOME = 'metallb-system'
+const NAMESPACE = 'metallb-system'
 const CONTROLLER = 'controller-a'
 const DAY_MS = 86_400_000
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 const ADDRESSES = {
   'node-1': '10.0.0.11/24',
   'node-2': '10.0.0.12/24',
@@ -33,152 +39,174 @@ const ADDRESSES = {
 } as const
 const NODES = ['node-1', 'node-2'] as const
 /** The first of the two addresses of the pool `small`. */
-const TAKEN = '10.0.0.100'
-const WALL =
+const CONFLICTING_ADDRESS = '10.0.0.100'
+const BLOCK_GOSSIP_RULESET =
   'table ip wall { chain in { type filter hook input priority 0; tcp dport 7946 drop; udp dport 7946 drop; }; }'
 
-const scene = await RoutersScene.open()
-const { world } = scene
-const pages = new Set<string>()
-let controller: Controller
+const fixture = await RoutersFixture.start()
+const { cluster } = fixture
+const followedRunbooks = new Set<string>()
+let controller: RunningController
 
-after(async () => await scene.close())
+after(async () => await fixture.close())
 
 /** Replaces the running controller with a new one. */
-async function startController(args: readonly string[] = []): Promise<void> {
-  await (controller?.program ?? scene.controller).stop()
-  const runDirectory = scratchDirectory('run-controller')
+async function restartController(args: readonly string[] = []): Promise<void> {
+  await (controller?.program ?? fixture.controller).stop()
+  const runDirectory = createScratchDirectory('run-controller')
   const env = { METALLB_POD_NAME: CONTROLLER }
-  const program = world.start('controller', { args: ['--port=0', '--health-probe-port=0', ...args], env, runDirectory })
+  const program = cluster.start('controller', {
+    args: ['--port=0', '--health-probe-port=0', ...args],
+    env,
+    runDirectory,
+  })
   controller = { program, runDirectory }
 }
 
 /** Writes a webhook certificate that expires in five days, and returns its directory. */
-async function oldCertificate(): Promise<string> {
-  const directory = scratchDirectory('certificate')
+async function writeExpiringCertificate(): Promise<string> {
+  const directory = createScratchDirectory('certificate')
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + 5 * DAY_MS }
-  const dnsNames = [`metallb-webhook-service.${HOME}.svc`]
-  const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames }, validity)
+  const dnsNames = [`metallb-webhook-service.${NAMESPACE}.svc`]
+  const { cert, key } = await createSelfSignedCertificate({ commonName: 'cert', dnsNames }, validity)
   writeFileSync(join(directory, 'tls.key'), key)
   writeFileSync(join(directory, 'tls.crt'), cert)
   return directory
 }
 
-function peer(name: string, router: 'router-1' | 'router-2'): Manifest {
-  const spec = { myASN: 64_500, peerASN: 64_501, peerAddress: scene.addressOf(router), bfdProfile: 'fast' }
-  return metallb('BGPPeer', name, spec, 'v1beta2')
+function buildPeer(name: string, router: 'router-1' | 'router-2'): Manifest {
+  const spec = { myASN: 64_500, peerASN: 64_501, peerAddress: fixture.getAddress(router), bfdProfile: 'fast' }
+  return buildMetallbObject('BGPPeer', name, spec, 'v1beta2')
 }
 
-async function serve(name: string, from: string): Promise<void> {
-  await apply(world.client, [
-    service(name, {}, { annotations: { 'metallb.io/address-pool': from } }),
-    endpointSlice(name, NODES),
+async function createService(name: string, poolName: string): Promise<void> {
+  await applyManifests(cluster.client, [
+    buildService(name, {}, { annotations: { 'metallb.io/address-pool': poolName } }),
+    buildEndpointSlice(name, NODES),
   ])
 }
 
 /** Repeats the commands of a runbook until their output matches. Runs of white space are collapsed to one space. */
-async function leadsTo(page: string, cause: RegExp, how: Omit<Page, 'page'> = {}): Promise<void> {
-  pages.add(`${page}.md`)
-  const end = performance.now() + PATIENCE_MS
+async function assertRunbookFindsCause(
+  page: string,
+  cause: RegExp,
+  options: Omit<RunbookOptions, 'page'> = {},
+): Promise<void> {
+  followedRunbooks.add(`${page}.md`)
+  const end = performance.now() + TIMEOUT_MS
   for (;;) {
-    const said = await followed(world, controller, { page, ...how })
-    if (cause.test(said.replaceAll(/\s+/g, ' '))) return
-    assert.ok(performance.now() < end, `the commands of ${page} do not print ${cause}:\n${said}`)
+    const output = await runRunbookCommands(cluster, controller, { page, ...options })
+    if (cause.test(output.replaceAll(/\s+/g, ' '))) return
+    assert.ok(performance.now() < end, `the commands of ${page} do not print ${cause}:\n${output}`)
     await sleep(1000)
   }
 }
 
 before(async () => {
-  await scene.move(ADDRESSES)
-  await startController(['--disable-cert-rotation', '--cert-dir', await oldCertificate()])
-  await createPod(world.server, { program: 'controller', name: CONTROLLER, node: 'node-1', address: '10.1.0.1' })
+  await fixture.assignAddresses(ADDRESSES)
+  await restartController(['--disable-cert-rotation', '--cert-dir', await writeExpiringCertificate()])
+  await createPod(cluster.server, { component: 'controller', name: CONTROLLER, node: 'node-1', address: '10.1.0.1' })
   const key = `--from-literal=secretkey=${'a'.repeat(32)}`
-  await world.kubectl('-n', HOME, 'create', 'secret', 'generic', 'memberlist', key)
-  await apply(world.client, [
-    metallb('BFDProfile', 'fast', {}),
-    peer('tor-1', 'router-1'),
-    peer('tor-2', 'router-2'),
-    pool('small', `${TAKEN}-10.0.0.101`),
-    pool('forgotten', '203.0.113.0/28'),
-    metallb('L2Advertisement', 'small', { ipAddressPools: ['small'] }),
+  await cluster.kubectl('-n', NAMESPACE, 'create', 'secret', 'generic', 'memberlist', key)
+  await applyManifests(cluster.client, [
+    buildMetallbObject('BFDProfile', 'fast', {}),
+    buildPeer('tor-1', 'router-1'),
+    buildPeer('tor-2', 'router-2'),
+    buildPool('small', `${CONFLICTING_ADDRESS}-10.0.0.101`),
+    buildPool('forgotten', '203.0.113.0/28'),
+    buildMetallbObject('L2Advertisement', 'small', { ipAddressPools: ['small'] }),
   ])
-  await scene.startRouter('router-2', { asn: 64_501, remoteAs: 64_500 })
-  await Promise.all(NODES.map(async (node) => await startMember(scene, node)))
-  for (const name of ['first', 'second', 'third']) await serve(name, 'small')
-  await serve('silent', 'forgotten')
+  await fixture.startRouter('router-2', { asn: 64_501, remoteAs: 64_500 })
+  await Promise.all(NODES.map(async (node) => await startSpeakerPod(fixture, node)))
+  for (const name of ['first', 'second', 'third']) await createService(name, 'small')
+  await createService('silent', 'forgotten')
 })
 
 test('the runbooks find the causes of an exhausted pool, a pending Service and an unannounced Service', async () => {
-  await leadsTo('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
-    names: { POOL: 'small' },
+  await assertRunbookFindsCause('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
+    placeholders: { POOL: 'small' },
   })
-  const third = { names: { 'NAMESPACE/SERVICE': 'default/third' } }
-  await leadsTo(
+  const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
+  await assertRunbookFindsCause(
     'MetalLBAllocationFailure',
     /default\/third pending .* pool small is full:.* WHAT HELPS kubectl /,
     third,
   )
-  const silent = { names: { 'NAMESPACE/SERVICE': 'default/silent' } }
-  await leadsTo('MetalLBServiceNotAnnounced', /silent .* no L2Advertisement .* WHAT HELPS kubectl /, silent)
+  const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/silent' } }
+  await assertRunbookFindsCause(
+    'MetalLBServiceNotAnnounced',
+    /silent .* no L2Advertisement .* WHAT HELPS kubectl /,
+    unannounced,
+  )
 })
 
 test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {
-  await leadsTo('MetalLBBGPSessionDown', /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* nobody listens there/, {
-    isPlain: true,
-  })
-  await leadsTo('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
-  await sessionsAre(scene, { 'router-2': NODES })
-  await scene.stopRouter('router-2')
+  await assertRunbookFindsCause(
+    'MetalLBBGPSessionDown',
+    /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* nobody listens there/,
+    {
+      isWithoutPlugin: true,
+    },
+  )
+  await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
+  await waitForBgpSessions(fixture, { 'router-2': NODES })
+  await fixture.stopRouter('router-2')
   // The speakers report this ten seconds later, which a later test waits for.
-  await scene.host('node-2').run(['nft', WALL])
-  await leadsTo('MetalLBBGPSessionFlapping', /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/)
+  await fixture.host('node-2').run(['nft', BLOCK_GOSSIP_RULESET])
+  await assertRunbookFindsCause(
+    'MetalLBBGPSessionFlapping',
+    /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/,
+  )
 })
 
 test("the address conflict runbook finds the external host that uses a Service's address", async () => {
-  const client = scene.host('client')
-  await client.run(['ip', 'address', 'add', `${TAKEN}/32`, 'dev', 'eth0'])
-  client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', TAKEN, TAKEN], 'pipe')
-  await leadsTo(
+  const client = fixture.host('client')
+  await client.run(['ip', 'address', 'add', `${CONFLICTING_ADDRESS}/32`, 'dev', 'eth0'])
+  client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
+  await assertRunbookFindsCause(
     'MetalLBAddressConflict',
     /default\/first 10\.0\.0\.100 disputed .*station 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
   )
 })
 
 test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
-  await leadsTo('MetalLBSpeakerNotInRing', /✗ all speakers reach each other .* open port 7946/)
-  await scene.speaker('node-2').kill()
+  await assertRunbookFindsCause('MetalLBSpeakerNotInRing', /✗ all speakers reach each other .* open port 7946/)
+  await fixture.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
-  await world.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-  await leadsTo('MetalLBSpeakerDown', /node-2; [^(]* Kubernetes does not hear from the node/, {
-    names: { POD: 'speaker-node-2' },
+  await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
+  await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* Kubernetes does not hear from the node/, {
+    placeholders: { POD: 'speaker-node-2' },
   })
 })
 
 test('the runbooks find an expiring webhook certificate and an invalid object that the API server accepted', async () => {
-  await leadsTo(
+  await assertRunbookFindsCause(
     'MetalLBCertificateExpiring',
     /the certificate of the webhooks ends on .* renew the files in --cert-dir/,
   )
-  await apply(world.client, [metallb('BGPAdvertisement', 'tagged', { communities: ['nowhere'] })])
-  await leadsTo(
+  await applyManifests(cluster.client, [buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] })])
+  await assertRunbookFindsCause(
     'MetalLBStaleConfig',
     /held back by errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
   )
 })
 
 test('the runbooks find a configuration that was never valid and a controller without RBAC permissions', async () => {
-  await world.kubectl('-n', HOME, 'delete', 'configmap', 'metallb-last-valid')
-  await apply(world.client, [pool('wrong', `${TAKEN}/32`)])
-  await startController()
-  await leadsTo(
+  await cluster.kubectl('-n', NAMESPACE, 'delete', 'configmap', 'metallb-last-valid')
+  await applyManifests(cluster.client, [buildPool('wrong', `${CONFLICTING_ADDRESS}/32`)])
+  await restartController()
+  await assertRunbookFindsCause(
     'MetalLBConfigNotLoaded',
     /no pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
   )
-  await world.kubectl('-n', HOME, 'delete', 'rolebinding', 'controller')
-  await startController()
-  await leadsTo('MetalLBControllerDown', /controller-a .* Running .* Lease could not be read .* is forbidden/)
+  await cluster.kubectl('-n', NAMESPACE, 'delete', 'rolebinding', 'controller')
+  await restartController()
+  await assertRunbookFindsCause(
+    'MetalLBControllerDown',
+    /controller-a .* Running .* Lease could not be read .* is forbidden/,
+  )
 })
 
 test('every runbook is covered by a test', () => {
-  assert.deepEqual([...pages, ...OF_FLEET].toSorted(), readdirSync(RUNBOOKS).toSorted())
+  assert.deepEqual([...followedRunbooks, ...FLEET_RUNBOOKS].toSorted(), readdirSync(RUNBOOKS_DIRECTORY).toSorted())
 })

@@ -5,54 +5,65 @@
  */
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { commandsOf } from '../rules/commands.ts'
-import type { GuideWorld } from './guide-world.ts'
+import { LAUNCHER, type MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { extractCommands } from '../rules/commands.ts'
+import type { GuideClusterFixture } from './guide-world.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-export const RUNBOOKS = join(ROOT, 'docs/runbooks')
+export const RUNBOOKS_DIRECTORY = join(ROOT, 'docs/runbooks')
 /** The multi-cluster runbooks, which fleet-operations.long.test.ts covers. */
-export const OF_FLEET: ReadonlySet<string> = new Set([
+export const FLEET_RUNBOOKS: ReadonlySet<string> = new Set([
   'MetalLBGlobalServiceNotServed.md',
   'MetalLBFleetPoolsOverlap.md',
   'MetalLBFleetClusterDown.md',
 ])
 
 /** The controller process that runbook commands query, and the directory of its admin socket. */
-export type Controller = Readonly<{ program: ClusterProgram; runDirectory: string }>
+export type RunningController = Readonly<{ program: MetallbProcess; runDirectory: string }>
 
 /** Values that a reader substitutes for a runbook's placeholders, such as POOL. */
-export type Names = Readonly<Record<string, string>>
+export type RunbookPlaceholders = Readonly<Record<string, string>>
 
-const PLUGIN = 'kubectl metallb '
-const PLAIN = /^`(kubectl exec .* -- metallb .*)`$/m
+const PLUGIN_COMMAND_PREFIX = 'kubectl metallb '
+const EXEC_COMMAND_PATTERN = /^`(kubectl exec .* -- metallb .*)`$/m
 
 /**
  * Selects the commands of docs/runbooks/PAGE.md. With `isWithoutPlugin`, the plugin is not installed and the
  * alternative command is used.
  */
-export type Page = Readonly<{ page: string; isPlain?: boolean; names?: Names }>
+export type RunbookOptions = Readonly<{ page: string; isWithoutPlugin?: boolean; placeholders?: RunbookPlaceholders }>
 
 /**
  * Runs a runbook's commands and returns their combined output. If a command refers to Pods that do not exist, returns
  * only that error.
  */
-export async function followed(world: GuideWorld, controller: Controller, followedPage: Page): Promise<string> {
-  const { page, isPlain = false, names = {} } = followedPage
-  const text = readFileSync(join(RUNBOOKS, `${page}.md`), 'utf8')
-  const plain = PLAIN.exec(text)?.[1] ?? ''
-  const typed = commandsOf(text).map((command) => (isPlain && command.startsWith(PLUGIN) ? plain : command))
-  const commands = typed.map((command) => {
-    return Object.entries(names).reduce((known, [word, name]) => known.replaceAll(word, name), command)
+export async function runRunbookCommands(
+  cluster: GuideClusterFixture,
+  controller: RunningController,
+  options: RunbookOptions,
+): Promise<string> {
+  const { page, isWithoutPlugin = false, placeholders = {} } = options
+  const text = readFileSync(join(RUNBOOKS_DIRECTORY, `${page}.md`), 'utf8')
+  const execCommand = EXEC_COMMAND_PATTERN.exec(text)?.[1] ?? ''
+  const templates = extractCommands(text).map((command) =>
+    isWithoutPlugin && command.startsWith(PLUGIN_COMMAND_PREFIX) ? execCommand : command,
+  )
+  const commands = templates.map((command) => {
+    return Object.entries(placeholders).reduce(
+      (known, [placeholder, name]) => known.replaceAll(placeholder, name),
+      command,
+    )
   })
-  const directory = scratchDirectory('administrator')
+  const directory = createScratchDirectory('administrator')
   const log = controller.program.lines.map((line) => `${JSON.stringify(line)}\n`).join('')
   writeFileSync(join(directory, 'log'), log)
-  writeFileSync(join(directory, 'kubectl'), standIn(world.server.kubectl, directory, controller), { mode: 0o755 })
-  if (!isPlain) copyFileSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
+  writeFileSync(join(directory, 'kubectl'), buildKubectlWrapper(cluster.server.kubectl, directory, controller), {
+    mode: 0o755,
+  })
+  if (!isWithoutPlugin) copyFileSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
   const script = `export KUBE_EDITOR=true PATH=$0${delimiter}$PATH\n${commands.join('\n')}`
-  const { stdout, stderr } = await world.run(['sh', '-c', script, directory])
+  const { stdout, stderr } = await cluster.run(['sh', '-c', script, directory])
   const unmatched = join(directory, 'unmatched')
   return existsSync(unmatched) ? readFileSync(unmatched, 'utf8') : stdout + stderr
 }
@@ -61,7 +72,7 @@ export async function followed(world: GuideWorld, controller: Controller, follow
  * Returns a kubectl wrapper that emulates `exec` and `logs`, because there is no kubelet. The Pods that a command
  * selects or names must exist.
  */
-function standIn(kubectl: string, directory: string, { runDirectory }: Controller): string {
+function buildKubectlWrapper(kubectl: string, directory: string, { runDirectory }: RunningController): string {
   return `#!/bin/sh
 before='' isAboutPod='' pods=''
 for word; do

@@ -2,10 +2,10 @@
 /** Follows the runbooks during real failures, with nodes, routers and a client on one link in a sandbox. */
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
-import { buildTool } from '../lab/wire-namespace.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
+import { buildNativeTestTool } from '../lab/wire-namespace.ts'
 
 test('the commands of each runbook reveal the cause of its alert', async () => {
-  buildTool('test/lab/tap.c') // This also builds the native addon.
-  await runScript([join(import.meta.dirname, 'runbooks-cases.ts')])
+  buildNativeTestTool('test/lab/tap.c') // This also builds the native addon.
+  await runScriptInSandbox([join(import.meta.dirname, 'runbooks-cases.ts')])
 })

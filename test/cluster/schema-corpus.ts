@@ -6,35 +6,35 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { type FieldPath, type Structural, schemaAt } from '../../src/manifests/structural.ts'
+import { type FieldPath, findSchemaAtPath, type StructuralSchema } from '../../src/manifests/structural.ts'
 import { type CrdVersion, readCrds } from '../../tools/crd.ts'
 
-export type Case = Readonly<{ name: string; object: Readonly<Record<string, unknown>> }>
+export type SchemaCase = Readonly<{ name: string; object: Readonly<Record<string, unknown>> }>
 
 const ROOT = join(import.meta.dirname, '../..')
 const FOLDERS = ['examples', 'lab/manifests', 'test/worlds']
 const GROUPS = /^(?:fleet\.)?metallb\.io\//
 
 /** Returns every distinct object of the MetalLB API groups in the project's files. */
-export function fileCases(): Case[] {
-  return casesIn((object) => GROUPS.test(String(object['apiVersion'])))
+export function collectFileCases(): SchemaCase[] {
+  return collectCases((object) => GROUPS.test(String(object['apiVersion'])))
 }
 
 /** Returns every distinct LoadBalancer Service in the project's files. */
-export function serviceCases(): Case[] {
-  return casesIn(({ apiVersion, kind, spec }) => {
+export function collectServiceCases(): SchemaCase[] {
+  return collectCases(({ apiVersion, kind, spec }) => {
     return apiVersion === 'v1' && kind === 'Service' && isRecord(spec) && spec['type'] === 'LoadBalancer'
   })
 }
 
-type Wanted = (object: Case['object']) => boolean
+type ObjectFilter = (object: SchemaCase['object']) => boolean
 
-function casesIn(isWanted: Wanted): Case[] {
-  const found = new Map<string, Case>()
-  for (const file of FOLDERS.flatMap(manifestFiles)) {
+function collectCases(isWanted: ObjectFilter): SchemaCase[] {
+  const found = new Map<string, SchemaCase>()
+  for (const file of FOLDERS.flatMap(listManifestFiles)) {
     const documents = parseAllDocuments(readFileSync(join(ROOT, file), 'utf8'), { schema: 'core', uniqueKeys: false })
     for (const object of documents.flatMap((document) =>
-      objectsIn(document.errors.length > 0 ? null : document.toJS(), isWanted),
+      findObjects(document.errors.length > 0 ? null : document.toJS(), isWanted),
     )) {
       found.set(JSON.stringify(object), { name: file, object })
     }
@@ -42,16 +42,16 @@ function casesIn(isWanted: Wanted): Case[] {
   return [...found.values()]
 }
 
-function manifestFiles(folder: string): string[] {
+function listManifestFiles(folder: string): string[] {
   const names = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
   return names.filter((name) => /\.(?:ya?ml|json)$/.test(name)).map((name) => join(folder, name))
 }
 
-function objectsIn(value: unknown, isWanted: Wanted): Case['object'][] {
-  if (Array.isArray(value)) return value.flatMap((item) => objectsIn(item, isWanted))
+function findObjects(value: unknown, isWanted: ObjectFilter): SchemaCase['object'][] {
+  if (Array.isArray(value)) return value.flatMap((item) => findObjects(item, isWanted))
   if (!isRecord(value)) return []
   const isOne = isRecord(value['metadata']) && isWanted(value)
-  return isOne ? [value] : Object.values(value).flatMap((item) => objectsIn(item, isWanted))
+  return isOne ? [value] : Object.values(value).flatMap((item) => findObjects(item, isWanted))
 }
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -59,12 +59,12 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 /** Returns, for each version of each kind, an object with every field set and variants of it with one field changed. */
-export function fieldCases(): Case[] {
+export function generateFieldCases(): SchemaCase[] {
   return readCrds(ROOT).flatMap((crd) => {
-    const whole = wholeObject(crd)
-    const places = [...placesIn(crd.schema, [])].filter(([first]) => first === 'spec' || first === 'status')
-    const variants = places.flatMap((path) => variantsAt(crd, whole, path))
-    return [{ name: `${crd.kind} ${crd.version}: every field`, object: whole }, ...variants]
+    const full = buildFullObject(crd)
+    const paths = [...walkFieldPaths(crd.schema, [])].filter(([first]) => first === 'spec' || first === 'status')
+    const variants = paths.flatMap((path) => generateVariants(crd, full, path))
+    return [{ name: `${crd.kind} ${crd.version}: every field`, object: full }, ...variants]
   })
 }
 
@@ -72,25 +72,25 @@ const DURATIONS =
   '|0|1|1s|0s|-1s|+1s|999ms|1000ms|1001ms|1.5s|.5s|5.s|1e3s|65535s|65536s|18h12m15s|18h12m16s|1h|1m1s|1s1m|1d|1 s|s|4095s|' +
   '4095001ms|4096s|1000000us|1000000µs|1000000μs|1000000000ns|1000000001ns|0.001h|1h0m0.001s|9999999h|soon'
 
-function caseOf(apiVersion: string, kind: string, spec: object): Case {
+function buildCase(apiVersion: string, kind: string, spec: object): SchemaCase {
   const metadata = { name: 'subject', namespace: 'metallb-system' }
   return { name: kind, object: { apiVersion, kind, metadata, spec } }
 }
 
-function peer(spec: object): Case {
-  return caseOf('metallb.io/v1beta2', 'BGPPeer', { myASN: 1, peerASN: 2, peerAddress: '192.0.2.1', ...spec })
+function buildPeerCase(spec: object): SchemaCase {
+  return buildCase('metallb.io/v1beta2', 'BGPPeer', { myASN: 1, peerASN: 2, peerAddress: '192.0.2.1', ...spec })
 }
 
 /**
  * Returns all combinations of these fields, because half of the GlobalService validation rules are cross-field rules.
  */
-function globalServices(): Case[] {
+function generateGlobalServiceCases(): SchemaCase[] {
   const checks = [undefined, {}, { tcp: {} }, { http: {} }, { tcp: {}, http: {} }]
   return [undefined, 'all', 'failover'].flatMap((policy) =>
     [undefined, [], [{ name: 'a' }]].flatMap((clusters) =>
       checks.flatMap((healthCheck) =>
         [undefined, 'immediate', 'manual', '5m'].map((failback) =>
-          caseOf(FLEET, 'GlobalService', { policy, clusters, healthCheck, failback }),
+          buildCase(FLEET, 'GlobalService', { policy, clusters, healthCheck, failback }),
         ),
       ),
     ),
@@ -101,51 +101,60 @@ const FLEET = 'fleet.metallb.io/v1alpha1'
 const PATHS = ['', '/', '/health', 'health', '/a b', '/a\n', '/\u{1F600}', '/~!?&=%20']
 
 /** Returns objects that exercise the CEL rules: Go duration syntax, and fields that require or exclude each other. */
-export function celCases(): Case[] {
+export function generateCelCases(): SchemaCase[] {
   const durations = DURATIONS.split('|').flatMap((time) => [
-    peer({ connectTime: time }),
-    peer({ gracefulRestart: { enabled: true, restartTime: time } }),
-    peer({ gracefulRestart: { enabled: false, restartTime: time } }),
-    caseOf(FLEET, 'GlobalService', { healthCheck: { tcp: {}, interval: time } }),
-    caseOf(FLEET, 'GlobalService', { healthCheck: { tcp: {}, timeout: time } }),
-    caseOf(FLEET, 'GlobalService', {
+    buildPeerCase({ connectTime: time }),
+    buildPeerCase({ gracefulRestart: { enabled: true, restartTime: time } }),
+    buildPeerCase({ gracefulRestart: { enabled: false, restartTime: time } }),
+    buildCase(FLEET, 'GlobalService', { healthCheck: { tcp: {}, interval: time } }),
+    buildCase(FLEET, 'GlobalService', { healthCheck: { tcp: {}, timeout: time } }),
+    buildCase(FLEET, 'GlobalService', {
       policy: 'failover',
       clusters: [{ name: 'a' }],
       healthCheck: { tcp: {} },
       failback: time,
     }),
   ])
-  const paths = PATHS.map((path) => caseOf(FLEET, 'GlobalService', { healthCheck: { http: { path } } }))
+  const paths = PATHS.map((path) => buildCase(FLEET, 'GlobalService', { healthCheck: { http: { path } } }))
   const selectors = [undefined, [], [{ matchLabels: { app: 'web' } }]]
   const lengths = [undefined, 1, 31, 32]
   const advertisements = selectors.flatMap((serviceSelectors) =>
     lengths.flatMap((aggregationLength) =>
       [undefined, 64, 127, 128].map((aggregationLengthV6) =>
-        caseOf('metallb.io/v1beta1', 'BGPAdvertisement', { serviceSelectors, aggregationLength, aggregationLengthV6 }),
+        buildCase('metallb.io/v1beta1', 'BGPAdvertisement', {
+          serviceSelectors,
+          aggregationLength,
+          aggregationLengthV6,
+        }),
       ),
     ),
   )
   // Round-trip through JSON to drop undefined fields, as if the object came from a file.
-  return [...durations, ...paths, ...globalServices(), ...advertisements].map((one) => JSON.parse(JSON.stringify(one)))
+  return [...durations, ...paths, ...generateGlobalServiceCases(), ...advertisements].map((one) =>
+    JSON.parse(JSON.stringify(one)),
+  )
 }
 
-function wholeObject({ group, kind, version, schema }: CrdVersion): Case['object'] {
+function buildFullObject({ group, kind, version, schema }: CrdVersion): SchemaCase['object'] {
   const { spec, status } = schema.properties ?? {}
-  const sections = { ...(spec && { spec: sample(spec) }), ...(status && { status: sample(status) }) }
+  const sections = {
+    ...(spec && { spec: buildSampleValue(spec) }),
+    ...(status && { status: buildSampleValue(status) }),
+  }
   const metadata = { name: 'subject', namespace: 'metallb-system' }
   return { apiVersion: `${group}/${version}`, kind, metadata, ...sections }
 }
 
 /** Returns a value that the schema accepts, with every optional field set. */
-function sample(schema: Structural): unknown {
+function buildSampleValue(schema: StructuralSchema): unknown {
   switch (schema.type) {
     case 'object': {
-      const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => [name, sample(field)])
-      const entries = schema.additionalProperties ? [['some-key', sample(schema.additionalProperties)]] : []
+      const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => [name, buildSampleValue(field)])
+      const entries = schema.additionalProperties ? [['some-key', buildSampleValue(schema.additionalProperties)]] : []
       return Object.fromEntries([...fields, ...entries])
     }
     case 'array':
-      return schema.items ? [sample(schema.items)] : []
+      return schema.items ? [buildSampleValue(schema.items)] : []
     case 'string':
       return schema.enum?.[0] ?? SAMPLES.find((text) => accepts(schema, text)) ?? ''
     case 'integer':
@@ -157,28 +166,32 @@ function sample(schema: Structural): unknown {
 
 const SAMPLES = ['some', '2026-01-02T03:04:05Z', '10s', '192.0.2.1', '64500:1', 'a/b', '']
 
-function accepts({ pattern, format, minLength = 0 }: Structural, text: string): boolean {
+function accepts({ pattern, format, minLength = 0 }: StructuralSchema, text: string): boolean {
   if (format === 'date-time') return text.includes('T')
   return text.length >= minLength && (pattern === undefined || new RegExp(pattern, 'u').test(text))
 }
 
 /** Yields the path of every value in a fully populated object. */
-function* placesIn(schema: Structural, path: FieldPath): Generator<FieldPath> {
+function* walkFieldPaths(schema: StructuralSchema, path: FieldPath): Generator<FieldPath> {
   if (path.length > 0) yield path
-  for (const [name, field] of Object.entries(schema.properties ?? {})) yield* placesIn(field, [...path, name])
-  if (schema.additionalProperties) yield* placesIn(schema.additionalProperties, [...path, 'some-key'])
-  if (schema.items) yield* placesIn(schema.items, [...path, 0])
+  for (const [name, field] of Object.entries(schema.properties ?? {})) yield* walkFieldPaths(field, [...path, name])
+  if (schema.additionalProperties) yield* walkFieldPaths(schema.additionalProperties, [...path, 'some-key'])
+  if (schema.items) yield* walkFieldPaths(schema.items, [...path, 0])
 }
 
-function variantsAt({ kind, version, schema }: CrdVersion, whole: Case['object'], path: FieldPath): Case[] {
-  const at = schemaAt(schema, path)
+function generateVariants(
+  { kind, version, schema }: CrdVersion,
+  full: SchemaCase['object'],
+  path: FieldPath,
+): SchemaCase[] {
+  const at = findSchemaAtPath(schema, path)
   if (!at) return []
   const name = (what: string) => `${kind} ${version} ${path.join('.')}: ${what}`
-  const variants = [...VALUES, ...ownValues(at)].map((value) => ({
+  const variants = [...VALUES, ...generateBoundaryValues(at)].map((value) => ({
     name: name(JSON.stringify(value).slice(0, 80)),
-    object: changed(whole, path, value),
+    object: withFieldValue(full, path, value),
   }))
-  return [...variants, { name: name('absent'), object: changed(whole, path, undefined) }]
+  return [...variants, { name: name('absent'), object: withFieldValue(full, path, undefined) }]
 }
 
 const SCALARS = [
@@ -202,7 +215,7 @@ const SHAPES = [[], ['text'], [7], [null], [[]], [{}], {}, { unknown: 1 }, { unk
 const VALUES: readonly unknown[] = [...SCALARS, ...SHAPES]
 
 /** Returns values around the schema's bounds and values that are specific to its type. */
-function ownValues(schema: Structural): unknown[] {
+function generateBoundaryValues(schema: StructuralSchema): unknown[] {
   const { minimum, maximum, maxLength, minLength } = schema
   const numbers = [minimum, maximum].flatMap((bound) => (bound === undefined ? [] : [bound - 1, bound, bound + 1]))
   const lengths = [minLength, maxLength].flatMap((bound) => (bound === undefined ? [] : [bound, bound + 1]))
@@ -210,17 +223,18 @@ function ownValues(schema: Structural): unknown[] {
   const times = ['2026-01-02T03:04:05Z', '2026-01-02t03:04:05.123456789+01:00', '2026-01-02', '2026-13-02T03:04:05Z']
   const lists = schema.items
     ? [
-        [sample(schema.items), sample(schema.items)],
-        [sample(schema.items), null],
+        [buildSampleValue(schema.items), buildSampleValue(schema.items)],
+        [buildSampleValue(schema.items), null],
       ]
     : []
   const strings = schema.type === 'string' ? [...texts, ...times, ...(schema.enum ?? []), ...SAMPLES] : []
-  const maps = schema.type === 'object' ? [{ ...Object(sample(schema)), constructor: 'x', 'with space': 1 }] : []
+  const maps =
+    schema.type === 'object' ? [{ ...Object(buildSampleValue(schema)), constructor: 'x', 'with space': 1 }] : []
   return [...numbers, ...lists, ...strings, ...maps]
 }
 
-function changed(whole: Case['object'], path: FieldPath, value: unknown): Case['object'] {
-  const copy: Record<string, unknown> = structuredClone(whole)
+function withFieldValue(full: SchemaCase['object'], path: FieldPath, value: unknown): SchemaCase['object'] {
+  const copy: Record<string, unknown> = structuredClone(full)
   let at: Record<string | number, unknown> = copy
   for (const part of path.slice(0, -1)) at = Object(at[part])
   const last = path.at(-1) ?? ''

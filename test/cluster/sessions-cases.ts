@@ -9,14 +9,14 @@ import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { apply } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
-import { observed, observedAll } from '../../lab/cluster/observe.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { install, NODE, startPod } from './installation.ts'
-import { PlainRouter } from './plain-router.ts'
+import { applyManifests } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildEndpointSlice, buildMetallbObject, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject, waitForObjects } from '../../lab/cluster/observe.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import { NODE_NAME, startInstalledCluster, startPod } from './installation.ts'
+import { StubBgpRouter } from './plain-router.ts'
 
 const SESSIONS = '/apis/metallb.io/v1beta1/namespaces/metallb-system/bgpsessionstates'
 const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'
@@ -27,17 +27,17 @@ const ROUTER = { address: '10.0.0.2', port: 1790, asn: 64501 }
 
 let server: ApiServer
 let client: ApiClient
-const programs: ClusterProgram[] = []
-const router = new PlainRouter(ROUTER.asn)
+const programs: MetallbProcess[] = []
+const router = new StubBgpRouter(ROUTER.asn)
 
 before(async () => {
-  server = await install()
+  server = await startInstalledCluster()
   client = server.client
-  ip('address', 'add', `${ROUTER.address}/32`, 'dev', 'lo')
+  runIp('address', 'add', `${ROUTER.address}/32`, 'dev', 'lo')
   await router.listen(ROUTER.address, ROUTER.port, 'right')
-  const controller = await start('controller', 9120)
-  await Promise.all([controller.said('leading'), controller.said('webhooks are ready')])
-  await (await start('speaker', 9122)).said('ready')
+  const controller = await startComponent('controller', 9120)
+  await Promise.all([controller.waitForLog('leading'), controller.waitForLog('webhooks are ready')])
+  await (await startComponent('speaker', 9122)).waitForLog('ready')
 })
 after(async () => {
   router.stop()
@@ -45,52 +45,58 @@ after(async () => {
   await server.stop()
 })
 
-async function start(program: 'controller' | 'speaker', port: number): Promise<ClusterProgram> {
+async function startComponent(program: 'controller' | 'speaker', port: number): Promise<MetallbProcess> {
   const started = await startPod(server, { program, name: `${program}-a`, port })
   programs.push(started)
   return started
 }
 
-async function kubectl(...words: readonly string[]): Promise<string> {
-  const argv = ['--kubeconfig', server.kubeconfig, ...words]
+async function kubectl(...args: readonly string[]): Promise<string> {
+  const argv = ['--kubeconfig', server.kubeconfig, ...args]
   return (await promisify(execFile)(server.kubectl, argv)).stdout
 }
 
-function secret(password: string): Manifest {
+function buildPasswordSecret(password: string): Manifest {
   const metadata = { name: 'tor', namespace: 'metallb-system' }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', stringData: { password } }
 }
 
 /** Builds a correct BGPPeer and overrides these fields. */
-function peer(name: string, fields: object): Manifest {
-  const right = { myASN: 64500, peerASN: ROUTER.asn, peerAddress: ROUTER.address, peerPort: ROUTER.port }
-  return metallb('BGPPeer', name, { ...right, passwordSecret: { name: 'tor' }, ...fields }, 'v1beta2')
+function buildPeer(name: string, fields: object): Manifest {
+  const validSpec = { myASN: 64500, peerASN: ROUTER.asn, peerAddress: ROUTER.address, peerPort: ROUTER.port }
+  return buildMetallbObject('BGPPeer', name, { ...validSpec, passwordSecret: { name: 'tor' }, ...fields }, 'v1beta2')
 }
 
 /** Waits until the message of an event of the BGPPeer matches. */
-async function said(name: string, what: RegExp): Promise<void> {
+async function waitForPeerEvent(name: string, what: RegExp): Promise<void> {
   const path = `${PEER_EVENTS}?fieldSelector=involvedObject.name%3D${name}`
   const holds = (all: ReadonlyMap<string, Manifest>) =>
-    [...all.values()].some((event) => what.test(String(fieldAt(event, 'message'))))
-  await observedAll(client, path, { holds, what: `an event of ${name} matches ${what}`, deadlineMs: 60_000 })
+    [...all.values()].some((event) => what.test(String(getNestedField(event, 'message'))))
+  await waitForObjects(client, path, { holds, what: `an event of ${name} matches ${what}`, deadlineMs: 60_000 })
 }
 
-async function sessionIs(name: string, words: RegExp): Promise<void> {
+async function waitForSessionState(name: string, expected: RegExp): Promise<void> {
   const holds = (all: ReadonlyMap<string, Manifest>) =>
-    [...all.values()].some(({ status }) => fieldAt(status, 'bgpPeer') === name && words.test(JSON.stringify(status)))
-  await observedAll(client, SESSIONS, { holds, what: `the session with ${name} matches ${words}`, deadlineMs: 60_000 })
+    [...all.values()].some(
+      ({ status }) => getNestedField(status, 'bgpPeer') === name && expected.test(JSON.stringify(status)),
+    )
+  await waitForObjects(client, SESSIONS, {
+    holds,
+    what: `the session with ${name} matches ${expected}`,
+    deadlineMs: 60_000,
+  })
 }
 
 /** Waits until the BGPPeer's status.sessions has this value, and returns its row of `kubectl get`. */
-async function peerRow(name: string, sessions: string): Promise<string> {
-  const holds = (object: Manifest | undefined) => fieldAt(object, 'status', 'sessions') === sessions
-  await observed(client, { path: PEERS, name }, holds, `${name} has ${sessions} sessions`)
-  return await rowOf('bgppeers')
+async function waitForPeerRow(name: string, sessions: string): Promise<string> {
+  const holds = (object: Manifest | undefined) => getNestedField(object, 'status', 'sessions') === sessions
+  await waitForObject(client, { path: PEERS, name }, holds, `${name} has ${sessions} sessions`)
+  return await getSingleRow('bgppeers')
 }
 
 /** Returns the only row that `kubectl get` prints, without the object's name. */
-async function rowOf(...what: readonly string[]): Promise<string> {
-  const rows = (await kubectl('-n', 'metallb-system', 'get', ...what, '--no-headers')).trim().split('\n')
+async function getSingleRow(...args: readonly string[]): Promise<string> {
+  const rows = (await kubectl('-n', 'metallb-system', 'get', ...args, '--no-headers')).trim().split('\n')
   assert.equal(rows.length, 1)
   return rows
     .join()
@@ -98,32 +104,41 @@ async function rowOf(...what: readonly string[]): Promise<string> {
     .replaceAll(/ +/g, ' ')
 }
 
-async function sessionsAre(count: number): Promise<void> {
-  await observedAll(client, SESSIONS, {
+async function waitForSessionCount(count: number): Promise<void> {
+  await waitForObjects(client, SESSIONS, {
     holds: ({ size }) => size === count,
     what: `the cluster has ${count} sessions`,
   })
 }
 
-async function announcedIs(words: RegExp): Promise<void> {
+async function waitForAnnouncedCondition(expected: RegExp): Promise<void> {
   const holds = (object: Manifest | undefined) => {
-    const conditions = fieldAt(object, 'status', 'conditions')
+    const conditions = getNestedField(object, 'status', 'conditions')
     const all: readonly unknown[] = Array.isArray(conditions) ? conditions : []
-    const found = all.find((one) => fieldAt(one, 'type') === 'metallb.io/Announced')
-    return words.test(['status', 'reason', 'message'].map((field) => String(fieldAt(found, field))).join(' '))
+    const found = all.find((one) => getNestedField(one, 'type') === 'metallb.io/Announced')
+    return expected.test(['status', 'reason', 'message'].map((field) => String(getNestedField(found, field))).join(' '))
   }
-  await observed(client, { path: SERVICES, name: 'web' }, holds, `the Announced condition of web matches ${words}`)
+  await waitForObject(
+    client,
+    { path: SERVICES, name: 'web' },
+    holds,
+    `the Announced condition of web matches ${expected}`,
+  )
 }
 
 test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState and the Service condition', async () => {
-  await apply(client, [secret('wrong'), pool('a', '192.0.2.0/24'), metallb('BGPAdvertisement', 'a', {})])
-  await apply(client, [peer('password', {}), service('web'), endpointSlice('web', [NODE])])
-  await sessionIs('password', /"Active".*the cause may be a firewall, or another password/)
-  await said(
+  await applyManifests(client, [
+    buildPasswordSecret('wrong'),
+    buildPool('a', '192.0.2.0/24'),
+    buildMetallbObject('BGPAdvertisement', 'a', {}),
+  ])
+  await applyManifests(client, [buildPeer('password', {}), buildService('web'), buildEndpointSlice('web', [NODE_NAME])])
+  await waitForSessionState('password', /"Active".*the cause may be a firewall, or another password/)
+  await waitForPeerEvent(
     'password',
     /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   )
-  await announcedIs(
+  await waitForAnnouncedCondition(
     /^False noSession no router is sent the routes of default\/web: node-1 has no session with BGPPeer /,
   )
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
@@ -135,42 +150,42 @@ test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState a
 })
 
 test('a wrong peer ASN is reported in a BGPPeer event, the BGPSessionState and the BGPPeer status', async () => {
-  await client.delete(peer('password', {}))
-  await sessionsAre(0) // Otherwise the speaker may receive the correct password first and establish the old session.
-  await apply(client, [secret('right'), peer('asn', { peerASN: 64999 })])
-  const words = /the peer says it is AS 64501, expected 64999/
-  await sessionIs('asn', words)
-  await said('asn', words)
-  assert.match(await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'asn'), words)
-  assert.match(await kubectl('-n', 'metallb-system', 'get', 'bgpsessionstates', '-o', 'wide'), words)
-  assert.equal(await peerRow('asn', '0/1'), '10.0.0.2 64999 0/1')
+  await client.delete(buildPeer('password', {}))
+  await waitForSessionCount(0) // Otherwise the speaker may receive the correct password first and establish the old session.
+  await applyManifests(client, [buildPasswordSecret('right'), buildPeer('asn', { peerASN: 64999 })])
+  const expected = /the peer says it is AS 64501, expected 64999/
+  await waitForSessionState('asn', expected)
+  await waitForPeerEvent('asn', expected)
+  assert.match(await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'asn'), expected)
+  assert.match(await kubectl('-n', 'metallb-system', 'get', 'bgpsessionstates', '-o', 'wide'), expected)
+  assert.equal(await waitForPeerRow('asn', '0/1'), '10.0.0.2 64999 0/1')
 })
 
 test('after the BGPPeer is corrected, the session comes up and a Service event names the peer that gets the routes', async () => {
-  await apply(client, [peer('asn', {})])
-  await sessionIs('asn', /"Established"/)
-  await announcedIs(/^True Announced/)
-  await sessionsAre(1)
-  const words = 'announcing from node "node-1" with protocol "bgp": routes are sent to asn'
-  const holds = (all: ReadonlyMap<string, Manifest>) => [...all.values()].some((event) => event['message'] === words)
-  await observedAll(client, '/api/v1/namespaces/default/events', {
+  await applyManifests(client, [buildPeer('asn', {})])
+  await waitForSessionState('asn', /"Established"/)
+  await waitForAnnouncedCondition(/^True Announced/)
+  await waitForSessionCount(1)
+  const expected = 'announcing from node "node-1" with protocol "bgp": routes are sent to asn'
+  const holds = (all: ReadonlyMap<string, Manifest>) => [...all.values()].some((event) => event['message'] === expected)
+  await waitForObjects(client, '/api/v1/namespaces/default/events', {
     holds,
     what: 'an event names the peer that gets the routes',
   })
-  assert.ok((await kubectl('describe', 'service', 'web')).includes(words))
+  assert.ok((await kubectl('describe', 'service', 'web')).includes(expected))
 })
 
 test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessions in their printer columns', async () => {
-  assert.equal(await peerRow('asn', '1/1'), '10.0.0.2 64501 1/1')
-  const layer2 = metallb('L2Advertisement', 'a', { interfaces: ['eth0'] })
-  await apply(client, [layer2])
-  await observedAll(client, L2_STATUSES, {
+  assert.equal(await waitForPeerRow('asn', '1/1'), '10.0.0.2 64501 1/1')
+  const layer2 = buildMetallbObject('L2Advertisement', 'a', { interfaces: ['eth0'] })
+  await applyManifests(client, [layer2])
+  await waitForObjects(client, L2_STATUSES, {
     holds: (all) => [...all.values()].some(({ status }) => status !== undefined),
     what: 'a node announces web over layer 2',
   })
   const kinds = [['ipaddresspools'], ['servicebgpstatuses'], ['servicel2statuses', '-o', 'wide'], ['bgpsessionstates']]
   const rows: string[] = []
-  for (const kind of kinds) rows.push(await rowOf(...kind))
+  for (const kind of kinds) rows.push(await getSingleRow(...kind))
   assert.deepEqual(rows, [
     'true false ["192.0.2.0/24"] 1 255',
     'node-1 web default ["asn"]',
@@ -182,14 +197,14 @@ test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessi
 
 test('a Service reports noSession when its router stops, and deleting the BGPPeer deletes its BGPSessionState', async () => {
   router.stop()
-  await sessionIs('asn', /"Active"/)
-  await announcedIs(/^False noSession .*: node-1 has no session with BGPPeer asn: /)
-  await client.delete(peer('asn', {}))
-  await sessionsAre(0)
+  await waitForSessionState('asn', /"Active"/)
+  await waitForAnnouncedCondition(/^False noSession .*: node-1 has no session with BGPPeer asn: /)
+  await client.delete(buildPeer('asn', {}))
+  await waitForSessionCount(0)
 })
 
 test('the speaker is never denied a request and patches BGPSessionStates at most 12 times', () => {
-  const events = server.auditEvents().filter(({ user }) => user.username.endsWith(':metallb-system:speaker'))
+  const events = server.readAuditEvents().filter(({ user }) => user.username.endsWith(':metallb-system:speaker'))
   assert.deepEqual(
     events.filter(({ responseStatus }) => responseStatus?.code === 403),
     [],

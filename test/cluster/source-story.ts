@@ -4,22 +4,22 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { type KubeApi } from '../../src/kube/api.ts'
-import { openClient } from '../../src/kube/client.ts'
+import { createKubeClient } from '../../src/kube/client.ts'
 import type { KubeConfig } from '../../src/kube/config.ts'
-import { pathOf, SERVICES } from '../../src/kube/resource.ts'
-import { type KubeSource, openSource } from '../../src/kube/source.ts'
-import { Versions } from '../../src/kube/versions.ts'
+import { buildResourcePath, SERVICES } from '../../src/kube/resource.ts'
+import { createInformerSet, type KubeInformerSet } from '../../src/kube/source.ts'
+import { ResourceVersionTracker } from '../../src/kube/versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { keyOfObject, type ObjectEvent, type ObjectListener } from '../../src/lib/object.ts'
+import { getObjectKey, type ObjectEvent, type ObjectListener } from '../../src/lib/object.ts'
 
-export const WANTED = { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' } as const
+export const LOAD_BALANCER_WATCH = { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' } as const
 
 /** Builds a client configuration for an API server. If `caFile` is null, the system's CAs are used. */
-export function configOf(url: string, token: string, caFile: string | null): KubeConfig {
+export function buildKubeConfig(url: string, token: string, caFile: string | null): KubeConfig {
   return {
     server: new URL(url),
-    authority: caFile === null ? null : { file: caFile },
+    ca: caFile === null ? null : { file: caFile },
     insecure: false,
     serverName: null,
     token: { text: token },
@@ -29,7 +29,7 @@ export function configOf(url: string, token: string, caFile: string | null): Kub
 }
 
 /** An ObjectListener that records the current objects and every delivered resourceVersion. */
-export class Listener implements ObjectListener {
+export class RecordingListener implements ObjectListener {
   readonly objects = new Map<string, string>()
   readonly versions: string[] = []
   batches = 0
@@ -38,7 +38,7 @@ export class Listener implements ObjectListener {
     this.batches++
     for (const { type, object } of events) {
       const { name, resourceVersion = '' } = object.metadata
-      this.versions.push(`${type} ${keyOfObject(object)} ${resourceVersion}`)
+      this.versions.push(`${type} ${getObjectKey(object)} ${resourceVersion}`)
       if (type === 'applied') this.objects.set(name, resourceVersion)
       else this.objects.delete(name)
     }
@@ -48,34 +48,36 @@ export class Listener implements ObjectListener {
 }
 
 /** The started informer, its listener and its log lines, as passed to a test scenario. */
-export type Scene = Readonly<{ source: KubeSource; listener: Listener; log: string[] }>
+export type InformerFixture = Readonly<{ source: KubeInformerSet; listener: RecordingListener; log: string[] }>
 
 /**
  * Starts an informer against `url` (the API server or a proxy) and runs the scenario. Then asserts that the informer's
  * cache matches the API server and that nothing was delivered twice.
  */
-export async function play(
+export async function runInformerScenario(
   server: ApiServer,
   { url = server.url, random = Math.random }: Readonly<{ url?: string; random?: () => number }>,
-  story: (scene: Scene) => Promise<void>,
+  scenario: (fixture: InformerFixture) => Promise<void>,
 ): Promise<void> {
-  const api: KubeApi = openClient(configOf(url, server.adminToken, server.caFile), { userAgent: 'faults/1' })
-  const listener = new Listener()
+  const api: KubeApi = createKubeClient(buildKubeConfig(url, server.adminToken, server.caFile), {
+    userAgent: 'faults/1',
+  })
+  const listener = new RecordingListener()
   const log: string[] = []
-  const source = openSource({
+  const source = createInformerSet({
     api,
-    wanted: [WANTED],
-    versions: new Versions(),
+    resources: [LOAD_BALANCER_WATCH],
+    versions: new ResourceVersionTracker(),
     log: createLog('info', (line) => log.push(line)),
     clock: systemClock,
     random,
   })
   try {
     await source.start(listener)
-    await story({ source, listener, log })
-    await agree(server, listener)
-    const twice = listener.versions.filter((told, index) => listener.versions.indexOf(told) !== index)
-    assert.deepEqual(twice, [], 'no event is delivered twice')
+    await scenario({ source, listener, log })
+    await waitForInformerSync(server, listener)
+    const duplicates = listener.versions.filter((version, index) => listener.versions.indexOf(version) !== index)
+    assert.deepEqual(duplicates, [], 'no event is delivered twice')
   } finally {
     await source.stop()
     api.close()
@@ -83,14 +85,18 @@ export async function play(
 }
 
 /** Waits up to 60 s until the listener has exactly the Services and resourceVersions that the API server has. */
-export async function agree(server: ApiServer, listener: Listener): Promise<void> {
-  const path = `${pathOf(SERVICES)}?fieldSelector=spec.type%3DLoadBalancer`
-  const expected = async () => {
+export async function waitForInformerSync(server: ApiServer, listener: RecordingListener): Promise<void> {
+  const path = `${buildResourcePath(SERVICES)}?fieldSelector=spec.type%3DLoadBalancer`
+  const listFromServer = async () => {
     const { items } = await server.client.list(path)
     return items.map(({ metadata }) => `${metadata.name} ${metadata.resourceVersion}`).toSorted()
   }
-  const told = () => [...listener.objects].map((entry) => entry.join(' ')).toSorted()
-  for (const end = performance.now() + 60_000; told().join() !== (await expected()).join(); await sleep(20)) {
-    if (performance.now() > end) assert.deepEqual(told(), await expected())
+  const listCached = () => [...listener.objects].map((entry) => entry.join(' ')).toSorted()
+  for (
+    const end = performance.now() + 60_000;
+    listCached().join() !== (await listFromServer()).join();
+    await sleep(20)
+  ) {
+    if (performance.now() > end) assert.deepEqual(listCached(), await listFromServer())
   }
 }

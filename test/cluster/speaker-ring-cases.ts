@@ -7,133 +7,141 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { service } from '../../lab/cluster/objects.ts'
-import { type Objects, observedAll } from '../../lab/cluster/observe.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildService } from '../../lab/cluster/objects.ts'
+import { type ObjectsByName, waitForObjects } from '../../lab/cluster/observe.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { encode, gratuitous } from '../../src/l2/arp.ts'
-import { Prober } from '../lab/failover-prober.ts'
-import { Tap, until } from '../lab/wire-namespace.ts'
-import { LABELS, NODES, type NodeName, RingScene } from './speaker-ring-scene.ts'
+import { buildGratuitousArp, encodeArpFrame } from '../../src/l2/arp.ts'
+import { ArpProber } from '../lab/failover-prober.ts'
+import { EthernetTap, waitUntil } from '../lab/wire-namespace.ts'
+import { MemberlistFixture, NODE_NAMES, type NodeName, SPEAKER_LABEL_SELECTOR } from './speaker-ring-scene.ts'
 
 /** Twice the 1 s failover target, to allow for a busy machine. */
-const TAKEN_OVER_MS = 2000
-const STATION = '02:00:00:00:00:ff'
+const MAX_FAILOVER_MS = 2000
+const EXTERNAL_HOST_MAC = '02:00:00:00:00:ff'
 /** No host has this address. */
-const NOBODY = '192.168.1.99'
-let scene: RingScene
-let prober: Prober
+const UNUSED_ADDRESS = '192.168.1.99'
+let fixture: MemberlistFixture
+let prober: ArpProber
 /** Address of the Service `web`, for which node-1 is the preferred announcer. */
 let address = ''
 
 before(async () => {
-  scene = await RingScene.open()
-  address = await scene.serve('web', 'node-1')
-  prober = new Prober(scene.client, [address])
-  await prober.ready()
+  fixture = await MemberlistFixture.create()
+  address = await fixture.createServiceOwnedBy('web', 'node-1')
+  prober = new ArpProber(fixture.client, [address])
+  await prober.waitUntilReady()
 })
 after(async () => {
   await prober.stop()
-  await scene.close()
+  await fixture.close()
 })
 
 /** Kills a node's speaker and asserts that the other node takes over in time. */
-async function crash(node: NodeName): Promise<void> {
+async function killAndAssertFailover(node: NodeName): Promise<void> {
   const killedMs = monotonicMs()
-  await scene.on(node).kill()
-  const tookMs = (await prober.takenOver(scene.macOf(node), killedMs)) - killedMs
-  assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
+  await fixture.getSpeaker(node).kill()
+  const tookMs = (await prober.waitForTakeover(fixture.getMac(node), killedMs)) - killedMs
+  assert.ok(tookMs <= MAX_FAILOVER_MS, `${tookMs} ms`)
 }
 
 /** Returns the label selectors with which speakers listed Pods, and the requests that were denied to them. */
-function asked(): { lists: string[]; refused: string[] } {
-  const all = scene.server.auditEvents().filter(({ user }) => user.username.endsWith(':speaker'))
+function summarizeSpeakerRequests(): { lists: string[]; denied: string[] } {
+  const all = fixture.server.readAuditEvents().filter(({ user }) => user.username.endsWith(':speaker'))
   const lists = all.filter(({ verb, objectRef }) => verb === 'list' && objectRef?.resource === 'pods')
   const refused = all.filter(({ responseStatus }) => responseStatus?.code === 403)
   return {
     lists: lists.map(({ requestURI }) => new URL(requestURI, 'https://x').searchParams.get('labelSelector') ?? ''),
-    refused: refused.map(({ verb, requestURI }) => `${verb} ${requestURI}`),
+    denied: refused.map(({ verb, requestURI }) => `${verb} ${requestURI}`),
   }
 }
 
 test('a speaker that restarts while another speaker Pod is unreachable does not rewrite its ServiceL2Status', async () => {
-  const lost = await scene.addPod('node-9', NOBODY)
-  await scene.start('node-1')
-  const first = await scene.statusNames('web', 'node-1')
-  await scene.on('node-1').kill()
-  await scene.start('node-1')
-  await scene.serve('marker', 'node-1') // The marker's status is written after any corrections made at startup.
-  await scene.statusNames('marker', 'node-1')
-  assert.equal((await scene.statusNames('web', 'node-1'))?.metadata.resourceVersion, first?.metadata.resourceVersion)
-  await scene.server.client.delete(service('marker'))
-  await scene.server.client.delete(lost)
-  await scene.on('node-1').stop()
+  const lost = await fixture.addPod('node-9', UNUSED_ADDRESS)
+  await fixture.startSpeaker('node-1')
+  const first = await fixture.waitForL2Status('web', 'node-1')
+  await fixture.getSpeaker('node-1').kill()
+  await fixture.startSpeaker('node-1')
+  await fixture.createServiceOwnedBy('marker', 'node-1') // The marker's status is written after any corrections made at startup.
+  await fixture.waitForL2Status('marker', 'node-1')
+  assert.equal(
+    (await fixture.waitForL2Status('web', 'node-1'))?.metadata.resourceVersion,
+    first?.metadata.resourceVersion,
+  )
+  await fixture.server.client.delete(buildService('marker'))
+  await fixture.server.client.delete(lost)
+  await fixture.getSpeaker('node-1').stop()
 })
 
 test('speakers discover each other by their Pod addresses, with the RBAC permissions of the manifests', async () => {
-  await scene.start('node-1')
-  await scene.start('node-2')
-  await scene.watching()
-  const { lists, refused } = asked()
-  assert.deepEqual([new Set(lists), refused], [new Set([LABELS]), []])
-  await prober.settled(scene.macOf('node-1'))
-  await scene.statusNames('web', 'node-1')
+  await fixture.startSpeaker('node-1')
+  await fixture.startSpeaker('node-2')
+  await fixture.waitForBfdMesh()
+  const { lists, denied } = summarizeSpeakerRequests()
+  assert.deepEqual([new Set(lists), denied], [new Set([SPEAKER_LABEL_SELECTOR]), []])
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
 })
 
 test('the address and its ServiceL2Status fail over when a speaker is killed, and fail back when it restarts', async () => {
-  await crash('node-1')
-  await scene.statusNames('web', 'node-2')
-  await scene.start('node-1')
-  await prober.settled(scene.macOf('node-1'))
-  await scene.statusNames('web', 'node-1')
+  await killAndAssertFailover('node-1')
+  await fixture.waitForL2Status('web', 'node-2')
+  await fixture.startSpeaker('node-1')
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
 })
 
 test('without the API server, failover works and a restarted speaker rejoins the memberlist through the Node addresses', async () => {
-  await scene.correctNodes()
-  for (const node of NODES) {
-    const kept = () => readFileSync(join(scene.runDirectory(node), 'speaker-state'), 'utf8')
-    await until(
-      () => kept().includes(address) && kept().includes('"192.168.1.12"'),
+  await fixture.fixNodeAddresses()
+  for (const node of NODE_NAMES) {
+    const readCheckpoint = () => readFileSync(join(fixture.getRunDirectory(node), 'speaker-state'), 'utf8')
+    await waitUntil(
+      () => readCheckpoint().includes(address) && readCheckpoint().includes('"192.168.1.12"'),
       `${node} to checkpoint its state`,
       10_000,
     )
   }
-  await scene.server.kill()
-  await scene.on('node-2').said('the API server does not answer; what is known stays in use')
-  await crash('node-1')
-  const again = await scene.start('node-1')
-  await again.said(({ msg }) => msg.startsWith('the Pods of the speakers cannot be listed; the addresses of the Nodes'))
-  const { nodes } = await again.said('joined the ring of speakers')
+  await fixture.server.kill()
+  await fixture.getSpeaker('node-2').waitForLog('the API server does not answer; what is known stays in use')
+  await killAndAssertFailover('node-1')
+  const again = await fixture.startSpeaker('node-1')
+  await again.waitForLog(({ msg }) =>
+    msg.startsWith('the Pods of the speakers cannot be listed; the addresses of the Nodes'),
+  )
+  const { nodes } = await again.waitForLog('joined the ring of speakers')
   assert.deepEqual(nodes, ['node-2'])
-  await prober.settled(scene.macOf('node-1'))
-  await scene.server.start()
-  await again.said('the API server answers; its objects replace the last known state')
-  await scene.statusNames('web', 'node-1')
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.server.start()
+  await again.waitForLog('the API server answers; its objects replace the last known state')
+  await fixture.waitForL2Status('web', 'node-1')
 })
 
 test('the speaker records an addressConflict event with the MAC of an external host that claims its address, and keeps announcing', async () => {
-  const tap = new Tap('switch')
+  const tap = new EthernetTap('switch')
   await tap.ready
   const number = address.split('.').reduce((all, part) => all * 256 + Number(part), 0)
-  const claim = setInterval(() => tap.send(encode(gratuitous('request', number, STATION))), 300)
+  const claim = setInterval(
+    () => tap.send(encodeArpFrame(buildGratuitousArp('request', number, EXTERNAL_HOST_MAC))),
+    300,
+  )
   try {
-    const about = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
-    const events: Objects = await observedAll(
-      scene.server.client,
-      `/api/v1/namespaces/default/events?fieldSelector=${about}`,
+    const selector = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
+    const events: ObjectsByName = await waitForObjects(
+      fixture.server.client,
+      `/api/v1/namespaces/default/events?fieldSelector=${selector}`,
       { holds: ({ size }) => size > 0, what: 'an addressConflict event exists' },
     )
     const [event] = events.values()
     assert.match(
-      String(fieldAt(event, 'message')),
-      new RegExp(`^station ${STATION} on interface eth0 of node "node-1"`),
+      String(getNestedField(event, 'message')),
+      new RegExp(`^station ${EXTERNAL_HOST_MAC} on interface eth0 of node "node-1"`),
     )
-    assert.equal(fieldAt(event, 'type'), 'Warning')
-    const { metadata } = await scene.server.client.get('/api/v1/namespaces/default/services/web')
-    assert.equal(fieldAt(event, 'involvedObject', 'uid'), metadata.uid)
+    assert.equal(getNestedField(event, 'type'), 'Warning')
+    const { metadata } = await fixture.server.client.get('/api/v1/namespaces/default/services/web')
+    assert.equal(getNestedField(event, 'involvedObject', 'uid'), metadata.uid)
   } finally {
     clearInterval(claim)
     await tap.close()
   }
-  await prober.settled(scene.macOf('node-1'))
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
 })

@@ -8,39 +8,45 @@ import { afterEach, before as setUp, after as tearDown, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, CRDS, installation, readManifests } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { metallb, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { observed, observedAll } from '../../lab/cluster/observe.ts'
+import {
+  applyCrds,
+  applyManifests,
+  CRD_DIRECTORY,
+  readInstallManifests,
+  readManifests,
+} from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildMetallbObject, buildNamespace, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject, waitForObjects } from '../../lab/cluster/observe.ts'
 import type { LogLine } from '../../lab/cluster/program.ts'
-import { until } from '../../lab/wait.ts'
-import { addressOf, ipOf, SERVICES } from './controller-stage.ts'
-import { ControllerPod, HUB, leadTo, makePodNetwork } from './webhook-pods.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { getIngressIp, SERVICES_PATH, waitForAddress } from './controller-stage.ts'
+import { ControllerPod, createPodNetwork, POD_BRIDGE_ADDRESS, setWebhookEndpoints } from './webhook-pods.ts'
 
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-controller'
 const SECRETS = '/api/v1/namespaces/metallb-system/secrets'
-const OURS = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
+const METALLB_API_PATH = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
 const EVENTS = '/api/v1/namespaces/metallb-system/events'
 const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'
 /** A controller that may lead tries to acquire a free Lease at once, and again after 2 s. */
-const LEASE_ASKED_MS = 2500
+const LEASE_ATTEMPTS_MS = 2500
 /** The maximum backoff between two list attempts, plus the time for the list itself. */
-const LISTED_AGAIN_MS = 35_000
-const rights = installation('rights')
+const RELIST_TIMEOUT_MS = 35_000
+const rbacObjects = readInstallManifests('rights')
 
 let server: ApiServer
 let client: ApiClient
-let number = 0
+let podCount = 0
 const pods: ControllerPod[] = []
 
 setUp(async () => {
-  makePodNetwork()
-  server = await startApiServer({ address: HUB, flags: { 'enable-aggregator-routing': 'true' } })
+  createPodNetwork()
+  server = await startApiServer({ address: POD_BRIDGE_ADDRESS, flags: { 'enable-aggregator-routing': 'true' } })
   client = server.client
-  await apply(client, [namespace(), ...rights, crdOfOld()])
-  await client.create(metallb('BGPPeer', 'old', { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.1' }))
+  await applyManifests(client, [buildNamespace(), ...rbacObjects, buildV1beta1StorageCrd()])
+  await client.create(buildMetallbObject('BGPPeer', 'old', { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.1' }))
   await applyCrds(client)
-  await apply(client, installation('webhooks'))
+  await applyManifests(client, readInstallManifests('webhooks'))
 })
 afterEach(async () => {
   await Promise.all(pods.splice(0).map((pod) => pod.stop()))
@@ -48,109 +54,117 @@ afterEach(async () => {
 })
 tearDown(async () => await server.stop())
 
-async function start(...args: readonly string[]): Promise<ControllerPod> {
-  const pod = await ControllerPod.start(++number, server.kubeconfigFor('controller'), args)
+async function startControllerPod(...args: readonly string[]): Promise<ControllerPod> {
+  const pod = await ControllerPod.start(++podCount, server.createKubeconfig('controller'), args)
   pods.push(pod)
   return pod
 }
 
 /** Waits until the Pod is ready and then adds it to the endpoints of the webhook Service, as Kubernetes would. */
-async function ready(pod: ControllerPod): Promise<void> {
-  const isReady = async () => (await pod.readyStatus()) === 200 || undefined
-  await until(isReady, () => `the Pod does not become ready; ${pod.program.lastWords()}`, 30_000)
-  await leadTo(client, [pod])
+async function waitForReadyAndRoute(pod: ControllerPod): Promise<void> {
+  const isReady = async () => (await pod.getReadinessStatus()) === 200 || undefined
+  await pollUntil(isReady, () => `the Pod does not become ready; ${pod.program.formatLogTail()}`, 30_000)
+  await setWebhookEndpoints(client, [pod])
 }
 
 /** Builds the BGPPeer CRD of older clusters, whose storage version is v1beta1. */
-function crdOfOld(): Manifest {
-  const [crd] = readManifests(join(CRDS, 'bgppeers.metallb.io.yaml'))
-  const versions = fieldAt(crd, 'spec', 'versions')
+function buildV1beta1StorageCrd(): Manifest {
+  const [crd] = readManifests(join(CRD_DIRECTORY, 'bgppeers.metallb.io.yaml'))
+  const versions = getNestedField(crd, 'spec', 'versions')
   assert.ok(crd && Array.isArray(versions))
-  const stored = versions.map((version) => ({ ...version, storage: fieldAt(version, 'name') === 'v1beta1' }))
+  const stored = versions.map((version) => ({ ...version, storage: getNestedField(version, 'name') === 'v1beta1' }))
   return { ...crd, spec: { ...Object(crd['spec']), versions: stored } }
 }
 
 test('the controller becomes ready although a BGPPeer stored as v1beta1 is unreadable until its conversion webhook is up', async () => {
-  let answer: unknown
+  let response: unknown
   const isUnreadable = async () => {
-    answer = (await client.send('GET', PEERS)).body
-    return String(fieldAt(answer, 'message')).includes('conversion webhook') || undefined
+    response = (await client.send('GET', PEERS)).body
+    return String(getNestedField(response, 'message')).includes('conversion webhook') || undefined
   }
-  await until(
+  await pollUntil(
     isUnreadable,
-    () => `the BGPPeer is readable without the conversion webhook: ${JSON.stringify(answer)}`,
+    () => `the BGPPeer is readable without the conversion webhook: ${JSON.stringify(response)}`,
     30_000,
   )
-  const pod = await start()
-  await ready(pod)
-  await pod.program.said('leading', LISTED_AGAIN_MS)
+  const pod = await startControllerPod()
+  await waitForReadyAndRoute(pod)
+  await pod.program.waitForLog('leading', RELIST_TIMEOUT_MS)
   assert.equal((await client.list(PEERS)).items.length, 1)
   await client.request('DELETE', `${PEERS}/old`)
 })
 
 test('the controller picks up objects that were applied before it started, and records an event on a conflicting pool', async () => {
-  const advertisement = metallb('L2Advertisement', 'lan', {})
-  await apply(client, [pool('lan', '198.51.100.1-198.51.100.9'), advertisement, service('first')])
-  await ready(await start())
-  assert.equal(await addressOf(server, 'first'), '198.51.100.1')
+  const advertisement = buildMetallbObject('L2Advertisement', 'lan', {})
+  await applyManifests(client, [buildPool('lan', '198.51.100.1-198.51.100.9'), advertisement, buildService('first')])
+  await waitForReadyAndRoute(await startControllerPod())
+  assert.equal(await waitForAddress(server, 'first'), '198.51.100.1')
   await Promise.all(pods.splice(0).map((pod) => pod.stop()))
-  await apply(client, [pool('later', '198.51.100.9/32')])
-  await start()
-  const { metadata } = await client.get(`${OURS}/ipaddresspools/later`)
+  await applyManifests(client, [buildPool('later', '198.51.100.9/32')])
+  await startControllerPod()
+  const { metadata } = await client.get(`${METALLB_API_PATH}/ipaddresspools/later`)
   const selector = encodeURIComponent(`involvedObject.uid=${metadata.uid}`)
-  const events = await observedAll(client, `${EVENTS}?fieldSelector=${selector}`, {
+  const events = await waitForObjects(client, `${EVENTS}?fieldSelector=${selector}`, {
     holds: (all) => all.size > 0,
     what: 'the conflicting pool has an event',
   })
   const [event] = events.values()
-  assert.deepEqual([events.size, fieldAt(event, 'reason')], [1, 'heldBack'])
+  assert.deepEqual([events.size, getNestedField(event, 'reason')], [1, 'heldBack'])
   assert.match(
-    String(fieldAt(event, 'message')),
+    String(getNestedField(event, 'message')),
     /^spec\.addresses\[0\]: .*overlaps.* of pool lan; .* \(poolOverlap\)$/,
   )
-  for (const object of [pool('later'), pool('lan'), advertisement, service('first')]) await client.delete(object)
+  for (const object of [buildPool('later'), buildPool('lan'), advertisement, buildService('first')])
+    await client.delete(object)
 })
 
 function mayCreateSecret(rule: unknown): boolean {
-  return String(fieldAt(rule, 'resources')) === 'secrets' && String(fieldAt(rule, 'verbs')).includes('create')
+  return (
+    String(getNestedField(rule, 'resources')) === 'secrets' && String(getNestedField(rule, 'verbs')).includes('create')
+  )
 }
 
 test('the controller becomes ready and leads without permission to create the memberlist Secret or read its owner', async () => {
-  const narrowed = rights.filter(({ kind, metadata }) => kind === 'Role' && metadata.name === 'controller')
+  const narrowed = rbacObjects.filter(({ kind, metadata }) => kind === 'Role' && metadata.name === 'controller')
   for (const role of narrowed) {
-    const rules = fieldAt(role, 'rules')
+    const rules = getNestedField(role, 'rules')
     assert.ok(Array.isArray(rules) && rules.some(mayCreateSecret))
     const narrow = (rule: unknown) => (mayCreateSecret(rule) ? { ...Object(rule), verbs: ['list', 'watch'] } : rule)
     await client.apply({ ...role, rules: rules.map(narrow) })
   }
-  const pod = await start('--ml-secret-name=memberlist', '--deployment=renamed')
-  await pod.program.said('the Secret of the member list could not be made, will be retried')
-  await ready(pod)
-  await pod.program.said('leading')
-  await apply(client, narrowed)
-  const place = { path: SECRETS, name: 'memberlist' }
-  const secret = await observed(client, place, (it) => it !== undefined, 'the Secret is created once that is permitted')
-  assert.equal(fieldAt(secret, 'metadata', 'ownerReferences'), undefined)
-  await pod.program.said('created the Secret of the member list')
+  const pod = await startControllerPod('--ml-secret-name=memberlist', '--deployment=renamed')
+  await pod.program.waitForLog('the Secret of the member list could not be made, will be retried')
+  await waitForReadyAndRoute(pod)
+  await pod.program.waitForLog('leading')
+  await applyManifests(client, narrowed)
+  const target = { path: SECRETS, name: 'memberlist' }
+  const secret = await waitForObject(
+    client,
+    target,
+    (it) => it !== undefined,
+    'the Secret is created once that is permitted',
+  )
+  assert.equal(getNestedField(secret, 'metadata', 'ownerReferences'), undefined)
+  await pod.program.waitForLog('created the Secret of the member list')
   const warnings = pod.program.lines.filter(({ level, msg }) => level === 'warn' && msg.includes('Deployment renamed'))
   assert.equal(warnings.length, 1)
 })
 
 test('with --webhook-mode=onlywebhook the controller becomes ready but acquires no Lease and assigns no address', async () => {
-  const pod = await start('--webhook-mode=onlywebhook')
-  await ready(pod)
-  await pod.program.said('ready') // All caches are synced, so a normal controller would become leader now.
-  await apply(client, [pool('a', '192.0.2.1-192.0.2.9')])
-  await client.create(service('web'))
-  await sleep(LEASE_ASKED_MS)
+  const pod = await startControllerPod('--webhook-mode=onlywebhook')
+  await waitForReadyAndRoute(pod)
+  await pod.program.waitForLog('ready') // All caches are synced, so a normal controller would become leader now.
+  await applyManifests(client, [buildPool('a', '192.0.2.1-192.0.2.9')])
+  await client.create(buildService('web'))
+  await sleep(LEASE_ATTEMPTS_MS)
   assert.equal((await client.send('GET', LEASE)).status, 404)
-  assert.equal(ipOf(await client.get(`${SERVICES}/web`)), '')
-  await start()
-  assert.equal(await addressOf(server, 'web'), '192.0.2.1')
+  assert.equal(getIngressIp(await client.get(`${SERVICES_PATH}/web`)), '')
+  await startControllerPod()
+  assert.equal(await waitForAddress(server, 'web'), '192.0.2.1')
 })
 
 const ADDRESS_POOLS = 'addresspools.metallb.io'
-const crdOfAddressPools: Manifest = {
+const addressPoolCrd: Manifest = {
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',
   metadata: { name: ADDRESS_POOLS, annotations: { 'api-approved.kubernetes.io': 'unapproved, a test' } },
@@ -162,19 +176,19 @@ const crdOfAddressPools: Manifest = {
   },
 }
 
-function warnsOfPools({ level, msg }: LogLine): boolean {
+function isAddressPoolWarning({ level, msg }: LogLine): boolean {
   return level === 'warn' && msg.includes('IPAddressPool')
 }
 
 test('the controller warns once that the obsolete AddressPool CRD is ignored, and what to use instead', async () => {
-  const before = await start()
-  await before.program.said('leading')
+  const before = await startControllerPod()
+  await before.program.waitForLog('leading')
   await before.stop()
-  assert.equal(before.program.lines.some(warnsOfPools), false, 'the AddressPool CRD does not exist yet')
-  await apply(client, [crdOfAddressPools])
-  const pod = await start()
-  const { msg } = await pod.program.said(warnsOfPools)
+  assert.equal(before.program.lines.some(isAddressPoolWarning), false, 'the AddressPool CRD does not exist yet')
+  await applyManifests(client, [addressPoolCrd])
+  const pod = await startControllerPod()
+  const { msg } = await pod.program.waitForLog(isAddressPoolWarning)
   assert.ok(msg.includes(ADDRESS_POOLS), msg)
-  await pod.program.said('leading')
-  assert.equal(pod.program.lines.filter(warnsOfPools).length, 1)
+  await pod.program.waitForLog('leading')
+  assert.equal(pod.program.lines.filter(isAddressPoolWarning).length, 1)
 })

@@ -7,31 +7,31 @@ import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { NAMESPACE } from '../../lab/cluster/credentials.ts'
-import { until } from '../../lab/wait.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
-type Answer = (url: string, response: ServerResponse) => void
+type RequestHandler = (url: string, response: ServerResponse) => void
 
-export class StolenCluster {
+export class CompromisedApiServer {
   readonly name = 'evil'
-  readonly #server = createServer(({ url = '' }, response) => this.#answer(url, response))
+  readonly #server = createServer(({ url = '' }, response) => this.#handleRequest(url, response))
   /** Number of times that its Lease was read. */
-  #readings = 0
+  #leaseReads = 0
   /** The GlobalServices that it returns. */
   globalServices: readonly object[] = []
   /** If set, handles list and watch requests instead of the default handler. */
-  attack: Answer | null = null
+  attack: RequestHandler | null = null
 
-  async open(): Promise<void> {
+  async listen(): Promise<void> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening')
   }
 
   /**
    * Waits until the victim takes this cluster's status into account, having seen Lease renewals and read its objects.
    */
-  async counts(): Promise<void> {
-    await until(
-      () => this.#readings > 4 || undefined,
-      () => `its Lease was read ${this.#readings} times`,
+  async waitUntilTrusted(): Promise<void> {
+    await pollUntil(
+      () => this.#leaseReads > 4 || undefined,
+      () => `its Lease was read ${this.#leaseReads} times`,
       30_000,
     )
   }
@@ -55,9 +55,9 @@ export class StolenCluster {
     return { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { kubeconfig: JSON.stringify(kubeconfig) } }
   }
 
-  #answer(url: string, response: ServerResponse): void {
+  #handleRequest(url: string, response: ServerResponse): void {
     if (url.includes('/leases/')) {
-      this.#readings++
+      this.#leaseReads++
       response.end(JSON.stringify({ spec: { renewTime: new Date().toISOString() } }))
     } else if (this.attack) this.attack(url, response)
     else if (url.includes('watch=1')) response.flushHeaders()

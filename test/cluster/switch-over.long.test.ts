@@ -11,21 +11,35 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { createNode, endpointSlice, metallb, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { SILENCE_MS } from '../../src/programs/controller/announced.ts'
-import { addressOf, conditionOf, POOL_ANNOTATION, SERVICES, startLeader, writesSince } from './controller-stage.ts'
+import { applyCrds, applyManifests } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import {
+  buildEndpointSlice,
+  buildMetallbObject,
+  buildNamespace,
+  buildPool,
+  buildService,
+  createNode,
+} from '../../lab/cluster/objects.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { NOT_ANNOUNCED_GRACE_MS } from '../../src/programs/controller/announced.ts'
+import {
+  formatCondition,
+  listControllerWrites,
+  POOL_ANNOTATION,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from './controller-stage.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
 const DUAL = { ipFamilyPolicy: 'RequireDualStack', ipFamilies: ['IPv4', 'IPv6'] }
 const PREFER = { ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv4', 'IPv6'] }
-const port = (number: number) => ({ ports: [{ name: 'p', protocol: 'TCP', port: number }] })
+const buildPorts = (number: number) => ({ ports: [{ name: 'p', protocol: 'TCP', port: number }] })
 
-type Left = Readonly<{
+type ExistingService = Readonly<{
   name: string
   pool: string
   ips: readonly string[]
@@ -33,7 +47,7 @@ type Left = Readonly<{
   spec?: object
 }>
 /** Services with addresses that MetalLB assigned, which this allocator would not always have chosen. */
-const LEFT: readonly Left[] = [
+const EXISTING_SERVICES: readonly ExistingService[] = [
   { name: 'plain', pool: 'lan', ips: ['192.0.2.77'] },
   {
     name: 'by-annotation',
@@ -60,14 +74,14 @@ const LEFT: readonly Left[] = [
     pool: 'lan',
     ips: ['192.0.2.50'],
     annotations: { 'metallb.io/allow-shared-ip': 'k' },
-    spec: port(80),
+    spec: buildPorts(80),
   },
   {
     name: 'shares-two',
     pool: 'lan',
     ips: ['192.0.2.50'],
     annotations: { 'metallb.universe.tf/allow-shared-ip': 'k' },
-    spec: port(81),
+    spec: buildPorts(81),
   },
   { name: 'dual', pool: 'both', ips: ['203.0.113.5', '2001:db8::5'], spec: DUAL },
   { name: 'prefers-dual', pool: 'lan', ips: ['192.0.2.60'], spec: PREFER },
@@ -75,49 +89,49 @@ const LEFT: readonly Left[] = [
   { name: 'classed', pool: 'lan', ips: ['192.0.2.62'], spec: { loadBalancerClass: 'metallb.io/internal' } },
 ]
 /** Pool counters as MetalLB writes them. */
-const COUNTED: Readonly<Record<string, object>> = {
+const METALLB_POOL_COUNTERS: Readonly<Record<string, object>> = {
   lan: { assignedIPv4: 8, availableIPv4: 248, assignedIPv6: 0, availableIPv6: 0 },
   dmz: { assignedIPv4: 2, availableIPv4: 14, assignedIPv6: 0, availableIPv6: 0 },
   both: { assignedIPv4: 1, availableIPv4: 15, assignedIPv6: 1, availableIPv6: 9_223_372_036_854_775_806n },
 }
-const inOurs = (name: string) => ({ name, namespace: 'metallb-system' })
+const buildMetadata = (name: string) => ({ name, namespace: 'metallb-system' })
 /** The speakers are MetalLB 0.14.8, which reports layer 2 announcements but nothing about BGP routes. */
 const SPEAKERS = ['node-1', 'node-2']
-const ROUTED = 'dmz'
+const BGP_POOL = 'dmz'
 
 let server: ApiServer
-const controllers: ClusterProgram[] = []
+const controllers: MetallbProcess[] = []
 
 before(async () => {
   server = await startApiServer()
   await applyCrds(server.client)
-  await apply(server.client, [
-    namespace(),
-    pool('lan', '192.0.2.0/24'),
-    metallb('IPAddressPool', 'dmz', { addresses: ['198.51.100.0/28'], autoAssign: false }),
-    pool('both', '203.0.113.0/28', '2001:db8::/64'),
-    metallb('L2Advertisement', 'near', { ipAddressPools: ['lan', 'both'] }),
-    metallb('BGPAdvertisement', 'far', { ipAddressPools: [ROUTED] }),
-    metallb('BGPPeer', 'tor', { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9' }, 'v1beta2'),
+  await applyManifests(server.client, [
+    buildNamespace(),
+    buildPool('lan', '192.0.2.0/24'),
+    buildMetallbObject('IPAddressPool', 'dmz', { addresses: ['198.51.100.0/28'], autoAssign: false }),
+    buildPool('both', '203.0.113.0/28', '2001:db8::/64'),
+    buildMetallbObject('L2Advertisement', 'near', { ipAddressPools: ['lan', 'both'] }),
+    buildMetallbObject('BGPAdvertisement', 'far', { ipAddressPools: [BGP_POOL] }),
+    buildMetallbObject('BGPPeer', 'tor', { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9' }, 'v1beta2'),
   ])
-  await leaveState()
-  for (const [index, node] of SPEAKERS.entries()) await leaveSpeaker(node, `10.0.0.${index + 1}`)
-  for (const [name, status] of Object.entries(COUNTED)) await leavePool(name, status)
-  for (const left of LEFT) await leaveService(left)
+  await seedConfigurationState()
+  for (const [index, node] of SPEAKERS.entries()) await seedSpeakerPod(node, `10.0.0.${index + 1}`)
+  for (const [name, status] of Object.entries(METALLB_POOL_COUNTERS)) await seedPoolStatus(name, status)
+  for (const existing of EXISTING_SERVICES) await seedService(existing)
 })
 after(async () => {
   await Promise.all(controllers.map((controller) => controller.kill()))
   await server.stop()
 })
 
-async function start(): Promise<ClusterProgram> {
+async function runLeader(): Promise<MetallbProcess> {
   const controller = await startLeader(server.kubeconfig)
   controllers.push(controller)
   return controller
 }
 
-async function leaveState(): Promise<void> {
-  const state = metallb('ConfigurationState', 'controller', {})
+async function seedConfigurationState(): Promise<void> {
+  const state = buildMetallbObject('ConfigurationState', 'controller', {})
   await server.client.create(state)
   await server.client.patchStatus(state, {
     result: 'Valid',
@@ -133,8 +147,10 @@ async function leaveState(): Promise<void> {
   })
 }
 
-async function leavePool(name: string, status: object): Promise<void> {
-  const body = { status: Object.fromEntries(Object.entries(status).map(([key, value]) => [key, asNumber(value)])) }
+async function seedPoolStatus(name: string, status: object): Promise<void> {
+  const body = {
+    status: Object.fromEntries(Object.entries(status).map(([key, value]) => [key, toRawJsonNumber(value)])),
+  }
   await server.client.request('PATCH', `${METALLB}/ipaddresspools/${name}/status`, {
     body,
     type: 'application/merge-patch+json',
@@ -142,12 +158,12 @@ async function leavePool(name: string, status: object): Promise<void> {
 }
 
 /** Serializes a bigint with all its digits, which a double cannot hold. */
-function asNumber(value: unknown): unknown {
+function toRawJsonNumber(value: unknown): unknown {
   return typeof value === 'bigint' ? JSON.rawJSON(String(value)) : value
 }
 
 /** Creates a Node and its MetalLB speaker Pod. */
-async function leaveSpeaker(nodeName: string, address: string): Promise<void> {
+async function seedSpeakerPod(nodeName: string, address: string): Promise<void> {
   await createNode(server.client, nodeName, { address })
   const labels = { app: 'metallb', component: 'speaker' }
   const pod: Manifest = {
@@ -161,8 +177,8 @@ async function leaveSpeaker(nodeName: string, address: string): Promise<void> {
 }
 
 /** Creates the ServiceL2Status that a MetalLB speaker writes for a Service that it announces. */
-async function leaveStatus(name: string): Promise<void> {
-  const status = metallb('ServiceL2Status', `l2-${name}`, {})
+async function seedL2Status(name: string): Promise<void> {
+  const status = buildMetallbObject('ServiceL2Status', `l2-${name}`, {})
   const [node = ''] = SPEAKERS
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': name, 'metallb.io/service-namespace': 'default' }
   await server.client.create({ ...status, metadata: { ...status.metadata, labels } })
@@ -172,39 +188,39 @@ async function leaveStatus(name: string): Promise<void> {
  * Writes a Service as MetalLB's controller does: with a PUT on the status subresource that also sets the pool
  * annotation.
  */
-async function leaveService({ name, pool: from, ips, annotations = {}, spec = {} }: Left): Promise<void> {
-  const created = await server.client.create(service(name, spec, { annotations }))
-  const metadata = { ...created.metadata, annotations: { ...annotations, [POOL_ANNOTATION]: from } }
+async function seedService({ name, pool: poolName, ips, annotations = {}, spec = {} }: ExistingService): Promise<void> {
+  const created = await server.client.create(buildService(name, spec, { annotations }))
+  const metadata = { ...created.metadata, annotations: { ...annotations, [POOL_ANNOTATION]: poolName } }
   const body = { ...created, metadata, status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } } }
-  await server.client.request('PUT', `${SERVICES}/${name}/status`, { body })
-  await server.client.create(endpointSlice(name, SPEAKERS))
-  if (from !== ROUTED) await leaveStatus(name)
+  await server.client.request('PUT', `${SERVICES_PATH}/${name}/status`, { body })
+  await server.client.create(buildEndpointSlice(name, SPEAKERS))
+  if (poolName !== BGP_POOL) await seedL2Status(name)
 }
 
-const versionsOf = (items: readonly Manifest[]) =>
+const getResourceVersions = (items: readonly Manifest[]) =>
   Object.fromEntries(items.map(({ metadata }) => [metadata.name, metadata.resourceVersion]))
 
 test('the controller adopts Services from MetalLB without writing them, even if no speaker reports them, and stores the last valid configuration', async () => {
-  const collections = [SERVICES, `${METALLB}/configurationstates`]
-  const versions = async () => {
+  const collections = [SERVICES_PATH, `${METALLB}/configurationstates`]
+  const snapshotVersions = async () => {
     const lists = await Promise.all(collections.map(async (path) => (await server.client.list(path)).items))
-    return lists.map(versionsOf)
+    return lists.map(getResourceVersions)
   }
-  const found = await versions()
-  const since = server.auditEvents().length
-  const controller = await start()
+  const found = await snapshotVersions()
+  const since = server.readAuditEvents().length
+  const controller = await runLeader()
   // After this delay the controller checks why no speaker reports the BGP Services. It must find no reason.
-  await sleep(SILENCE_MS + 3000)
+  await sleep(NOT_ANNOUNCED_GRACE_MS + 3000)
   // Pools are patched with the fields for `kubectl get`, which MetalLB does not write.
-  const pools = Object.keys(COUNTED).map((name) => `patch ipaddresspools ${name}`)
+  const pools = Object.keys(METALLB_POOL_COUNTERS).map((name) => `patch ipaddresspools ${name}`)
   const expected = ['patch configmaps metallb-last-valid', ...pools]
-  assert.deepEqual(writesSince(server, since).toSorted(), expected.toSorted())
-  assert.deepEqual(await versions(), found)
-  await server.client.create(service('new'))
-  assert.equal(await addressOf(server, 'new'), '203.0.113.0')
-  const { items } = await server.client.list(SERVICES)
-  for (const { name, ips } of LEFT) {
-    const ingress = fieldAt(
+  assert.deepEqual(listControllerWrites(server, since).toSorted(), expected.toSorted())
+  assert.deepEqual(await snapshotVersions(), found)
+  await server.client.create(buildService('new'))
+  assert.equal(await waitForAddress(server, 'new'), '203.0.113.0')
+  const { items } = await server.client.list(SERVICES_PATH)
+  for (const { name, ips } of EXISTING_SERVICES) {
+    const ingress = getNestedField(
       items.find(({ metadata }) => metadata.name === name),
       'status',
       'loadBalancer',
@@ -212,7 +228,7 @@ test('the controller adopts Services from MetalLB without writing them, even if 
     )
     assert.ok(Array.isArray(ingress))
     assert.deepEqual(
-      ingress.map((entry) => fieldAt(entry, 'ip')),
+      ingress.map((entry) => getNestedField(entry, 'ip')),
       ips,
       name,
     )
@@ -221,17 +237,17 @@ test('the controller adopts Services from MetalLB without writing them, even if 
 })
 
 test('the first change to an adopted Service adds its condition in the same write and reports deprecated annotations', async () => {
-  const controller = await start()
-  const since = server.auditEvents().length
+  const controller = await runLeader()
+  const since = server.readAuditEvents().length
   await server.client.apply(
-    service('by-old-annotation', {}, { annotations: { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.12' } }),
+    buildService('by-old-annotation', {}, { annotations: { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.12' } }),
   )
-  await controller.said(({ event }) => event === 'deprecatedAnnotation')
+  await controller.waitForLog(({ event }) => event === 'deprecatedAnnotation')
   await sleep(500)
-  const changed = await server.client.get(`${SERVICES}/by-old-annotation`)
-  assert.equal(conditionOf(changed), 'True Assigned')
+  const changed = await server.client.get(`${SERVICES_PATH}/by-old-annotation`)
+  assert.equal(formatCondition(changed), 'True Assigned')
   assert.deepEqual(
-    writesSince(server, since).filter((write) => write.startsWith('patch services')),
+    listControllerWrites(server, since).filter((write) => write.startsWith('patch services')),
     ['patch services by-old-annotation'],
   )
   assert.equal(await controller.stop(), 0)
@@ -239,20 +255,20 @@ test('the first change to an adopted Service adds its condition in the same writ
 
 test("the migration guide's export lets check report real blockers and no false ones", async () => {
   const fields = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.2', passwordSecret: { name: 'tor-password' } }
-  await apply(server.client, [
-    { apiVersion: 'v1', kind: 'ConfigMap', metadata: inOurs('bgpextras'), data: { extras: 'ip forwarding' } },
+  await applyManifests(server.client, [
+    { apiVersion: 'v1', kind: 'ConfigMap', metadata: buildMetadata('bgpextras'), data: { extras: 'ip forwarding' } },
     {
       apiVersion: 'v1',
       kind: 'Secret',
-      metadata: inOurs('tor-password'),
+      metadata: buildMetadata('tor-password'),
       type: 'kubernetes.io/basic-auth',
       stringData: { password: 'sesame' },
     },
-    metallb('BGPPeer', 'tor', fields, 'v1beta2'),
+    buildMetallbObject('BGPPeer', 'tor', fields, 'v1beta2'),
   ])
   const guide = readFileSync(join(ROOT, 'docs/guides/switch-from-metallb.md'), 'utf8')
   const [, block = ''] = /```sh\n([^`]*bin\/metallb check [^`]*)```/.exec(guide) ?? []
-  const cwd = scratchDirectory('switch')
+  const cwd = createScratchDirectory('switch')
   symlinkSync(join(ROOT, 'bin'), join(cwd, 'bin'))
   const path = `${dirname(server.kubectl)}:${process.env['PATH']}`
   const env = { ...process.env, PATH: path, KUBECONFIG: server.kubeconfig }

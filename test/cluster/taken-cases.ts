@@ -12,46 +12,56 @@ import { delimiter, dirname, join, resolve } from 'node:path'
 import { after, before, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
-import { apply, installation } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import { webhookEndpoint } from '../../lab/cluster/pod.ts'
-import { ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { applyManifests, readInstallManifests } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildEndpointSlice, buildMetallbObject, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import { buildWebhookEndpointSlice } from '../../lab/cluster/pod.ts'
+import { LAUNCHER, MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 import { addHosts } from '../../lab/network.ts'
-import { until } from '../../lab/wait.ts'
-import { listAt, textAt } from '../../src/lib/unchecked.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { ipOf, SERVICES } from './controller-stage.ts'
-import { NODES, RingScene } from './speaker-ring-scene.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { getNestedList, getNestedString } from '../../src/lib/unchecked.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import { getIngressIp, SERVICES_PATH } from './controller-stage.ts'
+import { MemberlistFixture, NODE_NAMES } from './speaker-ring-scene.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const GATEWAY = '192.168.1.1'
 const NAME_SERVER = '192.168.1.2'
 const PRINTER = { address: '192.168.1.3', mac: '02:00:00:00:00:03' }
-const TRY = 'kubectl apply --dry-run=server -f -'
-const RUN = scratchDirectory('controller')
-let scene: RingScene
-let controller: ClusterProgram
+const DRY_RUN_APPLY = 'kubectl apply --dry-run=server -f -'
+const RUN_DIRECTORY = createScratchDirectory('controller')
+let fixture: MemberlistFixture
+let controller: MetallbProcess
 
 before(async () => {
-  scene = await RingScene.open({ 'enable-aggregator-routing': 'true' })
-  const { server } = scene
-  await scene.correctNodes()
-  await server.client.delete(pool('lan'))
-  await addHosts([{ name: 'printer', ...PRINTER, ownAddresses: [], routes: [], settings: {} }])
-  for (const node of NODES) ip('-n', node, 'route', 'add', 'default', 'via', GATEWAY)
+  fixture = await MemberlistFixture.create({ 'enable-aggregator-routing': 'true' })
+  const { server } = fixture
+  await fixture.fixNodeAddresses()
+  await server.client.delete(buildPool('lan'))
+  await addHosts([{ name: 'printer', ...PRINTER, loopbackAddresses: [], routes: [], sysctls: {} }])
+  for (const node of NODE_NAMES) runIp('-n', node, 'route', 'add', 'default', 'via', GATEWAY)
   useNameServer()
-  await apply(server.client, [...installation('webhooks'), webhookEndpoint(GATEWAY)])
-  const place = ['--kubeconfig', server.kubeconfigFor('controller'), '--namespace', 'metallb-system', '--run-dir', RUN]
-  controller = new ClusterProgram(['controller', ...place])
-  await Promise.all([controller.said('webhooks are ready'), ...NODES.map((node) => scene.start(node))])
-  await scene.watching()
+  await applyManifests(server.client, [...readInstallManifests('webhooks'), buildWebhookEndpointSlice(GATEWAY)])
+  const commonFlags = [
+    '--kubeconfig',
+    server.createKubeconfig('controller'),
+    '--namespace',
+    'metallb-system',
+    '--run-dir',
+    RUN_DIRECTORY,
+  ]
+  controller = new MetallbProcess(['controller', ...commonFlags])
+  await Promise.all([
+    controller.waitForLog('webhooks are ready'),
+    ...NODE_NAMES.map((node) => fixture.startSpeaker(node)),
+  ])
+  await fixture.waitForBfdMesh()
 })
 after(async () => {
   await controller.kill()
-  await scene.close()
+  await fixture.close()
 })
 
 /**
@@ -61,7 +71,7 @@ after(async () => {
 function useNameServer(): void {
   const isThere = existsSync('/etc/resolv.conf')
   const file = isThere
-    ? join(scratchDirectory('etc'), 'resolv.conf')
+    ? join(createScratchDirectory('etc'), 'resolv.conf')
     : resolve('/etc', readlinkSync('/etc/resolv.conf'))
   assert.ok(isThere || file.startsWith('/run/'), file)
   mkdirSync(dirname(file), { recursive: true })
@@ -70,119 +80,126 @@ function useNameServer(): void {
 }
 
 /** Runs a shell command as an administrator would. Returns its stdout and stderr. */
-function typed(command: string, input?: Manifest): string {
-  const PATH = [dirname(scene.server.kubectl), process.env['PATH']].join(delimiter)
-  const env = { ...process.env, PATH, KUBECONFIG: scene.server.kubeconfig }
+function runShell(command: string, input?: Manifest): string {
+  const PATH = [dirname(fixture.server.kubectl), process.env['PATH']].join(delimiter)
+  const env = { ...process.env, PATH, KUBECONFIG: fixture.server.kubeconfig }
   const { stdout, stderr } = spawnSync('sh', ['-c', command], { env, input: JSON.stringify(input), encoding: 'utf8' })
   return stdout + stderr
 }
 
-const ours = (question: string) => `${LAUNCHER} ${question} -o json --run-dir ${RUN}`
-const asked = (question: string): unknown => JSON.parse(typed(ours(question)))
+const buildCliCommand = (query: string) => `${LAUNCHER} ${query} -o json --run-dir ${RUN_DIRECTORY}`
+const queryCli = (query: string): unknown => JSON.parse(runShell(buildCliCommand(query)))
 
 /** Repeats a command until its output matches, because the controller sees a change slightly later than the test. */
-async function prints(command: string, expected: RegExp, input?: Manifest): Promise<void> {
-  let said = ''
-  const look = () => {
-    said = typed(command, input)
-    return expected.test(said) || undefined
+async function waitForOutput(command: string, expected: RegExp, input?: Manifest): Promise<void> {
+  let output = ''
+  const poll = () => {
+    output = runShell(command, input)
+    return expected.test(output) || undefined
   }
-  await until(look, () => `${command} should print ${expected}, but printed: ${said}`, 30_000)
+  await pollUntil(poll, () => `${command} should print ${expected}, but printed: ${output}`, 30_000)
 }
 
-async function tells(node: string, field: string, expected: unknown): Promise<void> {
-  const holds = (state?: Manifest) => !!state && isDeepStrictEqual(fieldAt(state, 'status', field), expected)
-  await observed(
-    scene.server.client,
+async function waitForSpeakerStatus(node: string, field: string, expected: unknown): Promise<void> {
+  const holds = (state?: Manifest) => !!state && isDeepStrictEqual(getNestedField(state, 'status', field), expected)
+  await waitForObject(
+    fixture.server.client,
     { path: STATES, name: `speaker-${node}` },
     holds,
     `${node} reports the expected ${field}`,
   )
 }
 
-async function addressOf(name: string, except = ''): Promise<unknown> {
-  const holds = (one?: Manifest) => !!ipOf(one) && ipOf(one) !== except
-  return ipOf(await observed(scene.server.client, { path: SERVICES, name }, holds, `${name} has an address`))
+async function waitForOtherAddress(name: string, except = ''): Promise<unknown> {
+  const holds = (one?: Manifest) => !!getIngressIp(one) && getIngressIp(one) !== except
+  return getIngressIp(
+    await waitForObject(fixture.server.client, { path: SERVICES_PATH, name }, holds, `${name} has an address`),
+  )
 }
 
-async function created(name: string, from: string): Promise<unknown> {
-  const annotations = { 'metallb.io/address-pool': from }
-  await apply(scene.server.client, [endpointSlice(name, NODES), service(name, {}, { annotations })])
-  return await addressOf(name)
+async function createAndAwaitAddress(name: string, poolName: string): Promise<unknown> {
+  const annotations = { 'metallb.io/address-pool': poolName }
+  await applyManifests(fixture.server.client, [
+    buildEndpointSlice(name, NODE_NAMES),
+    buildService(name, {}, { annotations }),
+  ])
+  return await waitForOtherAddress(name)
 }
 
-const lan = (own: string) => [
-  { prefix: '192.168.1.0/24', nodeAddresses: [own], gateways: [GATEWAY], nameServers: [NAME_SERVER] },
+const buildExpectedNetworks = (nodeAddress: string) => [
+  { prefix: '192.168.1.0/24', nodeAddresses: [nodeAddress], gateways: [GATEWAY], nameServers: [NAME_SERVER] },
 ]
 
 test('exactly one speaker reports the node network, even before a pool exists', async () => {
-  await tells('node-1', 'networks', lan('192.168.1.11'))
-  await tells('node-2', 'networks', undefined)
+  await waitForSpeakerStatus('node-1', 'networks', buildExpectedNetworks('192.168.1.11'))
+  await waitForSpeakerStatus('node-2', 'networks', undefined)
 })
 
 test('the webhook warns about a pool that covers the whole node network and suggests the free ranges', async () => {
-  await prints(TRY, /gateway/, pool('lan', '192.168.1.0/24'))
-  const said = typed('kubectl apply -f -', pool('lan', '192.168.1.0/24'))
-  assert.match(said, /Warning: .*192\.168\.1\.1 is a gateway of the nodes; 192\.168\.1\.2 is a name server/)
-  assert.match(said, /write 192\.168\.1\.3-192\.168\.1\.10, 192\.168\.1\.13-192\.168\.1\.254 instead/)
-  assert.match(said, /created/)
+  await waitForOutput(DRY_RUN_APPLY, /gateway/, buildPool('lan', '192.168.1.0/24'))
+  const output = runShell('kubectl apply -f -', buildPool('lan', '192.168.1.0/24'))
+  assert.match(output, /Warning: .*192\.168\.1\.1 is a gateway of the nodes; 192\.168\.1\.2 is a name server/)
+  assert.match(output, /write 192\.168\.1\.3-192\.168\.1\.10, 192\.168\.1\.13-192\.168\.1\.254 instead/)
+  assert.match(output, /created/)
 })
 
 test('duplicate address detection finds an idle external host, and the next Service skips its address', async () => {
-  await tells('node-1', 'externalHosts', [PRINTER])
-  await prints(ours(`explain address ${PRINTER.address}`), /in use by the machine 02:00:00:00:00:03/)
-  assert.equal(await created('web', 'lan'), '192.168.1.4')
+  await waitForSpeakerStatus('node-1', 'externalHosts', [PRINTER])
+  await waitForOutput(buildCliCommand(`explain address ${PRINTER.address}`), /in use by the machine 02:00:00:00:00:03/)
+  assert.equal(await createAndAwaitAddress('web', 'lan'), '192.168.1.4')
 })
 
 test("a Service keeps an address that is the gateway's, and the command that status prints gives it another one", async () => {
-  await scene.server.client.patchStatus(service('web'), { loadBalancer: { ingress: [{ ip: GATEWAY }] } })
-  await prints(ours('status'), /addressTaken/)
-  const [row] = listAt(asked('status'), 'services')
-  assert.deepEqual([textAt(row, 'state'), listAt(row, 'addresses')], ['taken', [GATEWAY]])
-  const [, command = ''] = textAt(row, 'message').split(': run ')
+  await fixture.server.client.patchStatus(buildService('web'), { loadBalancer: { ingress: [{ ip: GATEWAY }] } })
+  await waitForOutput(buildCliCommand('status'), /addressTaken/)
+  const [row] = getNestedList(queryCli('status'), 'services')
+  assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['taken', [GATEWAY]])
+  const [, command = ''] = getNestedString(row, 'message').split(': run ')
   const [copied = ''] =
-    /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(typed(`${LAUNCHER} status --run-dir ${RUN}`)) ?? []
+    /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status --run-dir ${RUN_DIRECTORY}`)) ?? []
   assert.ok(
-    listAt(asked('doctor'), 'findings').some(
-      (one) => textAt(one, 'code') === 'addressTaken' && textAt(one, 'fix') === command,
+    getNestedList(queryCli('doctor'), 'findings').some(
+      (one) => getNestedString(one, 'code') === 'addressTaken' && getNestedString(one, 'fix') === command,
     ),
   )
-  assert.match(typed(copied), /patched/)
-  assert.equal(await addressOf('web', GATEWAY), '192.168.1.4')
+  assert.match(runShell(copied), /patched/)
+  assert.equal(await waitForOtherAddress('web', GATEWAY), '192.168.1.4')
 })
 
 test('the address of an external host is assigned, with a warning, only when no other address is free', async () => {
-  await apply(scene.server.client, [pool('lan', '192.168.1.3-192.168.1.4')])
-  await prints(ours('status'), /192\.168\.1\.3-192\.168\.1\.4/)
-  assert.equal(await created('last', 'lan'), PRINTER.address)
-  await controller.said(({ event, service: key }) => event === 'addressTaken' && key === 'default/last')
+  await applyManifests(fixture.server.client, [buildPool('lan', '192.168.1.3-192.168.1.4')])
+  await waitForOutput(buildCliCommand('status'), /192\.168\.1\.3-192\.168\.1\.4/)
+  assert.equal(await createAndAwaitAddress('last', 'lan'), PRINTER.address)
+  await controller.waitForLog(({ event, service: key }) => event === 'addressTaken' && key === 'default/last')
 })
 
 test('a pool in the Pod or Service network gets a warning, and explain does not suggest announcing it', async () => {
-  typed(`kubectl patch node node-1 -p '{"spec":{"podCIDR":"10.244.1.0/24","podCIDRs":["10.244.1.0/24"]}}'`)
-  await apply(scene.server.client, [metallb('L2Advertisement', 'lan', { ipAddressPools: ['lan'] })])
-  const cidr = typed('kubectl get servicecidr kubernetes -o jsonpath={.spec.cidrs[0]}')
-  await prints(TRY, /Warning: .* the Service network/, pool('ips', cidr))
-  const pods = pool('pods', '10.244.1.128/28')
-  await prints(TRY, /Warning: .* Pod network 10\.244\.1\.0/, pods)
-  await apply(scene.server.client, [pods])
-  await created('inside', 'pods')
-  const answer = asked('explain service default/inside')
-  assert.equal(fieldAt(answer, 'remedy'), null)
-  assert.match(JSON.stringify(answer), /is in the Pod network 10\.244\.1\.0\/24; do not announce it/)
-  assert.match(JSON.stringify(listAt(asked('status'), 'findings')), /poolOverlapsNetwork/)
+  runShell(`kubectl patch node node-1 -p '{"spec":{"podCIDR":"10.244.1.0/24","podCIDRs":["10.244.1.0/24"]}}'`)
+  await applyManifests(fixture.server.client, [
+    buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
+  ])
+  const cidr = runShell('kubectl get servicecidr kubernetes -o jsonpath={.spec.cidrs[0]}')
+  await waitForOutput(DRY_RUN_APPLY, /Warning: .* the Service network/, buildPool('ips', cidr))
+  const pods = buildPool('pods', '10.244.1.128/28')
+  await waitForOutput(DRY_RUN_APPLY, /Warning: .* Pod network 10\.244\.1\.0/, pods)
+  await applyManifests(fixture.server.client, [pods])
+  await createAndAwaitAddress('inside', 'pods')
+  const explanation = queryCli('explain service default/inside')
+  assert.equal(getNestedField(explanation, 'remedy'), null)
+  assert.match(JSON.stringify(explanation), /is in the Pod network 10\.244\.1\.0\/24; do not announce it/)
+  assert.match(JSON.stringify(getNestedList(queryCli('status'), 'findings')), /poolOverlapsNetwork/)
 })
 
 test('another speaker reports the node network when the reporting speaker dies', async () => {
-  await scene.on('node-1').kill()
-  await tells('node-2', 'networks', lan('192.168.1.12'))
+  await fixture.getSpeaker('node-1').kill()
+  await waitForSpeakerStatus('node-2', 'networks', buildExpectedNetworks('192.168.1.12'))
 })
 
 test("the speaker still writes its ConfigurationState with MetalLB's CRD, which has no networks field", async () => {
   const path = '/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/networks'
   const patch = JSON.stringify([{ op: 'remove', path }])
-  assert.match(typed(`kubectl patch crd configurationstates.metallb.io --type json -p '${patch}'`), /patched/)
-  await tells('node-2', 'networks', undefined)
-  await scene.server.client.delete(metallb('ConfigurationState', 'speaker-node-2', {}))
-  await tells('node-2', 'result', 'Valid')
+  assert.match(runShell(`kubectl patch crd configurationstates.metallb.io --type json -p '${patch}'`), /patched/)
+  await waitForSpeakerStatus('node-2', 'networks', undefined)
+  await fixture.server.client.delete(buildMetallbObject('ConfigurationState', 'speaker-node-2', {}))
+  await waitForSpeakerStatus('node-2', 'result', 'Valid')
 })

@@ -8,65 +8,78 @@ import { join } from 'node:path'
 import { after, afterEach, before, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { apply, applyCrds, installation, removeCrds } from '../../lab/cluster/apply.ts'
-import { namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { observed } from '../../lab/cluster/observe.ts'
-import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { applyCrds, applyManifests, readInstallManifests, removeCrds } from '../../lab/cluster/apply.ts'
+import { buildNamespace, buildPool, buildService } from '../../lab/cluster/objects.ts'
+import { waitForObject } from '../../lab/cluster/observe.ts'
+import type { MetallbProcess } from '../../lab/cluster/program.ts'
 import { run } from '../../lab/command.ts'
-import { allServed, holdings, ipOf, rightsIn, SERVICES, startController, startLeader } from './controller-stage.ts'
+import {
+  buildRbacManifests,
+  getIngressIp,
+  listAssignedAddresses,
+  SERVICES_PATH,
+  startController,
+  startLeader,
+  waitForAllAssigned,
+} from './controller-stage.ts'
 
 const MANIFESTS = join(import.meta.dirname, '../../deploy/manifests')
-const HOME = '/api/v1/namespaces/metallb-system'
+const NAMESPACE_PATH = '/api/v1/namespaces/metallb-system'
 const POOLS = '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools'
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
-const pools = NAMES.map((name, index) => pool(name, `192.0.2.${16 * index}/28`))
+const pools = NAMES.map((name, index) => buildPool(name, `192.0.2.${16 * index}/28`))
 /** Longer than the controller's first check of a deletion plus a write. */
 const QUIET_MS = 1500
 
 let server: ApiServer
-const running: ClusterProgram[] = []
+const running: MetallbProcess[] = []
 
 before(async () => {
   server = await startApiServer()
 })
 beforeEach(async () => {
   await applyCrds(server.client)
-  await apply(server.client, [namespace(), ...rightsIn('metallb-system'), ...pools])
+  await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system'), ...pools])
 })
 afterEach(async () => {
   for (const controller of running.splice(0)) await controller.kill()
-  for (const name of (await holdings(server)).keys()) await server.client.delete(service(name))
+  for (const name of (await listAssignedAddresses(server)).keys()) await server.client.delete(buildService(name))
 })
 after(async () => await server.stop())
 
 /** Starts a leader and a standby, and creates two Services per pool. Returns the addresses by Service name. */
-async function begin(): Promise<Map<string, string>> {
-  running.push(await startLeader(server.kubeconfigFor('controller')))
-  const standby = startController(server.kubeconfigFor('controller'))
+async function startWithServices(): Promise<Map<string, string>> {
+  running.push(await startLeader(server.createKubeconfig('controller')))
+  const standby = startController(server.createKubeconfig('controller'))
   running.push(standby)
-  await standby.said('ready')
+  await standby.waitForLog('ready')
   for (const name of NAMES.flatMap((each) => [each, `${each}-too`])) {
     const annotations = { 'metallb.io/address-pool': name.charAt(0) }
-    await server.client.create(service(name, {}, { annotations }))
+    await server.client.create(buildService(name, {}, { annotations }))
   }
-  return await allServed(server, NAMES.length * 2)
+  return await waitForAllAssigned(server, NAMES.length * 2)
 }
 
 /** Runs `work` and returns every address loss or change that was observed during it and shortly afterwards. */
-async function lossesDuring(work: () => Promise<void>): Promise<string[]> {
-  const held = await holdings(server)
-  const { metadata } = await server.client.list(SERVICES)
-  const leaving = new AbortController()
+async function recordAddressLosses(work: () => Promise<void>): Promise<string[]> {
+  const addresses = await listAssignedAddresses(server)
+  const { metadata } = await server.client.list(SERVICES_PATH)
+  const stopWatch = new AbortController()
   const losses: string[] = []
   const watching = (async () => {
-    for await (const { type, object } of server.client.watch(SERVICES, metadata.resourceVersion, leaving.signal)) {
-      const had = held.get(object.metadata.name)
-      if (type === 'MODIFIED' && ipOf(object) !== had) losses.push(`${object.metadata.name}: ${had} → ${ipOf(object)}`)
+    for await (const { type, object } of server.client.watch(
+      SERVICES_PATH,
+      metadata.resourceVersion,
+      stopWatch.signal,
+    )) {
+      const previous = addresses.get(object.metadata.name)
+      if (type === 'MODIFIED' && getIngressIp(object) !== previous)
+        losses.push(`${object.metadata.name}: ${previous} → ${getIngressIp(object)}`)
     }
   })()
   await work()
   await sleep(QUIET_MS)
-  leaving.abort()
+  stopWatch.abort()
   await watching
   return losses
 }
@@ -87,14 +100,19 @@ async function deleteManifests(): Promise<void> {
  * deleted first.
  */
 async function emptyNamespace(first: readonly string[]): Promise<void> {
-  await server.client.send('DELETE', HOME)
+  await server.client.send('DELETE', NAMESPACE_PATH)
   const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/metallb-system`
-  const rest = [`${HOME}/secrets`, `${rbac}/rolebindings`, `${rbac}/roles`, ...NAMES.map((name) => `${POOLS}/${name}`)]
+  const rest = [
+    `${NAMESPACE_PATH}/secrets`,
+    `${rbac}/rolebindings`,
+    `${rbac}/roles`,
+    ...NAMES.map((name) => `${POOLS}/${name}`),
+  ]
   for (const path of [...first, ...rest]) await server.client.send('DELETE', path)
   await sleep(QUIET_MS)
-  const object = await server.client.get(HOME)
-  await server.client.request('PUT', `${HOME}/finalize`, { body: { ...object, spec: { finalizers: [] } } })
-  await observed(
+  const object = await server.client.get(NAMESPACE_PATH)
+  await server.client.request('PUT', `${NAMESPACE_PATH}/finalize`, { body: { ...object, spec: { finalizers: [] } } })
+  await waitForObject(
     server.client,
     { path: '/api/v1/namespaces', name: 'metallb-system' },
     (one) => !one,
@@ -102,12 +120,12 @@ async function emptyNamespace(first: readonly string[]): Promise<void> {
   )
 }
 
-async function deleteClusterRights(): Promise<void> {
-  const rights = installation('rights').filter(({ kind }) => kind.startsWith('ClusterRole'))
-  for (const object of rights) await server.client.delete(object)
+async function deleteClusterRbac(): Promise<void> {
+  const rbacObjects = readInstallManifests('rights').filter(({ kind }) => kind.startsWith('ClusterRole'))
+  for (const object of rbacObjects) await server.client.delete(object)
 }
 
-const WAYS: readonly [name: string, work: () => Promise<void>][] = [
+const UNINSTALL_METHODS: readonly [name: string, work: () => Promise<void>][] = [
   ['kubectl delete -k removes the manifests (run 1)', deleteManifests],
   ['kubectl delete -k removes the manifests (run 2)', deleteManifests],
   ['kubectl delete -k removes the manifests (run 3)', deleteManifests],
@@ -115,46 +133,51 @@ const WAYS: readonly [name: string, work: () => Promise<void>][] = [
   [
     'the RBAC objects are deleted before the CRDs',
     async () => {
-      await deleteClusterRights()
+      await deleteClusterRbac()
       await removeCrds(server.client)
     },
   ],
   ['the namespace is deleted with its pools first', () => emptyNamespace(NAMES.map((name) => `${POOLS}/${name}`))],
   ['the namespace is deleted with its pools last', () => emptyNamespace([])],
 ]
-for (const [name, work] of WAYS) {
+for (const [name, work] of UNINSTALL_METHODS) {
   test(`no Service loses its address when ${name}`, async () => {
-    const held = await begin()
-    assert.deepEqual(await lossesDuring(work), [])
-    assert.deepEqual(await holdings(server), held)
+    const addresses = await startWithServices()
+    assert.deepEqual(await recordAddressLosses(work), [])
+    assert.deepEqual(await listAssignedAddresses(server), addresses)
   })
 }
 
 test('no Service loses its address when the CRDs and then the pools are recreated one by one under a newly started controller', async () => {
-  const held = await begin()
-  const losses = await lossesDuring(async () => {
+  const addresses = await startWithServices()
+  const losses = await recordAddressLosses(async () => {
     await removeCrds(server.client)
     await running[0]?.kill()
     await applyCrds(server.client)
-    running.push(startController(server.kubeconfigFor('controller')))
+    running.push(startController(server.createKubeconfig('controller')))
     await sleep(QUIET_MS)
     await running[1]?.stop()
-    await running[2]?.said('leading')
+    await running[2]?.waitForLog('leading')
     for (const each of pools) {
       await server.client.apply(each)
       await sleep(200)
     }
   })
   assert.deepEqual(losses, [])
-  assert.deepEqual(await holdings(server), held)
+  assert.deepEqual(await listAssignedAddresses(server), addresses)
 })
 
 test('deleting a pool immediately releases the addresses of its Services', async () => {
-  await begin()
-  await server.client.delete(pool('b'))
-  const gone = (name: string) =>
-    observed(server.client, { path: SERVICES, name }, (one) => ipOf(one) === '', `${name} has no address`)
-  await Promise.all([gone('b'), gone('b-too')])
-  const held = await holdings(server)
-  assert.equal([...held.values()].filter((ip) => ip === '').length, 2)
+  await startWithServices()
+  await server.client.delete(buildPool('b'))
+  const waitForNoAddress = (name: string) =>
+    waitForObject(
+      server.client,
+      { path: SERVICES_PATH, name },
+      (one) => getIngressIp(one) === '',
+      `${name} has no address`,
+    )
+  await Promise.all([waitForNoAddress('b'), waitForNoAddress('b-too')])
+  const addresses = await listAssignedAddresses(server)
+  assert.equal([...addresses.values()].filter((ip) => ip === '').length, 2)
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readManifests } from '../../lab/cluster/apply.ts'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
-import { grantedTo, usesOf, wrongRights } from './used-rights.ts'
+import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from './used-rights.ts'
 
 const ACCOUNT = { name: 'robot', namespace: 'home' }
 const USER = 'system:serviceaccount:home:robot'
@@ -23,7 +23,7 @@ const ROLES = readManifests(`
   subjects: [{kind: ServiceAccount, name: robot, namespace: home}]}
 `)
 
-const RIGHTS = [
+const EXPECTED_PERMISSIONS = [
   'list services * everywhere',
   'get secrets a home',
   'get secrets b home',
@@ -32,21 +32,21 @@ const RIGHTS = [
 ]
 
 test('listGrantedPermissions returns the permissions of all roles bound to the account, scoped by their bindings', () => {
-  const all = grantedTo(ACCOUNT, ROLES).map(({ verb, resource, group, name, namespace }) => {
+  const all = listGrantedPermissions(ACCOUNT, ROLES).map(({ verb, resource, group, name, namespace }) => {
     return `${verb} ${resource}${group && `.${group}`} ${name || '*'} ${namespace || 'everywhere'}`
   })
-  assert.deepEqual(all, RIGHTS)
-  assert.equal(grantedTo({ name: 'other', namespace: 'home' }, ROLES).length, 1)
-  assert.deepEqual(grantedTo({ name: 'robot', namespace: 'elsewhere' }, ROLES), [])
+  assert.deepEqual(all, EXPECTED_PERMISSIONS)
+  assert.equal(listGrantedPermissions({ name: 'other', namespace: 'home' }, ROLES).length, 1)
+  assert.deepEqual(listGrantedPermissions({ name: 'robot', namespace: 'elsewhere' }, ROLES), [])
 })
 
 test('listGrantedPermissions throws for a binding to a missing role', () => {
-  const alone = ROLES.filter(({ kind }) => kind !== 'ClusterRole')
-  assert.throws(() => grantedTo(ACCOUNT, alone), /names ClusterRole wide, which is not there/)
+  const withoutClusterRole = ROLES.filter(({ kind }) => kind !== 'ClusterRole')
+  assert.throws(() => listGrantedPermissions(ACCOUNT, withoutClusterRole), /names ClusterRole wide, which is not there/)
 })
 
 /** Builds an audit event from `verb resource[.group][/subresource] namespace name status`, where - means none. */
-function event(text: string, username: string = USER): AuditEvent {
+function buildAuditEvent(text: string, username: string = USER): AuditEvent {
   const [verb = '', what = '', namespace = '-', name = '-', code = '200'] = text.split(' ')
   const [whole = '', subresource] = what.split('/')
   const [resource = '', ...group] = whole.split('.')
@@ -120,25 +120,28 @@ const CASES: [name: string, events: readonly string[], wrong: readonly string[]]
     ['robot may create things.x.io in home and never does'],
   ],
 ]
-for (const [name, events, wrong] of CASES) {
+for (const [name, events, mismatches] of CASES) {
   test(name, () => {
-    const uses = usesOf(
+    const uses = listAuditedRequests(
       USER,
-      events.map((text) => event(text)),
+      events.map((text) => buildAuditEvent(text)),
     )
-    assert.deepEqual(wrongRights(ACCOUNT, grantedTo(ACCOUNT, ROLES), uses).toSorted(), [...wrong].toSorted())
+    assert.deepEqual(
+      findPermissionMismatches(ACCOUNT, listGrantedPermissions(ACCOUNT, ROLES), uses).toSorted(),
+      [...mismatches].toSorted(),
+    )
   })
 }
 
 test('listAuditedRequests treats a request that a webhook denied as authorized', () => {
-  const { responseStatus: _, ...denied } = event('create things.x.io home t')
+  const { responseStatus: _, ...denied } = buildAuditEvent('create things.x.io home t')
   const message = 'admission webhook "x.io" denied the request: no'
   assert.deepEqual(
-    usesOf(USER, [{ ...denied, responseStatus: { code: 403, message } }]).map(({ status }) => status),
+    listAuditedRequests(USER, [{ ...denied, responseStatus: { code: 403, message } }]).map(({ status }) => status),
     [0],
   )
 })
 
 test('listAuditedRequests ignores the requests of other users', () => {
-  assert.deepEqual(usesOf(USER, [event('list services - -', 'admin')]), [])
+  assert.deepEqual(listAuditedRequests(USER, [buildAuditEvent('list services - -', 'admin')]), [])
 })

@@ -7,7 +7,7 @@ import type { Manifest } from '../../lab/cluster/api-client.ts'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
 
 /** An RBAC permission: one verb on one resource. */
-export type Right = Readonly<{
+export type RbacPermission = Readonly<{
   /** Namespace in which the permission applies. Empty means cluster-wide. */
   namespace: string
   group: string
@@ -18,7 +18,7 @@ export type Right = Readonly<{
   name: string
 }>
 
-export type Account = Readonly<{ name: string; namespace: string }>
+export type ServiceAccountRef = Readonly<{ name: string; namespace: string }>
 
 type Role = Manifest & { rules: readonly Rule[] }
 type Rule = Readonly<{
@@ -36,25 +36,28 @@ type Binding = Manifest & {
  * Returns every permission that the roles and bindings in the manifests grant to a service account. Throws if a binding
  * references a missing role.
  */
-export function grantedTo({ name, namespace }: Account, manifests: readonly Manifest[]): Right[] {
+export function listGrantedPermissions(
+  { name, namespace }: ServiceAccountRef,
+  manifests: readonly Manifest[],
+): RbacPermission[] {
   const bindings = manifests.filter(isBinding).filter(({ subjects }) => {
     return subjects.some((one) => one.kind === 'ServiceAccount' && one.name === name && one.namespace === namespace)
   })
   return bindings.flatMap(({ kind, metadata, roleRef }) => {
-    const within = kind === 'RoleBinding' ? (metadata.namespace ?? '') : ''
-    const home = roleRef.kind === 'Role' ? within : undefined
+    const bindingNamespace = kind === 'RoleBinding' ? (metadata.namespace ?? '') : ''
+    const roleNamespace = roleRef.kind === 'Role' ? bindingNamespace : undefined
     const role = manifests.filter(isRole).find((one) => {
-      return one.kind === roleRef.kind && one.metadata.name === roleRef.name && one.metadata.namespace === home
+      return one.kind === roleRef.kind && one.metadata.name === roleRef.name && one.metadata.namespace === roleNamespace
     })
     if (!role) throw new Error(`${kind} ${metadata.name} names ${roleRef.kind} ${roleRef.name}, which is not there`)
-    return role.rules.flatMap((rule) => rightsOf(rule, within))
+    return role.rules.flatMap((rule) => expandRule(rule, bindingNamespace))
   })
 }
 
 const isBinding = (object: Manifest): object is Binding => /^(?:Cluster)?RoleBinding$/.test(object.kind)
 const isRole = (object: Manifest): object is Role => /^(?:Cluster)?Role$/.test(object.kind)
 
-function rightsOf({ apiGroups, resources, verbs, resourceNames = [''] }: Rule, namespace: string): Right[] {
+function expandRule({ apiGroups, resources, verbs, resourceNames = [''] }: Rule, namespace: string): RbacPermission[] {
   return apiGroups.flatMap((group) =>
     resources.flatMap((resource) =>
       verbs.flatMap((verb) => resourceNames.map((name) => ({ namespace, group, resource, verb, name }))),
@@ -63,23 +66,23 @@ function rightsOf({ apiGroups, resources, verbs, resourceNames = [''] }: Rule, n
 }
 
 /** An API request from the audit log: the permission that it needed, and the HTTP status of the response. */
-export type Use = Right & Readonly<{ status: number }>
+export type AuditedRequest = RbacPermission & Readonly<{ status: number }>
 
 /**
  * Returns the resource requests of a user, given its full name. Non-resource requests, such as version and health
  * checks, are omitted.
  */
-export function usesOf(user: string, events: readonly AuditEvent[]): Use[] {
+export function listAuditedRequests(user: string, events: readonly AuditEvent[]): AuditedRequest[] {
   return events.flatMap(({ verb, objectRef, responseStatus, user: { username } }) => {
     if (username !== user || objectRef?.resource === undefined) return []
     const { resource, subresource, namespace = '', name = '', apiGroup: group = '' } = objectRef
     // A request that a webhook denied had already passed RBAC authorization.
     const isDenied = responseStatus?.message?.includes('denied the request') === true
     const status = isDenied ? 0 : (responseStatus?.code ?? 0)
-    const whole = subresource === undefined ? resource : `${resource}/${subresource}`
-    const use = { namespace, group, resource: whole, verb, name, status }
+    const fullResource = subresource === undefined ? resource : `${resource}/${subresource}`
+    const request = { namespace, group, resource: fullResource, verb, name, status }
     // An apply or PUT that creates the object also needs the create permission.
-    return status === 201 && verb !== 'create' ? [use, { ...use, verb: 'create' }] : [use]
+    return status === 201 && verb !== 'create' ? [request, { ...request, verb: 'create' }] : [request]
   })
 }
 
@@ -87,25 +90,33 @@ export function usesOf(user: string, events: readonly AuditEvent[]): Use[] {
  * Returns a message for each denied request, each unused permission, and each cluster-wide permission that was used
  * only in the account's namespace. The result is empty if the permissions are minimal.
  */
-export function wrongRights(account: Account, rights: readonly Right[], uses: readonly Use[]): string[] {
-  const refused = uses.filter(({ status }) => status === 403).map((use) => `was refused to ${shown(use)}`)
-  const allowed = uses.filter(({ status }) => status !== 403)
-  const superfluous = rights.flatMap((right) => {
-    const matching = allowed.filter((use) => covers(right, use))
-    if (matching.length === 0) return [`may ${shown(right)} and never does`]
-    const everywhere = right.namespace === '' && matching.every(({ namespace }) => namespace === account.namespace)
-    return everywhere ? [`may ${shown(right)} and does so in ${account.namespace} only`] : []
+export function findPermissionMismatches(
+  account: ServiceAccountRef,
+  permissions: readonly RbacPermission[],
+  requests: readonly AuditedRequest[],
+): string[] {
+  const denied = requests
+    .filter(({ status }) => status === 403)
+    .map((request) => `was refused to ${formatPermission(request)}`)
+  const allowed = requests.filter(({ status }) => status !== 403)
+  const superfluous = permissions.flatMap((permission) => {
+    const matching = allowed.filter((request) => covers(permission, request))
+    if (matching.length === 0) return [`may ${formatPermission(permission)} and never does`]
+    const everywhere = permission.namespace === '' && matching.every(({ namespace }) => namespace === account.namespace)
+    return everywhere ? [`may ${formatPermission(permission)} and does so in ${account.namespace} only`] : []
   })
-  return [...new Set([...refused, ...superfluous])].map((sentence) => `${account.name} ${sentence}`)
+  return [...new Set([...denied, ...superfluous])].map((message) => `${account.name} ${message}`)
 }
 
-function covers(right: Right, use: Use): boolean {
-  if (right.namespace !== '' && right.namespace !== use.namespace) return false
-  if (right.name !== '' && right.name !== use.name) return false
-  return right.group === use.group && right.resource === use.resource && right.verb === use.verb
+function covers(permission: RbacPermission, request: AuditedRequest): boolean {
+  if (permission.namespace !== '' && permission.namespace !== request.namespace) return false
+  if (permission.name !== '' && permission.name !== request.name) return false
+  return (
+    permission.group === request.group && permission.resource === request.resource && permission.verb === request.verb
+  )
 }
 
-function shown({ verb, resource, group, name, namespace }: Right): string {
+function formatPermission({ verb, resource, group, name, namespace }: RbacPermission): string {
   const what = `${verb} ${resource}${group === '' ? '' : `.${group}`}${name === '' ? '' : ` ${name}`}`
   return `${what} ${namespace === '' ? 'everywhere' : `in ${namespace}`}`
 }

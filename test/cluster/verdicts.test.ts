@@ -12,13 +12,13 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
-import { applyCrds, inParallel } from '../../lab/cluster/apply.ts'
-import { fieldAt } from '../../lab/cluster/field.ts'
-import { namespace } from '../../lab/cluster/objects.ts'
-import { SCHEMA_CODES } from '../../src/manifests/schema.ts'
-import { CEL_CODES } from '../../src/model/codes.ts'
-import { check } from '../../src/programs/cli/check/main.ts'
-import { type Case, fileCases, serviceCases } from './schema-corpus.ts'
+import { applyCrds, forEachConcurrently } from '../../lab/cluster/apply.ts'
+import { getNestedField } from '../../lab/cluster/field.ts'
+import { buildNamespace } from '../../lab/cluster/objects.ts'
+import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/schema.ts'
+import { CEL_VALIDATED_CODES } from '../../src/model/codes.ts'
+import { runCheck } from '../../src/programs/cli/check/main.ts'
+import { collectFileCases, collectServiceCases, type SchemaCase } from './schema-corpus.ts'
 
 const OPTIONS = { strict: false, lbClass: [], podNetwork: [], serviceNetwork: [], output: 'json' } as const
 let server: ApiServer
@@ -26,7 +26,7 @@ const directory = mkdtempSync(join(tmpdir(), 'metallb-verdicts-'))
 
 before(async () => {
   server = await startApiServer({ audit: false })
-  await server.client.apply(namespace())
+  await server.client.apply(buildNamespace())
   await applyCrds(server.client)
 })
 after(async () => {
@@ -35,9 +35,9 @@ after(async () => {
 })
 
 /** Codes of the problems that an API server can detect from a single object. */
-const CODES: ReadonlySet<string> = new Set([
-  ...SCHEMA_CODES,
-  ...CEL_CODES,
+const SINGLE_OBJECT_CODES: ReadonlySet<string> = new Set([
+  ...SCHEMA_PROBLEM_CODES,
+  ...CEL_VALIDATED_CODES,
   'invalidMetadata',
   'invalidName',
   'noName',
@@ -45,98 +45,108 @@ const CODES: ReadonlySet<string> = new Set([
   'notYaml',
 ])
 
-type Found = Readonly<{ severity: string; code: string; field: string; message: string }>
+type CheckProblem = Readonly<{ severity: string; code: string; field: string; message: string }>
 
 /** Returns the errors for which `check` rejects a text, or '' if it accepts the text. */
-async function ours(text: string, name: string): Promise<string> {
+async function getCheckErrors(text: string, name: string): Promise<string> {
   const file = join(directory, name)
   writeFileSync(file, text)
-  const { problems }: { problems: readonly Found[] } = JSON.parse((await check([file], OPTIONS)).text)
+  const { problems }: { problems: readonly CheckProblem[] } = JSON.parse((await runCheck([file], OPTIONS)).text)
   const errors = problems.filter(({ severity, code, field }) => {
     const isDuration = code === 'invalidDuration' && /^spec\.(?:connectTime|gracefulRestart\.restartTime)$/.test(field)
-    return severity === 'error' && (CODES.has(code) || isDuration)
+    return severity === 'error' && (SINGLE_OBJECT_CODES.has(code) || isDuration)
   })
   return errors.map(({ field, message }) => `${field}: ${message}`).join('; ')
 }
 
-async function theirs({ object }: Case): Promise<string> {
-  const metadata = fieldAt(object, 'metadata')
-  const home = object['kind'] === 'Service' ? 'default' : 'metallb-system'
-  const placed = { ...object, metadata: { ...Object(metadata), namespace: home, resourceVersion: undefined } }
+async function getServerError({ object }: SchemaCase): Promise<string> {
+  const metadata = getNestedField(object, 'metadata')
+  const objectNamespace = object['kind'] === 'Service' ? 'default' : 'metallb-system'
+  const placed = {
+    ...object,
+    metadata: { ...Object(metadata), namespace: objectNamespace, resourceVersion: undefined },
+  }
   const moved: Manifest = JSON.parse(JSON.stringify(placed))
-  const path = `${(await server.client.pathOf(moved)).replace(/\/[^/]*$/, '')}?dryRun=All&fieldValidation=Strict`
+  const path = `${(await server.client.resolvePath(moved)).replace(/\/[^/]*$/, '')}?dryRun=All&fieldValidation=Strict`
   const { status, body } = await server.client.send('POST', path, { body: moved })
-  return status === 201 ? '' : JSON.stringify(fieldAt(body, 'message') ?? status)
+  return status === 201 ? '' : JSON.stringify(getNestedField(body, 'message') ?? status)
 }
 
-type IsDifferent = (verdicts: Readonly<{ cluster: string; own: string }>) => boolean
-const isOurMistake: IsDifferent = ({ cluster, own }) => cluster === '' && own !== ''
+type IsDifferent = (results: Readonly<{ cluster: string; offline: string }>) => boolean
+const isFalsePositive: IsDifferent = ({ cluster, offline }) => cluster === '' && offline !== ''
 
-async function differences(
-  cases: readonly Case[],
-  isDifferent: IsDifferent = ({ cluster, own }) => (cluster === '') !== (own === ''),
+async function findDifferences(
+  cases: readonly SchemaCase[],
+  isDifferent: IsDifferent = ({ cluster, offline }) => (cluster === '') !== (offline === ''),
 ): Promise<string[]> {
   const found: string[] = []
   let count = 0
-  await inParallel(cases, 8, async (one) => {
-    const [cluster, own] = [await theirs(one), await ours(JSON.stringify(one.object), `${count++}.json`)]
-    if (isDifferent({ cluster, own }))
-      found.push(`${one.name} ${JSON.stringify(one.object)}: server ${cluster}; check ${own}`)
+  await forEachConcurrently(cases, 8, async (one) => {
+    const [cluster, offline] = [
+      await getServerError(one),
+      await getCheckErrors(JSON.stringify(one.object), `${count++}.json`),
+    ]
+    if (isDifferent({ cluster, offline }))
+      found.push(`${one.name} ${JSON.stringify(one.object)}: server ${cluster}; check ${offline}`)
   })
   return found
 }
 
 test("check and the API server agree on every metallb.io object in the project's files", async (context) => {
   // A v1beta1 BGPPeer needs the conversion webhook, which another test covers.
-  const cases = fileCases().filter(
+  const cases = collectFileCases().filter(
     ({ object }) => object['apiVersion'] !== 'metallb.io/v1beta1' || object['kind'] !== 'BGPPeer',
   )
   context.diagnostic(`${cases.length} objects`)
-  assert.deepEqual(await differences(cases), [])
+  assert.deepEqual(await findDifferences(cases), [])
 })
 
 test("check rejects no LoadBalancer Service in the project's files that the API server accepts", async (context) => {
-  const cases = serviceCases()
+  const cases = collectServiceCases()
   context.diagnostic(`${cases.length} objects`)
-  assert.deepEqual(await differences(cases, isOurMistake), [])
+  assert.deepEqual(await findDifferences(cases, isFalsePositive), [])
 })
 
-const pool = (metadata: string, rest = '') =>
+const buildPoolYaml = (metadata: string, rest = '') =>
   `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {namespace: metallb-system, ${metadata}}\nspec: {addresses: [192.0.2.0/28]}\n${rest}`
-const POOL = pool('name: a')
-const service = (metadata: string, spec: string, rest = '') =>
+const POOL = buildPoolYaml('name: a')
+const buildServiceYaml = (metadata: string, spec: string, rest = '') =>
   `apiVersion: v1\nkind: Service\nmetadata: {name: s${metadata}}\n${rest}spec: {type: LoadBalancer, ports: [{port: 80}]${spec}}\n`
-const list = (items: string) => `apiVersion: v1\nkind: List\nitems:\n${items}`
+const buildListYaml = (items: string) => `apiVersion: v1\nkind: List\nitems:\n${items}`
 const ITEM = `- ${POOL.trimEnd().replaceAll('\n', '\n  ')}\n`
 
 /** Each case has a name, the YAML text, and whether it is rejected. */
-const TEXTS: readonly (readonly [string, string, boolean])[] = [
+const YAML_CASES: readonly (readonly [string, string, boolean])[] = [
   ['a valid pool', POOL, false],
-  ['an empty status as Go programs print it', pool('name: a, creationTimestamp: null', 'status: {}\n'), false],
-  ['an unknown status field', pool('name: a', 'status: {a: b}\n'), true],
+  ['an empty status as Go programs print it', buildPoolYaml('name: a, creationTimestamp: null', 'status: {}\n'), false],
+  ['an unknown status field', buildPoolYaml('name: a', 'status: {a: b}\n'), true],
   ['an unknown spec field', POOL.replace('addresses', 'auto: true, addresses'), true],
-  ['annotations outside metadata', service('', '', 'annotations: {a: b}\n'), true],
-  ['a misspelt metadata field', service(', anotations: {a: b}', ''), true],
-  ['a misspelt spec field', service('', ', loadBalancerIp: 192.0.2.1'), true],
-  ['a valid Service', service('', ''), false],
-  ['a numeric annotation value', service(', annotations: {a: 7}', ''), true],
+  ['annotations outside metadata', buildServiceYaml('', '', 'annotations: {a: b}\n'), true],
+  ['a misspelt metadata field', buildServiceYaml(', anotations: {a: b}', ''), true],
+  ['a misspelt spec field', buildServiceYaml('', ', loadBalancerIp: 192.0.2.1'), true],
+  ['a valid Service', buildServiceYaml('', ''), false],
+  ['a numeric annotation value', buildServiceYaml(', annotations: {a: 7}', ''), true],
   ['a tab used as indentation', POOL.replace('spec: {', 'spec:\n\t{'), true],
   ['a tab inside a flow mapping', POOL.replace('spec: {', 'spec: {\n\t\n  '), false],
-  ['a List', list(ITEM), false],
-  ['a nested List', list(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`), true],
+  ['a List', buildListYaml(ITEM), false],
+  [
+    'a nested List',
+    buildListYaml(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`),
+    true,
+  ],
   ['a %YAML 1.1 directive', `%YAML 1.1\n---\n${POOL}`, true],
   ['a %YAML 1.2 directive', `%YAML 1.2\n---\n${POOL}`, true],
   ['a comment after the document separator', `--- # a\n${POOL}`, false],
   ['a missing kind', POOL.replace(/kind.*\n/, ''), true],
   ['an unknown kind', POOL.replace('IPAddressPool', 'IPAdressPool'), true],
-  ['a missing name', pool('labels: {}'), true],
+  ['a missing name', buildPoolYaml('labels: {}'), true],
   ['a duplicate key', `${POOL}kind: IPAddressPool\n`, false],
 ]
-for (const [name, text, isRefused] of TEXTS) {
+for (const [name, text, isRejected] of YAML_CASES) {
   test(`check and kubectl agree on the validity of ${name}`, async () => {
-    const own = await ours(text, 'text.yaml')
+    const offline = await getCheckErrors(text, 'text.yaml')
     const args = ['apply', '--dry-run=server', '--validate=strict', `--kubeconfig=${server.kubeconfig}`, '-f', '-']
     const { status, stderr } = spawnSync(server.kubectl, args, { encoding: 'utf8', input: text })
-    assert.deepEqual([status !== 0, own !== ''], [isRefused, isRefused], `${stderr}\n${own}`)
+    assert.deepEqual([status !== 0, offline !== ''], [isRejected, isRejected], `${stderr}\n${offline}`)
   })
 }

@@ -9,42 +9,46 @@ import { get } from 'node:http'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
-import { Child } from '../../lab/cluster/child.ts'
-import { ClusterProgram } from '../../lab/cluster/program.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import { until } from '../../lab/wait.ts'
-import { ip } from '../lab/wire-namespace.ts'
+import { ManagedChildProcess } from '../../lab/cluster/child.ts'
+import { MetallbProcess } from '../../lab/cluster/program.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import { runIp } from '../lab/wire-namespace.ts'
 
 const BRIDGE = 'pods'
 export const WEBHOOK_PORT = 9443
 const HEALTH_PORT = 17_472
 /** Address of the Pod network's bridge. The API server must listen on it for Pods to reach it. */
-export const HUB = '198.18.0.254'
+export const POD_BRIDGE_ADDRESS = '198.18.0.254'
 
 /** Creates the bridge of the Pod network in the network namespace of this process. */
-export function makePodNetwork(): void {
-  ip('link', 'set', 'lo', 'up')
-  ip('link', 'add', BRIDGE, 'type', 'bridge')
-  ip('address', 'add', `${HUB}/24`, 'dev', BRIDGE)
-  ip('link', 'set', BRIDGE, 'up')
+export function createPodNetwork(): void {
+  runIp('link', 'set', 'lo', 'up')
+  runIp('link', 'add', BRIDGE, 'type', 'bridge')
+  runIp('address', 'add', `${POD_BRIDGE_ADDRESS}/24`, 'dev', BRIDGE)
+  runIp('link', 'set', BRIDGE, 'up')
 }
 
 export class ControllerPod {
   readonly address: string
-  readonly program: ClusterProgram
+  readonly program: MetallbProcess
   /** Directory of the controller's admin socket. */
   readonly runDirectory: string
-  readonly #network: Child
+  readonly #network: ManagedChildProcess
 
   /**
    * Starts the replica with this 1-based number. `kubeconfig` belongs to the controller's service account; `args` are
    * extra flags.
    */
   static async start(number: number, kubeconfig: string, args: readonly string[] = []): Promise<ControllerPod> {
-    const directory = scratchDirectory('pod')
-    const network = new Child('network', ['unshare', '--net', 'sleep', 'infinity'], join(directory, 'network.log'))
-    const isApart = () => namespaceOf(network.pid) !== namespaceOf('self') || undefined
-    await until(isApart, () => `the network namespace was not created: ${network.lastWords()}`)
+    const directory = createScratchDirectory('pod')
+    const network = new ManagedChildProcess(
+      'network',
+      ['unshare', '--net', 'sleep', 'infinity'],
+      join(directory, 'network.log'),
+    )
+    const hasOwnNamespace = () => readNetworkNamespace(network.pid) !== readNetworkNamespace('self') || undefined
+    await pollUntil(hasOwnNamespace, () => `the network namespace was not created: ${network.formatLogTail()}`)
     return new ControllerPod({ number, kubeconfig, args, directory, network })
   }
 
@@ -53,44 +57,44 @@ export class ControllerPod {
     this.#network = network
     const pid = String(network.pid)
     const within = ['nsenter', `--net=/proc/${pid}/ns/net`]
-    const near = `pod${number}`
-    ip('link', 'add', near, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid)
-    ip('link', 'set', near, 'master', BRIDGE, 'up')
+    const hostVeth = `pod${number}`
+    runIp('link', 'add', hostVeth, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid)
+    runIp('link', 'set', hostVeth, 'master', BRIDGE, 'up')
     for (const command of ['link set lo up', `address add ${this.address}/24 dev eth0`, 'link set eth0 up']) {
       execFileSync('nsenter', [...within.slice(1), 'ip', ...command.split(' ')])
     }
     this.runDirectory = join(directory, 'run')
     const flags = ['--kubeconfig', kubeconfig, '--namespace', 'metallb-system', '--run-dir', this.runDirectory]
-    const own = ['--pod-name', `controller-${number}`, '--log-level=all']
-    this.program = new ClusterProgram(['controller', ...flags, ...own, ...args], { within })
+    const podFlags = ['--pod-name', `controller-${number}`, '--log-level=all']
+    this.program = new MetallbProcess(['controller', ...flags, ...podFlags, ...args], { wrapperCommand: within })
   }
 
   /** Returns the HTTP status of the readiness probe, or 0 if the connection fails. */
-  readyStatus(): Promise<number> {
+  getReadinessStatus(): Promise<number> {
     return new Promise((resolve) => {
-      const asked = get({ host: this.address, port: HEALTH_PORT, path: '/readyz' }, (answer) => {
-        answer.resume()
-        resolve(answer.statusCode ?? 0)
+      const connection = get({ host: this.address, port: HEALTH_PORT, path: '/readyz' }, (response) => {
+        response.resume()
+        resolve(response.statusCode ?? 0)
       })
-      asked.on('error', () => resolve(0))
+      connection.on('error', () => resolve(0))
     })
   }
 
   /** Returns the SHA-256 fingerprint of the certificate served on port 9443, or '' if the connection fails. */
-  shownCertificate(): Promise<string> {
+  getCertificateFingerprint(): Promise<string> {
     return new Promise((resolve) => {
-      const asked = connect({ host: this.address, port: WEBHOOK_PORT, rejectUnauthorized: false }, () => {
-        resolve(asked.getPeerCertificate().fingerprint256)
-        asked.destroy()
+      const connection = connect({ host: this.address, port: WEBHOOK_PORT, rejectUnauthorized: false }, () => {
+        resolve(connection.getPeerCertificate().fingerprint256)
+        connection.destroy()
       })
-      asked.on('error', () => resolve(''))
+      connection.on('error', () => resolve(''))
     })
   }
 
   /** Stops the controller with SIGTERM and removes its network namespace. */
   async stop(): Promise<void> {
     await this.program.stop()
-    await this.#network.end()
+    await this.#network.terminate()
   }
 }
 
@@ -99,14 +103,14 @@ type PodParts = Readonly<{
   kubeconfig: string
   args: readonly string[]
   directory: string
-  network: Child
+  network: ManagedChildProcess
 }>
 
 /**
  * Sets the endpoints of the webhook Service to exactly these Pods, as the EndpointSlice controller does once they are
  * ready.
  */
-export async function leadTo(client: ApiClient, ready: readonly ControllerPod[]): Promise<void> {
+export async function setWebhookEndpoints(client: ApiClient, ready: readonly ControllerPod[]): Promise<void> {
   const labels = { 'kubernetes.io/service-name': 'metallb-webhook-service' }
   await client.apply({
     apiVersion: 'discovery.k8s.io/v1',
@@ -118,6 +122,6 @@ export async function leadTo(client: ApiClient, ready: readonly ControllerPod[])
   })
 }
 
-function namespaceOf(process: number | 'self'): string {
+function readNetworkNamespace(process: number | 'self'): string {
   return readlinkSync(`/proc/${process}/ns/net`)
 }

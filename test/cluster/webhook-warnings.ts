@@ -5,10 +5,10 @@ import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
-import { metallb, pool } from '../../lab/cluster/objects.ts'
-import { ANNOTATIONS } from './webhook-calls.ts'
+import { buildMetallbObject, buildPool } from '../../lab/cluster/objects.ts'
+import { ANNOTATION_WARNING_CASES } from './webhook-calls.ts'
 
-const OURS = ['--namespace', 'metallb-system']
+const NAMESPACE_ARGS = ['--namespace', 'metallb-system']
 
 function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly string[], object?: Manifest) {
   return spawnSync(program, [`--kubeconfig=${kubeconfig}`, ...args], {
@@ -21,11 +21,11 @@ function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly str
  * Registers the admission warning tests. Controllers must be serving webhooks. `eventually` polls a predicate until it
  * is true.
  */
-export function testWarnings(
+export function testWebhookWarnings(
   server: () => ApiServer,
   eventually: (holds: () => Promise<boolean>) => Promise<void>,
 ): void {
-  for (const [key, warning] of ANNOTATIONS) {
+  for (const [key, warning] of ANNOTATION_WARNING_CASES) {
     test(`a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`, () => {
       const metadata = { name: 'annotated', namespace: 'default', annotations: { [key]: 'a' } }
       const service = {
@@ -50,7 +50,7 @@ export function testWarnings(
     const { stdout, stderr } = kubectl(
       server(),
       ['create', '--dry-run=server', '-f', '-'],
-      metallb('BGPPeer', 'w', spec, 'v1beta2'),
+      buildMetallbObject('BGPPeer', 'w', spec, 'v1beta2'),
     )
     assert.match(stdout, /created/)
     assert.match(
@@ -61,7 +61,7 @@ export function testWarnings(
   })
 
   test('kubectl get shows pool usage, and deleting a pool warns which Services lose their addresses', async () => {
-    await server().client.create(pool('used', '10.88.0.0/30'))
+    await server().client.create(buildPool('used', '10.88.0.0/30'))
     const metadata = { name: 'user', namespace: 'default', annotations: { 'metallb.io/address-pool': 'used' } }
     await server().client.create({
       apiVersion: 'v1',
@@ -69,16 +69,19 @@ export function testWarnings(
       metadata,
       spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
     })
-    await eventually(async () => /^used .* 1 +3 *$/m.test(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout))
+    await eventually(async () =>
+      /^used .* 1 +3 *$/m.test(kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout),
+    )
     assert.match(
-      kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout,
+      kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
       /^NAME .* ADDRESSES +IN USE +FREE +KEPT$/m,
     )
     const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user\n'
     await eventually(
       async () =>
-        kubectl(server(), [...OURS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr === warning,
+        kubectl(server(), [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr ===
+        warning,
     )
-    await server().client.delete(pool('used', '10.88.0.0/30'))
+    await server().client.delete(buildPool('used', '10.88.0.0/30'))
   })
 }

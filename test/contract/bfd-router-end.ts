@@ -6,20 +6,27 @@
  */
 import { createSocket } from 'node:dgram'
 import { createInterface } from 'node:readline'
-import type { BfdArrival } from '../../src/lib/bfd-reflex.ts'
-import { openBfdReflex } from '../../src/os/bfd-reflex.ts'
+import type { BfdReceivedPacket } from '../../src/lib/bfd-reflex.ts'
+import { startBfdFastPath } from '../../src/os/bfd-reflex.ts'
 
-const reflex = openBfdReflex({ lateMs: 0 })
-const told: BfdArrival[] = []
-reflex.listen({
-  onPacket: (arrival) => told.push(arrival),
-  onSilence: () => undefined,
+const fastPath = startBfdFastPath({ lateMs: 0 })
+const received: BfdReceivedPacket[] = []
+fastPath.listen({
+  onPacket: (arrival) => received.push(arrival),
+  onDetectionTimeout: () => undefined,
   onPaused: () => undefined,
 })
 
-type Strange = Readonly<{ to: string; port: number; from: string; ttl: number; bytes: Uint8Array; times: number }>
+type RawDatagramSpec = Readonly<{
+  to: string
+  port: number
+  from: string
+  ttl: number
+  bytes: Uint8Array
+  times: number
+}>
 
-async function strange({ to, port, from, ttl, bytes, times }: Strange): Promise<void> {
+async function sendRawDatagrams({ to, port, from, ttl, bytes, times }: RawDatagramSpec): Promise<void> {
   const socket = createSocket(to.includes(':') ? 'udp6' : 'udp4')
   await new Promise<void>((resolve) => socket.bind({ address: from }, resolve))
   socket.setTTL(ttl)
@@ -31,17 +38,17 @@ async function strange({ to, port, from, ttl, bytes, times }: Strange): Promise<
   socket.close()
 }
 
-const extra: Record<string, (...args: never[]) => unknown> = { strange, told: () => told }
+const extraMethods: Record<string, (...args: never[]) => unknown> = { strange: sendRawDatagrams, told: () => received }
 
 for await (const line of createInterface({ input: process.stdin })) {
   const [method, ...args] = JSON.parse(line, (_, value) =>
     value?.hex === undefined ? value : Buffer.from(value.hex, 'hex'),
   )
-  const call = extra[method] ?? Reflect.get(reflex, method).bind(reflex)
-  const answer = (await call(...args)) ?? null
-  const text = JSON.stringify(answer, (_, value) =>
+  const call = extraMethods[method] ?? Reflect.get(fastPath, method).bind(fastPath)
+  const result = (await call(...args)) ?? null
+  const text = JSON.stringify(result, (_, value) =>
     value?.type === 'Buffer' ? { hex: Buffer.from(value.data).toString('hex') } : value,
   )
   process.stdout.write(`${text}\n`)
 }
-reflex.close()
+fastPath.close()

@@ -6,14 +6,14 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openBfdReflex } from '../../src/os/bfd-reflex.ts'
-import type { Far, Stage } from './bfd-router-suite.ts'
+import { startBfdFastPath } from '../../src/os/bfd-reflex.ts'
+import type { BfdRouterFixture, RemoteBfdFastPath } from './bfd-router-suite.ts'
 
-const END = join(import.meta.dirname, 'bfd-router-end.ts')
-const LONG_MS = 10_000
+const PEER_SCRIPT = join(import.meta.dirname, 'bfd-router-end.ts')
+const TIMEOUT_MS = 10_000
 
 /** Raw UDP datagrams to send, bypassing the fast path. */
-export type Strange = Readonly<{
+export type RawDatagramSpec = Readonly<{
   to: string
   port: number
   from: string
@@ -22,37 +22,37 @@ export type Strange = Readonly<{
   times: number
 }>
 
-export type KernelStage = Stage &
+export type KernelBfdFixture = BfdRouterFixture &
   Readonly<{
     /** Enables or disables IPv4 forwarding on one side. */
-    forward(side: 'near' | 'far', forwards: boolean): void
-    strange(what: Strange): Promise<void>
+    setForwarding(side: 'near' | 'far', forwards: boolean): void
+    sendRaw(spec: RawDatagramSpec): Promise<void>
     /** Deletes the first veth pair and recreates it with the same names and addresses. */
-    remake(): Promise<void>
+    recreateLink(): Promise<void>
   }>
 
-type Call = (method: string, ...args: readonly unknown[]) => Promise<unknown>
+type RpcCall = (method: string, ...args: readonly unknown[]) => Promise<unknown>
 
 /** Child process that runs the far fast path. It exits when its stdin closes. */
-class End {
+class PeerProcess {
   readonly process: ChildProcess
-  readonly #answers: ((line: string) => void)[] = []
+  readonly #pendingReplies: ((line: string) => void)[] = []
 
   constructor() {
-    this.process = spawn('unshare', ['-n', process.execPath, END], { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.process = spawn('unshare', ['-n', process.execPath, PEER_SCRIPT], { stdio: ['pipe', 'pipe', 'inherit'] })
     assert.ok(this.process.stdout)
-    createInterface({ input: this.process.stdout }).on('line', (line) => this.#answers.shift()?.(line))
+    createInterface({ input: this.process.stdout }).on('line', (line) => this.#pendingReplies.shift()?.(line))
   }
 
-  readonly call: Call = async (...call) => {
+  readonly call: RpcCall = async (...call) => {
     const text = JSON.stringify(call, (_, value) =>
       value instanceof Uint8Array || value?.type === 'Buffer'
         ? { hex: Buffer.from(value.data ?? value).toString('hex') }
         : value,
     )
-    const answer = new Promise<string>((resolve) => this.#answers.push(resolve))
+    const reply = new Promise<string>((resolve) => this.#pendingReplies.push(resolve))
     this.process.stdin?.write(`${text}\n`)
-    return JSON.parse(await answer, (_, value) => (value?.hex === undefined ? value : Buffer.from(value.hex, 'hex')))
+    return JSON.parse(await reply, (_, value) => (value?.hex === undefined ? value : Buffer.from(value.hex, 'hex')))
   }
 
   run(...command: readonly string[]): void {
@@ -60,14 +60,14 @@ class End {
     execFileSync('nsenter', args, { stdio: ['ignore', 'pipe', 'inherit'] })
   }
 
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     this.process.stdin?.end()
     if (this.process.exitCode === null) await once(this.process, 'exit')
   }
 }
 
 /** Returns a proxy that turns each method call into an RPC of the same name to the far fast path. */
-function farOf(call: Call): Far {
+function createRemoteProxy(call: RpcCall): RemoteBfdFastPath {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: bfd-router-end.ts answers to these names
   return new Proxy(
     {},
@@ -77,36 +77,36 @@ function farOf(call: Call): Far {
         (...args: readonly unknown[]) =>
           call(String(name), ...args),
     },
-  ) as Far
+  ) as RemoteBfdFastPath
 }
 
 /**
  * Connects `near` to `far` and `near2` to `far2`. Both far ends have the same link-local address, and `far` has a
  * second address per IP family.
  */
-function wire(end: End, suffixes: readonly string[]): void {
-  const pid = String(end.process.pid)
-  const wires = suffixes.flatMap((suffix) => [
+function createVethPairs(peer: PeerProcess, suffixes: readonly string[]): void {
+  const pid = String(peer.process.pid)
+  const commands = suffixes.flatMap((suffix) => [
     `link add near${suffix} type veth peer name far${suffix}`,
     `link set far${suffix} netns ${pid}`,
   ])
   const second = ['address add 198.51.0.9/24 dev far', 'address add fd51::9/64 dev far nodad']
-  batch([...wires, 'link set lo up', ...addresses('near', 1, suffixes)].join('\n'))
-  batch([...addresses('far', 2, suffixes), ...second].join('\n'), pid)
+  runIpBatch([...commands, 'link set lo up', ...buildAddressCommands('near', 1, suffixes)].join('\n'))
+  runIpBatch([...buildAddressCommands('far', 2, suffixes), ...second].join('\n'), pid)
 }
 
 /**
  * Runs the commands in a single `ip -batch` process, because one process per command would dominate the test's run
  * time.
  */
-function batch(commands: string, pid = String(process.pid)): void {
+function runIpBatch(commands: string, pid = String(process.pid)): void {
   execFileSync('nsenter', ['-t', pid, '-n', 'ip', '-batch', '-'], {
     input: commands,
     stdio: ['pipe', 'pipe', 'inherit'],
   })
 }
 
-function addresses(name: 'near' | 'far', host: number, suffixes: readonly string[]): readonly string[] {
+function buildAddressCommands(name: 'near' | 'far', host: number, suffixes: readonly string[]): readonly string[] {
   return suffixes.flatMap((suffix, at) => [
     `link set ${name}${suffix} addrgenmode none`,
     `link set ${name}${suffix} up`,
@@ -117,12 +117,12 @@ function addresses(name: 'near' | 'far', host: number, suffixes: readonly string
 }
 
 /** Waits until both ends of every link are up. Before that, the kernel drops packets. */
-async function settle(pid: string): Promise<void> {
-  const endMs = performance.now() + LONG_MS
-  while (!(areUp(String(process.pid)) && areUp(pid)) && performance.now() < endMs) await sleep(5)
+async function waitForLinksUp(pid: string): Promise<void> {
+  const endMs = performance.now() + TIMEOUT_MS
+  while (!(areLinksUp(String(process.pid)) && areLinksUp(pid)) && performance.now() < endMs) await sleep(5)
 }
 
-function areUp(pid: string): boolean {
+function areLinksUp(pid: string): boolean {
   const text = execFileSync('nsenter', ['-t', pid, '-n', 'ip', '-json', 'link'], { encoding: 'utf8' })
   const links: { ifname: string; operstate: string }[] = JSON.parse(text)
   return links.every(({ ifname, operstate }) => !/^(near|far)/.test(ifname) || operstate === 'UP')
@@ -131,47 +131,47 @@ function areUp(pid: string): boolean {
 /**
  * Starts the child process and waits for its first reply, which proves that it has entered its new network namespace.
  */
-async function openEnd(): Promise<End> {
-  const end = new End()
-  await end.call('told')
-  return end
+async function startPeerProcess(): Promise<PeerProcess> {
+  const peer = new PeerProcess()
+  await peer.call('told')
+  return peer
 }
 
-export async function openKernelStage(at: Readonly<Record<'near' | 'far', string>>): Promise<KernelStage> {
-  const end = await openEnd()
-  wire(end, ['', '2'])
-  await settle(String(end.process.pid))
-  const forward = (side: 'near' | 'far', forwards: boolean): void => {
+export async function createKernelBfdFixture(at: Readonly<Record<'near' | 'far', string>>): Promise<KernelBfdFixture> {
+  const peer = await startPeerProcess()
+  createVethPairs(peer, ['', '2'])
+  await waitForLinksUp(String(peer.process.pid))
+  const setForwarding = (side: 'near' | 'far', forwards: boolean): void => {
     const setting = ['sysctl', '-qw', `net.ipv4.ip_forward=${forwards ? 1 : 0}`] as const
-    if (side === 'far') end.run(...setting)
+    if (side === 'far') peer.run(...setting)
     else execFileSync(setting[0], setting.slice(1))
   }
-  forward('near', false)
-  forward('far', false)
+  setForwarding('near', false)
+  setForwarding('far', false)
   // Stall detection is disabled because threads are delayed on a loaded machine. It has separate tests.
-  const near = openBfdReflex({ lateMs: 0 })
+  const near = startBfdFastPath({ lateMs: 0 })
   return {
     near,
-    far: farOf(end.call),
-    at,
-    forward,
-    async remake() {
-      batch('link del near')
-      wire(end, [''])
-      await settle(String(end.process.pid))
+    far: createRemoteProxy(peer.call),
+    addresses: at,
+    setForwarding,
+    async recreateLink() {
+      runIpBatch('link del near')
+      createVethPairs(peer, [''])
+      await waitForLinksUp(String(peer.process.pid))
     },
-    strange: async (what) => void (await end.call('strange', what)),
+    sendRaw: async (spec) => void (await peer.call('strange', spec)),
     nowMs: () => performance.now(),
-    pass: (ms) => sleep(ms),
-    async until(condition) {
-      const endMs = performance.now() + LONG_MS
+    advance: (ms) => sleep(ms),
+    async waitUntil(condition) {
+      const endMs = performance.now() + TIMEOUT_MS
       while (!(await condition()) && performance.now() < endMs) await sleep(5)
       return condition()
     },
     async close() {
       near.close()
-      batch('link del near\nlink del near2')
-      await end.end()
+      runIpBatch('link del near\nlink del near2')
+      await peer.stop()
     },
   }
 }

@@ -2,29 +2,29 @@
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
-import { SimBfdReflex } from '../sim/bfd-reflex.ts'
+import { SimBfdFastPath } from '../sim/bfd-reflex.ts'
 import { SimClock } from '../sim/clock.ts'
 import { SimNetwork } from '../sim/network.ts'
-import { bfdRouterContract, type Far, type Stage } from './bfd-router-suite.ts'
+import { type BfdRouterFixture, defineBfdRouterTests, type RemoteBfdFastPath } from './bfd-router-suite.ts'
 
-const LONG_MS = 10_000
+const TIMEOUT_MS = 10_000
 
-function simulated(at: Readonly<Record<'near' | 'far', string>>): () => Promise<Stage> {
+function createSimulatedFactory(at: Readonly<Record<'near' | 'far', string>>): () => Promise<BfdRouterFixture> {
   return async () => {
     const clock = new SimClock()
     const network = new SimNetwork(clock)
-    let turn = 0
-    const random = () => ((turn += 7) % 10) / 10
-    const near = new SimBfdReflex({ clock, network: network.host(at.near), random })
-    const far = new SimBfdReflex({ clock, network: network.host(at.far), random })
+    let seed = 0
+    const random = () => ((seed += 7) % 10) / 10
+    const near = new SimBfdFastPath({ clock, network: network.addHost(at.near), random })
+    const far = new SimBfdFastPath({ clock, network: network.addHost(at.far), random })
     return {
       near,
-      far: waiting(far),
-      at,
+      far: wrapAsRemote(far),
+      addresses: at,
       nowMs: () => clock.monotonicMs(),
-      pass: (ms) => clock.advance(ms),
-      async until(condition) {
-        const endMs = clock.monotonicMs() + LONG_MS
+      advance: (ms) => clock.advance(ms),
+      async waitUntil(condition) {
+        const endMs = clock.monotonicMs() + TIMEOUT_MS
         while (!(await condition()) && clock.monotonicMs() < endMs) await clock.advance(5)
         return condition()
       },
@@ -37,24 +37,28 @@ function simulated(at: Readonly<Record<'near' | 'far', string>>): () => Promise<
 }
 
 /** Wraps a simulated fast path in the asynchronous interface of one that runs in another process. */
-function waiting(reflex: SimBfdReflex): Far {
-  const told: Awaited<ReturnType<Far['told']>>[number][] = []
-  reflex.listen({ onPacket: (arrival) => told.push(arrival), onSilence: () => undefined, onPaused: () => undefined })
+function wrapAsRemote(fastPath: SimBfdFastPath): RemoteBfdFastPath {
+  const received: Awaited<ReturnType<RemoteBfdFastPath['told']>>[number][] = []
+  fastPath.listen({
+    onPacket: (arrival) => received.push(arrival),
+    onDetectionTimeout: () => undefined,
+    onPaused: () => undefined,
+  })
   return {
-    openSocket: async (...args) => reflex.openSocket(...args),
-    closeSocket: async (...args) => reflex.closeSocket(...args),
-    openSession: async (...args) => reflex.openSession(...args),
-    setSession: async (...args) => reflex.setSession(...args),
-    send: async (...args) => reflex.send(...args),
-    setEcho: async (...args) => reflex.setEcho(...args),
-    sessionCounters: async (...args) => reflex.sessionCounters(...args),
-    closeSession: async (...args) => reflex.closeSession(...args),
-    told: async () => [...told],
+    openSocket: async (...args) => fastPath.openSocket(...args),
+    closeSocket: async (...args) => fastPath.closeSocket(...args),
+    openSession: async (...args) => fastPath.openSession(...args),
+    setSession: async (...args) => fastPath.setSession(...args),
+    send: async (...args) => fastPath.send(...args),
+    setEcho: async (...args) => fastPath.setEcho(...args),
+    sessionCounters: async (...args) => fastPath.sessionCounters(...args),
+    closeSession: async (...args) => fastPath.closeSession(...args),
+    told: async () => [...received],
   }
 }
 
-bfdRouterContract('simulated', simulated({ near: '192.0.2.1', far: '192.0.2.2' }))
-bfdRouterContract('simulated, IPv6', simulated({ near: '2001:db8::1', far: '2001:db8::2' }))
+defineBfdRouterTests('simulated', createSimulatedFactory({ near: '192.0.2.1', far: '192.0.2.2' }))
+defineBfdRouterTests('simulated, IPv6', createSimulatedFactory({ near: '2001:db8::1', far: '2001:db8::2' }))
 
 test('BFD fast path handles router sessions and echo packets on Linux, in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'bfd-router-kernel.ts')))

@@ -9,46 +9,46 @@
  */
 import { createInterface } from 'node:readline'
 import { isMainThread } from 'node:worker_threads'
-import { Watches } from '../../src/bfd/watches.ts'
+import { BfdMeshSessions } from '../../src/bfd/watches.ts'
 import { fromHex } from '../../src/lib/bytes.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { openBfdReflex } from '../../src/os/bfd-reflex.ts'
+import { startBfdFastPath } from '../../src/os/bfd-reflex.ts'
 
-const [, , address = '', other = '', key = '', start = address] = process.argv
-const say = (line: string) => void (isMainThread && process.stdout.write(`${line}\n`))
-const watches = new Watches({
-  reflex: openBfdReflex(),
+const [, , address = '', peerAddress = '', key = '', instanceId = address] = process.argv
+const printLine = (line: string) => void (isMainThread && process.stdout.write(`${line}\n`))
+const mesh = new BfdMeshSessions({
+  fastPath: startBfdFastPath(),
   local: { address, port: 7947 },
-  start,
+  instanceId,
   intervalMs: 100,
   multiplier: 4,
   key: fromHex(key),
   random: Math.random,
   log: createLog('none'),
-  onUp: () => say('up'),
-  onLost: () => say('lost'),
-  onPaused: () => say('paused'),
+  onUp: () => printLine('up'),
+  onLost: () => printLine('lost'),
+  onPaused: () => printLine('paused'),
 })
-watches.set([{ name: 'other', address: other, port: 7947, start: other }])
-say('ready')
+mesh.set([{ name: 'other', address: peerAddress, port: 7947, start: peerAddress }])
+printLine('ready')
 
-function busy(ms: number): void {
+function blockEventLoop(ms: number): void {
   const endMs = performance.now() + ms
   while (performance.now() < endMs);
 }
 
-const stillAlive = setInterval(() => undefined, 60_000)
+const keepAlive = setInterval(() => undefined, 60_000)
 if (isMainThread) {
   const lines = createInterface({ input: process.stdin })
   lines.on('line', (line) => {
     if (line === 'busy') {
-      busy(1000)
-      say('done')
-    } else if (line === 'close') watches.close()
+      blockEventLoop(1000)
+      printLine('done')
+    } else if (line === 'close') mesh.close()
     else if (line === 'exit') process.exit(0)
   })
   lines.on('close', () => {
-    clearInterval(stillAlive)
-    watches.close()
+    clearInterval(keepAlive)
+    mesh.close()
   })
 }

@@ -8,15 +8,15 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
-import { until } from '../../lab/wait.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { type Ip, parseIp } from '../../src/lib/ip.ts'
-import { networksOf } from '../../src/lib/net.ts'
-import { onLink } from '../../src/lib/on-link.ts'
+import { listAttachedNetworks } from '../../src/lib/net.ts'
+import { findOnLinkInterface } from '../../src/lib/on-link.ts'
 import { formatCidr } from '../../src/lib/prefix.ts'
-import { openLinks } from '../../src/os/links.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
 import { listForeignConnections } from '../../src/os/tcp-connections.ts'
 
-const parse = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const runIp = (...commands: readonly string[]) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') })
 
 runIp(
@@ -42,12 +42,12 @@ runIp(
   'route add 10.3.0.0/24 dev lan table 100',
   'rule add from 10.5.0.11 table 100',
 )
-const links = openLinks()
+const links = startLinkMonitor()
 after(() => links.close())
 
-const findLink = (text: string) => onLink(parse(text), links.list())?.link.name
-const list = (...remotes: readonly string[]) =>
-  listForeignConnections(remotes.map(parse)).map(
+const findLink = (text: string) => findOnLinkInterface(mustParseIp(text), links.list())?.link.name
+const listConnections = (...remotes: readonly string[]) =>
+  listForeignConnections(remotes.map(mustParseIp)).map(
     ({ local, remote }) => `${local.address}:${local.port} ${remote.address}`,
   )
 
@@ -77,26 +77,26 @@ const ROUTES = [
 ]
 for (const { title, to, from, expected } of ROUTES) {
   test(`route lookup handles ${title}`, () => {
-    const route = links.lookUpRoute({ to: parse(to), from: from ? parse(from) : null, device: null })
+    const route = links.lookUpRoute({ to: mustParseIp(to), from: from ? mustParseIp(from) : null, device: null })
     assert.equal(route && `${route.link} ${route.isOnLink ? 'on-link' : 'routed'} from ${route.source}`, expected)
   })
 }
 
 test('the connected networks of a node are its on-link routes, except tunnel, Pod and link-local prefixes', () => {
-  const networks = networksOf(links.list().filter(({ name }) => name !== 'lo')).map(formatCidr)
+  const networks = listAttachedNetworks(links.list().filter(({ name }) => name !== 'lo')).map(formatCidr)
   assert.deepEqual(networks.toSorted(), ['10.0.0.0/24', '10.3.0.0/24', '10.5.0.0/24', '2001:db8::/64'])
 })
 
 test('on-link detection follows the routing table instead of the address prefixes', async () => {
   assert.deepEqual(['10.0.0.1', '2001:db8::1', '10.5.0.1'].map(findLink), ['lan', 'lan', undefined])
   runIp('route add 10.5.0.0/24 dev lan')
-  await until(
+  await pollUntil(
     async () => findLink('10.5.0.1'),
     () => 'the new route is not seen',
     10_000,
   )
   runIp('route del 10.5.0.0/24 dev lan')
-  await until(
+  await pollUntil(
     async () => (findLink('10.5.0.1') ? undefined : true),
     () => 'the deleted route is still used',
     10_000,
@@ -109,14 +109,14 @@ test("listForeignConnections finds IPv4-mapped sockets and ignores both ends of 
   const daemon = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
   context.after(() => daemon.kill())
   await once(daemon.stdout, 'data')
-  assert.deepEqual(list('127.0.0.1'), [], 'a listening socket is not listed')
+  assert.deepEqual(listConnections('127.0.0.1'), [], 'a listening socket is not listed')
   for (const localAddress of ['127.0.0.1', '127.0.0.2']) {
     const socket = connect({ host: '127.0.0.1', port: 179, localAddress }).on('error', () => {})
     context.after(() => socket.destroy())
     await once(daemon.stdout, 'data')
   }
-  assert.deepEqual(list('127.0.0.1'), [])
+  assert.deepEqual(listConnections('127.0.0.1'), [])
   for (const remotes of [['127.0.0.2'], ['127.0.0.2', '::5', '127.0.0.9'], ['::5', '127.0.0.9', '127.0.0.2']])
-    assert.deepEqual(list(...remotes), ['127.0.0.1:179 127.0.0.2'])
-  assert.deepEqual(list('127.0.0.9', '::5'), [])
+    assert.deepEqual(listConnections(...remotes), ['127.0.0.1:179 127.0.0.2'])
+  assert.deepEqual(listConnections('127.0.0.9', '::5'), [])
 })

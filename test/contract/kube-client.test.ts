@@ -13,18 +13,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { parseRetryAfter } from '../../src/kube/answer.ts'
-import { type KubeApi, KubeFault, type KubeRequest, MERGE_PATCH } from '../../src/kube/api.ts'
-import { openClient } from '../../src/kube/client.ts'
-import type { KubeConfig, Material } from '../../src/kube/config.ts'
+import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH } from '../../src/kube/api.ts'
+import { createKubeClient } from '../../src/kube/client.ts'
+import type { DataOrFile, KubeConfig } from '../../src/kube/config.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void
 
 const GET: KubeRequest = { method: 'GET', path: '/api/v1/services' }
 
-function configFor(port: number, token: Material | null = null): KubeConfig {
+function buildConfig(port: number, token: DataOrFile | null = null): KubeConfig {
   return {
     server: new URL(`http://127.0.0.1:${port}/prefix/`),
-    authority: null,
+    ca: null,
     insecure: false,
     serverName: null,
     token,
@@ -33,12 +33,12 @@ function configFor(port: number, token: Material | null = null): KubeConfig {
   }
 }
 
-async function open(context: TestContext, handler: Handler, token?: Material): Promise<KubeApi> {
+async function startClient(context: TestContext, handler: Handler, token?: DataOrFile): Promise<KubeApi> {
   const server = createServer(handler).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const address = server.address()
   assert(address !== null && typeof address === 'object')
-  const api = openClient(configFor(address.port, token ?? null), { userAgent: 'test/1' })
+  const api = createKubeClient(buildConfig(address.port, token ?? null), { userAgent: 'test/1' })
   context.after(() => {
     api.close()
     server.closeAllConnections()
@@ -47,15 +47,15 @@ async function open(context: TestContext, handler: Handler, token?: Material): P
   return api
 }
 
-const status = (code: number, message: string, more: object = {}) =>
-  JSON.stringify({ kind: 'Status', code, message, ...more })
+const buildStatusBody = (code: number, message: string, extra: object = {}) =>
+  JSON.stringify({ kind: 'Status', code, message, ...extra })
 
-async function faultOf(promise: Promise<unknown>): Promise<KubeFault> {
+async function captureError(promise: Promise<unknown>): Promise<KubeError> {
   const thrown: unknown = await promise.then(
     () => null,
     (reason: unknown) => reason,
   )
-  assert(thrown instanceof KubeFault, String(thrown))
+  assert(thrown instanceof KubeError, String(thrown))
   return thrown
 }
 
@@ -83,15 +83,15 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
       response.end('{"answer":42}')
     })
   }
-  const api = await open(context, handler, { text: 'secret' })
-  const answer = await api.request({
+  const api = await startClient(context, handler, { text: 'secret' })
+  const result = await api.request({
     method: 'PATCH',
     path: '/apis/x/y%20z',
     query: { fieldManager: 'a b' },
     body: { ä: 1 },
     contentType: MERGE_PATCH,
   })
-  assert.deepEqual(answer, { answer: 42 })
+  assert.deepEqual(result, { answer: 42 })
   assert.deepEqual(seen, [
     'PATCH',
     '/prefix/apis/x/y%20z?fieldManager=a+b',
@@ -103,31 +103,38 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
   ])
 })
 
-const REFUSALS: [string, number, Record<string, string>, string, Partial<KubeFault['kind']>, RegExp][] = [
+const ERROR_RESPONSES: [string, number, Record<string, string>, string, Partial<KubeError['kind']>, RegExp][] = [
   [
     '401',
     401,
     {},
-    status(401, 'Unauthorized'),
+    buildStatusBody(401, 'Unauthorized'),
     { code: 'unauthorized' },
     /^GET \/api\/v1\/services: Unauthorized \(status 401\)$/,
   ],
-  ['403', 403, {}, status(403, 'services is forbidden'), { code: 'forbidden' }, /services is forbidden/],
+  ['403', 403, {}, buildStatusBody(403, 'services is forbidden'), { code: 'forbidden' }, /services is forbidden/],
   ['404', 404, {}, '404 page not found\n', { code: 'notFound' }, /: 404 page not found \(status 404\)$/],
-  ['409', 409, {}, status(409, 'changed', { reason: 'Conflict' }), { code: 'conflict' }, /changed/],
-  ['409 AlreadyExists', 409, {}, status(409, 'there', { reason: 'AlreadyExists' }), { code: 'alreadyExists' }, /there/],
-  ['410', 410, {}, status(410, 'too old'), { code: 'expired' }, /too old/],
-  ['422', 422, {}, status(422, 'spec.ports: Required'), { code: 'invalid' }, /Required/],
+  ['409', 409, {}, buildStatusBody(409, 'changed', { reason: 'Conflict' }), { code: 'conflict' }, /changed/],
+  [
+    '409 AlreadyExists',
+    409,
+    {},
+    buildStatusBody(409, 'there', { reason: 'AlreadyExists' }),
+    { code: 'alreadyExists' },
+    /there/,
+  ],
+  ['410', 410, {}, buildStatusBody(410, 'too old'), { code: 'expired' }, /too old/],
+  ['422', 422, {}, buildStatusBody(422, 'spec.ports: Required'), { code: 'invalid' }, /Required/],
   ['429', 429, { 'Retry-After': '3' }, '', { code: 'throttled', retryAfterMs: 3000 }, /no reason given/],
   [
     '429 with retryAfterSeconds in the body',
     429,
     {},
-    status(429, 'slow', { details: { retryAfterSeconds: 2 } }),
+    buildStatusBody(429, 'slow', { details: { retryAfterSeconds: 2 } }),
     { code: 'throttled', retryAfterMs: 2000 },
     /slow/,
   ],
-  ['500', 500, {}, status(500, 'etcd is away'), { code: 'unavailable', retryAfterMs: null }, /etcd is away/],
+  ['500', 500, {}, buildStatusBody(500, 'etcd is away'), { code: 'unavailable', retryAfterMs: null }, /etcd is away/],
   [
     '503 from a proxy',
     503,
@@ -138,19 +145,19 @@ const REFUSALS: [string, number, Record<string, string>, string, Partial<KubeFau
   ],
   ['302', 302, { Location: 'http://192.0.2.1/' }, '', { code: 'invalid', status: 302 }, /status 302/],
 ]
-for (const [name, code, headers, body, kind, message] of REFUSALS) {
+for (const [name, code, headers, body, kind, message] of ERROR_RESPONSES) {
   test(`Kubernetes client maps status ${name} to a typed error`, async (context) => {
-    const api = await open(context, (_, response) => response.writeHead(code, headers).end(body))
-    for (const asked of [api.request(GET), collect(api.stream(GET))]) {
-      const fault = await faultOf(asked)
-      assert.deepEqual({ ...fault.kind, ...kind }, fault.kind)
-      assert.equal(fault.kind.status, code)
-      assert.match(fault.message, message)
+    const api = await startClient(context, (_, response) => response.writeHead(code, headers).end(body))
+    for (const pending of [api.request(GET), collect(api.stream(GET))]) {
+      const error = await captureError(pending)
+      assert.deepEqual({ ...error.kind, ...kind }, error.kind)
+      assert.equal(error.kind.status, code)
+      assert.match(error.message, message)
     }
   })
 }
 
-const BROKEN: [string, Handler, KubeFault['kind']['code'], RegExp][] = [
+const BROKEN_RESPONSES: [string, Handler, KubeError['kind']['code'], RegExp][] = [
   ['a response that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the answer is not JSON/],
   [
     'an endless response',
@@ -172,43 +179,43 @@ const BROKEN: [string, Handler, KubeFault['kind']['code'], RegExp][] = [
   ],
   ['a connection closed without a response', (request) => request.destroy(), 'unavailable', /the connection was cut/],
 ]
-for (const [name, handler, code, message] of BROKEN) {
+for (const [name, handler, code, message] of BROKEN_RESPONSES) {
   test(`Kubernetes client throws a typed error for ${name}`, async (context) => {
-    const api = await open(context, handler)
-    const fault = await faultOf(api.request({ ...GET, timeoutMs: code === 'timeout' ? 200 : 10_000 }))
-    assert.deepEqual([fault.kind.code, message.test(fault.message)], [code, true], fault.message)
+    const api = await startClient(context, handler)
+    const error = await captureError(api.request({ ...GET, timeoutMs: code === 'timeout' ? 200 : 10_000 }))
+    assert.deepEqual([error.kind.code, message.test(error.message)], [code, true], error.message)
   })
 }
 
 test('Kubernetes client reports a refused connection as unavailable', async () => {
-  const api = openClient(configFor(9), { userAgent: 'test/1' })
-  const { message, kind } = await faultOf(api.request(GET))
+  const api = createKubeClient(buildConfig(9), { userAgent: 'test/1' })
+  const { message, kind } = await captureError(api.request(GET))
   assert.match(message, /no answer from 127\.0\.0\.1:9: the connection is refused/)
   assert.equal(kind.code, 'unavailable')
   api.close()
 })
 
 /** Server that suspends itself once it listens, so that its accept queue of length one is never drained. */
-const DEAF = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () =>
+const STALLED_SERVER_SCRIPT = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () =>
   process.stdout.write(String(server.address().port), () => process.kill(process.pid, 'SIGSTOP')))`
 
 test('Kubernetes client applies a short connect timeout regardless of the request timeout', async (context) => {
-  const deaf = spawn(process.execPath, ['-e', DEAF])
-  const [text] = await once(deaf.stdout, 'data')
+  const stalledServer = spawn(process.execPath, ['-e', STALLED_SERVER_SCRIPT])
+  const [text] = await once(stalledServer.stdout, 'data')
   const port = Number(text)
-  const filling = Array.from({ length: 4 }, () => createConnection(port, '127.0.0.1').on('error', () => {}))
-  await once(filling[0] ?? deaf, 'connect')
-  const api = openClient(configFor(port), { userAgent: 'test/1' })
+  const backlogSockets = Array.from({ length: 4 }, () => createConnection(port, '127.0.0.1').on('error', () => {}))
+  await once(backlogSockets[0] ?? stalledServer, 'connect')
+  const api = createKubeClient(buildConfig(port), { userAgent: 'test/1' })
   context.after(() => {
     api.close()
-    for (const socket of filling) socket.destroy()
-    deaf.kill('SIGKILL')
+    for (const socket of backlogSockets) socket.destroy()
+    stalledServer.kill('SIGKILL')
   })
-  const began = performance.now()
-  const fault = await faultOf(api.request({ ...GET, timeoutMs: 20_000 }))
-  assert.equal(fault.kind.code, 'timeout')
-  assert(fault.message.endsWith(': no connection within 3 s'), fault.message)
-  assert(performance.now() - began < 10_000)
+  const startMs = performance.now()
+  const error = await captureError(api.request({ ...GET, timeoutMs: 20_000 }))
+  assert.equal(error.kind.code, 'timeout')
+  assert(error.message.endsWith(': no connection within 3 s'), error.message)
+  assert(performance.now() - startMs < 10_000)
 })
 
 test('Kubernetes client rereads the token after a 401 and retries only if it changed', async (context) => {
@@ -221,8 +228,8 @@ test('Kubernetes client rereads the token after a 401 and retries only if it cha
     seen.push(headers.authorization)
     response.writeHead(headers.authorization === 'Bearer new' ? 200 : 401).end('{}')
   }
-  const api = await open(context, handler, { file })
-  assert.equal((await faultOf(api.request(GET))).kind.code, 'unauthorized')
+  const api = await startClient(context, handler, { file })
+  assert.equal((await captureError(api.request(GET))).kind.code, 'unauthorized')
   assert.deepEqual(seen, ['Bearer old'])
   writeFileSync(file, 'new')
   assert.deepEqual(await api.request(GET), {})
@@ -246,13 +253,13 @@ test('Kubernetes client retries both of two concurrent 401s with the rotated tok
     writeFileSync(file, 'new')
     for (const refuse of refused) refuse()
   }
-  const api = await open(context, handler, { file })
+  const api = await startClient(context, handler, { file })
   assert.deepEqual(await Promise.all([api.request(GET), api.request(GET)]), [{}, {}])
 })
 
 test('Kubernetes client reuses a connection for later requests', async (context) => {
   const ports = new Set<number | undefined>()
-  const api = await open(context, ({ socket }, response) => {
+  const api = await startClient(context, ({ socket }, response) => {
     ports.add(socket.remotePort)
     response.end('{}')
   })
@@ -264,16 +271,16 @@ test('Kubernetes client reuses a connection for later requests', async (context)
 
 test('Kubernetes client calls onOpen, streams chunks as they arrive, and fails if the stream is cut off', async (context) => {
   const opened = Promise.withResolvers<void>()
-  const said: ServerResponse[] = []
-  const api = await open(context, (_, response) => {
-    said.push(response)
+  const responses: ServerResponse[] = []
+  const api = await startClient(context, (_, response) => {
+    responses.push(response)
     response.flushHeaders()
   })
   const chunks: Buffer[] = []
-  const reading = faultOf(collect(api.stream({ ...GET, onOpen: opened.resolve }), chunks))
+  const reading = captureError(collect(api.stream({ ...GET, onOpen: opened.resolve }), chunks))
   await opened.promise
   assert.deepEqual(chunks, [])
-  const [response] = said
+  const [response] = responses
   assert(response)
   await new Promise((resolve) => response.write('one', resolve))
   while (chunks.length === 0) await new Promise(setImmediate)
@@ -283,18 +290,18 @@ test('Kubernetes client calls onOpen, streams chunks as they arrive, and fails i
 })
 
 test('Kubernetes client times out an idle stream but not a slow reader', async (context) => {
-  const api = await open(context, (_, response) => void response.write('one'))
+  const api = await startClient(context, (_, response) => void response.write('one'))
   const stream = api.stream({ ...GET, timeoutMs: 100 })
   const first = await stream[Symbol.asyncIterator]().next()
   assert.equal(String(first.value), 'one')
   await new Promise((resolve) => setTimeout(resolve, 250))
-  const fault = await faultOf(collect(stream))
-  assert.equal(fault.kind.code, 'timeout')
+  const error = await captureError(collect(stream))
+  assert.equal(error.kind.code, 'timeout')
 })
 
 test('Kubernetes client closes the connection when the reader abandons a stream', async (context) => {
   const closed = Promise.withResolvers<void>()
-  const api = await open(context, (request, response) => {
+  const api = await startClient(context, (request, response) => {
     request.socket.on('close', closed.resolve)
     response.write('one')
   })
@@ -307,18 +314,18 @@ test('Kubernetes client closes the connection when the reader abandons a stream'
 
 test('Kubernetes client aborts requests on an AbortSignal or close(), and sends nothing afterwards', async (context) => {
   let requests = 0
-  const api = await open(context, (_, response) => {
+  const api = await startClient(context, (_, response) => {
     requests++
     response.flushHeaders()
   })
   const abort = new AbortController()
-  const reading = faultOf(collect(api.stream({ ...GET, signal: abort.signal, onOpen: () => abort.abort() })))
+  const reading = captureError(collect(api.stream({ ...GET, signal: abort.signal, onOpen: () => abort.abort() })))
   assert.equal((await reading).kind.code, 'aborted')
-  assert.equal((await faultOf(api.request({ ...GET, signal: abort.signal }))).kind.code, 'aborted')
-  const waiting = faultOf(collect(api.stream({ ...GET, onOpen: () => api.close() })))
+  assert.equal((await captureError(api.request({ ...GET, signal: abort.signal }))).kind.code, 'aborted')
+  const waiting = captureError(collect(api.stream({ ...GET, onOpen: () => api.close() })))
   assert.equal((await waiting).kind.code, 'aborted')
   const before = requests
-  assert.equal((await faultOf(api.request(GET))).kind.code, 'aborted')
+  assert.equal((await captureError(api.request(GET))).kind.code, 'aborted')
   assert.equal(requests, before)
 })
 

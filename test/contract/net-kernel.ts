@@ -3,63 +3,63 @@
  * Runs the ARP, NDP and link contract tests on Linux. arp-ndp.test.ts runs this file in a dedicated network namespace.
  */
 import assert from 'node:assert/strict'
-import { openLinks } from '../../src/os/links.ts'
-import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
-import { enableIpv6, ip, makeWire, sleep, Tap, until } from '../lab/wire-namespace.ts'
-import { ndpContract } from './net-ndp-suite.ts'
-import { netContract, type Wire } from './net-suite.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { startNeighborFastPath } from '../../src/os/neighbor-reflex.ts'
+import { createVethPairWithoutIpv6, EthernetTap, enableIpv6, runIp, sleep, waitUntil } from '../lab/wire-namespace.ts'
+import { defineNdpTests } from './net-ndp-suite.ts'
+import { defineArpAndLinkTests, type LinkFixture } from './net-suite.ts'
 
-async function openWire(prepare: () => void): Promise<Wire> {
-  makeWire('near', 'far')
-  makeWire('other', 'beyond')
+async function createLinkFixture(prepare: () => void): Promise<LinkFixture> {
+  createVethPairWithoutIpv6('near', 'far')
+  createVethPairWithoutIpv6('other', 'beyond')
   prepare()
-  const tap = new Tap('far')
+  const tap = new EthernetTap('far')
   await tap.ready
-  const links = openLinks()
-  const reflex = openNeighborReflex({ pauseMs: 2000 }) // Even a loaded machine does not delay a thread for this long.
-  const byName = (name: string) => {
+  const links = startLinkMonitor()
+  const fastPath = startNeighborFastPath({ pauseMs: 2000 }) // Even a loaded machine does not delay a thread for this long.
+  const getLink = (name: string) => {
     const found = links.list().find((link) => link.name === name)
     assert.ok(found, `no link ${name}`)
     return found
   }
   return {
-    reflex,
+    fastPath,
     links,
-    near: () => byName('near'),
-    other: () => byName('other'),
+    near: () => getLink('near'),
+    other: () => getLink('other'),
     inject: (frame) => tap.send(frame),
-    received: () => tap.settle(),
-    pass: sleep,
-    setUp: async (up) => {
-      ip('link', 'set', 'near', up ? 'up' : 'down')
-      await until(() => byName('near').up === up, `near ${up ? 'up' : 'down'}`)
+    received: () => tap.drainWhenIdle(),
+    advance: sleep,
+    setLinkUp: async (up) => {
+      runIp('link', 'set', 'near', up ? 'up' : 'down')
+      await waitUntil(() => getLink('near').up === up, `near ${up ? 'up' : 'down'}`)
     },
-    address: async (action, cidr) => {
-      const before = JSON.stringify(byName('near').addresses)
-      ip('address', action, cidr, 'dev', 'near')
-      await until(() => JSON.stringify(byName('near').addresses) !== before, `${action} ${cidr}`)
+    changeAddress: async (action, cidr) => {
+      const before = JSON.stringify(getLink('near').addresses)
+      runIp('address', action, cidr, 'dev', 'near')
+      await waitUntil(() => JSON.stringify(getLink('near').addresses) !== before, `${action} ${cidr}`)
     },
-    bridge: async (isMember) => {
+    setBridgeMembership: async (isMember) => {
       if (isMember) {
-        ip('link', 'add', 'bridge', 'type', 'bridge')
-        ip('link', 'set', 'near', 'master', 'bridge')
-      } else ip('link', 'del', 'bridge')
-      await until(() => byName('near').hasMaster === isMember, `${isMember ? '' : 'no '}member of a bridge`)
-      return isMember ? byName('bridge').index : null
+        runIp('link', 'add', 'bridge', 'type', 'bridge')
+        runIp('link', 'set', 'near', 'master', 'bridge')
+      } else runIp('link', 'del', 'bridge')
+      await waitUntil(() => getLink('near').hasMaster === isMember, `${isMember ? '' : 'no '}member of a bridge`)
+      return isMember ? getLink('bridge').index : null
     },
     close: async () => {
-      reflex.close()
+      fastPath.close()
       links.close()
       await tap.close()
-      ip('link', 'del', 'near')
-      ip('link', 'del', 'other')
+      runIp('link', 'del', 'near')
+      runIp('link', 'del', 'other')
     },
   }
 }
 
-netContract('kernel', () => openWire(() => undefined))
-ndpContract('kernel', async () => {
-  const wire = await openWire(() => enableIpv6('near'))
-  await until(() => wire.near().linkLocal !== null, 'a link-local address')
-  return wire
+defineArpAndLinkTests('kernel', () => createLinkFixture(() => undefined))
+defineNdpTests('kernel', async () => {
+  const fixture = await createLinkFixture(() => enableIpv6('near'))
+  await waitUntil(() => fixture.near().linkLocal !== null, 'a link-local address')
+  return fixture
 })

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Contract tests for the `Links` interface and the ARP side of the neighbor fast path. The fixture is one link with a
+ * Contract tests for the `LinkMonitor` interface and the ARP side of the neighbor fast path. The fixture is one link with a
  * host at its far end.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ArpFrame, BROADCAST_MAC, decode, encode, gratuitous } from '../../src/l2/arp.ts'
+import { type ArpFrame, BROADCAST_MAC, buildGratuitousArp, decodeArpFrame, encodeArpFrame } from '../../src/l2/arp.ts'
 import { toHex } from '../../src/lib/bytes.ts'
-import type { ArpDrop, NeighborReflex } from '../../src/lib/neighbors.ts'
-import type { Link, Links } from '../../src/lib/net.ts'
+import type { ArpDropReason, NeighborFastPath } from '../../src/lib/neighbors.ts'
+import type { Link, LinkMonitor } from '../../src/lib/net.ts'
 
-export type Wire = Readonly<{
-  reflex: NeighborReflex
-  links: Links
+export type LinkFixture = Readonly<{
+  fastPath: NeighborFastPath
+  links: LinkMonitor
   /** The local interface under test. `other` returns an unrelated interface. */
   near(): Link
   other(): Link
@@ -23,257 +23,281 @@ export type Wire = Readonly<{
    * call.
    */
   received(): Promise<Uint8Array[]>
-  pass(ms: number): Promise<void>
-  setUp(up: boolean): Promise<void>
+  advance(ms: number): Promise<void>
+  setLinkUp(up: boolean): Promise<void>
   /**
    * Adds or removes an address such as `192.0.2.1/24` on the local interface. Resolves once the change has been
    * reported.
    */
-  address(action: 'add' | 'del', cidr: string): Promise<void>
+  changeAddress(action: 'add' | 'del', cidr: string): Promise<void>
   /** Adds the local interface to a bridge and returns the bridge's index, or removes it and returns null. */
-  bridge(isMember: boolean): Promise<number | null>
+  setBridgeMembership(isMember: boolean): Promise<number | null>
   close(): Promise<void>
 }>
 
-const STATION = '02:00:00:00:00:ff'
-const MINE = 0xc633_6401
-const NOT_MINE = 0xc633_6402
-const MINE_TEXT = '198.51.100.1'
-const NOT_MINE_TEXT = '198.51.100.2'
-const request = (fields: Partial<ArpFrame> = {}): Uint8Array =>
-  encode({
+const HOST_MAC = '02:00:00:00:00:ff'
+const CLAIMED_IP = 0xc633_6401
+const OTHER_IP = 0xc633_6402
+const CLAIMED_IP_TEXT = '198.51.100.1'
+const OTHER_IP_TEXT = '198.51.100.2'
+const buildRequest = (fields: Partial<ArpFrame> = {}): Uint8Array =>
+  encodeArpFrame({
     destination: BROADCAST_MAC,
-    source: STATION,
+    source: HOST_MAC,
     operation: 'request',
-    senderMac: STATION,
+    senderMac: HOST_MAC,
     senderIp: 0xc633_6409,
     targetMac: '00:00:00:00:00:00',
-    targetIp: MINE,
+    targetIp: CLAIMED_IP,
     ...fields,
   })
-const with16 = (at: number, value: number) => {
-  const frame = request()
-  new DataView(frame.buffer).setUint16(at, value)
+const buildRequestWithUint16 = (offset: number, value: number) => {
+  const frame = buildRequest()
+  new DataView(frame.buffer).setUint16(offset, value)
   return frame
 }
 
 /** Frames that pass the kernel's socket filter but must get no reply, each with the drop reason that is counted. */
-const DROPS: [string, (near: Link) => Uint8Array, ArpDrop][] = [
-  ['a reply', () => request({ operation: 'reply' }), 'operation'],
-  ['operation 3', () => with16(20, 3), 'operation'],
-  ['a request sent to another MAC address', () => request({ destination: '02:00:00:00:00:77' }), 'destination'],
-  ['a request sent to a multicast address', () => request({ destination: '01:00:5e:00:00:01' }), 'destination'],
+const DROPS: [string, (near: Link) => Uint8Array, ArpDropReason][] = [
+  ['a reply', () => buildRequest({ operation: 'reply' }), 'operation'],
+  ['operation 3', () => buildRequestWithUint16(20, 3), 'operation'],
+  ['a request sent to another MAC address', () => buildRequest({ destination: '02:00:00:00:00:77' }), 'destination'],
+  ['a request sent to a multicast address', () => buildRequest({ destination: '01:00:5e:00:00:01' }), 'destination'],
   [
     'a request from the claimed address for an unclaimed one',
-    () => request({ senderIp: MINE, targetIp: NOT_MINE }),
+    () => buildRequest({ senderIp: CLAIMED_IP, targetIp: OTHER_IP }),
     'notAnnounced',
   ],
-  ['hardware type 6', () => with16(14, 6), 'malformed'],
-  ['protocol type IPv6', () => with16(16, 0x86dd), 'malformed'],
-  ['hardware length 8', () => with16(18, 0x0804), 'malformed'],
-  ['protocol length 16', () => with16(18, 0x0610), 'malformed'],
+  ['hardware type 6', () => buildRequestWithUint16(14, 6), 'malformed'],
+  ['protocol type IPv6', () => buildRequestWithUint16(16, 0x86dd), 'malformed'],
+  ['hardware length 8', () => buildRequestWithUint16(18, 0x0804), 'malformed'],
+  ['protocol length 16', () => buildRequestWithUint16(18, 0x0610), 'malformed'],
 ]
 
 /**
  * Polls until a drop is counted, for up to 5 s, and returns the non-zero drop counters. Drops raise no event and may be
  * slow on a loaded machine.
  */
-export async function dropped({ reflex, pass }: Wire, protocol: 'arp' | 'ndp'): Promise<[string, number][]> {
-  const counted = () => Object.entries(reflex.counters().drops[protocol]).filter(([, count]) => count > 0)
-  for (let waitedMs = 0; counted().length === 0 && waitedMs < 5000; waitedMs += 5) await pass(5)
-  return counted()
+export async function waitForDrops(
+  { fastPath, advance }: LinkFixture,
+  protocol: 'arp' | 'ndp',
+): Promise<[string, number][]> {
+  const listDrops = () => Object.entries(fastPath.counters().drops[protocol]).filter(([, count]) => count > 0)
+  for (let waitedMs = 0; listDrops().length === 0 && waitedMs < 5000; waitedMs += 5) await advance(5)
+  return listDrops()
 }
 
-function claimed(wire: Wire): void {
-  wire.reflex.attach('arp', wire.near())
-  wire.reflex.update([{ ip: MINE_TEXT, reach: 'all' }])
+function claimAddress(fixture: LinkFixture): void {
+  fixture.fastPath.attach('arp', fixture.near())
+  fixture.fastPath.update([{ ip: CLAIMED_IP_TEXT, links: 'all' }])
 }
 
 /** Registers the ARP and interface-list contract tests for one implementation. */
-export function netContract(name: string, open: () => Promise<Wire>): void {
-  const on = (title: string, body: (wire: Wire) => Promise<void>): void => {
+export function defineArpAndLinkTests(name: string, createFixture: () => Promise<LinkFixture>): void {
+  const defineTest = (title: string, body: (fixture: LinkFixture) => Promise<void>): void => {
     void test(`layer 2 (${name}): ${title}`, async () => {
-      const wire = await open()
+      const fixture = await createFixture()
       try {
-        await body(wire)
+        await body(fixture)
       } finally {
-        await wire.close()
+        await fixture.close()
       }
     })
   }
-  on('ARP fast path replies to the sender of a request for a claimed address', async (wire) => {
-    claimed(wire)
-    wire.inject(request())
-    const mac = wire.near().mac ?? ''
-    const reply = { destination: STATION, source: mac, operation: 'reply', senderMac: mac, senderIp: MINE } as const
+  defineTest('ARP fast path replies to the sender of a request for a claimed address', async (fixture) => {
+    claimAddress(fixture)
+    fixture.inject(buildRequest())
+    const mac = fixture.near().mac ?? ''
+    const reply = {
+      destination: HOST_MAC,
+      source: mac,
+      operation: 'reply',
+      senderMac: mac,
+      senderIp: CLAIMED_IP,
+    } as const
     assert.deepEqual(
-      (await wire.received()).map((frame) => decode(frame)),
-      [{ ...reply, targetMac: STATION, targetIp: 0xc633_6409 }],
+      (await fixture.received()).map((frame) => decodeArpFrame(frame)),
+      [{ ...reply, targetMac: HOST_MAC, targetIp: 0xc633_6409 }],
     )
-    assert.deepEqual(wire.reflex.counters().addresses, [{ ip: MINE_TEXT, requests: 1, replies: 1 }])
+    assert.deepEqual(fixture.fastPath.counters().addresses, [{ ip: CLAIMED_IP_TEXT, requests: 1, replies: 1 }])
   })
 
-  on('ARP fast path replies to a probe from 0.0.0.0 and to a unicast request', async (wire) => {
-    claimed(wire)
-    wire.inject(request({ senderIp: 0 }))
-    wire.inject(request({ destination: wire.near().mac ?? '' }))
+  defineTest('ARP fast path replies to a probe from 0.0.0.0 and to a unicast request', async (fixture) => {
+    claimAddress(fixture)
+    fixture.inject(buildRequest({ senderIp: 0 }))
+    fixture.inject(buildRequest({ destination: fixture.near().mac ?? '' }))
     assert.deepEqual(
-      (await wire.received()).map((frame) => decode(frame)).map((f) => 'malformed' in f || f.targetIp),
+      (await fixture.received()).map((frame) => decodeArpFrame(frame)).map((f) => 'malformed' in f || f.targetIp),
       [0, 0xc633_6409],
     )
   })
 
   for (const [title, frame, drop] of DROPS) {
-    on(`ARP fast path drops ${title} with reason ${drop}`, async (wire) => {
-      claimed(wire)
-      wire.inject(frame(wire.near()))
-      assert.deepEqual(await dropped(wire, 'arp'), [[drop, 1]])
-      assert.deepEqual(await wire.received(), [])
+    defineTest(`ARP fast path drops ${title} with reason ${drop}`, async (fixture) => {
+      claimAddress(fixture)
+      fixture.inject(frame(fixture.near()))
+      assert.deepEqual(await waitForDrops(fixture, 'arp'), [[drop, 1]])
+      assert.deepEqual(await fixture.received(), [])
     })
   }
 
-  on('ARP fast path ignores VLAN-tagged and truncated requests', async (wire) => {
-    claimed(wire)
-    const whole = request()
-    wire.inject(Uint8Array.of(...whole.subarray(0, 12), 0x81, 0x00, 0x00, 0x05, ...whole.subarray(12)))
-    for (let length = 14; length < whole.length; length++) wire.inject(whole.subarray(0, length))
-    assert.deepEqual(await wire.received(), [])
-    assert.equal(wire.reflex.counters().addresses[0]?.requests, 0)
+  defineTest('ARP fast path ignores VLAN-tagged and truncated requests', async (fixture) => {
+    claimAddress(fixture)
+    const whole = buildRequest()
+    fixture.inject(Uint8Array.of(...whole.subarray(0, 12), 0x81, 0x00, 0x00, 0x05, ...whole.subarray(12)))
+    for (let length = 14; length < whole.length; length++) fixture.inject(whole.subarray(0, length))
+    assert.deepEqual(await fixture.received(), [])
+    assert.equal(fixture.fastPath.counters().addresses[0]?.requests, 0)
   })
 
-  on('ARP fast path does not reply for an address that is claimed on another interface', async (wire) => {
-    claimed(wire)
-    wire.reflex.update([{ ip: MINE_TEXT, reach: [wire.other().index] }])
-    wire.inject(request())
-    assert.deepEqual(await wire.received(), [])
-    assert.equal(wire.reflex.counters().drops.arp.notOnInterface, 1)
-    wire.reflex.update([{ ip: MINE_TEXT, reach: [wire.other().index, wire.near().index] }])
-    wire.inject(request())
-    assert.equal((await wire.received()).length, 1)
+  defineTest('ARP fast path does not reply for an address that is claimed on another interface', async (fixture) => {
+    claimAddress(fixture)
+    fixture.fastPath.update([{ ip: CLAIMED_IP_TEXT, links: [fixture.other().index] }])
+    fixture.inject(buildRequest())
+    assert.deepEqual(await fixture.received(), [])
+    assert.equal(fixture.fastPath.counters().drops.arp.notOnInterface, 1)
+    fixture.fastPath.update([{ ip: CLAIMED_IP_TEXT, links: [fixture.other().index, fixture.near().index] }])
+    fixture.inject(buildRequest())
+    assert.equal((await fixture.received()).length, 1)
   })
 
-  on('ARP fast path replies for each of many claimed addresses but not for adjacent ones', async (wire) => {
-    claimed(wire)
+  defineTest('ARP fast path replies for each of many claimed addresses but not for adjacent ones', async (fixture) => {
+    claimAddress(fixture)
     const ips = Array.from({ length: 400 }, (_, i) => 0x0a00_0000 + 5 * i)
-    wire.reflex.update(ips.map((ip) => ({ ip: `10.0.${(ip >> 8) & 255}.${ip & 255}`, reach: 'all' })))
-    for (const ip of ips.slice(0, 60)) for (const by of [0, 1]) wire.inject(request({ targetIp: ip + by }))
-    assert.equal((await wire.received()).length, 60)
+    fixture.fastPath.update(ips.map((ip) => ({ ip: `10.0.${(ip >> 8) & 255}.${ip & 255}`, links: 'all' })))
+    for (const ip of ips.slice(0, 60)) for (const by of [0, 1]) fixture.inject(buildRequest({ targetIp: ip + by }))
+    assert.equal((await fixture.received()).length, 60)
   })
 
-  on('ARP fast path stops replying for a released address and keeps the counters of the others', async (wire) => {
-    claimed(wire)
-    wire.reflex.update([{ ip: NOT_MINE_TEXT, reach: 'all' }])
-    wire.inject(request({ targetIp: NOT_MINE }))
-    assert.equal((await wire.received()).length, 1)
-    wire.reflex.update([{ ip: MINE_TEXT, reach: null }])
-    wire.inject(request())
-    assert.deepEqual(await wire.received(), [])
-    assert.deepEqual(wire.reflex.counters().addresses, [{ ip: NOT_MINE_TEXT, requests: 1, replies: 1 }])
-  })
+  defineTest(
+    'ARP fast path stops replying for a released address and keeps the counters of the others',
+    async (fixture) => {
+      claimAddress(fixture)
+      fixture.fastPath.update([{ ip: OTHER_IP_TEXT, links: 'all' }])
+      fixture.inject(buildRequest({ targetIp: OTHER_IP }))
+      assert.equal((await fixture.received()).length, 1)
+      fixture.fastPath.update([{ ip: CLAIMED_IP_TEXT, links: null }])
+      fixture.inject(buildRequest())
+      assert.deepEqual(await fixture.received(), [])
+      assert.deepEqual(fixture.fastPath.counters().addresses, [{ ip: OTHER_IP_TEXT, requests: 1, replies: 1 }])
+    },
+  )
 
-  on('ARP fast path sends a frame unmodified, and reports it as lost on an unattached interface', async (wire) => {
-    claimed(wire)
-    const frame = encode(gratuitous('request', MINE, wire.near().mac ?? ''))
-    assert.equal(wire.reflex.send({ protocol: 'arp', index: wire.near().index }, frame), 'sent')
-    assert.equal(wire.reflex.send({ protocol: 'arp', index: wire.other().index }, frame), 'lost')
-    assert.deepEqual((await wire.received()).map(toHex), [toHex(frame)])
-  })
+  defineTest(
+    'ARP fast path sends a frame unmodified, and reports it as lost on an unattached interface',
+    async (fixture) => {
+      claimAddress(fixture)
+      const frame = encodeArpFrame(buildGratuitousArp('request', CLAIMED_IP, fixture.near().mac ?? ''))
+      assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.near().index }, frame), 'sent')
+      assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.other().index }, frame), 'lost')
+      assert.deepEqual((await fixture.received()).map(toHex), [toHex(frame)])
+    },
+  )
 
-  on('ARP fast path stops replying on a detached interface and resumes when it is reattached', async (wire) => {
-    claimed(wire)
-    wire.reflex.detach({ protocol: 'arp', index: wire.near().index })
-    wire.reflex.detach({ protocol: 'arp', index: wire.near().index })
-    wire.inject(request())
-    assert.deepEqual(await wire.received(), [])
-    wire.reflex.attach('arp', wire.near())
-    wire.inject(request())
-    assert.equal((await wire.received()).length, 1)
-  })
+  defineTest(
+    'ARP fast path stops replying on a detached interface and resumes when it is reattached',
+    async (fixture) => {
+      claimAddress(fixture)
+      fixture.fastPath.detach({ protocol: 'arp', index: fixture.near().index })
+      fixture.fastPath.detach({ protocol: 'arp', index: fixture.near().index })
+      fixture.inject(buildRequest())
+      assert.deepEqual(await fixture.received(), [])
+      fixture.fastPath.attach('arp', fixture.near())
+      fixture.inject(buildRequest())
+      assert.equal((await fixture.received()).length, 1)
+    },
+  )
 
-  on('ARP fast path reports a conflict on a gratuitous request or reply from another host', async (wire) => {
+  defineTest('ARP fast path reports a conflict on a gratuitous request or reply from another host', async (fixture) => {
     const conflicts: unknown[] = []
-    wire.reflex.listen({ onConflict: (conflict) => conflicts.push(conflict), onSuspended: () => undefined })
-    claimed(wire)
-    for (const operation of ['request', 'reply'] as const) wire.inject(encode(gratuitous(operation, MINE, STATION)))
-    wire.inject(encode(gratuitous('reply', MINE, wire.near().mac ?? '')))
-    await wire.received()
-    const conflict = { ip: MINE_TEXT, mac: STATION, index: wire.near().index }
+    fixture.fastPath.listen({ onConflict: (conflict) => conflicts.push(conflict), onSuspended: () => undefined })
+    claimAddress(fixture)
+    for (const operation of ['request', 'reply'] as const)
+      fixture.inject(encodeArpFrame(buildGratuitousArp(operation, CLAIMED_IP, HOST_MAC)))
+    fixture.inject(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP, fixture.near().mac ?? '')))
+    await fixture.received()
+    const conflict = { ip: CLAIMED_IP_TEXT, mac: HOST_MAC, index: fixture.near().index }
     assert.deepEqual(conflicts, [conflict, conflict])
   })
 
-  on('ARP fast path stops replying when the watchdog expires, until the next heartbeat and confirm()', async (wire) => {
-    const pausesMs: number[] = []
-    wire.reflex.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
-    claimed(wire)
-    const answers = async (): Promise<number> => {
-      wire.inject(request())
-      return (await wire.received()).length
-    }
-    wire.reflex.beat(1500)
-    await wire.pass(700)
-    assert.equal(await answers(), 1)
-    await wire.pass(1500)
-    assert.deepEqual([await answers(), pausesMs], [0, []])
-    wire.reflex.beat(0)
-    assert.equal(await answers(), 0)
-    assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
-    wire.reflex.confirm()
-    await wire.pass(1800)
-    assert.equal(await answers(), 1)
-  })
+  defineTest(
+    'ARP fast path stops replying when the watchdog expires, until the next heartbeat and confirm()',
+    async (fixture) => {
+      const pausesMs: number[] = []
+      fixture.fastPath.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
+      claimAddress(fixture)
+      const countReplies = async (): Promise<number> => {
+        fixture.inject(buildRequest())
+        return (await fixture.received()).length
+      }
+      fixture.fastPath.heartbeat(1500)
+      await fixture.advance(700)
+      assert.equal(await countReplies(), 1)
+      await fixture.advance(1500)
+      assert.deepEqual([await countReplies(), pausesMs], [0, []])
+      fixture.fastPath.heartbeat(0)
+      assert.equal(await countReplies(), 0)
+      assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
+      fixture.fastPath.confirm()
+      await fixture.advance(1800)
+      assert.equal(await countReplies(), 1)
+    },
+  )
 
-  on('interface list has the state of each link and reports every change', async (wire) => {
-    assert.equal(wire.near().up, true)
-    assert.ok(wire.near().broadcast && wire.near().multicast && !wire.near().noArp && !wire.near().hasMaster)
+  defineTest('interface list has the state of each link and reports every change', async (fixture) => {
+    assert.equal(fixture.near().up, true)
+    assert.ok(
+      fixture.near().broadcast && fixture.near().multicast && !fixture.near().noArp && !fixture.near().hasMaster,
+    )
     let changes = 0
-    wire.links.onChange(() => changes++)
-    await wire.setUp(false)
-    assert.equal(wire.near().up, false)
-    await wire.setUp(true)
-    assert.equal(wire.near().up, true)
+    fixture.links.onChange(() => changes++)
+    await fixture.setLinkUp(false)
+    assert.equal(fixture.near().up, false)
+    await fixture.setLinkUp(true)
+    assert.equal(fixture.near().up, true)
     assert.ok(changes >= 2)
   })
 
-  on('interface list reports added and removed addresses and bridge membership', async (wire) => {
+  defineTest('interface list reports added and removed addresses and bridge membership', async (fixture) => {
     let changes = 0
-    wire.links.onChange(() => changes++)
-    assert.deepEqual([wire.near().addresses, wire.near().master], [[], null])
-    await wire.address('add', '192.0.2.1/24')
-    await wire.address('add', '192.0.2.129/25')
-    const own = [
+    fixture.links.onChange(() => changes++)
+    assert.deepEqual([fixture.near().addresses, fixture.near().master], [[], null])
+    await fixture.changeAddress('add', '192.0.2.1/24')
+    await fixture.changeAddress('add', '192.0.2.129/25')
+    const assigned = [
       { address: '192.0.2.1', prefixBits: 24 },
       { address: '192.0.2.129', prefixBits: 25 },
     ]
-    assert.deepEqual([wire.near().addresses, wire.other().addresses, changes], [own, [], 2])
-    await wire.address('del', '192.0.2.1/24')
-    assert.deepEqual(wire.near().addresses, own.slice(1))
-    const bridge = await wire.bridge(true)
-    assert.ok(bridge !== null && bridge !== wire.near().index)
-    assert.deepEqual([wire.near().hasMaster, wire.near().master], [true, bridge])
-    await wire.bridge(false)
-    assert.deepEqual([wire.near().hasMaster, wire.near().master], [false, null])
+    assert.deepEqual([fixture.near().addresses, fixture.other().addresses, changes], [assigned, [], 2])
+    await fixture.changeAddress('del', '192.0.2.1/24')
+    assert.deepEqual(fixture.near().addresses, assigned.slice(1))
+    const bridge = await fixture.setBridgeMembership(true)
+    assert.ok(bridge !== null && bridge !== fixture.near().index)
+    assert.deepEqual([fixture.near().hasMaster, fixture.near().master], [true, bridge])
+    await fixture.setBridgeMembership(false)
+    assert.deepEqual([fixture.near().hasMaster, fixture.near().master], [false, null])
     assert.ok(changes >= 5)
   })
 
-  on('ARP fast path keeps replying when the interface gains an address', async (wire) => {
-    claimed(wire)
-    await wire.address('add', '192.0.2.1/24')
-    wire.inject(request())
-    assert.equal((await wire.received()).length, 1)
+  defineTest('ARP fast path keeps replying when the interface gains an address', async (fixture) => {
+    claimAddress(fixture)
+    await fixture.changeAddress('add', '192.0.2.1/24')
+    fixture.inject(buildRequest())
+    assert.equal((await fixture.received()).length, 1)
   })
 
-  on('ARP fast path replies again after the link goes down and up', async (wire) => {
-    claimed(wire)
-    await wire.setUp(false)
-    await wire.setUp(true)
-    wire.inject(request())
-    assert.equal((await wire.received()).length, 1)
+  defineTest('ARP fast path replies again after the link goes down and up', async (fixture) => {
+    claimAddress(fixture)
+    await fixture.setLinkUp(false)
+    await fixture.setLinkUp(true)
+    fixture.inject(buildRequest())
+    assert.equal((await fixture.received()).length, 1)
   })
 
-  on('ARP fast path does not reply after close()', async (wire) => {
-    claimed(wire)
-    wire.reflex.close()
-    wire.inject(request())
-    assert.deepEqual(await wire.received(), [])
+  defineTest('ARP fast path does not reply after close()', async (fixture) => {
+    claimAddress(fixture)
+    fixture.fastPath.close()
+    fixture.inject(buildRequest())
+    assert.deepEqual(await fixture.received(), [])
   })
 }

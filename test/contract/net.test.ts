@@ -6,41 +6,41 @@ import type { Link } from '../../src/lib/net.ts'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 import { SimClock } from '../sim/clock.ts'
 import { buildLink } from '../sim/link-builder.ts'
-import { SimReflex } from '../sim/neighbor-reflex.ts'
+import { SimNeighborFastPath } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
-import { ndpContract } from './net-ndp-suite.ts'
-import { netContract, type Wire } from './net-suite.ts'
+import { defineNdpTests } from './net-ndp-suite.ts'
+import { defineArpAndLinkTests, type LinkFixture } from './net-suite.ts'
 
 const link = (index: number, up = true, linkLocal: string | null = null): Link =>
   buildLink({ index, name: `near${index}`, mac: `02:00:00:00:00:0${index}`, up, carrier: up, linkLocal })
-const BRIDGE = 9
+const BRIDGE_INDEX = 9
 
-async function open(linkLocal: string | null): Promise<Wire> {
+async function createFixture(linkLocal: string | null): Promise<LinkFixture> {
   const links = new SimLinks([link(1, true, linkLocal), link(2)])
   const clock = new SimClock()
-  const reflex = new SimReflex(clock)
-  const byIndex = (index: number) => {
-    const found = links.list().find((one) => one.index === index)
+  const fastPath = new SimNeighborFastPath(clock)
+  const getLink = (index: number) => {
+    const found = links.list().find((entry) => entry.index === index)
     assert.ok(found)
     return found
   }
-  const change = (fields: Partial<Link>) => links.replace([{ ...byIndex(1), ...fields }, link(2)])
+  const change = (fields: Partial<Link>) => links.replace([{ ...getLink(1), ...fields }, link(2)])
   return {
-    reflex,
+    fastPath,
     links,
-    near: () => byIndex(1),
-    other: () => byIndex(2),
-    inject: (frame) => reflex.receive(1, frame),
-    received: async () => reflex.sent.splice(0).map(({ frame }) => frame),
-    pass: (ms) => clock.advance(ms),
-    setUp: async (up) => change({ up, carrier: up }),
-    address: async (action, cidr) => {
+    near: () => getLink(1),
+    other: () => getLink(2),
+    inject: (frame) => fastPath.receive(1, frame),
+    received: async () => fastPath.sent.splice(0).map(({ frame }) => frame),
+    advance: (ms) => clock.advance(ms),
+    setLinkUp: async (up) => change({ up, carrier: up }),
+    changeAddress: async (action, cidr) => {
       const [address = '', bits] = cidr.split('/')
-      const others = byIndex(1).addresses.filter((one) => one.address !== address)
+      const others = getLink(1).addresses.filter((entry) => entry.address !== address)
       change({ addresses: action === 'del' ? others : [...others, { address, prefixBits: Number(bits) }] })
     },
-    bridge: async (isMember) => {
-      const master = isMember ? BRIDGE : null
+    setBridgeMembership: async (isMember) => {
+      const master = isMember ? BRIDGE_INDEX : null
       change({ hasMaster: isMember, master })
       return master
     },
@@ -48,8 +48,8 @@ async function open(linkLocal: string | null): Promise<Wire> {
   }
 }
 
-netContract('simulated', () => open(null))
-ndpContract('simulated', () => open('fe80::1'))
+defineArpAndLinkTests('simulated', () => createFixture(null))
+defineNdpTests('simulated', () => createFixture('fe80::1'))
 
 test('the native ARP/NDP fast path and interface list pass the contract tests in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'net-kernel.ts')))

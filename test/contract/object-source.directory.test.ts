@@ -3,19 +3,20 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createLog } from '../../src/lib/log.ts'
-import { openDirectory } from '../../src/manifests/directory.ts'
-import { type Manifest, objectSourceContract } from './object-source.ts'
+import { createDirectoryStore } from '../../src/manifests/directory.ts'
+import { defineObjectSourceTests, type Manifest } from './object-source.ts'
 
 const options = { namespace: 'metallb-system', log: createLog('none') }
 
-objectSourceContract('directory', async () => {
+defineObjectSourceTests('directory', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'metallb-directory-'))
-  const fileOf = ({ kind, metadata }: Manifest): string => join(dir, `${kind}-${String(metadata['name'])}.json`)
+  const getManifestPath = ({ kind, metadata }: Manifest): string =>
+    join(dir, `${kind}-${String(metadata['name'])}.json`)
   return {
-    openController: () => openDirectory(dir, { ...options, role: 'controller' }),
-    openSpeaker: () => openDirectory(dir, { ...options, role: 'speaker' }),
-    apply: (manifest) => writeFile(fileOf(manifest), JSON.stringify(manifest)),
-    delete: (manifest) => rm(fileOf(manifest)),
+    openController: () => createDirectoryStore(dir, { ...options, role: 'controller' }),
+    openSpeaker: () => createDirectoryStore(dir, { ...options, role: 'speaker' }),
+    apply: (manifest) => writeFile(getManifestPath(manifest), JSON.stringify(manifest)),
+    delete: (manifest) => rm(getManifestPath(manifest)),
     close: () => rm(dir, { recursive: true }),
   }
 })

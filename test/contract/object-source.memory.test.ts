@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { asObject, objectSourceContract } from './object-source.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { defineObjectSourceTests, toKubeObject } from './object-source.ts'
 
 for (const versioned of [false, true])
-  objectSourceContract(versioned ? 'in-memory with resourceVersions' : 'memory', async () => {
-    const api = new MemoryObjects({ versioned })
+  defineObjectSourceTests(versioned ? 'in-memory with resourceVersions' : 'memory', async () => {
+    const api = new MemoryApiServer({ versioned })
     return {
-      openController: () => api.open(),
-      openSpeaker: () => api.open(),
-      apply: async (manifest) => api.apply(asObject(manifest)),
+      openController: () => api.createClient(),
+      openSpeaker: () => api.createClient(),
+      apply: async (manifest) => api.apply(toKubeObject(manifest)),
       delete: async (manifest) => {
-        const { kind, metadata } = asObject(manifest)
+        const { kind, metadata } = toKubeObject(manifest)
         api.delete(kind, metadata.namespace, metadata.name)
       },
       close: async () => {},

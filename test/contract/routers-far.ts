@@ -4,18 +4,18 @@
  * whenever they change.
  */
 import { systemClock } from '../../src/lib/clock.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { openRouters } from '../../src/os/routers.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { createRouterDiscovery } from '../../src/os/routers.ts'
 
 const [, , name = ''] = process.argv
-const links = openLinks()
-const routers = openRouters({
+const links = startLinkMonitor()
+const routers = createRouterDiscovery({
   links,
   clock: systemClock,
   random: Math.random,
-  onFault: (fault) => console.error(fault.message),
+  onError: (error) => console.error(error.message),
 })
-routers.onChange(() => console.log(routers.neighbours(name).join(' ') || 'nobody'))
+routers.onChange(() => console.log(routers.listRouters(name).join(' ') || 'nobody'))
 routers.watch([name])
 console.log('ready')
 process.stdin.resume().on('end', () => process.exit(0))

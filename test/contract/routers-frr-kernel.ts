@@ -9,15 +9,21 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import type { PeerStream } from '../../src/lib/peer-sockets.ts'
-import { openPeerSockets } from '../../src/os/peer-sockets.ts'
-import { until } from '../lab/wire-namespace.ts'
-import { type Near, OtherNamespace, openNear, untilLinkLocal, wire } from './routers-scene.ts'
-import { Listening, noFault } from './sockets-bench.ts'
+import type { BgpStream } from '../../src/lib/peer-sockets.ts'
+import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
+import { waitUntil } from '../lab/wire-namespace.ts'
+import {
+  createRouterDiscoveryFixture,
+  createVethPair,
+  PeerNamespace,
+  type RouterDiscoveryFixture,
+  waitForLinkLocal,
+} from './routers-scene.ts'
+import { failOnError, StreamRecorder } from './sockets-bench.ts'
 
-const LONG_MS = 30_000
-const BGP = 179
-const CONFIG = `hostname far
+const TIMEOUT_MS = 30_000
+const BGP_PORT = 179
+const FRR_CONFIG = `hostname far
 router bgp 64999
  bgp router-id 192.0.2.1
  no bgp ebgp-requires-policy
@@ -25,25 +31,25 @@ router bgp 64999
  neighbor far timers connect 2
 `
 
-let near: Near
-let other: OtherNamespace
+let near: RouterDiscoveryFixture
+let other: PeerNamespace
 const directory = mkdtempSync(join(tmpdir(), 'metallb-routers-'))
 process.on('exit', () => rmSync(directory, { recursive: true }))
-const vtysh = (command: string): string =>
+const runVtysh = (command: string): string =>
   execFileSync('vtysh', ['--vty_socket', directory, '--config_dir', directory, '-d', 'bgpd', '-c', command], {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
   })
 
 /** Returns whether the received data starts with a BGP OPEN: a 16-byte marker of ones, the length and type 1. */
-function hasOpen({ text }: Listening): boolean {
+function hasOpen({ text }: StreamRecorder): boolean {
   return text.startsWith('\u00ff'.repeat(16)) && text.charCodeAt(18) === 1
 }
 
 /** Returns the neighbor address that bgpd has learned, or an empty string while bgpd is not responding. */
-function neighborOfFrr(): string {
+function readFrrNeighborAddress(): string {
   try {
-    const { far } = JSON.parse(vtysh('show bgp neighbors far json'))
+    const { far } = JSON.parse(runVtysh('show bgp neighbors far json'))
     return far?.bgpNeighborAddr ?? ''
   } catch {
     return ''
@@ -52,23 +58,23 @@ function neighborOfFrr(): string {
 
 function startFrr(): void {
   for (const file of ['zebra.conf', 'vtysh.conf']) writeFileSync(join(directory, file), '')
-  writeFileSync(join(directory, 'bgpd.conf'), CONFIG)
+  writeFileSync(join(directory, 'bgpd.conf'), FRR_CONFIG)
   execFileSync('chown', ['-R', 'frr:frr', directory])
-  const shared = ['--vty_socket', directory, '-z', join(directory, 'zserv.api'), '-P', '0']
+  const commonArgs = ['--vty_socket', directory, '-z', join(directory, 'zserv.api'), '-P', '0']
   for (const name of ['zebra', 'bgpd']) {
-    const own = ['-f', join(directory, `${name}.conf`), '-i', join(directory, `${name}.pid`)]
-    other.start(`/usr/lib/frr/${name}`, ...shared, ...own)
+    const daemonArgs = ['-f', join(directory, `${name}.conf`), '-i', join(directory, `${name}.pid`)]
+    other.start(`/usr/lib/frr/${name}`, ...commonArgs, ...daemonArgs)
   }
 }
 
 before(async () => {
-  other = await OtherNamespace.open()
-  wire()
-  other.take('far')
+  other = await PeerNamespace.create()
+  createVethPair()
+  other.moveInterface('far')
   other.run('sysctl', '-qw', 'net.ipv6.conf.far.accept_dad=0')
   for (const name of ['lo', 'far']) other.run('ip', 'link', 'set', name, 'up')
-  near = openNear()
-  await untilLinkLocal(near)
+  near = createRouterDiscoveryFixture()
+  await waitForLinkLocal(near)
   startFrr()
 })
 
@@ -78,45 +84,45 @@ after(async () => {
 })
 
 test('router discovery finds FRR, and FRR learns this node from a lifetime-0 router advertisement and connects', async () => {
-  const visitors: PeerStream[] = []
+  const accepted: BgpStream[] = []
   near.routers.watch(['near'])
-  await until(() => near.told.length > 0, 'FRR to be discovered', LONG_MS)
+  await waitUntil(() => near.neighborChanges.length > 0, 'FRR to be discovered', TIMEOUT_MS)
   const [link] = JSON.parse(other.run('ip', '-json', '-6', 'address', 'show', 'dev', 'far', 'scope', 'link'))
-  const there = link.addr_info[0].local
-  assert.deepEqual(near.told, [there])
-  await until(() => neighborOfFrr() === near.linkLocal(), 'FRR to learn the local address', LONG_MS)
-  const listener = await openPeerSockets().listen({
-    local: { address: '::', port: BGP },
-    peers: new Map([[`${there}%near`, { minTtl: 1 }]]),
-    onStream: (stream) => visitors.push(stream),
-    onFault: noFault,
+  const frrAddress = link.addr_info[0].local
+  assert.deepEqual(near.neighborChanges, [frrAddress])
+  await waitUntil(() => readFrrNeighborAddress() === near.linkLocal(), 'FRR to learn the local address', TIMEOUT_MS)
+  const listener = await createBgpSocketFactory().listen({
+    local: { address: '::', port: BGP_PORT },
+    peers: new Map([[`${frrAddress}%near`, { minTtl: 1 }]]),
+    onStream: (stream) => accepted.push(stream),
+    onError: failOnError,
   })
-  await until(() => visitors.length > 0, 'FRR to connect', LONG_MS)
-  const [visitor] = visitors
-  assert.ok(visitor)
+  await waitUntil(() => accepted.length > 0, 'FRR to connect', TIMEOUT_MS)
+  const [inbound] = accepted
+  assert.ok(inbound)
   assert.deepEqual(
-    [visitor.remote.address, visitor.local],
-    [`${there}%near`, { address: `${near.linkLocal()}%near`, port: BGP }],
+    [inbound.remote.address, inbound.local],
+    [`${frrAddress}%near`, { address: `${near.linkLocal()}%near`, port: BGP_PORT }],
   )
-  const heard = new Listening(visitor)
-  await until(() => hasOpen(heard), 'an OPEN', LONG_MS)
+  const recorder = new StreamRecorder(inbound)
+  await waitUntil(() => hasOpen(recorder), 'an OPEN', TIMEOUT_MS)
   listener.close()
-  visitor.destroy()
+  inbound.destroy()
 })
 
 test('FRR accepts a BGP connection from the local link-local address', async () => {
-  const to = { address: `${near.routers.neighbours('near')[0]}%near`, port: BGP }
-  const stream = await openPeerSockets().dial({ to, timeoutMs: LONG_MS })
+  const to = { address: `${near.routers.listRouters('near')[0]}%near`, port: BGP_PORT }
+  const stream = await createBgpSocketFactory().dial({ to, timeoutMs: TIMEOUT_MS })
   assert.equal(stream.local?.address, `${near.linkLocal()}%near`)
-  const heard = new Listening(stream)
-  await until(() => hasOpen(heard), 'an OPEN', LONG_MS)
+  const recorder = new StreamRecorder(stream)
+  await waitUntil(() => hasOpen(recorder), 'an OPEN', TIMEOUT_MS)
   stream.destroy()
 })
 
 test('router discovery drops FRR when the link goes down and finds it again when the link is up', async () => {
   other.run('ip', 'link', 'set', 'far', 'down')
-  await until(() => near.routers.neighbours('near').length === 0, 'the neighbor to disappear', LONG_MS)
+  await waitUntil(() => near.routers.listRouters('near').length === 0, 'the neighbor to disappear', TIMEOUT_MS)
   other.run('ip', 'link', 'set', 'far', 'up')
-  await until(() => near.routers.neighbours('near').length > 0, 'the neighbor to reappear', LONG_MS)
-  assert.deepEqual(near.said, [])
+  await waitUntil(() => near.routers.listRouters('near').length > 0, 'the neighbor to reappear', TIMEOUT_MS)
+  assert.deepEqual(near.errors, [])
 })

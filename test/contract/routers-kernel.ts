@@ -8,124 +8,136 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
-import { enableIpv6, ip, Tap, until } from '../lab/wire-namespace.ts'
+import { EthernetTap, enableIpv6, runIp, waitUntil } from '../lab/wire-namespace.ts'
 import {
-  frame,
-  linesOf,
-  type Near,
-  OtherNamespace,
-  openNear,
-  type Sent,
-  untilLinkLocal,
-  wire,
+  buildIcmpv6Frame,
+  collectStdoutLines,
+  createRouterDiscoveryFixture,
+  createVethPair,
+  type Icmpv6MessageSpec,
+  PeerNamespace,
+  type RouterDiscoveryFixture,
+  waitForLinkLocal,
 } from './routers-scene.ts'
 
-const LONG_MS = 20_000
-const FAR = join(import.meta.dirname, 'routers-far.ts')
+const TIMEOUT_MS = 20_000
+const PEER_SCRIPT = join(import.meta.dirname, 'routers-far.ts')
 
-const cleaning: (() => unknown)[] = []
+const cleanups: (() => unknown)[] = []
 afterEach(async () => {
-  for (const clean of cleaning.splice(0).toReversed()) await clean()
+  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup()
 })
 
 /** Starts router discovery on a link whose far end is a tap for injecting and capturing frames. */
-async function openTapped(): Promise<Near & { tap: Tap }> {
-  wire()
-  cleaning.push(() => ip('link', 'del', 'near'))
-  ip('link', 'set', 'far', 'up')
-  const tap = new Tap('far')
+async function createTappedFixture(): Promise<RouterDiscoveryFixture & { tap: EthernetTap }> {
+  createVethPair()
+  cleanups.push(() => runIp('link', 'del', 'near'))
+  runIp('link', 'set', 'far', 'up')
+  const tap = new EthernetTap('far')
   await tap.ready
-  cleaning.push(() => tap.close())
-  const near = openNear()
-  cleaning.push(() => near.close())
-  await untilLinkLocal(near)
+  cleanups.push(() => tap.close())
+  const near = createRouterDiscoveryFixture()
+  cleanups.push(() => near.close())
+  await waitForLinkLocal(near)
   near.routers.watch(['near'])
   return { ...near, tap }
 }
 
 test('router discovery in two namespaces finds the peer, loses it on link down, and finds it again', async () => {
-  const other = await OtherNamespace.open()
-  cleaning.push(() => other.close())
-  wire()
-  cleaning.push(() => ip('link', 'del', 'near'))
-  other.take('far')
+  const other = await PeerNamespace.create()
+  cleanups.push(() => other.close())
+  createVethPair()
+  cleanups.push(() => runIp('link', 'del', 'near'))
+  other.moveInterface('far')
   other.run('sysctl', '-qw', 'net.ipv6.conf.far.accept_dad=0')
   other.run('ip', 'link', 'set', 'far', 'up')
-  const near = openNear()
-  cleaning.push(() => near.close())
-  await untilLinkLocal(near)
+  const near = createRouterDiscoveryFixture()
+  cleanups.push(() => near.close())
+  await waitForLinkLocal(near)
   near.routers.watch(['near'])
-  const child = other.start(process.execPath, FAR, 'far')
-  const heard = linesOf(child)
-  await until(() => heard.length >= 2 && near.told.length > 0, 'both sides to discover each other', LONG_MS)
+  const child = other.start(process.execPath, PEER_SCRIPT, 'far')
+  const peerOutput = collectStdoutLines(child)
+  await waitUntil(
+    () => peerOutput.length >= 2 && near.neighborChanges.length > 0,
+    'both sides to discover each other',
+    TIMEOUT_MS,
+  )
   const [link] = JSON.parse(other.run('ip', '-json', '-6', 'address', 'show', 'dev', 'far', 'scope', 'link'))
-  assert.deepEqual(heard, ['ready', near.linkLocal()])
-  assert.deepEqual(near.told, [link.addr_info[0].local])
-  ip('link', 'set', 'near', 'down')
-  await until(() => near.told.at(-1) === '' && heard.at(-1) === 'nobody', 'both sides to lose their neighbor', LONG_MS)
-  ip('link', 'set', 'near', 'up')
-  await until(() => near.told.length === 3 && heard.length === 4, 'both sides to rediscover each other', LONG_MS)
-  assert.deepEqual([near.told[2], heard[3]], [near.told[0], near.linkLocal()])
+  assert.deepEqual(peerOutput, ['ready', near.linkLocal()])
+  assert.deepEqual(near.neighborChanges, [link.addr_info[0].local])
+  runIp('link', 'set', 'near', 'down')
+  await waitUntil(
+    () => near.neighborChanges.at(-1) === '' && peerOutput.at(-1) === 'nobody',
+    'both sides to lose their neighbor',
+    TIMEOUT_MS,
+  )
+  runIp('link', 'set', 'near', 'up')
+  await waitUntil(
+    () => near.neighborChanges.length === 3 && peerOutput.length === 4,
+    'both sides to rediscover each other',
+    TIMEOUT_MS,
+  )
+  assert.deepEqual([near.neighborChanges[2], peerOutput[3]], [near.neighborChanges[0], near.linkLocal()])
   near.routers.watch([])
-  assert.deepEqual(near.routers.neighbours('near'), [])
-  assert.deepEqual(near.said, [])
+  assert.deepEqual(near.routers.listRouters('near'), [])
+  assert.deepEqual(near.errors, [])
 })
 
 const PEER = 'fe800000000000000000000000000001'
-const ADVERTISED = '8600 0000 40 00 001e 00000000 00000000'
-const HOSTILE: [string, Sent][] = [
-  ['an advertisement with hop limit 254', { from: PEER, hopLimit: 254, message: ADVERTISED }],
-  ['an advertisement with hop limit 0', { from: PEER, hopLimit: 0, message: ADVERTISED }],
-  ['an advertisement from a global address', { from: '20010db8000000000000000000000001', message: ADVERTISED }],
-  ['an advertisement with a wrong checksum', { from: PEER, message: ADVERTISED, spoil: true }],
-  ['an advertisement with ICMPv6 code 1', { from: PEER, message: ADVERTISED.replace('8600', '8601') }],
-  ['a truncated advertisement', { from: PEER, message: ADVERTISED.slice(0, -3) }],
-  ['an advertisement with a zero-length option', { from: PEER, message: `${ADVERTISED} 0100 000000000000` }],
+const ADVERTISEMENT_HEX = '8600 0000 40 00 001e 00000000 00000000'
+const INVALID_MESSAGES: [string, Icmpv6MessageSpec][] = [
+  ['an advertisement with hop limit 254', { from: PEER, hopLimit: 254, message: ADVERTISEMENT_HEX }],
+  ['an advertisement with hop limit 0', { from: PEER, hopLimit: 0, message: ADVERTISEMENT_HEX }],
+  ['an advertisement from a global address', { from: '20010db8000000000000000000000001', message: ADVERTISEMENT_HEX }],
+  ['an advertisement with a wrong checksum', { from: PEER, message: ADVERTISEMENT_HEX, corruptChecksum: true }],
+  ['an advertisement with ICMPv6 code 1', { from: PEER, message: ADVERTISEMENT_HEX.replace('8600', '8601') }],
+  ['a truncated advertisement', { from: PEER, message: ADVERTISEMENT_HEX.slice(0, -3) }],
+  ['an advertisement with a zero-length option', { from: PEER, message: `${ADVERTISEMENT_HEX} 0100 000000000000` }],
   ['a neighbor advertisement', { from: PEER, message: `8800 0000 e0000000 ${PEER} 0201 020000000001` }],
   ['a redirect', { from: PEER, message: `8900 0000 00000000 ${PEER} ${PEER}` }],
 ]
 
 test('router discovery accepts a valid advertisement that follows invalid messages', async () => {
-  const { tap, routers, told } = await openTapped()
-  for (const [, sent] of HOSTILE) tap.send(frame(sent))
-  tap.send(frame({ from: `${PEER.slice(0, -1)}2`, message: ADVERTISED }))
-  await until(() => told.length > 0, 'the valid advertisement', LONG_MS)
-  assert.deepEqual([told, routers.neighbours('near')], [['fe80::2'], ['fe80::2']])
+  const { tap, routers, neighborChanges } = await createTappedFixture()
+  for (const [, sent] of INVALID_MESSAGES) tap.send(buildIcmpv6Frame(sent))
+  tap.send(buildIcmpv6Frame({ from: `${PEER.slice(0, -1)}2`, message: ADVERTISEMENT_HEX }))
+  await waitUntil(() => neighborChanges.length > 0, 'the valid advertisement', TIMEOUT_MS)
+  assert.deepEqual([neighborChanges, routers.listRouters('near')], [['fe80::2'], ['fe80::2']])
 })
-for (const [name, sent] of HOSTILE) {
+for (const [name, sent] of INVALID_MESSAGES) {
   test(`router discovery ignores ${name}`, async () => {
-    const { tap, told } = await openTapped()
-    tap.send(frame(sent))
-    await tap.settle()
-    assert.deepEqual(told, [])
+    const { tap, neighborChanges } = await createTappedFixture()
+    tap.send(buildIcmpv6Frame(sent))
+    await tap.drainWhenIdle()
+    assert.deepEqual(neighborChanges, [])
   })
 }
 
 test('router discovery advertises with hop limit 255, lifetime 0 and the local MAC address, and replies to solicitations', async () => {
-  const { tap, links, linkLocal } = await openTapped()
+  const { tap, links, linkLocal } = await createTappedFixture()
   const { mac } = links.list().find(({ name }) => name === 'near') ?? {}
   const sent: string[] = []
   const collect = async (count: number, type: string) => {
-    await until(
+    await waitUntil(
       () => {
-        sent.push(...tap.take().map((bytes) => Buffer.from(bytes).toString('hex')))
+        sent.push(...tap.drainFrames().map((bytes) => Buffer.from(bytes).toString('hex')))
         return sent.filter((hex) => isMessage(hex, type)).length >= count
       },
       `${count} of type ${type}`,
-      LONG_MS,
+      TIMEOUT_MS,
     )
   }
   await collect(2, '86')
   await collect(2, '85')
-  const advertised = sent.find((one) => isMessage(one, '86')) ?? ''
+  const advertisement = sent.find((entry) => isMessage(entry, '86')) ?? ''
   const hex = (mac ?? '').replaceAll(':', '')
-  assert.match(advertised, new RegExp(`^333300000001${hex}86dd60.{8}183aff`))
-  assert.match(advertised, new RegExp(`ff0200000000000000000000000000018600....0000000000000000000000000101${hex}$`))
-  const asked = sent.find((one) => isMessage(one, '85')) ?? ''
-  assert.match(asked, new RegExp(`^333300000002${hex}86dd60.{8}103aff`))
+  assert.match(advertisement, new RegExp(`^333300000001${hex}86dd60.{8}183aff`))
+  assert.match(advertisement, new RegExp(`ff0200000000000000000000000000018600....0000000000000000000000000101${hex}$`))
+  const solicitation = sent.find((entry) => isMessage(entry, '85')) ?? ''
+  assert.match(solicitation, new RegExp(`^333300000002${hex}86dd60.{8}103aff`))
   assert.match(linkLocal(), /^fe80::/)
   await collect(3, '86')
-  tap.send(frame({ from: PEER, message: '8500 0000 00000000' }))
+  tap.send(buildIcmpv6Frame({ from: PEER, message: '8500 0000 00000000' }))
   const startedMs = performance.now()
   await collect(4, '86')
   assert.ok(performance.now() - startedMs < 6000, 'the reply precedes the next periodic advertisement')
@@ -136,56 +148,60 @@ function isMessage(hex: string, type: string): boolean {
 }
 
 test('router discovery keeps only the first few routers of a flood without blocking the event loop', async () => {
-  const { tap, told, said } = await openTapped()
+  const { tap, neighborChanges, errors } = await createTappedFixture()
   // The kernel would install each one as a default router, which is slow.
   execFileSync('sysctl', ['-qw', 'net.ipv6.conf.near.accept_ra=0'])
-  tap.send(frame({ from: PEER, message: ADVERTISED }))
-  await until(() => told.length > 0, 'the router', LONG_MS)
+  tap.send(buildIcmpv6Frame({ from: PEER, message: ADVERTISEMENT_HEX }))
+  await waitUntil(() => neighborChanges.length > 0, 'the router', TIMEOUT_MS)
   for (let i = 2; i < 1000; i++) {
     const from = `fe80000000000000${i.toString(16).padStart(16, '0')}`
-    tap.send(frame({ from, message: ADVERTISED }))
+    tap.send(buildIcmpv6Frame({ from, message: ADVERTISEMENT_HEX }))
   }
-  let turns = 0
-  const turning = setInterval(() => turns++, 5)
-  await tap.settle()
-  clearInterval(turning)
-  assert.match(told.at(-1) ?? '', /^fe80::1( fe80::\w+){3}$/)
-  assert.deepEqual(said, [])
-  assert.ok(turns > 5)
+  let ticks = 0
+  const ticker = setInterval(() => ticks++, 5)
+  await tap.drainWhenIdle()
+  clearInterval(ticker)
+  assert.match(neighborChanges.at(-1) ?? '', /^fe80::1( fe80::\w+){3}$/)
+  assert.deepEqual(errors, [])
+  assert.ok(ticks > 5)
 })
 
 test('router discovery listens only on watched interfaces, including one that appears later', async () => {
-  ip('link', 'add', 'other', 'type', 'veth', 'peer', 'name', 'beyond')
-  cleaning.push(() => ip('link', 'del', 'other'))
+  runIp('link', 'add', 'other', 'type', 'veth', 'peer', 'name', 'beyond')
+  cleanups.push(() => runIp('link', 'del', 'other'))
   enableIpv6('other')
-  for (const name of ['other', 'beyond']) ip('link', 'set', name, 'up')
-  const beyond = new Tap('beyond')
+  for (const name of ['other', 'beyond']) runIp('link', 'set', name, 'up')
+  const beyond = new EthernetTap('beyond')
   await beyond.ready
-  cleaning.push(() => beyond.close())
-  const near = openNear()
-  cleaning.push(() => near.close())
+  cleanups.push(() => beyond.close())
+  const near = createRouterDiscoveryFixture()
+  cleanups.push(() => near.close())
   near.routers.watch(['near'])
-  wire()
-  cleaning.push(() => ip('link', 'del', 'near'))
-  ip('link', 'set', 'far', 'up')
-  const tap = new Tap('far')
+  createVethPair()
+  cleanups.push(() => runIp('link', 'del', 'near'))
+  runIp('link', 'set', 'far', 'up')
+  const tap = new EthernetTap('far')
   await tap.ready
-  cleaning.push(() => tap.close())
-  await until(() => groups().includes('near'), 'the socket', LONG_MS)
-  beyond.send(frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISED }))
-  await beyond.settle()
-  tap.send(frame({ from: PEER, message: ADVERTISED }))
-  await until(() => near.told.length > 0, 'the router', LONG_MS)
-  assert.deepEqual([near.told, near.routers.neighbours('other')], [['fe80::1'], []])
+  cleanups.push(() => tap.close())
+  await waitUntil(() => listAllRoutersInterfaces().includes('near'), 'the socket', TIMEOUT_MS)
+  beyond.send(buildIcmpv6Frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISEMENT_HEX }))
+  await beyond.drainWhenIdle()
+  tap.send(buildIcmpv6Frame({ from: PEER, message: ADVERTISEMENT_HEX }))
+  await waitUntil(() => near.neighborChanges.length > 0, 'the router', TIMEOUT_MS)
+  assert.deepEqual([near.neighborChanges, near.routers.listRouters('other')], [['fe80::1'], []])
   near.routers.watch(['other'])
-  beyond.send(frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISED }))
-  await until(() => near.routers.neighbours('other')[0] === 'fe80::5', 'the router on the other interface', LONG_MS)
-  assert.deepEqual(near.routers.neighbours('near'), [])
-  assert.deepEqual(groups(), ['other'])
+  beyond.send(buildIcmpv6Frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISEMENT_HEX }))
+  await waitUntil(
+    () => near.routers.listRouters('other')[0] === 'fe80::5',
+    'the router on the other interface',
+    TIMEOUT_MS,
+  )
+  assert.deepEqual(near.routers.listRouters('near'), [])
+  assert.deepEqual(listAllRoutersInterfaces(), ['other'])
 })
 
 /** Returns the interfaces that have joined the all-routers multicast group (ff02::2). */
-function groups(): string[] {
+function listAllRoutersInterfaces(): string[] {
   const lines = readFileSync('/proc/net/igmp6', 'utf8').split('\n')
   return lines.flatMap((line) => {
     const [, name = '', group] = line.trim().split(/\s+/)
@@ -193,19 +209,19 @@ function groups(): string[] {
   })
 }
 
-function descriptors(): number {
+function countDescriptors(): number {
   return readdirSync('/proc/self/fd').length
 }
 
 test('router discovery leaks no file descriptors over 100 cycles of starting and stopping a watch', async () => {
-  const { routers } = await openTapped()
-  const before = descriptors()
+  const { routers } = await createTappedFixture()
+  const before = countDescriptors()
   for (let round = 0; round < 100; round++) {
     routers.watch([])
     routers.watch(['near'])
   }
-  await until(() => descriptors() <= before, 'the sockets to be closed', LONG_MS)
+  await waitUntil(() => countDescriptors() <= before, 'the sockets to be closed', TIMEOUT_MS)
   routers.close()
   routers.close()
-  await until(() => descriptors() < before, 'the last socket to be closed', LONG_MS)
+  await waitUntil(() => countDescriptors() < before, 'the last socket to be closed', TIMEOUT_MS)
 })

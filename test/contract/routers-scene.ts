@@ -8,17 +8,17 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fromHex, parseMac } from '../../src/lib/bytes.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import type { Links } from '../../src/lib/net.ts'
-import type { Routers } from '../../src/lib/routers.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { openRouters } from '../../src/os/routers.ts'
-import { enableIpv6, ip, until } from '../lab/wire-namespace.ts'
+import type { LinkMonitor } from '../../src/lib/net.ts'
+import type { RouterDiscovery } from '../../src/lib/routers.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { createRouterDiscovery } from '../../src/os/routers.ts'
+import { enableIpv6, runIp, waitUntil } from '../lab/wire-namespace.ts'
 
 /**
  * Empty network namespace with its own PID namespace. Everything in it is killed by `close`, or when this process exits
  * for any reason.
  */
-export class OtherNamespace {
+export class PeerNamespace {
   readonly #holder: ChildProcess
   readonly #children: ChildProcess[] = []
 
@@ -27,8 +27,8 @@ export class OtherNamespace {
     this.#holder = holder
   }
 
-  static async open(): Promise<OtherNamespace> {
-    const made = [
+  static async create(): Promise<PeerNamespace> {
+    const unshareArgs = [
       'unshare',
       '-n',
       '-p',
@@ -38,14 +38,14 @@ export class OtherNamespace {
       '-c',
       'echo ready; while :; do sleep 1000; done',
     ]
-    const holder = spawn('setpriv', ['--pdeathsig', 'KILL', ...made], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const holder = spawn('setpriv', ['--pdeathsig', 'KILL', ...unshareArgs], { stdio: ['ignore', 'pipe', 'inherit'] })
     await once(holder.stdout, 'data')
-    return new OtherNamespace(holder)
+    return new PeerNamespace(holder)
   }
 
   /** Moves a network interface into the namespace. */
-  take(name: string): void {
-    ip('link', 'set', name, 'netns', String(this.#holder.pid))
+  moveInterface(name: string): void {
+    runIp('link', 'set', name, 'netns', String(this.#holder.pid))
   }
 
   command(...command: readonly string[]): [string, string[]] {
@@ -54,60 +54,60 @@ export class OtherNamespace {
   }
 
   run(...command: readonly string[]): string {
-    const [program, args] = this.command(...command)
-    return execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
+    const [executable, args] = this.command(...command)
+    return execFileSync(executable, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
   }
 
   start(...command: readonly string[]): ChildProcess {
-    const [program, args] = this.command(...command)
-    const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+    const [executable, args] = this.command(...command)
+    const child = spawn(executable, args, { stdio: ['pipe', 'pipe', 'inherit'] })
     this.#children.push(child)
     return child
   }
 
   async close(): Promise<void> {
     const all = [this.#holder, ...this.#children].filter(({ exitCode, signalCode }) => exitCode === null && !signalCode)
-    const gone = all.map((child) => once(child, 'exit'))
+    const exits = all.map((child) => once(child, 'exit'))
     this.#holder.kill('SIGKILL')
-    await Promise.all(gone)
+    await Promise.all(exits)
   }
 }
 
 /** Returns an array to which each line of the child's stdout is appended as it arrives. */
-export function linesOf({ stdout }: ChildProcess): string[] {
+export function collectStdoutLines({ stdout }: ChildProcess): string[] {
   const lines: string[] = []
   if (stdout) createInterface({ input: stdout }).on('line', (line) => lines.push(line))
   return lines
 }
 
-export type Near = Readonly<{
-  links: Links
-  routers: Routers
+export type RouterDiscoveryFixture = Readonly<{
+  links: LinkMonitor
+  routers: RouterDiscovery
   /** Space-separated neighbor addresses on `near`, one entry per change. */
-  told: string[]
+  neighborChanges: string[]
   /** Messages of the errors that router discovery reported. */
-  said: string[]
+  errors: string[]
   linkLocal(): string
   close(): void
 }>
 
 /** Creates router discovery in this namespace. No interface is watched yet. */
-export function openNear(): Near {
-  const links = openLinks()
-  const said: string[] = []
-  const told: string[] = []
-  const routers = openRouters({
+export function createRouterDiscoveryFixture(): RouterDiscoveryFixture {
+  const links = startLinkMonitor()
+  const errors: string[] = []
+  const neighborChanges: string[] = []
+  const routers = createRouterDiscovery({
     links,
     clock: systemClock,
     random: Math.random,
-    onFault: (fault) => said.push(fault.message),
+    onError: (error) => errors.push(error.message),
   })
-  routers.onChange(() => told.push(routers.neighbours('near').join(' ')))
+  routers.onChange(() => neighborChanges.push(routers.listRouters('near').join(' ')))
   return {
     links,
     routers,
-    told,
-    said,
+    neighborChanges,
+    errors,
     linkLocal: () => links.list().find(({ name }) => name === 'near')?.linkLocal ?? '',
     close: () => {
       routers.close()
@@ -120,23 +120,33 @@ export function openNear(): Near {
  * Creates the veth pair `near` and `far` with IPv6. `far` is left down, because the caller may move it to another
  * namespace.
  */
-export function wire(): void {
-  ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
+export function createVethPair(): void {
+  runIp('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   enableIpv6('near')
-  ip('link', 'set', 'near', 'up')
+  runIp('link', 'set', 'near', 'up')
 }
 
-export async function untilLinkLocal({ linkLocal }: Near): Promise<void> {
-  await until(() => linkLocal() !== '', 'a link-local address')
+export async function waitForLinkLocal({ linkLocal }: RouterDiscoveryFixture): Promise<void> {
+  await waitUntil(() => linkLocal() !== '', 'a link-local address')
 }
 
-export type Sent = Readonly<{ from: string; hopLimit?: number; message: string; spoil?: boolean }>
+export type Icmpv6MessageSpec = Readonly<{
+  from: string
+  hopLimit?: number
+  message: string
+  corruptChecksum?: boolean
+}>
 
 /**
  * Returns an Ethernet frame that carries an ICMPv6 message to all nodes. `from` is the IPv6 source address as 32 hex
  * digits.
  */
-export function frame({ from, hopLimit = 255, message, spoil = false }: Sent): Uint8Array {
+export function buildIcmpv6Frame({
+  from,
+  hopLimit = 255,
+  message,
+  corruptChecksum = false,
+}: Icmpv6MessageSpec): Uint8Array {
   const icmp = fromHex(message)
   const bytes = new Uint8Array(54 + icmp.length)
   const view = new DataView(bytes.buffer)
@@ -149,14 +159,14 @@ export function frame({ from, hopLimit = 255, message, spoil = false }: Sent): U
   bytes.set(fromHex('ff020000000000000000000000000001'), 38)
   bytes.set(icmp, 54)
   view.setUint16(56, 0)
-  view.setUint16(56, checksum(bytes.subarray(22), icmp.length) ^ (spoil ? 1 : 0))
+  view.setUint16(56, computeChecksum(bytes.subarray(22), icmp.length) ^ (corruptChecksum ? 1 : 0))
   return bytes
 }
 
 /** Computes the ICMPv6 checksum over the pseudo-header and the message (RFC 4443 §2.3). */
-function checksum(bytes: Uint8Array, length: number): number {
+function computeChecksum(bytes: Uint8Array, length: number): number {
   let sum = length + 58
-  for (let at = 0; at < bytes.length; at++) sum += (bytes[at] ?? 0) << (at % 2 === 0 ? 8 : 0)
+  for (let offset = 0; offset < bytes.length; offset++) sum += (bytes[offset] ?? 0) << (offset % 2 === 0 ? 8 : 0)
   while (sum > 0xffff) sum = (sum >>> 16) + (sum & 0xffff)
   return ~sum & 0xffff
 }

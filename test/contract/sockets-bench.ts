@@ -1,37 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture and helpers for the socket contract tests: a near and a far host, each with one address per IP family. */
 import assert from 'node:assert/strict'
-import type { ByteStream, Datagrams, Network, NetworkFault, SocketAddress } from '../../src/lib/sockets.ts'
+import type {
+  ByteStream,
+  DatagramSocket,
+  NetworkErrorDetails,
+  SocketAddress,
+  SocketFactory,
+} from '../../src/lib/sockets.ts'
 
-export const NEAR = '127.0.0.1'
-export const FAR = '127.0.0.2'
-export const NEAR6 = 'fd00::1'
-export const FAR6 = 'fd00::2'
-export const ABSENT = '192.0.2.77'
+export const NEAR_IPV4 = '127.0.0.1'
+export const FAR_IPV4 = '127.0.0.2'
+export const NEAR_IPV6 = 'fd00::1'
+export const FAR_IPV6 = 'fd00::2'
+export const NON_LOCAL_ADDRESS = '192.0.2.77'
 
-export type Bench = Readonly<{
-  near: Network
-  far: Network
+export type SocketsFixture = Readonly<{
+  near: SocketFactory
+  far: SocketFactory
   /** Blocks or restores all traffic between the two IPv4 addresses. */
-  setCut(cut: boolean): Promise<void>
+  setPartitioned(partitioned: boolean): Promise<void>
   /** Advances time until the promise settles. */
-  settled<Value>(promise: Promise<Value>): Promise<Value>
+  waitForPromise<Value>(promise: Promise<Value>): Promise<Value>
   /** Advances time until the condition holds. Fails with `description` on timeout. */
-  until(condition: () => boolean, what: string): Promise<void>
+  waitUntil(condition: () => boolean, description: string): Promise<void>
   /** Advances time far enough for everything that was sent to arrive. */
-  pass(): Promise<void>
+  waitForDelivery(): Promise<void>
 }>
 
-type Heard = { text: string; from: SocketAddress }
+type ReceivedDatagram = { text: string; from: SocketAddress }
 
 /** Records the data, end and close events of a byte stream. */
-export class Listening {
+export class StreamRecorder {
   readonly stream: ByteStream
   bytes = 0
   text = ''
   log: string[] = []
   closed = false
-  fault: Error | null = null
+  error: Error | null = null
   onBytes: (bytes: Uint8Array) => void = () => undefined
 
   constructor(stream: ByteStream) {
@@ -44,63 +50,77 @@ export class Listening {
         this.onBytes(bytes)
       },
       onEnd: () => this.log.push('end'),
-      onClose: (fault) => {
+      onClose: (error) => {
         this.log.push('close')
         this.closed = true
-        this.fault = fault
+        this.error = error
       },
     })
   }
 }
 
-export const bytesOf = (text: string) => Buffer.from(text, 'latin1')
-export const noFault = (fault: Error) => assert.fail(`unexpected error: ${fault.message}`)
+export const toLatin1Bytes = (text: string) => Buffer.from(text, 'latin1')
+export const failOnError = (error: Error) => assert.fail(`unexpected error: ${error.message}`)
 
 /** Asserts that the promise rejects with the given network error code and a well-formed message. */
-export async function fails(bench: Bench, promise: Promise<unknown>, code: NetworkFault['code']): Promise<void> {
-  await assert.rejects(bench.settled(promise), (thrown: { name: string; kind: { code: string }; message: string }) => {
-    assert.equal(thrown.name, 'Fault')
-    assert.equal(thrown.kind.code, code, thrown.message)
-    assert.match(thrown.message, /^(?:cannot .+: .+|'.*' is no IP address)$/)
-    return true
-  })
+export async function assertNetworkError(
+  fixture: SocketsFixture,
+  promise: Promise<unknown>,
+  code: NetworkErrorDetails['code'],
+): Promise<void> {
+  await assert.rejects(
+    fixture.waitForPromise(promise),
+    (thrown: { name: string; kind: { code: string }; message: string }) => {
+      assert.equal(thrown.name, 'Fault')
+      assert.equal(thrown.kind.code, code, thrown.message)
+      assert.match(thrown.message, /^(?:cannot .+: .+|'.*' is no IP address)$/)
+      return true
+    },
+  )
 }
 
 /** Binds a UDP socket that records every datagram it receives. */
-export async function bind(network: Network, address: string, port = 0): Promise<Datagrams & { heard: Heard[] }> {
-  const heard: Heard[] = []
+export async function bindRecordingSocket(
+  network: SocketFactory,
+  address: string,
+  port = 0,
+): Promise<DatagramSocket & { received: ReceivedDatagram[] }> {
+  const received: ReceivedDatagram[] = []
   const onReceived = (bytes: Uint8Array, from: SocketAddress) =>
-    void heard.push({ text: Buffer.from(bytes).toString('latin1'), from })
-  const socket = await network.bindDatagrams({ local: { address, port }, onReceived, onFault: noFault })
+    void received.push({ text: Buffer.from(bytes).toString('latin1'), from })
+  const socket = await network.bindDatagrams({ local: { address, port }, onReceived, onError: failOnError })
   const { local } = socket
-  return { heard, local, send: (to, bytes) => socket.send(to, bytes), close: () => socket.close() }
+  return { received, local, send: (to, bytes) => socket.send(to, bytes), close: () => socket.close() }
 }
 
 /** Echoes the first chunk of data and ends the stream. */
-export function echo(stream: ByteStream): void {
-  const end = new Listening(stream)
-  end.onBytes = (bytes) => {
+export function echoOnce(stream: ByteStream): void {
+  const recorder = new StreamRecorder(stream)
+  recorder.onBytes = (bytes) => {
     stream.write(bytes)
     stream.end()
   }
 }
 
-type Pair = Readonly<{ near: ByteStream; far: ByteStream; server: { close(): void; local: SocketAddress } }>
+type StreamPair = Readonly<{ near: ByteStream; far: ByteStream; server: { close(): void; local: SocketAddress } }>
 
 /** Opens a TCP connection from the near to the far host, and returns both ends and the listener. */
-export async function connected(bench: Bench, [near, far] = [NEAR, FAR]): Promise<Pair> {
+export async function connectStreamPair(
+  fixture: SocketsFixture,
+  [near, far] = [NEAR_IPV4, FAR_IPV4],
+): Promise<StreamPair> {
   const accepted = Promise.withResolvers<ByteStream>()
-  const local = { address: far ?? FAR, port: 0 }
-  const server = await bench.far.listenStreams({ local, onReceived: accepted.resolve, onFault: noFault })
-  const dialled = bench.near.connectStream(server.local, { timeoutMs: 5000 })
-  const [stream, other] = await bench.settled(Promise.all([dialled, accepted.promise]))
+  const local = { address: far ?? FAR_IPV4, port: 0 }
+  const server = await fixture.far.listenStreams({ local, onReceived: accepted.resolve, onError: failOnError })
+  const dialled = fixture.near.connectStream(server.local, { timeoutMs: 5000 })
+  const [stream, other] = await fixture.waitForPromise(Promise.all([dialled, accepted.promise]))
   assert.ok(near)
   return { near: stream, far: other, server }
 }
 
-export async function listeningPair(bench: Bench) {
-  const { near, far, server } = await connected(bench)
-  return { near: new Listening(near), far: new Listening(far), server }
+export async function connectRecordedPair(fixture: SocketsFixture) {
+  const { near, far, server } = await connectStreamPair(fixture)
+  return { near: new StreamRecorder(near), far: new StreamRecorder(far), server }
 }
 
-export type On = (title: string, body: (bench: Bench) => Promise<void>) => void
+export type DefineSocketsTest = (title: string, body: (fixture: SocketsFixture) => Promise<void>) => void

@@ -3,41 +3,41 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openNetwork } from '../../src/os/network.ts'
-import { ip } from '../lab/wire-namespace.ts'
-import { FAR, FAR6, NEAR6 } from './sockets-bench.ts'
-import { socketsContract } from './sockets-suite.ts'
+import { createLinuxNetwork } from '../../src/os/network.ts'
+import { runIp } from '../lab/wire-namespace.ts'
+import { FAR_IPV4, FAR_IPV6, NEAR_IPV6 } from './sockets-bench.ts'
+import { defineSocketsTests } from './sockets-suite.ts'
 
 /** Loopback delivers a packet within the send call. This delay covers Node's processing afterwards. */
-const PASS_MS = 20
-const LIMIT_MS = 20_000
+const DELIVERY_MS = 20
+const TIMEOUT_MS = 20_000
 
-ip('link', 'set', 'lo', 'up')
-for (const address of [NEAR6, FAR6]) ip('address', 'add', `${address}/128`, 'dev', 'lo', 'nodad')
+runIp('link', 'set', 'lo', 'up')
+for (const address of [NEAR_IPV6, FAR_IPV6]) runIp('address', 'add', `${address}/128`, 'dev', 'lo', 'nodad')
 
-function nft(rules: string): void {
+function applyNftRules(rules: string): void {
   execFileSync('nft', ['-f', '-'], { input: rules })
 }
 
-socketsContract('kernel', async () => {
-  const network = openNetwork()
+defineSocketsTests('kernel', async () => {
+  const network = createLinuxNetwork()
   return {
     near: network,
     far: network,
-    setCut: async (cut) =>
-      nft(
+    setPartitioned: async (cut) =>
+      applyNftRules(
         cut
-          ? `table ip cut { chain in { type filter hook input priority 0\n ip daddr ${FAR} drop\n ip saddr ${FAR} drop\n }\n }`
+          ? `table ip cut { chain in { type filter hook input priority 0\n ip daddr ${FAR_IPV4} drop\n ip saddr ${FAR_IPV4} drop\n }\n }`
           : 'delete table ip cut',
       ),
-    settled: (promise) => promise,
-    until: async (condition, what) => {
+    waitForPromise: (promise) => promise,
+    waitUntil: async (condition, description) => {
       const startMs = performance.now()
       while (!condition()) {
-        assert.ok(performance.now() - startMs < LIMIT_MS, what)
+        assert.ok(performance.now() - startMs < TIMEOUT_MS, description)
         await sleep(1)
       }
     },
-    pass: () => sleep(PASS_MS),
+    waitForDelivery: () => sleep(DELIVERY_MS),
   }
 })

@@ -3,162 +3,165 @@
 import assert from 'node:assert/strict'
 import type { ByteStream } from '../../src/lib/sockets.ts'
 import {
-  bytesOf,
-  connected,
-  echo,
-  FAR,
-  FAR6,
-  fails,
-  Listening,
-  listeningPair,
-  NEAR,
-  NEAR6,
-  noFault,
-  type On,
+  assertNetworkError,
+  connectRecordedPair,
+  connectStreamPair,
+  type DefineSocketsTest,
+  echoOnce,
+  FAR_IPV4,
+  FAR_IPV6,
+  failOnError,
+  NEAR_IPV4,
+  NEAR_IPV6,
+  StreamRecorder,
+  toLatin1Bytes,
 } from './sockets-bench.ts'
 
-export function connections(on: On): void {
+export function defineConnectTests(defineTest: DefineSocketsTest): void {
   for (const [near, far] of [
-    [NEAR, FAR],
-    [NEAR6, FAR6],
+    [NEAR_IPV4, FAR_IPV4],
+    [NEAR_IPV6, FAR_IPV6],
   ] as const) {
-    on(`a TCP stream to ${far} carries data both ways and exposes the remote addresses`, async (bench) => {
-      const pair = await connected(bench, [near, far])
+    defineTest(`a TCP stream to ${far} carries data both ways and exposes the remote addresses`, async (fixture) => {
+      const pair = await connectStreamPair(fixture, [near, far])
       assert.deepEqual(pair.near.remote, pair.server.local)
       assert.equal(pair.far.remote.address.includes(':'), near.includes(':'))
       assert.ok(pair.far.remote.port > 1023)
-      const ends = { near: new Listening(pair.near), far: new Listening(pair.far) }
-      pair.near.write(bytesOf('to '))
+      const ends = { near: new StreamRecorder(pair.near), far: new StreamRecorder(pair.far) }
+      pair.near.write(toLatin1Bytes('to '))
       pair.near.write(new Uint8Array(0))
-      pair.near.write(bytesOf('far'))
-      pair.far.write(bytesOf('to near'))
-      await bench.until(() => ends.far.bytes === 6 && ends.near.bytes === 7, 'all arrives')
+      pair.near.write(toLatin1Bytes('far'))
+      pair.far.write(toLatin1Bytes('to near'))
+      await fixture.waitUntil(() => ends.far.bytes === 6 && ends.near.bytes === 7, 'all arrives')
       assert.deepEqual([ends.far.text, ends.near.text], ['to far', 'to near'])
       pair.near.destroy()
       pair.server.close()
-      await bench.until(() => ends.near.closed && ends.far.closed, 'both are closed')
+      await fixture.waitUntil(() => ends.near.closed && ends.far.closed, 'both are closed')
     })
   }
 
-  on('a closed listener refuses new connections and leaves accepted ones open', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
+  defineTest('a closed listener refuses new connections and leaves accepted ones open', async (fixture) => {
+    const { near, far, server } = await connectRecordedPair(fixture)
     server.close()
-    await bench.pass()
-    await fails(bench, bench.near.connectStream(server.local, { timeoutMs: 1000 }), 'refused')
-    near.stream.write(bytesOf('still here'))
-    await bench.until(() => far.bytes === 10, 'it arrives')
+    await fixture.waitForDelivery()
+    await assertNetworkError(fixture, fixture.near.connectStream(server.local, { timeoutMs: 1000 }), 'refused')
+    near.stream.write(toLatin1Bytes('still here'))
+    await fixture.waitUntil(() => far.bytes === 10, 'it arrives')
     near.stream.destroy()
-    await bench.until(() => far.closed, 'it is closed')
+    await fixture.waitUntil(() => far.closed, 'it is closed')
   })
 
-  on('an unanswered connect times out and does not complete later', async (bench) => {
+  defineTest('an unanswered connect times out and does not complete later', async (fixture) => {
     const accepted: ByteStream[] = []
-    const local = { address: FAR, port: 0 }
+    const local = { address: FAR_IPV4, port: 0 }
     const onReceived = (stream: ByteStream) => void accepted.push(stream)
-    const server = await bench.far.listenStreams({ local, onReceived, onFault: noFault })
-    await bench.setCut(true)
-    await fails(bench, bench.near.connectStream(server.local, { timeoutMs: 100 }), 'timeout')
-    await bench.setCut(false)
-    await bench.pass()
+    const server = await fixture.far.listenStreams({ local, onReceived, onError: failOnError })
+    await fixture.setPartitioned(true)
+    await assertNetworkError(fixture, fixture.near.connectStream(server.local, { timeoutMs: 100 }), 'timeout')
+    await fixture.setPartitioned(false)
+    await fixture.waitForDelivery()
     assert.equal(accepted.length, 0)
     server.close()
   })
 
-  on('100 concurrent TCP streams each carry their own data', async (bench) => {
-    const local = { address: FAR, port: 0 }
-    const server = await bench.far.listenStreams({ local, onReceived: echo, onFault: noFault })
-    const dial = () => bench.near.connectStream(server.local, { timeoutMs: 5000 })
-    const streams = await bench.settled(Promise.all(Array.from({ length: 100 }, dial)))
+  defineTest('100 concurrent TCP streams each carry their own data', async (fixture) => {
+    const local = { address: FAR_IPV4, port: 0 }
+    const server = await fixture.far.listenStreams({ local, onReceived: echoOnce, onError: failOnError })
+    const dial = () => fixture.near.connectStream(server.local, { timeoutMs: 5000 })
+    const streams = await fixture.waitForPromise(Promise.all(Array.from({ length: 100 }, dial)))
     const ends = streams.map((stream, i) => {
-      stream.write(bytesOf(`number ${i}`))
+      stream.write(toLatin1Bytes(`number ${i}`))
       stream.end()
-      return new Listening(stream)
+      return new StreamRecorder(stream)
     })
-    await bench.until(() => ends.every(({ closed }) => closed), 'all streams are closed')
-    ends.forEach(({ text, fault }, i) => assert.deepEqual([text, fault], [`number ${i}`, null]))
+    await fixture.waitUntil(() => ends.every(({ closed }) => closed), 'all streams are closed')
+    ends.forEach(({ text, error }, i) => assert.deepEqual([text, error], [`number ${i}`, null]))
     server.close()
   })
 }
 
-export function endings(on: On): void {
-  on('a half-closed stream keeps receiving, and closes without an error once both sides end', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
-    near.stream.write(bytesOf('last words'))
-    near.stream.end()
-    near.stream.end()
-    await bench.until(() => far.log.includes('end'), 'the far side receives the end')
-    assert.equal(near.stream.write(bytesOf('after the end')), false)
-    await bench.pass()
-    assert.deepEqual([far.log, far.text, near.log], [['data', 'end'], 'last words', []])
-    far.stream.write(Buffer.alloc(100_000, 'y'))
-    far.stream.end()
-    await bench.until(() => near.closed && far.closed, 'both are closed')
-    assert.deepEqual(near.log, ['data', 'end', 'close'])
-    assert.deepEqual(far.log, ['data', 'end', 'close'])
-    assert.deepEqual([near.bytes, near.fault, far.fault], [100_000, null, null])
-    server.close()
-  })
+export function defineCloseTests(defineTest: DefineSocketsTest): void {
+  defineTest(
+    'a half-closed stream keeps receiving, and closes without an error once both sides end',
+    async (fixture) => {
+      const { near, far, server } = await connectRecordedPair(fixture)
+      near.stream.write(toLatin1Bytes('last words'))
+      near.stream.end()
+      near.stream.end()
+      await fixture.waitUntil(() => far.log.includes('end'), 'the far side receives the end')
+      assert.equal(near.stream.write(toLatin1Bytes('after the end')), false)
+      await fixture.waitForDelivery()
+      assert.deepEqual([far.log, far.text, near.log], [['data', 'end'], 'last words', []])
+      far.stream.write(Buffer.alloc(100_000, 'y'))
+      far.stream.end()
+      await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')
+      assert.deepEqual(near.log, ['data', 'end', 'close'])
+      assert.deepEqual(far.log, ['data', 'end', 'close'])
+      assert.deepEqual([near.bytes, near.error, far.error], [100_000, null, null])
+      server.close()
+    },
+  )
 
-  on('data and the end of a stream are buffered until a listener is attached', async (bench) => {
-    const { near, far, server } = await connected(bench)
-    near.write(bytesOf('early'))
+  defineTest('data and the end of a stream are buffered until a listener is attached', async (fixture) => {
+    const { near, far, server } = await connectStreamPair(fixture)
+    near.write(toLatin1Bytes('early'))
     near.end()
-    await bench.pass()
-    const [listening, other] = [new Listening(far), new Listening(near)]
-    assert.deepEqual(listening.log, [], 'listen() does not call the listener synchronously')
-    await bench.until(() => listening.log.includes('end'), 'the end is delivered')
-    assert.deepEqual([listening.text, listening.log], ['early', ['data', 'end']])
+    await fixture.waitForDelivery()
+    const [recorder, other] = [new StreamRecorder(far), new StreamRecorder(near)]
+    assert.deepEqual(recorder.log, [], 'listen() does not call the listener synchronously')
+    await fixture.waitUntil(() => recorder.log.includes('end'), 'the end is delivered')
+    assert.deepEqual([recorder.text, recorder.log], ['early', ['data', 'end']])
     far.end()
-    await bench.until(() => listening.closed && other.closed, 'both are closed')
+    await fixture.waitUntil(() => recorder.closed && other.closed, 'both are closed')
     server.close()
   })
 
-  on('destroy() closes the local side cleanly and gives the peer a connection error', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
+  defineTest('destroy() closes the local side cleanly and gives the peer a connection error', async (fixture) => {
+    const { near, far, server } = await connectRecordedPair(fixture)
     near.stream.destroy()
     near.stream.destroy()
     assert.deepEqual(near.log, [], 'onClose is not called before destroy() returns')
-    assert.equal(near.stream.write(bytesOf('nobody there')), false)
+    assert.equal(near.stream.write(toLatin1Bytes('nobody there')), false)
     near.stream.end()
-    await bench.until(() => near.closed && far.closed, 'both are closed')
-    assert.equal(near.fault, null)
-    assert.match(far.fault?.message ?? '', /broke/)
+    await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')
+    assert.equal(near.error, null)
+    assert.match(far.error?.message ?? '', /broke/)
     assert.deepEqual(far.log, ['close'])
     server.close()
   })
 
-  on('a reset is delivered to a peer that attaches its listener later', async (bench) => {
-    const { near, far, server } = await connected(bench)
+  defineTest('a reset is delivered to a peer that attaches its listener later', async (fixture) => {
+    const { near, far, server } = await connectStreamPair(fixture)
     near.destroy()
-    await bench.pass()
-    const listening = new Listening(far)
-    await bench.until(() => listening.closed, 'it is closed')
-    assert.match(listening.fault?.message ?? '', /broke/)
+    await fixture.waitForDelivery()
+    const recorder = new StreamRecorder(far)
+    await fixture.waitUntil(() => recorder.closed, 'it is closed')
+    assert.match(recorder.error?.message ?? '', /broke/)
     server.close()
   })
 
-  on('destroy() inside onData stops further data', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
+  defineTest('destroy() inside onData stops further data', async (fixture) => {
+    const { near, far, server } = await connectRecordedPair(fixture)
     far.onBytes = () => far.stream.destroy()
     for (let i = 0; i < 100; i++) near.stream.write(Buffer.alloc(10_000, 'z'))
-    await bench.until(() => near.closed && far.closed, 'both are closed')
+    await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')
     assert.deepEqual(far.log, ['data', 'close'])
     assert.ok(far.bytes < 1_000_000)
-    assert.match(near.fault?.message ?? '', /broke/)
+    assert.match(near.error?.message ?? '', /broke/)
     server.close()
   })
 
-  on('destroy() inside onData also discards data that was buffered before listen()', async (bench) => {
-    const { near, far, server } = await connected(bench)
+  defineTest('destroy() inside onData also discards data that was buffered before listen()', async (fixture) => {
+    const { near, far, server } = await connectStreamPair(fixture)
     for (let i = 0; i < 5; i++) {
       near.write(Buffer.alloc(100, `${i}`))
-      await bench.pass()
+      await fixture.waitForDelivery()
     }
-    let heard = 0
+    let chunkCount = 0
     let closed = false
     far.listen({
       onData: () => {
-        heard++
+        chunkCount++
         far.destroy()
       },
       onEnd: () => assert.fail('no end was sent'),
@@ -166,77 +169,77 @@ export function endings(on: On): void {
         closed = true
       },
     })
-    await bench.until(() => closed, 'it is closed')
-    assert.equal(heard, 1)
+    await fixture.waitUntil(() => closed, 'it is closed')
+    assert.equal(chunkCount, 1)
     server.close()
   })
 
-  on('destroy() after end() closes both sides however much data is pending', async (bench) => {
+  defineTest('destroy() after end() closes both sides however much data is pending', async (fixture) => {
     for (const size of [0, 10, 8_000_000]) {
-      const { near, far, server } = await listeningPair(bench)
+      const { near, far, server } = await connectRecordedPair(fixture)
       near.stream.write(Buffer.alloc(size))
       near.stream.end()
       near.stream.destroy()
-      await bench.until(() => near.closed, 'near is closed')
-      assert.equal(near.fault, null)
-      far.stream.write(bytesOf('anybody there?'))
-      await bench.until(() => far.closed || far.log.includes('end'), 'the far side sees the stream end')
+      await fixture.waitUntil(() => near.closed, 'near is closed')
+      assert.equal(near.error, null)
+      far.stream.write(toLatin1Bytes('anybody there?'))
+      await fixture.waitUntil(() => far.closed || far.log.includes('end'), 'the far side sees the stream end')
       far.stream.destroy()
-      await bench.until(() => far.closed, 'far is closed')
+      await fixture.waitUntil(() => far.closed, 'far is closed')
       server.close()
     }
   })
 }
 
-export function pressure(on: On): void {
-  on('write() signals backpressure when the peer does not read, and loses no data', async (bench) => {
-    const { near, far, server } = await connected(bench)
-    const listening = new Listening(near)
+export function defineBackpressureTests(defineTest: DefineSocketsTest): void {
+  defineTest('write() signals backpressure when the peer does not read, and loses no data', async (fixture) => {
+    const { near, far, server } = await connectStreamPair(fixture)
+    const recorder = new StreamRecorder(near)
     const chunk = Buffer.alloc(100_000, 'c')
     let written = 0
     while (near.bufferedBytes < 1_000_000 && written < 100_000_000) {
       near.write(chunk)
       written += chunk.length
-      if (written % 5_000_000 === 0) await bench.pass()
+      if (written % 5_000_000 === 0) await fixture.waitForDelivery()
     }
     assert.ok(near.bufferedBytes >= 1_000_000, 'the stream accepts data without limit')
     assert.equal(near.write(chunk), false)
     near.end()
-    const other = new Listening(far)
-    await bench.until(() => other.log.includes('end'), 'all data is received')
+    const other = new StreamRecorder(far)
+    await fixture.waitUntil(() => other.log.includes('end'), 'all data is received')
     assert.equal(other.bytes, written + chunk.length)
     assert.equal(near.bufferedBytes, 0)
     far.end()
-    await bench.until(() => listening.closed && other.closed, 'both are closed')
-    assert.deepEqual([listening.fault, other.fault], [null, null])
+    await fixture.waitUntil(() => recorder.closed && other.closed, 'both are closed')
+    assert.deepEqual([recorder.error, other.error], [null, null])
     server.close()
   })
 
-  on('write() accepts a small chunk without backpressure', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
-    assert.equal(near.stream.write(bytesOf('little')), true)
-    await bench.until(() => far.bytes === 6, 'it arrives')
+  defineTest('write() accepts a small chunk without backpressure', async (fixture) => {
+    const { near, far, server } = await connectRecordedPair(fixture)
+    assert.equal(near.stream.write(toLatin1Bytes('little')), true)
+    await fixture.waitUntil(() => far.bytes === 6, 'it arrives')
     assert.equal(near.stream.bufferedBytes, 0)
     far.stream.destroy()
-    await bench.until(() => near.closed, 'it is closed')
+    await fixture.waitUntil(() => near.closed, 'it is closed')
     assert.equal(near.stream.bufferedBytes, 0)
     server.close()
   })
 
-  on('data written during a network partition arrives in order once it heals', async (bench) => {
-    const { near, far, server } = await listeningPair(bench)
-    near.stream.write(bytesOf('one '))
-    await bench.until(() => far.bytes === 4, 'the first arrives')
-    await bench.setCut(true)
-    near.stream.write(bytesOf('two '))
-    near.stream.write(bytesOf('three'))
-    await bench.pass()
+  defineTest('data written during a network partition arrives in order once it heals', async (fixture) => {
+    const { near, far, server } = await connectRecordedPair(fixture)
+    near.stream.write(toLatin1Bytes('one '))
+    await fixture.waitUntil(() => far.bytes === 4, 'the first arrives')
+    await fixture.setPartitioned(true)
+    near.stream.write(toLatin1Bytes('two '))
+    near.stream.write(toLatin1Bytes('three'))
+    await fixture.waitForDelivery()
     assert.equal(far.bytes, 4)
-    await bench.setCut(false)
-    await bench.until(() => far.bytes === 13, 'the rest arrives')
+    await fixture.setPartitioned(false)
+    await fixture.waitUntil(() => far.bytes === 13, 'the rest arrives')
     assert.equal(far.text, 'one two three')
     near.stream.destroy()
-    await bench.until(() => far.closed, 'it is closed')
+    await fixture.waitUntil(() => far.closed, 'it is closed')
     server.close()
   })
 }

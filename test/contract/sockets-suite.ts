@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Contract tests for the `Network` interface, between two addresses of each IP family. */
 import { test } from 'node:test'
-import type { Bench, On } from './sockets-bench.ts'
-import { bindings, datagrams } from './sockets-datagrams.ts'
-import { connections, endings, pressure } from './sockets-streams.ts'
+import type { DefineSocketsTest, SocketsFixture } from './sockets-bench.ts'
+import { defineBindTests, defineDatagramTests } from './sockets-datagrams.ts'
+import { defineBackpressureTests, defineCloseTests, defineConnectTests } from './sockets-streams.ts'
 
 /** Fails a test with a hanging connection long before the kernel would give up. */
-const LIMIT_MS = 20_000
+const TIMEOUT_MS = 20_000
 
 /** Registers all socket contract tests for one implementation. `createFixture` is called once per test. */
-export function socketsContract(name: string, open: () => Promise<Bench>): void {
-  const on: On = (title, body) =>
-    void test(`sockets (${name}): ${title}`, { timeout: LIMIT_MS }, async () => body(await open()))
-  bindings(on)
-  datagrams(on)
-  connections(on)
-  endings(on)
-  pressure(on)
+export function defineSocketsTests(name: string, createFixture: () => Promise<SocketsFixture>): void {
+  const defineTest: DefineSocketsTest = (title, body) =>
+    void test(`sockets (${name}): ${title}`, { timeout: TIMEOUT_MS }, async () => body(await createFixture()))
+  defineBindTests(defineTest)
+  defineDatagramTests(defineTest)
+  defineConnectTests(defineTest)
+  defineCloseTests(defineTest)
+  defineBackpressureTests(defineTest)
 }

@@ -5,25 +5,25 @@ import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 import { SimClock } from '../sim/clock.ts'
 import { SimNetwork } from '../sim/network.ts'
-import { FAR, FAR6, NEAR, NEAR6 } from './sockets-bench.ts'
-import { socketsContract } from './sockets-suite.ts'
+import { FAR_IPV4, FAR_IPV6, NEAR_IPV4, NEAR_IPV6 } from './sockets-bench.ts'
+import { defineSocketsTests } from './sockets-suite.ts'
 
-socketsContract('simulated', async () => {
+defineSocketsTests('simulated', async () => {
   const clock = new SimClock()
   const network = new SimNetwork(clock)
   return {
-    near: network.host([NEAR, NEAR6]),
-    far: network.host([FAR, FAR6]),
-    setCut: async (cut) => (cut ? network.partition([NEAR], [FAR]) : network.heal()),
-    settled: async (promise) => {
+    near: network.addHost([NEAR_IPV4, NEAR_IPV6]),
+    far: network.addHost([FAR_IPV4, FAR_IPV6]),
+    setPartitioned: async (cut) => (cut ? network.partition([NEAR_IPV4], [FAR_IPV4]) : network.heal()),
+    waitForPromise: async (promise) => {
       let isSettled = false
       const outcome = Promise.allSettled([promise]).then(() => (isSettled = true))
       assert.ok(await clock.runUntil(() => isSettled, 60_000), 'the promise never settled')
       await outcome
       return promise
     },
-    until: async (condition, what) => assert.ok(await clock.runUntil(condition, 60_000), what),
-    pass: () => clock.advance(20),
+    waitUntil: async (condition, description) => assert.ok(await clock.runUntil(condition, 60_000), description),
+    waitForDelivery: () => clock.advance(20),
   }
 })
 

@@ -8,36 +8,36 @@ import { once } from 'node:events'
 import { Agent, request } from 'node:https'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { AdmissionServer } from '../../src/kube/admission.ts'
+import { WebhookServer } from '../../src/kube/admission.ts'
 import type { KubeApi } from '../../src/kube/api.ts'
-import { makeCertificate } from '../../src/lib/certificate.ts'
+import { createSelfSignedCertificate } from '../../src/lib/certificate.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { Metrics } from '../../src/lib/metrics.ts'
-import { routeOf } from '../../src/programs/controller/webhooks/routes.ts'
-import { requestListener } from '../../src/programs/listeners/answer.ts'
-import { openHealth } from '../../src/programs/listeners/health.ts'
-import { listen, plainServer } from '../../src/programs/listeners/listen.ts'
-import { Readiness } from '../../src/programs/listeners/readiness.ts'
-import { openly } from '../../src/programs/listeners/reading.ts'
-import { NAMESPACE, pool } from '../model/objects.ts'
-import { beginFlood } from '../sim/flood.ts'
+import { MetricRegistry } from '../../src/lib/metrics.ts'
+import { createWebhookRoute } from '../../src/programs/controller/webhooks/routes.ts'
+import { createRequestListener } from '../../src/programs/listeners/answer.ts'
+import { startHealthServer } from '../../src/programs/listeners/health.ts'
+import { createHttpServer, listen } from '../../src/programs/listeners/listen.ts'
+import { ReadinessChecks } from '../../src/programs/listeners/readiness.ts'
+import { createPublicMetricsHandler } from '../../src/programs/listeners/reading.ts'
+import { buildPoolObject, NAMESPACE } from '../model/objects.ts'
+import { startHttpFlood } from '../sim/flood.ts'
 
 /** A kubelet probe times out after 1 s, and the Lease is renewed every second. */
-const LATEST_MS = 1000
+const MAX_LATENCY_MS = 1000
 const ATTACK_MS = 4000
 const PATH = '/secret'
 
-const stored = [pool('a', ['192.0.2.0/24'])]
+const stored = [buildPoolObject('a', ['192.0.2.0/24'])]
 const api: KubeApi = {
   request: async ({ path }) => ({ metadata: {}, items: path.endsWith('ipaddresspools') ? stored : [] }),
   async *stream() {},
   close() {},
 }
 const period = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
-const cluster = { api, namespace: NAMESPACE, log: createLog('none'), losses: () => [] }
-const server = new AdmissionServer({
-  routeOf: (path) => routeOf(path, path === PATH, cluster),
-  identity: await makeCertificate({ commonName: 'cert', dnsNames: ['localhost'] }, period),
+const cluster = { api, namespace: NAMESPACE, log: createLog('none'), getImpactWarnings: () => [] }
+const server = new WebhookServer({
+  getRoute: (path) => createWebhookRoute(path, path === PATH, cluster),
+  identity: await createSelfSignedCertificate({ commonName: 'cert', dnsNames: ['localhost'] }, period),
   tls: { minVersion: 'TLSv1.3' },
   port: 0,
   host: '127.0.0.1',
@@ -47,13 +47,13 @@ const port = await server.listen()
 after(() => server.close())
 
 /** Returns the CPU time of this process in milliseconds. Unlike wall time, it does not depend on the machine's load. */
-function workedMs(): number {
+function readCpuTimeMs(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
 }
 
-function reviewOf(addresses: readonly string[]): string {
-  const review = { uid: 'u', operation: 'CREATE', object: pool('b', addresses), oldObject: null }
+function buildAdmissionReview(addresses: readonly string[]): string {
+  const review = { uid: 'u', operation: 'CREATE', object: buildPoolObject('b', addresses), oldObject: null }
   return JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: review })
 }
 
@@ -63,73 +63,78 @@ const ATTACKS: readonly (readonly [string, string, number])[] = [
   ['overlapping addresses', '10.0.0.0-10.0.0.9', 100_000],
   ['the maximum number of pool addresses', '::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe', 10_000],
 ]
-for (const [what, address, times] of ATTACKS) {
-  test(`admission webhook responds within ${LATEST_MS} ms while eight connections send pools with ${what}`, async (context) => {
-    const [start = '', end = ''] = reviewOf(['|']).split('"|"')
+for (const [payload, address, times] of ATTACKS) {
+  test(`admission webhook responds within ${MAX_LATENCY_MS} ms while eight connections send pools with ${payload}`, async (context) => {
+    const [start = '', end = ''] = buildAdmissionReview(['|']).split('"|"')
     const body = { start: `${start}""`, repeated: `,${JSON.stringify(address)}`, times, end }
     const flood = { secure: true, port, path: PATH, localAddress: '127.0.0.2', connections: 8, body }
-    const latestMs = await latestDuring(flood, async () => {
-      assert.match(await ask(reviewOf(['198.51.100.0/24'])), /"allowed":true/)
+    const maxLatencyMs = await measureMaxLatency(flood, async () => {
+      assert.match(await postReview(buildAdmissionReview(['198.51.100.0/24'])), /"allowed":true/)
     })
-    context.diagnostic(`${Math.round(latestMs)} ms`)
-    assert.ok(latestMs < LATEST_MS, `${Math.round(latestMs)} ms`)
+    context.diagnostic(`${Math.round(maxLatencyMs)} ms`)
+    assert.ok(maxLatencyMs < MAX_LATENCY_MS, `${Math.round(maxLatencyMs)} ms`)
   })
 }
 
-const metrics = new Metrics()
+const metrics = new MetricRegistry()
 metrics
   .gauge('addresses', 'Of many pools.', ['pool'])
-  .readFrom(() => Array.from({ length: 2000 }, (_, index) => [{ pool: `pool-${index}` }, index]))
-const listener = plainServer(requestListener('metrics', openly({ metrics, documents: () => null })))
-const reading = await listen(listener, { port: 0, host: '127.0.0.1' }, 'metrics')
-after(() => reading.close())
-const health = await openHealth(new Readiness(), { port: 0, host: '127.0.0.1' })
+  .setCollector(() => Array.from({ length: 2000 }, (_, index) => [{ pool: `pool-${index}` }, index]))
+const listener = createHttpServer(
+  createRequestListener('metrics', createPublicMetricsHandler({ metrics, adminHandlers: () => null })),
+)
+const metricsServer = await listen(listener, { port: 0, host: '127.0.0.1' }, 'metrics')
+after(() => metricsServer.close())
+const health = await startHealthServer(new ReadinessChecks(), { port: 0, host: '127.0.0.1' })
 after(() => health.close())
 
-for (const [path, place] of [
-  ['/metrics', reading],
+for (const [path, target] of [
+  ['/metrics', metricsServer],
   ['/healthz', health],
 ] as const) {
   test(`health and metrics endpoints keep responding while 16 connections flood ${path}`, async (context) => {
-    const flood = { secure: false, port: place.port, path, localAddress: '127.0.0.2', connections: 16, body: null }
-    const latestMs = await latestDuring(flood, async () => {
+    const flood = { secure: false, port: target.port, path, localAddress: '127.0.0.2', connections: 16, body: null }
+    const maxLatencyMs = await measureMaxLatency(flood, async () => {
       assert.equal((await fetch(`http://127.0.0.1:${health.port}/healthz`)).status, 200)
-      assert.match(await (await fetch(`http://127.0.0.1:${reading.port}/metrics`)).text(), /pool-1999/)
+      assert.match(await (await fetch(`http://127.0.0.1:${metricsServer.port}/metrics`)).text(), /pool-1999/)
     })
-    context.diagnostic(`${Math.round(latestMs)} ms`)
-    assert.ok(latestMs < LATEST_MS, `${Math.round(latestMs)} ms`)
+    context.diagnostic(`${Math.round(maxLatencyMs)} ms`)
+    assert.ok(maxLatencyMs < MAX_LATENCY_MS, `${Math.round(maxLatencyMs)} ms`)
   })
 }
 
 /** Returns the longest event loop stall or request latency during the flood, in milliseconds of CPU time. */
-async function latestDuring(flood: Parameters<typeof beginFlood>[0], askOnce: () => Promise<void>): Promise<number> {
-  const endFlood = await beginFlood(flood)
-  let last = workedMs()
-  let latestMs = 0
-  const beat = setInterval(() => {
-    latestMs = Math.max(latestMs, workedMs() - last)
-    last = workedMs()
+async function measureMaxLatency(
+  flood: Parameters<typeof startHttpFlood>[0],
+  requestOnce: () => Promise<void>,
+): Promise<number> {
+  const endFlood = await startHttpFlood(flood)
+  let last = readCpuTimeMs()
+  let maxLatencyMs = 0
+  const ticker = setInterval(() => {
+    maxLatencyMs = Math.max(maxLatencyMs, readCpuTimeMs() - last)
+    last = readCpuTimeMs()
   }, 10)
-  const until = performance.now() + ATTACK_MS
+  const endMs = performance.now() + ATTACK_MS
   try {
-    while (performance.now() < until) {
-      const askedMs = workedMs()
-      await askOnce()
-      latestMs = Math.max(latestMs, workedMs() - askedMs)
+    while (performance.now() < endMs) {
+      const requestStartMs = readCpuTimeMs()
+      await requestOnce()
+      maxLatencyMs = Math.max(maxLatencyMs, readCpuTimeMs() - requestStartMs)
       await sleep(100)
     }
   } finally {
-    clearInterval(beat)
+    clearInterval(ticker)
     await endFlood()
   }
-  return latestMs
+  return maxLatencyMs
 }
 
 /** The API server uses keep-alive connections too. */
 const agent = new Agent({ keepAlive: true })
 after(() => agent.destroy())
 
-async function ask(body: string): Promise<string> {
+async function postReview(body: string): Promise<string> {
   const options = { host: '127.0.0.1', port, path: PATH, method: 'POST', agent, rejectUnauthorized: false }
   const [response] = await once(request(options).end(body), 'response')
   let text = ''

@@ -4,11 +4,11 @@
  * connects back to each port that it reads from stdin.
  */
 import { createInterface } from 'node:readline'
-import { openPeerSockets } from '../../src/os/peer-sockets.ts'
+import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
 
 const [, , name = '', local = '', peer = ''] = process.argv
 const PORT = 179
-const sockets = openPeerSockets()
+const sockets = createBgpSocketFactory()
 const listener = await sockets.listen({
   local: { address: local, port: PORT },
   peers: new Map([[peer, {}]]),
@@ -16,7 +16,7 @@ const listener = await sockets.listen({
     stream.write(Buffer.from(name))
     stream.end()
   },
-  onFault: (fault) => console.error(fault.message),
+  onError: (error) => console.error(error.message),
 })
 console.log('ready')
 createInterface({ input: process.stdin })

@@ -8,70 +8,75 @@ import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import type { PeerListener } from '../../src/lib/peer-sockets.ts'
-import { openPeerSockets } from '../../src/os/peer-sockets.ts'
-import { ip, until } from '../lab/wire-namespace.ts'
-import { linesOf, OtherNamespace } from './routers-scene.ts'
-import { Listening, noFault } from './sockets-bench.ts'
+import type { BgpListenSocket } from '../../src/lib/peer-sockets.ts'
+import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
+import { runIp, waitUntil } from '../lab/wire-namespace.ts'
+import { collectStdoutLines, PeerNamespace } from './routers-scene.ts'
+import { failOnError, StreamRecorder } from './sockets-bench.ts'
 
-const LONG_MS = 20_000
-const OWN = '192.0.2.1'
-const PEER = '192.0.2.2'
-const BGP = 179
-const NAMES = ['red', 'blue'] as const
+const TIMEOUT_MS = 20_000
+const LOCAL_IP = '192.0.2.1'
+const PEER_IP = '192.0.2.2'
+const BGP_PORT = 179
+const DEVICES = ['red', 'blue'] as const
 
-const sockets = openPeerSockets()
-const others: OtherNamespace[] = []
+const sockets = createBgpSocketFactory()
+const namespaces: PeerNamespace[] = []
 const children = new Map<string, ChildProcess>()
 
 before(async () => {
-  for (const name of NAMES) {
-    const other = await OtherNamespace.open()
-    others.push(other)
-    ip('link', 'add', name, 'type', 'veth', 'peer', 'name', `${name}-far`)
-    ip('address', 'add', `${OWN}/24`, 'dev', name)
-    ip('link', 'set', name, 'up')
-    other.take(`${name}-far`)
-    other.run('ip', 'address', 'add', `${PEER}/24`, 'dev', `${name}-far`)
+  for (const name of DEVICES) {
+    const other = await PeerNamespace.create()
+    namespaces.push(other)
+    runIp('link', 'add', name, 'type', 'veth', 'peer', 'name', `${name}-far`)
+    runIp('address', 'add', `${LOCAL_IP}/24`, 'dev', name)
+    runIp('link', 'set', name, 'up')
+    other.moveInterface(`${name}-far`)
+    other.run('ip', 'address', 'add', `${PEER_IP}/24`, 'dev', `${name}-far`)
     other.run('ip', 'link', 'set', `${name}-far`, 'up')
-    const child = other.start(process.execPath, join(import.meta.dirname, 'tcp-device-far.ts'), name, PEER, OWN)
+    const child = other.start(process.execPath, join(import.meta.dirname, 'tcp-device-far.ts'), name, PEER_IP, LOCAL_IP)
     children.set(name, child)
-    const lines = linesOf(child)
-    await until(() => lines.includes('ready'), `${name} to listen`, LONG_MS)
+    const lines = collectStdoutLines(child)
+    await waitUntil(() => lines.includes('ready'), `${name} to listen`, TIMEOUT_MS)
   }
 })
 
 after(async () => {
-  for (const other of others) await other.close()
+  for (const other of namespaces) await other.close()
 })
 
-for (const device of NAMES) {
+for (const device of DEVICES) {
   test(`dial() bound to device ${device} reaches the peer on that device`, async () => {
-    const stream = await sockets.dial({ to: { address: PEER, port: BGP }, from: OWN, device, timeoutMs: LONG_MS })
-    const heard = new Listening(stream)
-    await until(() => heard.text.length > 0, "the peer's name", LONG_MS)
-    assert.equal(heard.text, device)
+    const stream = await sockets.dial({
+      to: { address: PEER_IP, port: BGP_PORT },
+      from: LOCAL_IP,
+      device,
+      timeoutMs: TIMEOUT_MS,
+    })
+    const received = new StreamRecorder(stream)
+    await waitUntil(() => received.text.length > 0, "the peer's name", TIMEOUT_MS)
+    assert.equal(received.text, device)
     stream.destroy()
   })
 }
 
 test('two listeners on the same address and port each accept only the peer on their device', async () => {
-  const heard: [string, Listening][] = []
-  const listeners: PeerListener[] = []
-  for (const device of NAMES) {
+  const received: [string, StreamRecorder][] = []
+  const listeners: BgpListenSocket[] = []
+  for (const device of DEVICES) {
     listeners.push(
       await sockets.listen({
-        local: { address: '::', port: BGP },
+        local: { address: '::', port: BGP_PORT },
         device,
-        peers: new Map([[PEER, {}]]),
-        onStream: (stream) => heard.push([device, new Listening(stream)]),
-        onFault: noFault,
+        peers: new Map([[PEER_IP, {}]]),
+        onStream: (stream) => received.push([device, new StreamRecorder(stream)]),
+        onError: failOnError,
       }),
     )
   }
-  for (const name of NAMES) children.get(name)?.stdin?.write(`${BGP}\n`)
-  await until(() => heard.length === 2 && heard.every(([, { text }]) => text !== ''), 'both', LONG_MS)
-  for (const [device, { text }] of heard) assert.equal(text, device)
-  for (const [, { stream }] of heard) stream.destroy()
+  for (const name of DEVICES) children.get(name)?.stdin?.write(`${BGP_PORT}\n`)
+  await waitUntil(() => received.length === 2 && received.every(([, { text }]) => text !== ''), 'both', TIMEOUT_MS)
+  for (const [device, { text }] of received) assert.equal(text, device)
+  for (const [, { stream }] of received) stream.destroy()
   for (const listener of listeners) listener.close()
 })

@@ -2,19 +2,19 @@
 /**
  * Runs the BGP peer socket contract tests on Linux. tcp-peers.test.ts runs this file in a dedicated network namespace.
  */
-import { openPeerSockets } from '../../src/os/peer-sockets.ts'
-import { ip, until } from '../lab/wire-namespace.ts'
-import { FAR6, NEAR6 } from './sockets-bench.ts'
-import { peerSocketsContract } from './tcp-peers-suite.ts'
+import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
+import { runIp, waitUntil } from '../lab/wire-namespace.ts'
+import { FAR_IPV6, NEAR_IPV6 } from './sockets-bench.ts'
+import { definePeerSocketsTests } from './tcp-peers-suite.ts'
 
-const LIMIT_MS = 20_000
+const TIMEOUT_MS = 20_000
 
-ip('link', 'set', 'lo', 'up')
-for (const address of [NEAR6, FAR6]) ip('address', 'add', `${address}/128`, 'dev', 'lo', 'nodad')
+runIp('link', 'set', 'lo', 'up')
+for (const address of [NEAR_IPV6, FAR_IPV6]) runIp('address', 'add', `${address}/128`, 'dev', 'lo', 'nodad')
 
-peerSocketsContract('kernel', async () => ({
-  near: openPeerSockets(),
-  far: openPeerSockets(),
-  settled: (promise) => promise,
-  until: (condition, what) => until(condition, what, LIMIT_MS),
+definePeerSocketsTests('kernel', async () => ({
+  near: createBgpSocketFactory(),
+  far: createBgpSocketFactory(),
+  waitForPromise: (promise) => promise,
+  waitUntil: (condition, description) => waitUntil(condition, description, TIMEOUT_MS),
 }))

@@ -5,26 +5,26 @@ import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 import { SimClock } from '../sim/clock.ts'
 import { SimNetwork } from '../sim/network.ts'
-import { PeerNetwork } from '../sim/peer-sockets.ts'
-import { FAR, FAR6, NEAR, NEAR6 } from './sockets-bench.ts'
-import { peerSocketsContract } from './tcp-peers-suite.ts'
+import { SimBgpNetwork } from '../sim/peer-sockets.ts'
+import { FAR_IPV4, FAR_IPV6, NEAR_IPV4, NEAR_IPV6 } from './sockets-bench.ts'
+import { definePeerSocketsTests } from './tcp-peers-suite.ts'
 
-peerSocketsContract('simulated', async () => {
+definePeerSocketsTests('simulated', async () => {
   const clock = new SimClock()
-  const network = new PeerNetwork(clock, new SimNetwork(clock))
-  const until = async (condition: () => boolean, what: string) =>
-    assert.ok(await clock.runUntil(condition, 60_000), what)
+  const network = new SimBgpNetwork(clock, new SimNetwork(clock))
+  const waitUntil = async (condition: () => boolean, description: string) =>
+    assert.ok(await clock.runUntil(condition, 60_000), description)
   return {
-    near: network.host([NEAR, NEAR6]),
-    far: network.host([FAR, FAR6]),
-    settled: async (promise) => {
+    near: network.addHost([NEAR_IPV4, NEAR_IPV6]),
+    far: network.addHost([FAR_IPV4, FAR_IPV6]),
+    waitForPromise: async (promise) => {
       let isSettled = false
       const outcome = Promise.allSettled([promise]).then(() => (isSettled = true))
-      await until(() => isSettled, 'the promise to settle')
+      await waitUntil(() => isSettled, 'the promise to settle')
       await outcome
       return promise
     },
-    until,
+    waitUntil,
   }
 })
 

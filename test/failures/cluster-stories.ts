@@ -2,46 +2,46 @@
 /** Failure scenarios for the controllers, the API server and etcd. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { service } from '../../lab/cluster/objects.ts'
-import { addressOf, holdings } from '../cluster/controller-stage.ts'
-import type { FailureScene } from './failure-scene.ts'
-import { speakerStops } from './speaker-stories.ts'
+import { buildService } from '../../lab/cluster/objects.ts'
+import { listAssignedAddresses, waitForAddress } from '../cluster/controller-stage.ts'
+import type { FailureFixture } from './failure-scene.ts'
+import { restartSpeaker } from './speaker-stories.ts'
 
 /** Duration of the API server outage in seconds. */
-const AWAY_S = Number(process.env['FAILURES_AWAY_SECONDS'] ?? 20)
+const API_OUTAGE_SECONDS = Number(process.env['FAILURES_AWAY_SECONDS'] ?? 20)
 
 /** Maximum number of warnings that one component may log in the second half of the outage. */
-const MOST_TOLD = 3
+const MAX_WARNINGS = 3
 
 /** Kills all controllers and restarts them. A Service that is created in between stays pending until then. */
-export async function controllersCrash(scene: FailureScene): Promise<void> {
-  await Promise.all(scene.controllers.map((controller) => controller.kill()))
-  await scene.serve('late')
+export async function crashControllers(fixture: FailureFixture): Promise<void> {
+  await Promise.all(fixture.controllers.map((controller) => controller.kill()))
+  await fixture.createService('late')
   await sleep(3000)
-  assert.equal((await holdings(scene.server)).get('late'), '')
-  await scene.startControllers()
-  await addressOf(scene.server, 'late')
-  await scene.server.client.delete(service('late'))
+  assert.equal((await listAssignedAddresses(fixture.server)).get('late'), '')
+  await fixture.startControllers()
+  await waitForAddress(fixture.server, 'late')
+  await fixture.server.client.delete(buildService('late'))
 }
 
 /**
  * Stops the API server for the configured outage. Halfway through, a speaker is restarted, as a kubelet may do without
  * an API server.
  */
-export async function apiServerIsAway(scene: FailureScene): Promise<void> {
-  await scene.server.kill()
-  await sleep((AWAY_S * 1000) / 2)
-  await speakerStops(scene)
+export async function interruptApiServer(fixture: FailureFixture): Promise<void> {
+  await fixture.server.kill()
+  await sleep((API_OUTAGE_SECONDS * 1000) / 2)
+  await restartSpeaker(fixture)
   const since = new Date().toISOString()
-  await sleep((AWAY_S * 1000) / 2)
-  for (const program of scene.programs) {
-    const warnings = program.lines.filter(({ ts, level }) => level === 'warn' && ts > since)
+  await sleep((API_OUTAGE_SECONDS * 1000) / 2)
+  for (const component of fixture.processes) {
+    const warnings = component.lines.filter(({ ts, level }) => level === 'warn' && ts > since)
     assert.ok(
-      warnings.length <= MOST_TOLD,
-      `too many warnings while the API server is unavailable: ${program.lastWords()}`,
+      warnings.length <= MAX_WARNINGS,
+      `too many warnings while the API server is unavailable: ${component.formatLogTail()}`,
     )
   }
-  await scene.server.start()
+  await fixture.server.start()
 }
 
 /**
@@ -49,32 +49,40 @@ export async function apiServerIsAway(scene: FailureScene): Promise<void> {
  * deleted and `young` gets its former address. After a restore, `gone` must have that address again, and no other
  * Service may have it.
  */
-export async function withBackup<T>(scene: FailureScene, work: () => Promise<T>): Promise<T> {
-  const { server } = scene
+export async function withEtcdBackup<T>(fixture: FailureFixture, work: () => Promise<T>): Promise<T> {
+  const { server } = fixture
   for (const name of ['kept', 'gone']) {
-    await scene.serve(name)
-    await addressOf(server, name)
+    await fixture.createService(name)
+    await waitForAddress(server, name)
   }
   await server.backUp()
-  await server.client.delete(service('gone'))
-  await scene.serve('young')
-  await addressOf(server, 'young')
+  await server.client.delete(buildService('gone'))
+  await fixture.createService('young')
+  await waitForAddress(server, 'young')
   // Real backups are hours old, so resourceVersions must have advanced by more than the API server writes at startup.
   for (let round = 0; round < 100; round++) {
-    await server.client.apply(service('kept', {}, { labels: { round: `${round}` } }))
+    await server.client.apply(buildService('kept', {}, { labels: { round: `${round}` } }))
   }
   return await work()
 }
 
-export async function etcdIsRestored(scene: FailureScene): Promise<void> {
-  const { server } = scene
-  const later = await holdings(server)
+export async function restoreEtcd(fixture: FailureFixture): Promise<void> {
+  const { server } = fixture
+  const beforeRestore = await listAssignedAddresses(server)
   await server.restore()
-  await scene.serve('next')
-  await addressOf(server, 'next')
-  const held = await holdings(server)
-  assert.equal(held.get('gone'), later.get('young'), 'the restored Service must have its previous address')
-  for (const name of ['near', 'far', 'kept']) assert.equal(held.get(name), later.get(name))
-  assert.equal(new Set(held.values()).size, held.size, `an address is assigned twice: ${JSON.stringify([...held])}`)
-  for (const name of ['kept', 'gone', 'next']) await server.client.delete(service(name))
+  await fixture.createService('next')
+  await waitForAddress(server, 'next')
+  const afterRestore = await listAssignedAddresses(server)
+  assert.equal(
+    afterRestore.get('gone'),
+    beforeRestore.get('young'),
+    'the restored Service must have its previous address',
+  )
+  for (const name of ['near', 'far', 'kept']) assert.equal(afterRestore.get(name), beforeRestore.get(name))
+  assert.equal(
+    new Set(afterRestore.values()).size,
+    afterRestore.size,
+    `an address is assigned twice: ${JSON.stringify([...afterRestore])}`,
+  )
+  for (const name of ['kept', 'gone', 'next']) await server.client.delete(buildService(name))
 }

@@ -6,22 +6,22 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { broken, undescribed } from './page.ts'
-import { measured, PAGE } from './run.ts'
-import { SCENARIOS } from './scenarios.ts'
+import { findLimitViolations, findUndocumentedScenarios } from './page.ts'
+import { measureFailureScenarios, RESULTS_DOC_PATH } from './run.ts'
+import { FAILURE_SCENARIOS } from './scenarios.ts'
 
 /** Duration of the API server outage. `make soak` uses ten minutes. */
-const AWAY_S = 20
+const API_OUTAGE_SECONDS = 20
 /** Factor on the time limits, because the machine may be busy. */
 const TOLERANCE = 2
 
 test('docs/dev/failures-measured.md describes every failure scenario', () => {
-  assert.deepEqual(undescribed(readFileSync(PAGE, 'utf8'), SCENARIOS), [])
+  assert.deepEqual(findUndocumentedScenarios(readFileSync(RESULTS_DOC_PATH, 'utf8'), FAILURE_SCENARIOS), [])
 })
 
 test('the client impact of every failure scenario is within its documented limit', async (context) => {
-  const all = await measured(AWAY_S)
+  const all = await measureFailureScenarios(API_OUTAGE_SECONDS)
   for (const { title, seconds } of all) context.diagnostic(`${title}: ${seconds.toFixed(0)} s`)
-  assert.equal(all.length, SCENARIOS.length)
-  assert.deepEqual(broken(SCENARIOS, all, TOLERANCE), [])
+  assert.equal(all.length, FAILURE_SCENARIOS.length)
+  assert.deepEqual(findLimitViolations(FAILURE_SCENARIOS, all, TOLERANCE), [])
 })

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import { test } from 'node:test'
-import { checkHistories } from '../sim/fleet-histories.ts'
+import { checkFleetFailoverHistories } from '../sim/fleet-histories.ts'
 import { checkHostnameHistories } from '../sim/hostname-histories.ts'
 
 test('every traffic steering method sends clients to a serving cluster in 10,000 random histories of two to five clusters', () =>
-  checkHistories(10_000))
+  checkFleetFailoverHistories(10_000))
 
 test('no DNS server denies a hostname that a cluster serves in 1,000 random histories with mismatched specs', () =>
   checkHostnameHistories(1000))

@@ -6,20 +6,20 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, loadavg } from 'node:os'
-import { broken, tableRows, withTable } from './page.ts'
-import { measured, PAGE } from './run.ts'
-import { SCENARIOS } from './scenarios.ts'
+import { findLimitViolations, formatTableRows, replaceResultsTable } from './page.ts'
+import { measureFailureScenarios, RESULTS_DOC_PATH } from './run.ts'
+import { FAILURE_SCENARIOS } from './scenarios.ts'
 
-const AWAY_S = 600
+const API_OUTAGE_SECONDS = 600
 
 const load = (loadavg()[0] ?? 0).toFixed(0)
-const all = await measured(AWAY_S)
-const rows = tableRows(SCENARIOS, all)
-const complaints = broken(SCENARIOS, all)
-process.stdout.write(`${[...rows, ...complaints].join('\n')}\n`)
-if (complaints.length > 0) process.exitCode = 1
+const all = await measureFailureScenarios(API_OUTAGE_SECONDS)
+const rows = formatTableRows(FAILURE_SCENARIOS, all)
+const violations = findLimitViolations(FAILURE_SCENARIOS, all)
+process.stdout.write(`${[...rows, ...violations].join('\n')}\n`)
+if (violations.length > 0) process.exitCode = 1
 if (process.argv.includes('--record')) {
   const date = new Date().toISOString().slice(0, 10)
-  const head = `Measured on ${date}, on ${availableParallelism()} processors with a load of ${load}.`
-  writeFileSync(PAGE, withTable(readFileSync(PAGE, 'utf8'), head, rows))
+  const caption = `Measured on ${date}, on ${availableParallelism()} processors with a load of ${load}.`
+  writeFileSync(RESULTS_DOC_PATH, replaceResultsTable(readFileSync(RESULTS_DOC_PATH, 'utf8'), caption, rows))
 }

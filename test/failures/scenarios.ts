@@ -3,163 +3,163 @@
  * Lists the failure scenarios of docs/dev/failures-measured.md in document order. Each title equals a heading in that
  * document. The limits come from a widely used guide to MetalLB high availability, or from this project.
  */
-import { apiServerIsAway, controllersCrash, etcdIsRestored, withBackup } from './cluster-stories.ts'
-import type { FailureScene } from './failure-scene.ts'
+import { crashControllers, interruptApiServer, restoreEtcd, withEtcdBackup } from './cluster-stories.ts'
+import type { FailureFixture } from './failure-scene.ts'
 import {
-  cableIsBad,
-  networkIsCut,
-  nodeDies,
-  nodesAreUpgraded,
-  routerDies,
-  speakersAreSeparated,
-  switchForgets,
+  blockSpeakerTraffic,
+  failRouter,
+  flushMacTables,
+  injectPacketLoss,
+  partitionNetwork,
+  powerOffNode,
+  upgradeAllNodes,
   withoutBfd,
 } from './network-stories.ts'
-import { type Notice, noticed, type Way } from './notice.ts'
+import { type AnnouncementMode, type ClientImpact, measureClientImpact } from './notice.ts'
 import {
-  speakerCrashes,
-  speakerIsSlow,
-  speakerPauses,
-  speakerStops,
-  speakersAreUpgraded,
-  twoSpeakersCrash,
+  crashSpeaker,
+  crashTwoSpeakers,
+  restartSpeaker,
+  suspendSpeaker,
+  throttleSpeaker,
+  upgradeAllSpeakers,
 } from './speaker-stories.ts'
 
 /** Maximum client impact that a failure scenario may have. */
-export type Promised = Readonly<{
+export type ImpactLimit = Readonly<{
   /** The guide's claim about this failure, or '' if it makes none. */
   guide: string
   /**
    * Maximum duration in milliseconds of lost or unanswered requests. 0 means that no request may be lost, and null that
    * the impact lasts until an operator intervenes.
    */
-  mostMs: number | null
+  maxMs: number | null
 }>
 
-type Story = (scene: FailureScene) => Promise<void>
+type ScenarioFunction = (fixture: FailureFixture) => Promise<void>
 
-export type Scenario = Readonly<{
+export type FailureScenario = Readonly<{
   title: string
-  promised: Readonly<Partial<Record<Way, Promised>>>
+  limits: Readonly<Partial<Record<AnnouncementMode, ImpactLimit>>>
   /** Markdown link to the runbook or guide for this failure. */
   help: string
-  story: Story
+  run: ScenarioFunction
   /** Wraps the scenario with setup and cleanup. */
-  around?: (scene: FailureScene, play: () => Promise<Notice>) => Promise<Notice>
+  wrap?: (fixture: FailureFixture, runScenario: () => Promise<ClientImpact>) => Promise<ClientImpact>
 }>
 
-const both = (guide: string, mostMs: number | null) => ({ 'Layer 2': { guide, mostMs }, BGP: { guide, mostMs } })
-const NEAR_MS = 2000
-const FAR_MS = 1000
-const within = (near: string, far: string) => ({
-  'Layer 2': { guide: near, mostMs: NEAR_MS },
-  BGP: { guide: far, mostMs: FAR_MS },
+const limitBothModes = (guide: string, maxMs: number | null) => ({ 'Layer 2': { guide, maxMs }, BGP: { guide, maxMs } })
+const L2_FAILOVER_MS = 2000
+const BGP_FAILOVER_MS = 1000
+const buildFailoverLimits = (l2Claim: string, bgpClaim: string) => ({
+  'Layer 2': { guide: l2Claim, maxMs: L2_FAILOVER_MS },
+  BGP: { guide: bgpClaim, maxMs: BGP_FAILOVER_MS },
 })
-const FAILOVER = within('2 to 10 s', 'less than 1 s with BFD')
-const QUORUM = within('no service without a quorum', 'no service without a quorum')
-const SPLIT = within('several nodes may answer', '')
-const UNNOTICED = both('', 0)
+const FAILOVER = buildFailoverLimits('2 to 10 s', 'less than 1 s with BFD')
+const QUORUM = buildFailoverLimits('no service without a quorum', 'no service without a quorum')
+const SPLIT = buildFailoverLimits('several nodes may answer', '')
+const NO_IMPACT = limitBothModes('', 0)
 /** Limit for scenarios without BFD: the shortest allowed BGP hold time. */
-const HELD = { BGP: { guide: 'after the hold time', mostMs: 3000 } }
+const HOLD_TIME_LIMIT = { BGP: { guide: 'after the hold time', maxMs: 3000 } }
 
 /** Limit for a router failure. Up to one second of it passes before the client's kernel uses its other link. */
-const DETOUR = { BGP: { guide: 'traffic moves to other routers', mostMs: 2000 } }
+const REROUTE_LIMIT = { BGP: { guide: 'traffic moves to other routers', maxMs: 2000 } }
 
 const MAINTENANCE = '[Drain the node](../guides/maintenance.md)'
 /** Formats a Markdown link to the runbook of an alert. */
-const runbook = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
+const formatRunbookLink = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
 
-export const SCENARIOS: readonly Scenario[] = [
-  { title: 'A speaker stops', help: MAINTENANCE, promised: FAILOVER, story: speakerStops },
-  { title: 'A speaker crashes', help: runbook('MetalLBSpeakerDown'), promised: FAILOVER, story: speakerCrashes },
+export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
+  { title: 'A speaker stops', help: MAINTENANCE, limits: FAILOVER, run: restartSpeaker },
+  { title: 'A speaker crashes', help: formatRunbookLink('MetalLBSpeakerDown'), limits: FAILOVER, run: crashSpeaker },
   {
     title: 'Two of three speakers crash',
-    help: runbook('MetalLBSpeakerDown'),
-    promised: QUORUM,
-    story: twoSpeakersCrash,
+    help: formatRunbookLink('MetalLBSpeakerDown'),
+    limits: QUORUM,
+    run: crashTwoSpeakers,
   },
   {
     title: 'All speakers are upgraded',
     help: '[Upgrade](../guides/upgrade.md)',
-    promised: both('addresses stay available', 0),
-    story: speakersAreUpgraded,
+    limits: limitBothModes('addresses stay available', 0),
+    run: upgradeAllSpeakers,
   },
   {
     title: 'All nodes are upgraded',
     help: '[Maintenance](../guides/maintenance.md)',
-    promised: both('addresses stay available', 0),
-    story: nodesAreUpgraded,
+    limits: limitBothModes('addresses stay available', 0),
+    run: upgradeAllNodes,
   },
   {
     title: 'A speaker stands still',
-    help: runbook('MetalLBSpeakerDown'),
-    promised: within('', ''),
-    story: speakerPauses,
+    help: formatRunbookLink('MetalLBSpeakerDown'),
+    limits: buildFailoverLimits('', ''),
+    run: suspendSpeaker,
   },
   {
     title: 'A speaker gets little processor time',
     help: '–',
-    promised: UNNOTICED,
-    story: speakerIsSlow,
+    limits: NO_IMPACT,
+    run: throttleSpeaker,
   },
-  { title: 'A node dies', help: runbook('MetalLBSpeakerDown'), promised: FAILOVER, story: nodeDies },
+  { title: 'A node dies', help: formatRunbookLink('MetalLBSpeakerDown'), limits: FAILOVER, run: powerOffNode },
   {
     title: 'A node dies, without BFD',
     help: '[BFD](../guides/bgp.md#fast-failure-detection)',
-    promised: HELD,
-    story: nodeDies,
-    around: withoutBfd,
+    limits: HOLD_TIME_LIMIT,
+    run: powerOffNode,
+    wrap: withoutBfd,
   },
-  { title: 'A router dies', help: runbook('MetalLBBFDSessionDown'), promised: DETOUR, story: routerDies },
+  { title: 'A router dies', help: formatRunbookLink('MetalLBBFDSessionDown'), limits: REROUTE_LIMIT, run: failRouter },
   {
     title: 'A router dies, without BFD',
-    help: runbook('MetalLBBGPSessionDown'),
-    promised: DETOUR,
-    story: routerDies,
-    around: withoutBfd,
+    help: formatRunbookLink('MetalLBBGPSessionDown'),
+    limits: REROUTE_LIMIT,
+    run: failRouter,
+    wrap: withoutBfd,
   },
   {
     title: 'The network is cut in two',
-    help: runbook('MetalLBSpeakerDown'),
-    promised: SPLIT,
-    story: networkIsCut,
+    help: formatRunbookLink('MetalLBSpeakerDown'),
+    limits: SPLIT,
+    run: partitionNetwork,
   },
   {
     title: 'A firewall separates speakers',
-    help: runbook('MetalLBSpeakerNotInRing'),
-    promised: SPLIT,
-    story: speakersAreSeparated,
+    help: formatRunbookLink('MetalLBSpeakerNotInRing'),
+    limits: SPLIT,
+    run: blockSpeakerTraffic,
   },
-  { title: 'A cable loses packets', help: MAINTENANCE, promised: both('', null), story: cableIsBad },
+  { title: 'A cable loses packets', help: MAINTENANCE, limits: limitBothModes('', null), run: injectPacketLoss },
   {
     title: 'A switch forgets MAC addresses',
     help: '[Repeat the announcement](../guides/layer2.md#switches-that-forget)',
-    promised: UNNOTICED,
-    story: switchForgets,
+    limits: NO_IMPACT,
+    run: flushMacTables,
   },
   {
     title: 'All controllers crash',
-    help: runbook('MetalLBControllerDown'),
-    promised: both('existing addresses stay', 0),
-    story: controllersCrash,
+    help: formatRunbookLink('MetalLBControllerDown'),
+    limits: limitBothModes('existing addresses stay', 0),
+    run: crashControllers,
   },
   {
     title: 'etcd is restored from a backup',
     help: '–',
-    promised: UNNOTICED,
-    story: etcdIsRestored,
-    around: withBackup,
+    limits: NO_IMPACT,
+    run: restoreEtcd,
+    wrap: withEtcdBackup,
   },
   {
     title: 'The API server is away',
-    help: runbook('MetalLBControllerDown'),
-    promised: UNNOTICED,
-    story: apiServerIsAway,
+    help: formatRunbookLink('MetalLBControllerDown'),
+    limits: NO_IMPACT,
+    run: interruptApiServer,
   },
 ]
 
 /** Runs one failure scenario on a healthy fixture, returns its client impact, and leaves the fixture healthy. */
-export async function play(scene: FailureScene, { story, around }: Scenario): Promise<Notice> {
-  const playing = async () => await noticed(scene, async () => await story(scene))
-  return around ? await around(scene, playing) : await playing()
+export async function runScenario(fixture: FailureFixture, { run, wrap }: FailureScenario): Promise<ClientImpact> {
+  const measure = async () => await measureClientImpact(fixture, async () => await run(fixture))
+  return wrap ? await wrap(fixture, measure) : await measure()
 }

@@ -6,48 +6,48 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { type FailureScene, NODES } from './failure-scene.ts'
+import { type FailureFixture, NODES } from './failure-scene.ts'
 
-export async function speakerStops(scene: FailureScene): Promise<void> {
-  assert.equal(await scene.on('node-1').stop(), 0)
+export async function restartSpeaker(fixture: FailureFixture): Promise<void> {
+  assert.equal(await fixture.getProcess('node-1').stop(), 0)
   await sleep(1000)
-  await scene.start('node-1')
+  await fixture.start('node-1')
 }
 
-export async function speakerCrashes(scene: FailureScene): Promise<void> {
+export async function crashSpeaker(fixture: FailureFixture): Promise<void> {
   const sinceMs = monotonicMs()
-  await scene.on('node-1').kill()
-  await takenOver(scene, sinceMs)
-  await scene.start('node-1')
+  await fixture.getProcess('node-1').kill()
+  await waitForFailover(fixture, sinceMs)
+  await fixture.start('node-1')
 }
 
-export async function twoSpeakersCrash(scene: FailureScene): Promise<void> {
+export async function crashTwoSpeakers(fixture: FailureFixture): Promise<void> {
   const sinceMs = monotonicMs()
-  await Promise.all([scene.on('node-1').kill(), scene.on('node-2').kill()])
-  await takenOver(scene, sinceMs)
-  await Promise.all([scene.start('node-1'), scene.start('node-2')])
+  await Promise.all([fixture.getProcess('node-1').kill(), fixture.getProcess('node-2').kill()])
+  await waitForFailover(fixture, sinceMs)
+  await Promise.all([fixture.start('node-1'), fixture.start('node-2')])
 }
 
 /** Restarts all speakers like a DaemonSet rolling update: the next is replaced when the previous one is ready. */
-export async function speakersAreUpgraded(scene: FailureScene): Promise<void> {
+export async function upgradeAllSpeakers(fixture: FailureFixture): Promise<void> {
   for (const node of NODES) {
-    assert.equal(await scene.on(node).stop(), 0)
-    await scene.start(node)
+    assert.equal(await fixture.getProcess(node).stop(), 0)
+    await fixture.start(node)
   }
 }
 
 /** Suspends a speaker for a few seconds, as during the live migration of a virtual machine. */
-export async function speakerPauses(scene: FailureScene): Promise<void> {
+export async function suspendSpeaker(fixture: FailureFixture): Promise<void> {
   const sinceMs = monotonicMs()
-  scene.on('node-1').pause()
-  await takenOver(scene, sinceMs)
+  fixture.getProcess('node-1').pause()
+  await waitForFailover(fixture, sinceMs)
   await sleep(2000)
-  scene.on('node-1').resume()
+  fixture.getProcess('node-1').resume()
 }
 
 /** Lets a speaker run for only 10 ms of every 100 ms, like a Pod that is throttled by its CPU limit. */
-export async function speakerIsSlow(scene: FailureScene): Promise<void> {
-  const speaker = scene.on('node-1')
+export async function throttleSpeaker(fixture: FailureFixture): Promise<void> {
+  const speaker = fixture.getProcess('node-1')
   for (const endMs = monotonicMs() + 5000; monotonicMs() < endMs; ) {
     speaker.pause()
     await sleep(90)
@@ -57,6 +57,6 @@ export async function speakerIsSlow(scene: FailureScene): Promise<void> {
 }
 
 /** Waits until another node answers ARP for the address that node-1 owned. */
-export async function takenOver(scene: FailureScene, sinceMs: number): Promise<void> {
-  await scene.prober.takenOver(scene.host('node-1').plan.mac, sinceMs)
+export async function waitForFailover(fixture: FailureFixture, sinceMs: number): Promise<void> {
+  await fixture.prober.waitForTakeover(fixture.getHost('node-1').config.mac, sinceMs)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the C parser for ARP with libFuzzer and AddressSanitizer, starting from named seeds. */
-import { fuzzParser } from './parser.ts'
+import { defineParserFuzzTests } from './parser.ts'
 
 /** An address table with 198.51.100.1 on all interfaces, followed by the flag that marks a frame for another host. */
 const TABLE = '01 01 08 00'
@@ -30,4 +30,4 @@ const SEEDS: [string, string][] = [
   ['empty table', `00 00 ${REQUEST}`],
 ]
 
-fuzzParser('arp', SEEDS)
+defineParserFuzzTests('arp', SEEDS)

@@ -5,12 +5,18 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CONTROL_BYTES, encode } from '../../src/bfd/codec.ts'
-import { type BfdNeed, type BfdProfileTimers, BfdSessions } from '../../src/bfd/sessions.ts'
+import { CONTROL_PACKET_BYTES, encodeControlPacket } from '../../src/bfd/codec.ts'
+import { type BfdProfileTimers, type BfdSessionConfig, BfdSessionManager } from '../../src/bfd/sessions.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { SimClock } from '../sim/clock.ts'
-import { checkOrders, corpus, ListeningReflex, mutate, RUNS } from './bfd-work.ts'
-import { randomOf } from './mutations.ts'
+import {
+  assertValidSessionConfig,
+  buildBfdCorpus,
+  FUZZ_RUNS,
+  mutateBfdPacket,
+  RecordingBfdFastPath,
+} from './bfd-work.ts'
+import { createSeededRandom } from './mutations.ts'
 
 const PROFILE = { transmitMs: 100, receiveMs: 100, detectMult: 4, echoMs: null, passive: false, minTtl: 1 }
 const PROFILES: readonly BfdProfileTimers[] = [
@@ -19,7 +25,7 @@ const PROFILES: readonly BfdProfileTimers[] = [
   { ...PROFILE, echoMs: 50 },
   { ...PROFILE, passive: true },
 ]
-const need = (timers: BfdProfileTimers): BfdNeed => ({
+const buildSessionConfig = (timers: BfdProfileTimers): BfdSessionConfig => ({
   name: 'p',
   address: '192.0.2.2',
   local: '192.0.2.1',
@@ -29,69 +35,78 @@ const need = (timers: BfdProfileTimers): BfdNeed => ({
   timers,
 })
 
-type Stage = Readonly<{ reflex: ListeningReflex; sessions: BfdSessions; ends: Map<string, number>; ups(): number }>
+type SessionFixture = Readonly<{
+  fastPath: RecordingBfdFastPath
+  sessions: BfdSessionManager
+  downReasons: Map<string, number>
+  ups(): number
+}>
 
-function newStage(): Stage {
-  const reflex = new ListeningReflex()
-  const ends = new Map<string, number>()
+function createFixture(): SessionFixture {
+  const fastPath = new RecordingBfdFastPath()
+  const downReasons = new Map<string, number>()
   let ups = 0
-  const sessions = new BfdSessions({
-    reflex,
+  const sessions = new BfdSessionManager({
+    fastPath,
     clock: new SimClock(),
-    random: randomOf(1),
+    random: createSeededRandom(1),
     log: createLog('none'),
     onUp: () => ups++,
-    onDown: (_names, _why, { diag }) => ends.set(diag, (ends.get(diag) ?? 0) + 1),
+    onDown: (_names, _reason, { diag }) => downReasons.set(diag, (downReasons.get(diag) ?? 0) + 1),
   })
-  return { reflex, sessions, ends, ups: () => ups }
+  return { fastPath, sessions, downReasons, ups: () => ups }
 }
 
 /** Asserts that the fast path's configuration stays within the limits that both ends allow, whatever the peer sends. */
-function check({ reflex, sessions, ends, ups }: Stage, timers: BfdProfileTimers): void {
-  const [view] = [...sessions.views()]
+function assertInvariants({ fastPath, sessions, downReasons, ups }: SessionFixture, timers: BfdProfileTimers): void {
+  const [view] = [...sessions.listStatuses()]
   assert.ok(view)
   const { state, remoteDiscriminator, upEvents, downEvents } = view
   if (timers.passive && remoteDiscriminator === 0) {
-    assert.deepEqual([reflex.ordered?.packet.length, reflex.ordered?.intervalUs], [0, 0])
+    assert.deepEqual([fastPath.sessionConfig?.packet.length, fastPath.sessionConfig?.intervalUs], [0, 0])
   } else {
-    checkOrders(reflex.ordered)
-    assert.ok(state === 'Up' || reflex.ordered.intervalUs === 0 || reflex.ordered.intervalUs >= 1_000_000)
+    assertValidSessionConfig(fastPath.sessionConfig)
+    assert.ok(
+      state === 'Up' || fastPath.sessionConfig.intervalUs === 0 || fastPath.sessionConfig.intervalUs >= 1_000_000,
+    )
   }
-  assert.ok(reflex.echo === null || (state === 'Up' && timers.echoMs !== null && reflex.echo.intervalUs >= 50_000))
+  assert.ok(fastPath.echo === null || (state === 'Up' && timers.echoMs !== null && fastPath.echo.intervalUs >= 50_000))
   assert.deepEqual([ups(), ups() - downEvents], [upEvents, state === 'Up' ? 1 : 0])
   assert.ok(
-    ends.values().reduce((sum, count) => sum + count, 0) <= downEvents,
+    downReasons.values().reduce((sum, count) => sum + count, 0) <= downEvents,
     'a peer was reported down without having been up',
   )
 }
 
-test(`a BFD session keeps its invariants through ${RUNS} mutated packets, detection timeouts and profile changes`, () => {
-  const stage = newStage()
-  const { reflex, sessions, ends } = stage
+test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, detection timeouts and profile changes`, () => {
+  const fixture = createFixture()
+  const { fastPath, sessions, downReasons } = fixture
   let timers: BfdProfileTimers = PROFILE
-  sessions.configure([need(timers)])
-  const random = randomOf(5881)
-  const packets = [...corpus(reflex.discriminator), ...corpus(0)]
-  const good = [...packets, ...packets.map((packet) => ({ ...packet, requiredMinEchoRxUs: 1, demand: true }))].map(
-    encode,
-  )
+  sessions.configure([buildSessionConfig(timers)])
+  const random = createSeededRandom(5881)
+  const packets = [...buildBfdCorpus(fastPath.discriminator), ...buildBfdCorpus(0)]
+  const validPackets = [
+    ...packets,
+    ...packets.map((packet) => ({ ...packet, requiredMinEchoRxUs: 1, demand: true })),
+  ].map(encodeControlPacket)
   const from = { address: '192.0.2.2', port: 49_152 }
-  for (let run = 0; run < RUNS; run++) {
+  for (let run = 0; run < FUZZ_RUNS; run++) {
     const chance = random()
-    if (chance < 0.03) reflex.listener?.onSilence(2)
-    else if (chance < 0.06 && reflex.echo) reflex.listener?.onEchoSilence?.(2)
-    else if (chance < 0.1) reflex.echoIn++
+    if (chance < 0.03) fastPath.listener?.onDetectionTimeout(2)
+    else if (chance < 0.06 && fastPath.echo) fastPath.listener?.onEchoTimeout?.(2)
+    else if (chance < 0.1) fastPath.echoIn++
     else if (chance < 0.12) {
       timers = PROFILES[Math.floor(random() * PROFILES.length)] ?? PROFILE
-      sessions.configure([need(timers)])
+      sessions.configure([buildSessionConfig(timers)])
     }
-    const bytes = mutate(good[Math.floor(random() * good.length)] ?? new Uint8Array(), random)
-    if (bytes.length >= CONTROL_BYTES && Buffer.from(bytes).readUInt32BE(8) === reflex.discriminator) reflex.controlIn++
-    reflex.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
-    check(stage, timers)
+    const bytes = mutateBfdPacket(validPackets[Math.floor(random() * validPackets.length)] ?? new Uint8Array(), random)
+    if (bytes.length >= CONTROL_PACKET_BYTES && Buffer.from(bytes).readUInt32BE(8) === fastPath.discriminator)
+      fastPath.controlIn++
+    fastPath.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
+    assertInvariants(fixture, timers)
   }
   assert.deepEqual(
-    [...ends.keys()].toSorted(),
+    [...downReasons.keys()].toSorted(),
     ['echoFailed', 'neighborDown', 'timeExpired'],
     'every down reason must occur at least once',
   )

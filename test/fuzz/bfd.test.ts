@@ -48,7 +48,7 @@ const SEEDS: [string, string][] = [
 
 const directory = mkdtempSync(join(tmpdir(), 'bfd-fuzz-'))
 after(() => rmSync(directory, { recursive: true }))
-const program = join(directory, 'bfd-fuzz')
+const fuzzerPath = join(directory, 'bfd-fuzz')
 const corpus = join(directory, 'corpus')
 
 test('the BFD fuzz target builds with clang', () => {
@@ -56,7 +56,7 @@ test('the BFD fuzz target builds with clang', () => {
   const sources = ['test/fuzz/bfd.fuzz.c', ...parts.map((part) => `src/os/native/${part}.c`)]
   const flags = ['-g', '-O1', '-std=c11', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
   try {
-    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', program], { cwd: ROOT })
+    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {
     assert.fail(
       `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
@@ -72,11 +72,11 @@ test('the BFD fuzz target matches the SipHash reference vectors and survives eve
       writeFileSync(join(corpus, `${name.replaceAll(' ', '-')}-${length}`), bytes.subarray(0, length))
     }
   }
-  expectSurvival(['-runs=0', corpus])
+  assertNoCrash(['-runs=0', corpus])
 })
 
 test(`fuzzing the BFD packet parser for ${SECONDS} seconds finds no crash, invalid read or hang`, () => {
-  expectSurvival([
+  assertNoCrash([
     `-max_total_time=${SECONDS}`,
     '-timeout=60',
     '-rss_limit_mb=512',
@@ -86,11 +86,11 @@ test(`fuzzing the BFD packet parser for ${SECONDS} seconds finds no crash, inval
   ])
 })
 
-function expectSurvival(args: readonly string[]): void {
+function assertNoCrash(args: readonly string[]): void {
   // Limit AddressSanitizer's quarantine, because freed memory in it is included in the RSS limit.
   const env = { ...process.env, ASAN_OPTIONS: 'quarantine_size_mb=16' }
   const options = { encoding: 'utf8', maxBuffer: 1 << 26, env } as const
-  const { status, signal, error, stderr } = spawnSync(program, [...args, `-artifact_prefix=${directory}/`], options)
-  const ended = `status ${status}, signal ${signal}${error ? `, ${error.message}` : ''}`
-  assert.equal(status, 0, `the fuzzer exited with ${ended}:\n${stderr.slice(-4000)}`)
+  const { status, signal, error, stderr } = spawnSync(fuzzerPath, [...args, `-artifact_prefix=${directory}/`], options)
+  const exitSummary = `status ${status}, signal ${signal}${error ? `, ${error.message}` : ''}`
+  assert.equal(status, 0, `the fuzzer exited with ${exitSummary}:\n${stderr.slice(-4000)}`)
 }

@@ -9,22 +9,22 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { check } from '../../src/programs/cli/check/main.ts'
-import { copyEnvironment } from '../../src/programs/cli/exit.ts'
-import { DENSE } from './dense.ts'
-import { mutate, randomOf } from './mutations.ts'
-import { workInMb, workMs } from './work.ts'
+import { runCheck } from '../../src/programs/cli/check/main.ts'
+import { snapshotProcessEnv } from '../../src/programs/cli/exit.ts'
+import { WORST_CASE_YAML } from './dense.ts'
+import { createSeededRandom, generateMutatedManifest } from './mutations.ts'
+import { measureCostInYamlMb, readThreadCpuMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
 /** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
-const LEAST_RUNS = 100
+const MIN_RUNS = 100
 const MS_PER_MB = 2000
 const SLACK_MS = 500
-const MB_FOR_A_MB = 3
+const MAX_COST_RATIO = 3
 
 // The command does this at startup too.
-copyEnvironment()
+snapshotProcessEnv()
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-fuzz-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -43,11 +43,11 @@ type Output = (typeof OUTPUTS)[number]
 async function checkBytes(bytes: Uint8Array, output: Output): Promise<{ text: string; status: number }> {
   const file = join(directory, 'a.yaml')
   writeFileSync(file, bytes)
-  return await check([file], { ...OPTIONS, output })
+  return await runCheck([file], { ...OPTIONS, output })
 }
 
 /** Asserts the invariants that hold for every result of `metallb check`. */
-function judge(output: Output, { text, status }: { text: string; status: number }): void {
+function assertValidOutput(output: Output, { text, status }: { text: string; status: number }): void {
   assert(status === 0 || status === 1)
   assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')
   assert.doesNotMatch(text, /\[object|\bat .*\.ts:\d+/)
@@ -66,23 +66,23 @@ function judge(output: Output, { text, status }: { text: string; status: number 
 }
 
 test(`metallb check exits with 0 or 1 and prints well-formed output for mutated files (seed ${SEED}, ${SECONDS} s)`, async (context) => {
-  const random = randomOf(SEED)
+  const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
-  for (; performance.now() < stopAt || run < LEAST_RUNS; run++) {
-    const bytes = mutate(random)
+  for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
+    const bytes = generateMutatedManifest(random)
     const output = OUTPUTS[run % OUTPUTS.length] ?? 'text'
-    const start = workMs()
+    const start = readThreadCpuMs()
     try {
-      judge(output, await checkBytes(bytes, output))
-      const tookMs = workMs() - start
+      assertValidOutput(output, await checkBytes(bytes, output))
+      const elapsedMs = readThreadCpuMs() - start
       assert(
-        tookMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB,
-        `${bytes.length} bytes: ${Math.round(tookMs)} ms`,
+        elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB,
+        `${bytes.length} bytes: ${Math.round(elapsedMs)} ms`,
       )
-    } catch (thrown) {
+    } catch (error) {
       throw new Error(`seed ${SEED}, run ${run}, ${output}: ${JSON.stringify(bytes.toString('latin1'))}`, {
-        cause: thrown,
+        cause: error,
       })
     }
   }
@@ -90,9 +90,9 @@ test(`metallb check exits with 0 or 1 and prints well-formed output for mutated 
 })
 
 const SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n'
-const SELECTING =
+const SELECTOR_PREAMBLE =
   'apiVersion: v1\nkind: Node\nmetadata: {name: n, labels: {k: v}}\n---\napiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: l}\nspec:\n  nodeSelectors:\n'
-const many = (make: (index: number) => string): ((length: number) => string) => {
+const repeatToLength = (make: (index: number) => string): ((length: number) => string) => {
   return (length) => {
     let text = ''
     for (let index = 0; text.length < length; index++) text += make(index)
@@ -101,47 +101,50 @@ const many = (make: (index: number) => string): ((length: number) => string) => 
 }
 
 /** Generators for manifests of about a given length that could make a validation rule take quadratic time. */
-const LARGE: readonly (readonly [string, (length: number) => string])[] = [
-  ['unknown fields', (length) => SERVICE + many((index) => `  loadBalancerI${index}: 1\n`)(length)],
-  ['ports', (length) => `${SERVICE}  ports:\n${many(() => '  - {port: 80}\n')(length)}`],
-  ['source ranges', (length) => `${SERVICE}  loadBalancerSourceRanges:\n${many(() => '  - x\n')(length)}`],
-  ['selectors', (length) => SELECTING + many((index) => `  - {matchLabels: {k${index}: v}}\n`)(length)],
+const QUADRATIC_INPUTS: readonly (readonly [string, (length: number) => string])[] = [
+  ['unknown fields', (length) => SERVICE + repeatToLength((index) => `  loadBalancerI${index}: 1\n`)(length)],
+  ['ports', (length) => `${SERVICE}  ports:\n${repeatToLength(() => '  - {port: 80}\n')(length)}`],
+  ['source ranges', (length) => `${SERVICE}  loadBalancerSourceRanges:\n${repeatToLength(() => '  - x\n')(length)}`],
+  [
+    'selectors',
+    (length) => SELECTOR_PREAMBLE + repeatToLength((index) => `  - {matchLabels: {k${index}: v}}\n`)(length),
+  ],
   [
     'annotations',
     (length) =>
-      `apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  annotations:\n${many((index) => `    metallb.universe.tf/a${index}: b\n`)(length)}`,
+      `apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  annotations:\n${repeatToLength((index) => `    metallb.universe.tf/a${index}: b\n`)(length)}`,
   ],
   [
     'GlobalServices',
-    many(
+    repeatToLength(
       (index) =>
         `---\napiVersion: fleet.metallb.io/v1alpha1\nkind: GlobalService\nmetadata: {name: g${index}}\nspec: {address: 10.0.0.1}\n---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: p${index}}\nspec: {addresses: [10.${index >> 8}.${index % 256}.0/24]}\n`,
     ),
   ],
   [
     'pools',
-    many(
+    repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: p${index}}\nspec: {addresses: [10.0.0.0/8]}\n`,
     ),
   ],
   [
     'peers',
-    many(
+    repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\nmetadata: {name: p${index}}\nspec: {myASN: 1, peerASN: 2, peerAddress: 10.0.0.${index % 256}, peerPort: ${1 + (index >> 8)}}\n`,
     ),
   ],
   [
     'advertisements',
-    many(
+    repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta1\nkind: BGPAdvertisement\nmetadata: {name: b${index}}\nspec: {peers: [x], ipAddressPools: [y]}\n`,
     ),
   ],
   [
     'Services that request the same address',
-    many(
+    repeatToLength(
       (index) =>
         `---\napiVersion: v1\nkind: Service\nmetadata: {name: s${index}}\nspec: {type: LoadBalancer, loadBalancerIP: 10.0.0.1, ports: [{port: 80}]}\n`,
     ),
@@ -149,21 +152,25 @@ const LARGE: readonly (readonly [string, (length: number) => string])[] = [
   [
     'single-line JSON',
     (length) =>
-      `{"apiVersion":"v1","kind":"List","items":[${many(() => '{"apiVersion":"v1","kind":"Service","metadata":{}},')(length)}{}]}`,
+      `{"apiVersion":"v1","kind":"List","items":[${repeatToLength(() => '{"apiVersion":"v1","kind":"Service","metadata":{}},')(length)}{}]}`,
   ],
 ]
-for (const [name, make] of LARGE) {
-  test(`metallb check needs no more CPU time for 0.5 MB of ${name} than parsing ${MB_FOR_A_MB / 2} MB of ordinary Services`, async () => {
+for (const [name, make] of QUADRATIC_INPUTS) {
+  test(`metallb check needs no more CPU time for 0.5 MB of ${name} than parsing ${MAX_COST_RATIO / 2} MB of ordinary Services`, async () => {
     const bytes = Buffer.from(make(2 ** 19))
-    const mb = await workInMb(MB_FOR_A_MB / 2, async () => judge('text', await checkBytes(bytes, 'text')))
-    assert(mb <= MB_FOR_A_MB / 2, `${mb.toFixed(1)} MB`)
+    const mb = await measureCostInYamlMb(MAX_COST_RATIO / 2, async () =>
+      assertValidOutput('text', await checkBytes(bytes, 'text')),
+    )
+    assert(mb <= MAX_COST_RATIO / 2, `${mb.toFixed(1)} MB`)
   })
 }
 
-for (const [name, make] of DENSE) {
-  test(`metallb check needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MB_FOR_A_MB} MB of ordinary Services`, async () => {
+for (const [name, make] of WORST_CASE_YAML) {
+  test(`metallb check needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MAX_COST_RATIO} MB of ordinary Services`, async () => {
     const bytes = Buffer.from(make(2 ** 20))
-    const mb = await workInMb(MB_FOR_A_MB, async () => judge('text', await checkBytes(bytes, 'text')))
-    assert(mb <= MB_FOR_A_MB, `${mb.toFixed(1)} MB`)
+    const mb = await measureCostInYamlMb(MAX_COST_RATIO, async () =>
+      assertValidOutput('text', await checkBytes(bytes, 'text')),
+    )
+    assert(mb <= MAX_COST_RATIO, `${mb.toFixed(1)} MB`)
   })
 }

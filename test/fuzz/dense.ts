@@ -5,31 +5,40 @@
 
 const SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIP: x\n'
 
-type Row = readonly [before: string, piece: string, after: string]
+type RepeatPattern = readonly [before: string, piece: string, after: string]
 
 // biome-ignore format: one look tells them apart
-const BLOCK = [
+const BLOCK_FRAGMENTS = [
   '- a\n', 'a: b\n', '? a\n', '- - a\n', '- ? a\n', '- []\n', ': \n', '- \n', '...\n', '#\n', ' \n', 'a\n---\n',
   'a: b\n---\n', 'a\n...\n', '%a\n---\n', '- "a"\n', '- &a x\n- *a\n', '- port: 80\n',
 ]
-const ROWS = BLOCK.map((piece): Row => ['', piece, ''])
+const BLOCK_PATTERNS = BLOCK_FRAGMENTS.map((piece): RepeatPattern => ['', piece, ''])
 
-const FLOW: readonly Row[] = ['a,', '[1],', '[],', '{},', '{a: 1},', '"",', ',', '[1],    ', '&a b,', '? a,'].map(
-  (piece): Row => ['[', piece, ']'],
-)
+const FLOW_PATTERNS: readonly RepeatPattern[] = [
+  'a,',
+  '[1],',
+  '[],',
+  '{},',
+  '{a: 1},',
+  '"",',
+  ',',
+  '[1],    ',
+  '&a b,',
+  '? a,',
+].map((piece): RepeatPattern => ['[', piece, ']'])
 
 /** Objects whose errors are found only after parsing, in documents that are expensive to parse a second time. */
-const ABOUT_OBJECTS: readonly Row[] = [
+const INVALID_OBJECT_PATTERNS: readonly RepeatPattern[] = [
   [`${SERVICE}  x: [1`, ',[1]    ', ']\n'],
   [`${SERVICE}  ports:\n`, '  - port: 80\n', ''],
   ['', `---\n${SERVICE}  x: [1${',[1]    '.repeat(1000)}]\n`, ''],
 ]
 
 /** Pairs of a description and a function that generates worst-case YAML of about a given length. */
-export const DENSE: readonly (readonly [string, (length: number) => string])[] = [
-  ...ROWS,
-  ...FLOW,
-  ...ABOUT_OBJECTS,
+export const WORST_CASE_YAML: readonly (readonly [string, (length: number) => string])[] = [
+  ...BLOCK_PATTERNS,
+  ...FLOW_PATTERNS,
+  ...INVALID_OBJECT_PATTERNS,
 ].map(([before, piece, after]) => [
   JSON.stringify(`${before}${piece}`.slice(-40)),
   (length) => before + piece.repeat(Math.ceil((length - before.length) / piece.length)) + after,

@@ -5,7 +5,7 @@
  * on loopback in a network namespace: they join, one is killed with kill -9, and another leaves.
  */
 
-type Vector = readonly [name: string, hex: string]
+type GossipTestVector = readonly [name: string, hex: string]
 
 /** Encryption key of the captured vectors. It was passed to `serf agent` as AAECAwQFBgcICQoLDA0ODw==. */
 export const SERF_KEY = '000102030405060708090a0b0c0d0e0f'
@@ -17,7 +17,7 @@ export const PACKET_KEY_BYTE = 0x42
 export const STREAM_KEY_BYTE = 0x07
 
 /** Single memberlist messages encoded by v0.5.1, each with its type byte. */
-export const MESSAGES: readonly Vector[] = [
+export const MESSAGES: readonly GossipTestVector[] = [
   [
     'ping',
     '0085a44e6f6465a26e32a55365714e6f01aa536f7572636541646472a4c0000201aa536f757263654e6f6465a26e31aa536f75726365506f7274cd1f0a',
@@ -64,7 +64,7 @@ export const MESSAGES: readonly Vector[] = [
 ]
 
 /** Unencrypted memberlist UDP packets captured from serf. */
-export const PACKETS: readonly Vector[] = [
+export const PACKETS: readonly GossipTestVector[] = [
   [
     'ping',
     '0085a44e6f6465a66e6f64652d33a55365714e6f02aa536f7572636541646472a47f000002aa536f757263654e6f6465a66e6f64652d32aa536f75726365506f7274cd1f0a',
@@ -119,7 +119,7 @@ export const PACKETS: readonly Vector[] = [
 ]
 
 /** Memberlist UDP packets captured from serf, encrypted with a 16-byte key. */
-export const ENCRYPTED_PACKETS: readonly Vector[] = [
+export const ENCRYPTED_PACKETS: readonly GossipTestVector[] = [
   [
     'ping',
     '0164c84069d2df515128351ea4e6c56db4d4a91c3d36b8e5f6cfb242c3e8724a11fa4f493c123078564ef41ba91ed70f0b0418ee85e71632af2d43f96fac7cd3655aa64f82c3c1638b30b4a9db41afe3d0fca7040cbe9cdbd348caeff6ca4bed3610',
@@ -151,7 +151,7 @@ export const ENCRYPTED_PACKETS: readonly Vector[] = [
  * The `ping` of `MESSAGES` with the label `blue`, encoded by v0.5.1: unencrypted, and for each encryption version and
  * key length.
  */
-export const LABELLED_PACKETS: readonly Vector[] = [
+export const LABELLED_PACKETS: readonly GossipTestVector[] = [
   [
     'bare',
     'f404626c75650085a44e6f6465a26e32a55365714e6f01aa536f7572636541646472a4c0000201aa536f757263654e6f6465a26e31aa536f75726365506f7274cd1f0a',
@@ -183,7 +183,7 @@ export const LABELLED_PACKETS: readonly Vector[] = [
 ]
 
 /** Both directions of the push/pull TCP streams of joins, captured from serf. */
-export const STREAMS: readonly Vector[] = [
+export const STREAMS: readonly GossipTestVector[] = [
   [
     'asks, 0',
     '0982a4416c676f00a3427566da00d5000d0c22a5e44d1a37c34a397943a6cc9c00acaacc2923670a9d3074ca3029e3a69900278748052143460ea93f0000085895c4cd983072dc604cf3c64d00524dca5c54f52f1029396fd89411454706292761da9431e58661991646a1bc9143a7d90705a52c622c03609495396e4c052820404001b2865415b1c3910e132a69940630b5b6ed1c6e020000dbcbb7afdfbf80030b1e4cb8b0e1c388132b5eccb8b1e3c790234b9e4cb9b2e5cb9813977a1bb74c80551bcdd0c9d9460cc539905445a943310f67b9acb4d2a933e7b5c3404c9d42051010',
@@ -203,7 +203,7 @@ export const STREAMS: readonly Vector[] = [
 ]
 
 /** Both directions of an encrypted push/pull TCP stream of a join, captured from serf. */
-export const ENCRYPTED_STREAMS: readonly Vector[] = [
+export const ENCRYPTED_STREAMS: readonly GossipTestVector[] = [
   [
     'asks, 0',
     '0a00000101011ecfe0ec8395e452f7180e3015e35f0e5b6cfca325a76b372503f2fd14020ab23af8c34405997c650585c4c316361913676c4ee3a4efbf068240329e2f066fad2c1b6206216a23dc45071db93edc64ed10ae913e52b32423bb81d9c9f3e747034cb99e85b11b4be79907be85f5568f41edd71f3a15dfd07711ca50a418f430ad3a6a34324f7ad5952e088370714c832e450a2008718b3fa6f93eff1eac750d209210450ef1ea49611e95a4a571489a2a723e78ede3dce6ca73806ebb55cf82087f1a7cb61e32ef568675b076de65edfe4b8d9d8960e2e7d4831d1030c458809ece87785c2cf92ed22eec272e99d5c474d3c8c41d19d4411bf57bb392b9387c3d',
@@ -218,7 +218,7 @@ export const ENCRYPTED_STREAMS: readonly Vector[] = [
  * Streams encoded by v0.5.1: the compressed `push/pull of three` of `MESSAGES`, and uncompressed user messages of 5 and
  * 200 bytes.
  */
-export const COMPRESSED_STREAMS: readonly Vector[] = [
+export const COMPRESSED_STREAMS: readonly GossipTestVector[] = [
   [
     'push/pull',
     '0982a4416c676f00a3427566da00b0000d0c22a5e44d1a37c34a397943a6cc9c01acaacc2923670a9d3074ca3029e306c0215241c89091430a1800010156257133268c1c3718d3bce948aa49998bc0483909d3a68c28373048417923874eb30f0a4a59c45806c0282b73dc980a50400080ab1f438e2c7932e5ca962f63ce2453f366989c3b7bfe8c2194a851a44a2f660cf034ead4aa573d821449d2244a952c5dc2a423d30d33646571eae4e9d38d8cb6458f265d9a51405da954ad5e0d08',
@@ -233,7 +233,7 @@ export const COMPRESSED_STREAMS: readonly Vector[] = [
 /**
  * The compressed push/pull of `COMPRESSED_STREAMS` in an encrypted frame, encoded by v0.5.1, without the label header.
  */
-export const ENCRYPTED_FRAMES: readonly Vector[] = [
+export const ENCRYPTED_FRAMES: readonly GossipTestVector[] = [
   [
     'protocol 1, label none',
     '0a000000dd00dad81842b6fb5170382ff9420527afbf244bd2cb98377efd8abb484a1ec2b8a5359dc54559bf667e6dfda7a8fd666d41fc9924c116ccd764b2bbde3ae4714564bc5fcb90c251d66f15cc2bb12485895c1b0ba1d29fe9271c05419253c9793e43d562b2ca4baaa49ad6d5bced9041dc83b2b114f9a01016821a375d44f94492f2690629a7289bcabb6ec93b21b0569f57f7e5c03daa1ed744aea54815bdad13fc47c33a6fec9a60ef53e332664d1441ad2b32dfa6b82e1c2a8f9a1edc743028476b45f54612faf320052e0aec00d5558296d61bcde6f547ddfbba14d7',
@@ -256,7 +256,7 @@ export const ENCRYPTED_FRAMES: readonly Vector[] = [
  * Output of Go's compress/lzw (LSB first, 8-bit literals) for empty input, one byte, 100 times `a`, and all byte
  * values.
  */
-export const LZW: readonly Vector[] = [
+export const LZW: readonly GossipTestVector[] = [
   ['nothing', '000302'],
   ['one byte', '00c30404'],
   ['100 times a', '00c3081c48b0a0c18308132a5cc8b061c280'],
@@ -267,7 +267,7 @@ export const LZW: readonly Vector[] = [
 ]
 
 /**
- * Results of Go's compress/lzw for inputs from `lcgBytes`: input length, modulus, compressed length, and the first 8
+ * Results of Go's compress/lzw for inputs from `generateLcgBytes`: input length, modulus, compressed length, and the first 8
  * bytes of the output's SHA-256.
  */
 export const LZW_DIGESTS: readonly (readonly [count: number, modulus: number, bytes: number, digest: string])[] = [
@@ -292,7 +292,7 @@ export const LZW_DIGESTS: readonly (readonly [count: number, modulus: number, by
  * Returns the high bytes of a linear congruential sequence (multiplier 1664525, increment 1013904223, seed 1), each
  * modulo `modulus`.
  */
-export function lcgBytes(count: number, modulus: number): Uint8Array {
+export function generateLcgBytes(count: number, modulus: number): Uint8Array {
   let state = 1
   return Uint8Array.from({ length: count }, () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0

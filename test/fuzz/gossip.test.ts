@@ -9,11 +9,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { decodeMessage, encodeMessage, MAX_REMOTE_STATES } from '../../src/gossip/codec.ts'
-import { compress, decompress } from '../../src/gossip/lzw.ts'
-import { GOSSIP_DROPS, type GossipMessage, type MalformedGossip } from '../../src/gossip/messages.ts'
-import { type Envelope, openPacket, sealPacket, wrapCompressed } from '../../src/gossip/packet.ts'
-import { StreamReader, sealStream } from '../../src/gossip/stream.ts'
+import { decodeGossipMessage, encodeGossipMessage, MAX_REMOTE_STATES } from '../../src/gossip/codec.ts'
+import { compressLzw, decompressLzw } from '../../src/gossip/lzw.ts'
+import { GOSSIP_DROP_REASONS, type GossipMessage, type MalformedGossip } from '../../src/gossip/messages.ts'
+import {
+  decodeGossipPacket,
+  encodeGossipPacket,
+  type GossipWireConfig,
+  wrapCompressed,
+} from '../../src/gossip/packet.ts'
+import { encodeGossipStream, GossipStreamReader } from '../../src/gossip/stream.ts'
 import { fromHex } from '../../src/lib/bytes.ts'
 import {
   COMPRESSED_STREAMS,
@@ -25,29 +30,29 @@ import {
   SERF_KEY,
   STREAMS,
 } from './gossip-vectors.ts'
-import { randomOf } from './mutations.ts'
-import { workMs } from './work.ts'
+import { createSeededRandom } from './mutations.ts'
+import { readThreadCpuMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
 /** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
-const LEAST_RUNS = 1000
+const MIN_RUNS = 1000
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 const HEAP_GROWTH_BYTES = 32 * 2 ** 20
-const STREAM_BYTES = 2 ** 20
+const MAX_STREAM_BYTES = 2 ** 20
 
-const BARE: Envelope = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
-const ENVELOPES: readonly Envelope[] = [
-  BARE,
-  { ...BARE, key: fromHex(SERF_KEY) },
-  { ...BARE, key: fromHex(SERF_KEY), verifyIncoming: false, compress: false },
-  { ...BARE, label: 'blue' },
+const PLAINTEXT: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
+const ENVELOPES: readonly GossipWireConfig[] = [
+  PLAINTEXT,
+  { ...PLAINTEXT, key: fromHex(SERF_KEY) },
+  { ...PLAINTEXT, key: fromHex(SERF_KEY), verifyIncoming: false, compress: false },
+  { ...PLAINTEXT, label: 'blue' },
 ]
 const CORPUS = [MESSAGES, PACKETS, ENCRYPTED_PACKETS, LABELLED_PACKETS, STREAMS, ENCRYPTED_STREAMS, COMPRESSED_STREAMS]
   .flat()
   .map(([, hex]) => fromHex(hex))
-const PIECES = `
+const FRAGMENTS = `
   00 ff 80 81 8f 90 9f a0 bf c0 c1 c2 ca3f800000 d3ffffffffffffffff c4ff c6ffffffff daffff dbffffffff
   dcffff ddffffffff deffff dfffffffff c9ffffffff00 ceffffffff cf0000000100000000 d27fffffff cdffff
   a54e6f646573 ac5573657253746174654c656e aa557365724d73674c656e 07 07ff 0982a4416c676f00a3427566
@@ -57,106 +62,114 @@ const PIECES = `
   .split(/\s+/)
   .map(fromHex)
 
-function mutated(random: () => number): Uint8Array {
-  const below = (limit: number): number => Math.floor(random() * limit)
-  const pick = (list: readonly Uint8Array[]): Uint8Array => list[below(list.length)] ?? new Uint8Array(0)
+function buildMutatedInput(random: () => number): Uint8Array {
+  const randomBelow = (limit: number): number => Math.floor(random() * limit)
+  const pick = (list: readonly Uint8Array[]): Uint8Array => list[randomBelow(list.length)] ?? new Uint8Array(0)
   let bytes = Uint8Array.from(pick(CORPUS))
-  for (let times = below(4); times > 0; times--) {
-    const at = below(bytes.length + 1)
-    const end = Math.min(bytes.length, at + below(random() < 0.2 ? bytes.length : 6))
-    const [head, middle, tail] = [bytes.subarray(0, at), bytes.subarray(at, end), bytes.subarray(end)]
-    const repeated = Buffer.alloc(random() < 0.05 ? 20_000 : 1, below(256))
+  for (let times = randomBelow(4); times > 0; times--) {
+    const offset = randomBelow(bytes.length + 1)
+    const end = Math.min(bytes.length, offset + randomBelow(random() < 0.2 ? bytes.length : 6))
+    const [head, middle, tail] = [bytes.subarray(0, offset), bytes.subarray(offset, end), bytes.subarray(end)]
+    const repeated = Buffer.alloc(random() < 0.05 ? 20_000 : 1, randomBelow(256))
     const choices = [
-      [head, pick(PIECES), tail],
-      [head, pick(PIECES), middle, tail],
-      [head, Uint8Array.of(below(256)), bytes.subarray(Math.min(at + 1, bytes.length))],
+      [head, pick(FRAGMENTS), tail],
+      [head, pick(FRAGMENTS), middle, tail],
+      [head, Uint8Array.of(randomBelow(256)), bytes.subarray(Math.min(offset + 1, bytes.length))],
       [head, repeated, tail],
       [head, middle, middle, tail],
       [head, tail],
       [head, pick(CORPUS), tail],
     ]
-    bytes = Uint8Array.from(Buffer.concat(choices[below(choices.length)] ?? []))
+    bytes = Uint8Array.from(Buffer.concat(choices[randomBelow(choices.length)] ?? []))
   }
   return bytes
 }
 
 /** Returns the bytes unchanged, or compressed, labelled and encrypted as an attacker with the key could send them. */
-function wrapped(bytes: Uint8Array, envelope: Envelope, random: () => number): Uint8Array {
+function wrapRandomly(bytes: Uint8Array, envelope: GossipWireConfig, random: () => number): Uint8Array {
   if (bytes.length === 0 || random() < 0.4) return bytes
-  if (random() < 0.3) return sealStream(bytes, envelope)
+  if (random() < 0.3) return encodeGossipStream(bytes, envelope)
   if (random() < 0.1) return wrapCompressed(wrapCompressed(bytes))
   const parts = random() < 0.5 ? [bytes] : [bytes.subarray(0, 60_000), bytes.subarray(0, 7)]
-  return sealPacket(parts, envelope, { crc: random() < 0.5 })
+  return encodeGossipPacket(parts, envelope, { crc: random() < 0.5 })
 }
 
-function judge(message: GossipMessage | MalformedGossip): void {
+function checkMessage(message: GossipMessage | MalformedGossip): void {
   if ('malformed' in message) {
-    assert(GOSSIP_DROPS.includes(message.malformed))
+    assert(GOSSIP_DROP_REASONS.includes(message.malformed))
     return
   }
   if (message.type === 'pushPull') assert(message.nodes.length <= MAX_REMOTE_STATES)
-  assert.deepEqual(decodeMessage(encodeMessage(message)), message, 'an accepted message must round-trip')
+  assert.deepEqual(decodeGossipMessage(encodeGossipMessage(message)), message, 'an accepted message must round-trip')
 }
 
-function inPieces(bytes: Uint8Array, envelope: Envelope, random: () => number): GossipMessage | MalformedGossip | null {
-  const reader = new StreamReader(envelope, { maxBytes: STREAM_BYTES })
-  const most = 1 + Math.floor(random() * (random() < 0.5 ? 4 : 2000))
-  let answer: GossipMessage | MalformedGossip | null = null
-  for (let at = 0; at < bytes.length && answer === null; at += most) {
-    answer = reader.push(Buffer.from(bytes.subarray(at, at + most)))
+function readInChunks(
+  bytes: Uint8Array,
+  envelope: GossipWireConfig,
+  random: () => number,
+): GossipMessage | MalformedGossip | null {
+  const reader = new GossipStreamReader(envelope, { maxBytes: MAX_STREAM_BYTES })
+  const chunkBytes = 1 + Math.floor(random() * (random() < 0.5 ? 4 : 2000))
+  let result: GossipMessage | MalformedGossip | null = null
+  for (let offset = 0; offset < bytes.length && result === null; offset += chunkBytes) {
+    result = reader.push(Buffer.from(bytes.subarray(offset, offset + chunkBytes)))
   }
-  return answer
+  return result
 }
 
-function judgeAll(bytes: Uint8Array, envelope: Envelope, random: () => number): void {
-  const messages = openPacket(bytes, envelope, (why) => assert(GOSSIP_DROPS.includes(why)))
-  if ('malformed' in messages) judge(messages)
-  else for (const message of messages) judge(message)
-  const whole = new StreamReader(envelope, { maxBytes: STREAM_BYTES }).push(bytes)
-  if (whole !== null) judge(whole)
-  assert.deepEqual(inPieces(bytes, envelope, random), whole, 'the result must not depend on how the stream is split')
-  judge(decodeMessage(bytes))
-  const plain = decompress(bytes, STREAM_BYTES)
-  if (plain instanceof Uint8Array) assert.deepEqual(decompress(compress(plain), STREAM_BYTES), plain)
+function checkAllDecoders(bytes: Uint8Array, envelope: GossipWireConfig, random: () => number): void {
+  const messages = decodeGossipPacket(bytes, envelope, (reason) => assert(GOSSIP_DROP_REASONS.includes(reason)))
+  if ('malformed' in messages) checkMessage(messages)
+  else for (const message of messages) checkMessage(message)
+  const unsplit = new GossipStreamReader(envelope, { maxBytes: MAX_STREAM_BYTES }).push(bytes)
+  if (unsplit !== null) checkMessage(unsplit)
+  assert.deepEqual(
+    readInChunks(bytes, envelope, random),
+    unsplit,
+    'the result must not depend on how the stream is split',
+  )
+  checkMessage(decodeGossipMessage(bytes))
+  const plain = decompressLzw(bytes, MAX_STREAM_BYTES)
+  if (plain instanceof Uint8Array) assert.deepEqual(decompressLzw(compressLzw(plain), MAX_STREAM_BYTES), plain)
 }
 
 setFlagsFromString('--expose-gc')
-const collect: unknown = runInNewContext('gc')
+const collectGarbage: unknown = runInNewContext('gc')
 
 /** Returns the memory in use after a garbage collection, in bytes. */
-function heapBytes(): number {
-  assert(typeof collect === 'function')
-  collect()
+function readHeapBytes(): number {
+  assert(typeof collectGarbage === 'function')
+  collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers
 }
 
 test(`the gossip decoders keep their invariants and their time and memory limits for mutated packets and streams (seed ${SEED}, ${SECONDS} s)`, (context) => {
-  const random = randomOf(SEED)
+  const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
-  const before = heapBytes()
+  const before = readHeapBytes()
   let run = 0
-  let taken = 0
-  for (; performance.now() < stopAt || run < LEAST_RUNS; run++) {
-    const envelope = ENVELOPES[Math.floor(random() * ENVELOPES.length)] ?? BARE
-    const bytes = wrapped(mutated(random), envelope, random)
-    const start = workMs()
+  let accepted = 0
+  for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
+    const envelope = ENVELOPES[Math.floor(random() * ENVELOPES.length)] ?? PLAINTEXT
+    const bytes = wrapRandomly(buildMutatedInput(random), envelope, random)
+    const start = readThreadCpuMs()
     try {
-      judgeAll(bytes, envelope, random)
-      const tookMs = workMs() - start
-      assert(tookMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${tookMs} ms`)
-    } catch (thrown) {
-      throw new Error(`seed ${SEED}, run ${run}: ${Buffer.from(bytes).toString('hex')}`, { cause: thrown })
+      checkAllDecoders(bytes, envelope, random)
+      const elapsedMs = readThreadCpuMs() - start
+      assert(elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${elapsedMs} ms`)
+    } catch (error) {
+      throw new Error(`seed ${SEED}, run ${run}: ${Buffer.from(bytes).toString('hex')}`, { cause: error })
     }
-    if (!('malformed' in openPacket(bytes, envelope))) taken++
+    if (!('malformed' in decodeGossipPacket(bytes, envelope))) accepted++
   }
-  context.diagnostic(`${run} inputs, ${taken} of them accepted as packets`)
-  assert(taken > run / 50, 'too few inputs were valid for a meaningful run')
-  assert(heapBytes() - before < HEAP_GROWTH_BYTES, 'memory usage grew beyond the limit')
+  context.diagnostic(`${run} inputs, ${accepted} of them accepted as packets`)
+  assert(accepted > run / 50, 'too few inputs were valid for a meaningful run')
+  assert(readHeapBytes() - before < HEAP_GROWTH_BYTES, 'memory usage grew beyond the limit')
 })
 
 /** Returns what Go's compress/lzw produces for `zeros` zero bytes, without allocating them. */
-function zeroBomb(zeros: number): Uint8Array {
+function buildLzwBomb(zeros: number): Uint8Array {
   const bytes: number[] = []
   let [bits, bitCount, width, newest, written] = [0, 0, 9, 257, 0]
   const put = (code: number): void => {
@@ -181,11 +194,11 @@ function zeroBomb(zeros: number): Uint8Array {
 }
 
 test('decompressLzw stops a 198 KB decompression bomb at the size limit with bounded time and memory', () => {
-  const bomb = zeroBomb(2 ** 28)
+  const bomb = buildLzwBomb(2 ** 28)
   assert(Math.abs(bomb.length - 198_106) < 10, `${bomb.length} bytes`)
   const before = process.memoryUsage().arrayBuffers
-  const start = workMs()
-  assert.deepEqual(decompress(bomb, 2 ** 20), { malformed: 'tooLarge' })
-  assert(workMs() - start < SLACK_MS)
+  const start = readThreadCpuMs()
+  assert.deepEqual(decompressLzw(bomb, 2 ** 20), { malformed: 'tooLarge' })
+  assert(readThreadCpuMs() - start < SLACK_MS)
   assert(process.memoryUsage().arrayBuffers - before < 4 * 2 ** 20)
 })

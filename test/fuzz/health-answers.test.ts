@@ -5,17 +5,17 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AnswerHead } from '../../src/health/probe.ts'
-import { randomOf } from './mutations.ts'
-import { workMs } from './work.ts'
+import { HttpStatusParser } from '../../src/health/probe.ts'
+import { createSeededRandom } from './mutations.ts'
+import { readThreadCpuMs } from './work.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '30000')
-const ANSWERS = [
+const RESPONSES = [
   'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok',
   'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n',
   'HTTP/1.0 503 Service Unavailable\nRetry-After: 1\n\n',
 ]
-const PIECES = [
+const FRAGMENTS = [
   '\r',
   '\n',
   '\r\n',
@@ -30,37 +30,38 @@ const PIECES = [
   'x'.repeat(9000),
 ]
 
-type Outcome = ReturnType<AnswerHead['read']>
+type Outcome = ReturnType<HttpStatusParser['read']>
 
-function mutate(good: string, random: () => number): string {
-  const below = (limit: number): number => Math.floor(random() * limit)
-  let text = good
-  for (let times = below(4); times > 0; times--) {
-    const at = below(text.length + 1)
-    text = text.slice(0, at) + (PIECES[below(PIECES.length)] ?? '') + text.slice(at + below(6))
+function mutate(valid: string, random: () => number): string {
+  const randomBelow = (limit: number): number => Math.floor(random() * limit)
+  let text = valid
+  for (let times = randomBelow(4); times > 0; times--) {
+    const offset = randomBelow(text.length + 1)
+    text =
+      text.slice(0, offset) + (FRAGMENTS[randomBelow(FRAGMENTS.length)] ?? '') + text.slice(offset + randomBelow(6))
   }
   return text
 }
 
-function readInParts(bytes: Uint8Array, random: () => number): Outcome {
-  const head = new AnswerHead()
-  for (let at = 0; at < bytes.length; ) {
-    const end = at + 1 + Math.floor(random() * 40)
-    const outcome = head.read(bytes.subarray(at, end))
+function readInChunks(bytes: Uint8Array, random: () => number): Outcome {
+  const parser = new HttpStatusParser()
+  for (let offset = 0; offset < bytes.length; ) {
+    const end = offset + 1 + Math.floor(random() * 40)
+    const outcome = parser.read(bytes.subarray(offset, end))
     if (outcome !== null) return outcome
-    at = end
+    offset = end
   }
   return null
 }
 
 test(`HttpStatusParser gives the same result for any split of ${RUNS} mutated responses, and 200 only for a 200 status line`, () => {
-  const random = randomOf(2616)
+  const random = createSeededRandom(2616)
   const seen = new Set<Outcome>()
   for (let run = 0; run < RUNS; run++) {
-    const text = mutate(ANSWERS[run % ANSWERS.length] ?? '', random)
+    const text = mutate(RESPONSES[run % RESPONSES.length] ?? '', random)
     const bytes = Buffer.from(text, 'latin1')
-    const outcome = new AnswerHead().read(bytes)
-    assert.equal(readInParts(bytes, random), outcome, JSON.stringify(text))
+    const outcome = new HttpStatusParser().read(bytes)
+    assert.equal(readInChunks(bytes, random), outcome, JSON.stringify(text))
     if (outcome === 200) assert.match(text, /(?:^|\n)HTTP\/1\.\d 200(?=[ \r\n])[^]*\n\r*\n/)
     seen.add(outcome)
   }
@@ -70,7 +71,7 @@ test(`HttpStatusParser gives the same result for any split of ${RUNS} mutated re
 
 test('HttpStatusParser rejects a response with endless headers after 16 KiB', () => {
   const endless = Buffer.from(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(2 ** 20)}`)
-  const startedMs = workMs()
-  for (let run = 0; run < 200; run++) assert.equal(new AnswerHead().read(endless), 'tooLarge')
-  assert.ok(workMs() - startedMs < 2000, 'each response must take less than 10 ms')
+  const startedMs = readThreadCpuMs()
+  for (let run = 0; run < 200; run++) assert.equal(new HttpStatusParser().read(endless), 'tooLarge')
+  assert.ok(readThreadCpuMs() - startedMs < 2000, 'each response must take less than 10 ms')
 })

@@ -8,21 +8,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { LineScanner, ListScanner, parseItem } from '../../src/kube/json-items.ts'
+import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/json-items.ts'
 import { ENDPOINT_SLICES, NODES, SECRETS, SERVICES } from '../../src/kube/resource.ts'
-import { Trimmer } from '../../src/kube/trim.ts'
-import { Fault } from '../../src/lib/fault.ts'
-import { randomOf } from './mutations.ts'
-import { workMs } from './work.ts'
+import { ObjectTrimmer } from '../../src/kube/trim.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
+import { createSeededRandom } from './mutations.ts'
+import { readThreadCpuMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
 /** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
-const LEAST_RUNS = 1000
+const MIN_RUNS = 1000
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 
-const item = (name: string): object => ({
+const buildItem = (name: string): object => ({
   metadata: { name, namespace: 'default', resourceVersion: '7', labels: { 'kubernetes.io/service-name': 'wéb"\\' } },
   spec: { type: 'LoadBalancer', ports: [{ port: 80, protocol: 'TCP' }], selector: { app: 'x' } },
   status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions: [{ type: 'Ready', status: 'True' }] },
@@ -32,13 +32,13 @@ const CORPUS: readonly string[] = [
   JSON.stringify({
     kind: 'ServiceList',
     metadata: { resourceVersion: '9', continue: 'x' },
-    items: [item('a'), item('b')],
+    items: [buildItem('a'), buildItem('b')],
   }),
-  JSON.stringify({ items: [item('👍')], metadata: { resourceVersion: '9' } }, null, 1),
+  JSON.stringify({ items: [buildItem('👍')], metadata: { resourceVersion: '9' } }, null, 1),
   JSON.stringify({ metadata: {}, items: null }),
-  `${JSON.stringify({ type: 'ADDED', object: item('a') })}\n${JSON.stringify({ type: 'BOOKMARK', object: {} })}\n`,
+  `${JSON.stringify({ type: 'ADDED', object: buildItem('a') })}\n${JSON.stringify({ type: 'BOOKMARK', object: {} })}\n`,
 ]
-const PIECES = [
+const FRAGMENTS = [
   '{',
   '}',
   '[',
@@ -57,78 +57,78 @@ const PIECES = [
   'é',
   '[[[[[[[[',
 ]
-const TRIMMERS = [SERVICES, ENDPOINT_SLICES, NODES, SECRETS].map((resource) => new Trimmer(resource))
+const TRANSFORMS = [SERVICES, ENDPOINT_SLICES, NODES, SECRETS].map((resource) => new ObjectTrimmer(resource))
 
-function mutated(random: () => number): Buffer {
-  const below = (limit: number): number => Math.floor(random() * limit)
-  let bytes = Buffer.from(CORPUS[below(CORPUS.length)] ?? '')
-  for (let times = below(4); times > 0; times--) {
-    const at = below(bytes.length + 1)
-    const end = Math.min(bytes.length, at + below(random() < 0.2 ? bytes.length : 6))
-    const piece = Buffer.from((PIECES[below(PIECES.length)] ?? '').repeat(random() < 0.02 ? 2000 : 1))
-    const [head, middle, tail] = [bytes.subarray(0, at), bytes.subarray(at, end), bytes.subarray(end)]
+function buildMutatedResponse(random: () => number): Buffer {
+  const randomBelow = (limit: number): number => Math.floor(random() * limit)
+  let bytes = Buffer.from(CORPUS[randomBelow(CORPUS.length)] ?? '')
+  for (let times = randomBelow(4); times > 0; times--) {
+    const offset = randomBelow(bytes.length + 1)
+    const end = Math.min(bytes.length, offset + randomBelow(random() < 0.2 ? bytes.length : 6))
+    const piece = Buffer.from((FRAGMENTS[randomBelow(FRAGMENTS.length)] ?? '').repeat(random() < 0.02 ? 2000 : 1))
+    const [head, middle, tail] = [bytes.subarray(0, offset), bytes.subarray(offset, end), bytes.subarray(end)]
     const choices = [
       [head, piece, tail],
       [head, piece, middle, tail],
       [head, tail],
       [head, middle, middle, tail],
     ]
-    bytes = Buffer.concat(choices[below(choices.length)] ?? [])
+    bytes = Buffer.concat(choices[randomBelow(choices.length)] ?? [])
   }
   return bytes
 }
 
-function inPieces(bytes: Buffer, random: () => number): Buffer[] {
+function splitRandomly(bytes: Buffer, random: () => number): Buffer[] {
   const pieces: Buffer[] = []
-  const most = random() < 0.5 ? 4 : 200
-  for (let at = 0; at < bytes.length; ) {
-    const end = at + 1 + Math.floor(random() * most)
-    pieces.push(Buffer.from(bytes.subarray(at, end)))
-    at = end
+  const maxChunkBytes = random() < 0.5 ? 4 : 200
+  for (let offset = 0; offset < bytes.length; ) {
+    const end = offset + 1 + Math.floor(random() * maxChunkBytes)
+    pieces.push(Buffer.from(bytes.subarray(offset, end)))
+    offset = end
   }
   return pieces
 }
 
 /** Returns the result of `read`, or null if it throws an OperationalError. Any other exception fails the test. */
-function faultless<T>(read: () => T): T | null {
+function catchOperationalError<T>(read: () => T): T | null {
   try {
     return read()
-  } catch (thrown) {
-    assert(thrown instanceof Fault, String(thrown))
+  } catch (error) {
+    assert(error instanceof OperationalError, String(error))
     return null
   }
 }
 
-function byJsonParse(bytes: Buffer): unknown {
+function tryJsonParse(bytes: Buffer): unknown {
   try {
     return JSON.parse(bytes.toString())
-  } catch (thrown) {
-    assert(thrown instanceof SyntaxError)
+  } catch (error) {
+    assert(error instanceof SyntaxError)
     return undefined
   }
 }
 
-function judge(bytes: Buffer, pieces: readonly Buffer[]): void {
-  const scanner = new ListScanner()
-  const items = faultless(() => {
-    const found = pieces.flatMap((piece) => scanner.feed(piece).map(parseItem))
+function checkScanners(bytes: Buffer, pieces: readonly Buffer[]): void {
+  const scanner = new JsonListScanner()
+  const items = catchOperationalError(() => {
+    const found = pieces.flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
     scanner.end()
     return found
   })
   if (items) {
-    const whole = byJsonParse(bytes)
+    const parsed = tryJsonParse(bytes)
     assert(
-      typeof whole === 'object' && whole !== null && 'items' in whole,
+      typeof parsed === 'object' && parsed !== null && 'items' in parsed,
       'input that the scanner accepts must be a JSON list object',
     )
-    assert(isDeepStrictEqual(whole.items ?? [], items), "the scanner's items must equal those of JSON.parse")
+    assert(isDeepStrictEqual(parsed.items ?? [], items), "the scanner's items must equal those of JSON.parse")
   }
-  const lines = new LineScanner()
-  const fed = pieces.flatMap((piece) => faultless(() => lines.feed(piece)) ?? [])
-  const events = fed.flatMap((line) => faultless(() => parseItem(line)) ?? [])
+  const lines = new JsonLineScanner()
+  const fed = pieces.flatMap((piece) => catchOperationalError(() => lines.feed(piece)) ?? [])
+  const events = fed.flatMap((line) => catchOperationalError(() => parseJsonItem(line)) ?? [])
   for (const object of [...(items ?? []), ...events]) {
-    for (const trimmer of TRIMMERS) {
-      const trimmed = trimmer.trim(object)
+    for (const transform of TRANSFORMS) {
+      const trimmed = transform.trim(object)
       if (trimmed) assert.equal(typeof trimmed.metadata.name, 'string')
     }
   }
@@ -136,19 +136,19 @@ function judge(bytes: Buffer, pieces: readonly Buffer[]): void {
 }
 
 test(`the list and watch scanners agree with JSON.parse or throw an OperationalError for mutated responses (seed ${SEED}, ${SECONDS} s)`, (context) => {
-  const random = randomOf(SEED)
+  const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
-  for (; performance.now() < stopAt || run < LEAST_RUNS; run++) {
-    const bytes = mutated(random)
-    const pieces = inPieces(bytes, random)
-    const start = workMs()
+  for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
+    const bytes = buildMutatedResponse(random)
+    const pieces = splitRandomly(bytes, random)
+    const start = readThreadCpuMs()
     try {
-      judge(bytes, pieces)
-      const tookMs = workMs() - start
-      assert(tookMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${tookMs} ms`)
-    } catch (thrown) {
-      throw new Error(`seed ${SEED}, run ${run}: ${JSON.stringify(bytes.toString('latin1'))}`, { cause: thrown })
+      checkScanners(bytes, pieces)
+      const elapsedMs = readThreadCpuMs() - start
+      assert(elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${elapsedMs} ms`)
+    } catch (error) {
+      throw new Error(`seed ${SEED}, run ${run}: ${JSON.stringify(bytes.toString('latin1'))}`, { cause: error })
     }
   }
   context.diagnostic(`${run} inputs`)

@@ -10,68 +10,83 @@ import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import * as fc from 'fast-check'
 import { ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
-import { Trimmer } from '../../src/kube/trim.ts'
-import { Responder } from '../../src/l2/responder.ts'
+import { ObjectTrimmer } from '../../src/kube/trim.ts'
+import { L2Responder } from '../../src/l2/responder.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
-import { LIMITS } from '../../src/lib/object-limits.ts'
+import { FIELD_LIMITS } from '../../src/lib/object-limits.ts'
 import type { Problem } from '../../src/lib/problem.ts'
-import { SCHEMA_CODES } from '../../src/manifests/schema.ts'
-import { MODEL_CODES } from '../../src/model/codes.ts'
-import { keptBySpeaker } from '../../src/model/service.ts'
+import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/schema.ts'
+import { CONFIG_PROBLEM_CODES } from '../../src/model/codes.ts'
+import { trimServiceForSpeaker } from '../../src/model/service.ts'
 import { Controller } from '../../src/programs/controller/controller.ts'
-import { controllerDocuments } from '../../src/programs/controller/documents.ts'
-import { holdingOf } from '../../src/programs/controller/holding.ts'
-import { NO_CLUSTER } from '../../src/programs/controller/questions/cluster-reader.ts'
-import { HELD_BACK } from '../../src/programs/daemon/problem-log.ts'
-import { History } from '../../src/programs/listeners/history.ts'
+import { createControllerAdminEndpoints } from '../../src/programs/controller/documents.ts'
+import { parseServiceStatus } from '../../src/programs/controller/holding.ts'
+import { NOOP_CLUSTER_READER } from '../../src/programs/controller/questions/cluster-reader.ts'
+import { STALE_CONFIG_CODE } from '../../src/programs/daemon/problem-log.ts'
+import { FlightRecorder } from '../../src/programs/listeners/history.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
-import { readStatus } from '../../src/programs/speaker/status/service-status.ts'
-import { BGP_STATUS, L2_STATUS } from '../../src/programs/speaker/status/status-forms.ts'
+import { parseServiceStatus as readStatus } from '../../src/programs/speaker/status/service-status.ts'
+import { BGP_STATUS_KIND, L2_STATUS_KIND } from '../../src/programs/speaker/status/status-forms.ts'
 import { NAMESPACE } from '../model/objects.ts'
 import { buildLink } from '../sim/link-builder.ts'
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { SimReflex } from '../sim/neighbor-reflex.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { SimNeighborFastPath } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
-import { ABSENT, at, keyOf, type Path, pathsIn, replaced, type Stored, sortOf, VALUES, WORLD } from './stored.ts'
-import { workMs } from './work.ts'
+import {
+  ABSENT,
+  formatKindAndName,
+  getJsonType,
+  getValueAtPath,
+  type JsonPath,
+  listMutablePaths,
+  type RawApiObject,
+  REPLACEMENT_VALUES,
+  replaceAtPath,
+  VALID_CLUSTER_OBJECTS,
+} from './stored.ts'
+import { readThreadCpuMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 100)
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 /** Maximum length of a human-readable message in a log line, condition or event. */
-const LONGEST_MESSAGE = 1000
+const MAX_MESSAGE_LENGTH = 1000
 
-const trimmers = new Map(WORLD.map(({ resource }) => [resource, new Trimmer(resource)]))
-const trim = ({ resource, raw }: Stored): KubeObject | null => trimmers.get(resource)?.trim(raw) ?? null
+const transforms = new Map(VALID_CLUSTER_OBJECTS.map(({ resource }) => [resource, new ObjectTrimmer(resource)]))
+const trim = ({ resource, raw }: RawApiObject): KubeObject | null => transforms.get(resource)?.trim(raw) ?? null
 
 const lines: string[] = []
 const log = createLog('warn', (line) => lines.push(line))
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 
-const HISTORY = new History({ program: 'controller', directory: { usable: false, path: '', why: 'of a test' }, clock })
+const HISTORY = new FlightRecorder({
+  component: 'controller',
+  directory: { usable: false, path: '', reason: 'of a test' },
+  clock,
+})
 
 /** A bug in a reconcile loop would crash a daemon. Here it must fail the test. */
-const bug = new Promise<never>((_, reject) => {
+const uncaughtException = new Promise<never>((_, reject) => {
   process.once('uncaughtExceptionMonitor', reject)
 })
-bug.catch(() => undefined)
+uncaughtException.catch(() => undefined)
 
 /** A controller and a speaker that share one in-memory API. */
-class Cluster {
-  readonly api = new MemoryObjects({ versioned: true })
+class InMemoryCluster {
+  readonly api = new MemoryApiServer({ versioned: true })
   readonly controller: Controller
   readonly speaker: Speaker
 
-  constructor(objects: readonly Stored[]) {
-    for (const each of objects) this.put(each)
-    const [forController, forSpeaker] = [this.api.open(), this.api.open()]
+  constructor(objects: readonly RawApiObject[]) {
+    for (const stored of objects) this.put(stored)
+    const [forController, forSpeaker] = [this.api.createClient(), this.api.createClient()]
     const common = { log, namespace: NAMESPACE, classes: [], fillDefaults: false }
     this.controller = new Controller({ ...common, source: forController, sink: forController, clock })
-    const responder = new Responder({
-      reflex: new SimReflex(),
+    const responder = new L2Responder({
+      fastPath: new SimNeighborFastPath(),
       links: new SimLinks([buildLink()]),
       clock: { ...systemClock, after: () => ({ cancel() {} }) },
       log,
@@ -88,13 +103,13 @@ class Cluster {
   }
 
   async start(): Promise<void> {
-    await Promise.race([bug, Promise.all([this.controller.start(), this.speaker.start()])])
-    await this.settled()
+    await Promise.race([uncaughtException, Promise.all([this.controller.start(), this.speaker.start()])])
+    await this.waitForIdle()
   }
 
-  async settled(): Promise<void> {
-    await Promise.race([bug, this.controller.settled().then(() => this.speaker.settled())])
-    await Promise.race([bug, this.controller.settled()])
+  async waitForIdle(): Promise<void> {
+    await Promise.race([uncaughtException, this.controller.idle().then(() => this.speaker.waitUntilIdle())])
+    await Promise.race([uncaughtException, this.controller.idle()])
   }
 
   async stop(): Promise<void> {
@@ -102,22 +117,22 @@ class Cluster {
     await this.speaker.stop()
   }
 
-  put(each: Stored): void {
-    const object = trim(each)
+  put(stored: RawApiObject): void {
+    const object = trim(stored)
     if (object) this.api.put(object)
-    if (object?.kind === 'Service') JSON.stringify(keptBySpeaker(object))
-    if (object?.kind === 'ServiceL2Status') readStatus(L2_STATUS, object)
-    if (object?.kind === 'ServiceBGPStatus') readStatus(BGP_STATUS, object)
+    if (object?.kind === 'Service') JSON.stringify(trimServiceForSpeaker(object))
+    if (object?.kind === 'ServiceL2Status') readStatus(L2_STATUS_KIND, object)
+    if (object?.kind === 'ServiceBGPStatus') readStatus(BGP_STATUS_KIND, object)
   }
 
   /** Returns all configuration problems that the controller reports for the stored objects. */
-  problems(): readonly Problem[] {
+  listProblems(): readonly Problem[] {
     const { configuration } = this.controller.view
-    const documents = controllerDocuments({
+    const documents = createControllerAdminEndpoints({
       view: this.controller.view,
       history: HISTORY,
       leader: () => null,
-      cluster: NO_CLUSTER,
+      cluster: NOOP_CLUSTER_READER,
       clock: systemClock,
     })
     assert(JSON.stringify(documents.state()).length > 0)
@@ -130,154 +145,170 @@ class Cluster {
   }
 
   /** Returns, for each Service, the addresses in its status and the addresses in the speaker's L2 decision. */
-  holdings(): ReadonlyMap<string, string> {
+  snapshotAddresses(): ReadonlyMap<string, string> {
     const decisions = new Map(this.speaker.view.decisions('layer2'))
     return new Map(
       [...this.api.objects.values()]
         .filter(({ kind }) => kind === 'Service')
         .map((object) => {
           const key = `${object.metadata.namespace}/${object.metadata.name}`
-          return [key, JSON.stringify([holdingOf(object).ips, decisions.get(key)?.ips])]
+          return [key, JSON.stringify([parseServiceStatus(object).ips, decisions.get(key)?.ips])]
         }),
     )
   }
 }
 
-const CODES: ReadonlySet<string> = new Set([...MODEL_CODES, ...SCHEMA_CODES])
+const CODES: ReadonlySet<string> = new Set([...CONFIG_PROBLEM_CODES, ...SCHEMA_PROBLEM_CODES])
 
-function checkSentences(problems: readonly Problem[]): void {
+function checkProblemMessages(problems: readonly Problem[]): void {
   for (const { code, field, message } of problems) {
-    if (code === HELD_BACK) continue // This entry accompanies an error and only describes its effect.
+    if (code === STALE_CONFIG_CODE) continue // This entry accompanies an error and only describes its effect.
     assert(CODES.has(code), code)
     assert(field !== '' || /more problems/.test(message), `no field: ${message}`)
-    assert(message.length <= LONGEST_MESSAGE, `${message.length} characters: ${message.slice(0, 200)}`)
-    assert(field.length <= LONGEST_MESSAGE, `a field of ${field.length} characters`)
+    assert(message.length <= MAX_MESSAGE_LENGTH, `${message.length} characters: ${message.slice(0, 200)}`)
+    assert(field.length <= MAX_MESSAGE_LENGTH, `a field of ${field.length} characters`)
     assert.match(message, /[;:?]/, message)
   }
 }
 
-function checkWrites({ statusWrites, eventWrites }: MemoryObjects): void {
+function checkWrites({ statusWrites, eventWrites }: MemoryApiServer): void {
   const texts = [
     ...statusWrites.map(({ object, status }) =>
-      object.kind === 'Service' ? holdingOf(asObject(status)).condition?.message : '',
+      object.kind === 'Service' ? parseServiceStatus(wrapStatus(status)).condition?.message : '',
     ),
     ...eventWrites.map(({ message }) => message),
   ]
   statusWrites.length = 0
   eventWrites.length = 0
-  for (const text of texts) assert((text ?? '').length <= LONGEST_MESSAGE, `${text?.slice(0, 300)}…`)
+  for (const text of texts) assert((text ?? '').length <= MAX_MESSAGE_LENGTH, `${text?.slice(0, 300)}…`)
 }
 
-const asObject = (status: object): KubeObject => ({
+const wrapStatus = (status: object): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: { name: '', namespace: '', labels: {}, annotations: {} },
   status,
 })
 
-const sizeOf = (value: unknown): number => JSON.stringify(value)?.length ?? 0
+const measureJsonLength = (value: unknown): number => JSON.stringify(value)?.length ?? 0
 
 /**
  * Reports whether a problem's field and the path of the replaced value agree in their first two segments, or the field
  * is a parent.
  */
-function names(field: string, path: Path): boolean {
+function matchesPath(field: string, path: JsonPath): boolean {
   const first = path.slice(0, 2).join('.')
   return field.startsWith(first) || first.startsWith(field)
 }
 
-const UNREAD: ReadonlySet<string> = new Set(['metadata', 'status', 'data'])
+const UNVALIDATED_SECTIONS: ReadonlySet<string> = new Set(['metadata', 'status', 'data'])
 
 /** Other processes that share the core and its caches can temporarily double the CPU time of the same work. */
-const MEASUREMENTS = 5
+const MAX_ATTEMPTS = 5
 
 /** Stores an object and asserts that processing it stays within the CPU time limit in at least one attempt. */
-async function putWithin(cluster: Cluster, bad: Stored, good: Stored, boundMs: number): Promise<void> {
-  let leastMs = Number.POSITIVE_INFINITY
-  for (let measured = 0; measured < MEASUREMENTS && leastMs > boundMs; measured++) {
-    if (measured > 0) {
+async function putWithinCpuLimit(
+  cluster: InMemoryCluster,
+  bad: RawApiObject,
+  good: RawApiObject,
+  limitMs: number,
+): Promise<void> {
+  let minMs = Number.POSITIVE_INFINITY
+  for (let attempt = 0; attempt < MAX_ATTEMPTS && minMs > limitMs; attempt++) {
+    if (attempt > 0) {
       cluster.put(good)
-      await cluster.settled()
+      await cluster.waitForIdle()
     }
     lines.length = 0
-    const startMs = workMs()
+    const startMs = readThreadCpuMs()
     cluster.put(bad)
-    await cluster.settled()
-    leastMs = Math.min(leastMs, workMs() - startMs)
+    await cluster.waitForIdle()
+    minMs = Math.min(minMs, readThreadCpuMs() - startMs)
   }
-  assert(leastMs <= boundMs, `${Math.round(leastMs)} ms of CPU time`)
+  assert(minMs <= limitMs, `${Math.round(minMs)} ms of CPU time`)
 }
 
 /**
  * Replaces one value, checks the effects, and restores the object. Returns true if the cluster is back in its original
  * state.
  */
-async function exchange(cluster: Cluster, good: Stored, path: Path, value: unknown): Promise<boolean> {
-  const before = cluster.holdings()
-  const bad = { ...good, raw: replaced(good.raw, path, value) }
-  await putWithin(cluster, bad, good, SLACK_MS + (sizeOf(value) / 2 ** 20) * MS_PER_MB)
+async function checkSubstitution(
+  cluster: InMemoryCluster,
+  good: RawApiObject,
+  path: JsonPath,
+  value: unknown,
+): Promise<boolean> {
+  const before = cluster.snapshotAddresses()
+  const bad = { ...good, raw: replaceAtPath(good.raw, path, value) }
+  await putWithinCpuLimit(cluster, bad, good, SLACK_MS + (measureJsonLength(value) / 2 ** 20) * MS_PER_MB)
 
-  const problems = cluster.problems()
-  checkSentences(problems)
+  const problems = cluster.listProblems()
+  checkProblemMessages(problems)
   checkWrites(cluster.api)
   const errors = problems.filter(({ severity }) => severity === 'error')
-  const isOther = value !== null && value !== ABSENT && sortOf(value) !== sortOf(at(good.raw, path))
-  if (good.resource.group === 'metallb.io' && isOther && !UNREAD.has(String(path[0]))) {
+  const hasOtherType =
+    value !== null && value !== ABSENT && getJsonType(value) !== getJsonType(getValueAtPath(good.raw, path))
+  if (good.resource.group === 'metallb.io' && hasOtherType && !UNVALIDATED_SECTIONS.has(String(path[0]))) {
     const named = errors.filter(
-      ({ object, field }) => `${object.kind}/${object.name}` === keyOf(good) && names(field, path),
+      ({ object, field }) => `${object.kind}/${object.name}` === formatKindAndName(good) && matchesPath(field, path),
     )
     assert(named.length > 0, `no problem names the field; there are ${JSON.stringify(errors)}`)
   }
   // A selector above its size limit is dropped without being parsed (docs/limits.md), so the type of its values is
   // never checked.
   const isDropped =
-    path[1] === 'selector' && path.length > 2 && (JSON.stringify(value)?.length ?? 0) > LIMITS['spec.selector'].chars
-  if (good.resource === SERVICES && isOther && path[0] === 'spec' && !isDropped) {
-    const said = lines
+    path[1] === 'selector' &&
+    path.length > 2 &&
+    (JSON.stringify(value)?.length ?? 0) > FIELD_LIMITS['spec.selector'].chars
+  if (good.resource === SERVICES && hasOtherType && path[0] === 'spec' && !isDropped) {
+    const schemaErrors = lines
       .map((line): Readonly<Record<string, unknown>> => JSON.parse(line))
       .filter(({ code }) => code === 'schema')
     assert(
-      said.some(({ field }) => names(String(field), path)),
+      schemaErrors.some(({ field }) => matchesPath(String(field), path)),
       'no log line names the invalid field of the Service',
     )
   }
-  const after = cluster.holdings()
+  const after = cluster.snapshotAddresses()
   if (errors.length > 0)
     assert.deepEqual(after, before, "an invalid configuration must not change any Service's addresses")
   if (good.resource === SERVICES || good.resource === ENDPOINT_SLICES) {
-    const own = good.resource === SERVICES ? `default/${String(at(good.raw, ['metadata', 'name']))}` : null
-    for (const [key, holding] of before) {
-      const isTouched = key === own || (own === null && keyOf(good).startsWith(`EndpointSlice/${key.split('/')[1]}`))
-      if (!isTouched) assert.equal(after.get(key), holding, `the unrelated Service ${key} must keep its addresses`)
+    const mutatedKey =
+      good.resource === SERVICES ? `default/${String(getValueAtPath(good.raw, ['metadata', 'name']))}` : null
+    for (const [key, addresses] of before) {
+      const isAffected =
+        key === mutatedKey ||
+        (mutatedKey === null && formatKindAndName(good).startsWith(`EndpointSlice/${key.split('/')[1]}`))
+      if (!isAffected) assert.equal(after.get(key), addresses, `the unrelated Service ${key} must keep its addresses`)
     }
   }
   assert.equal(Reflect.get({}, 'polluted'), undefined, 'Object.prototype must not be polluted')
   cluster.put(good)
-  await cluster.settled()
-  return isDeepStrictEqual(cluster.holdings(), before) && cluster.problems().length === 0
+  await cluster.waitForIdle()
+  return isDeepStrictEqual(cluster.snapshotAddresses(), before) && cluster.listProblems().length === 0
 }
 
-for (const good of WORLD) {
-  test(`the controller and the speaker tolerate an invalid value in every field of ${keyOf(good)}`, async (context) => {
+for (const good of VALID_CLUSTER_OBJECTS) {
+  test(`the controller and the speaker tolerate an invalid value in every field of ${formatKindAndName(good)}`, async (context) => {
     let count = 0
-    let cluster = new Cluster(WORLD)
+    let cluster = new InMemoryCluster(VALID_CLUSTER_OBJECTS)
     await cluster.start()
-    assert.deepEqual(cluster.problems(), [])
+    assert.deepEqual(cluster.listProblems(), [])
     assert.deepEqual(
-      [...cluster.holdings().values()],
+      [...cluster.snapshotAddresses().values()],
       ['[["192.0.2.10"],["192.0.2.10"]]', '[["192.0.2.11"],["192.0.2.11"]]'],
     )
-    for (const path of pathsIn(good.raw)) {
-      for (const [what, value] of VALUES) {
+    for (const path of listMutablePaths(good.raw)) {
+      for (const [description, value] of REPLACEMENT_VALUES) {
         count++
         try {
-          if (await exchange(cluster, good, path, value)) continue
-        } catch (thrown) {
+          if (await checkSubstitution(cluster, good, path, value)) continue
+        } catch (error) {
           await cluster.stop() // Otherwise its timers keep the test process alive and hide the failure.
-          throw new Error(`${keyOf(good)} with ${what} at ${path.join('.')}`, { cause: thrown })
+          throw new Error(`${formatKindAndName(good)} with ${description} at ${path.join('.')}`, { cause: error })
         }
         await cluster.stop()
-        cluster = new Cluster(WORLD)
+        cluster = new InMemoryCluster(VALID_CLUSTER_OBJECTS)
         await cluster.start()
       }
     }
@@ -287,34 +318,42 @@ for (const good of WORLD) {
 }
 
 /** Generates copies of a valid object in which up to four values are replaced by invalid ones or by arbitrary JSON. */
-const twisted = (good: Stored): fc.Arbitrary<Stored> => {
-  const paths = [...pathsIn(good.raw)]
-  const value = fc.oneof(fc.constantFrom(...VALUES.map(([, each]) => each)), fc.jsonValue({ maxDepth: 4 }))
+const buildMutatedArbitrary = (good: RawApiObject): fc.Arbitrary<RawApiObject> => {
+  const paths = [...listMutablePaths(good.raw)]
+  const value = fc.oneof(
+    fc.constantFrom(...REPLACEMENT_VALUES.map(([, candidate]) => candidate)),
+    fc.jsonValue({ maxDepth: 4 }),
+  )
   const changes = fc.array(fc.tuple(fc.constantFrom(...paths), value), { maxLength: 4 })
   return changes.map((all) => {
-    const raw = all.reduce<unknown>((from, [path, by]) => replaced(from, path, by), good.raw)
+    const raw = all.reduce<unknown>((from, [path, replacement]) => replaceAtPath(from, path, replacement), good.raw)
     return { ...good, raw: raw }
   })
 }
 
-const ips = (holding: string | undefined) => JSON.parse(holding ?? '[]')[0]
+const parseAssignedIps = (addresses: string | undefined) => JSON.parse(addresses ?? '[]')[0]
 
 test(`the controller and the speaker start with randomly corrupted objects and recover once they are fixed (seed ${SEED})`, async () => {
-  const worlds = fc.tuple(...WORLD.map((good) => fc.oneof({ weight: 3, arbitrary: fc.constant(good) }, twisted(good))))
-  const property = fc.asyncProperty(worlds, async (world) => {
-    const cluster = new Cluster(world)
-    const before = cluster.holdings()
+  const clusterStates = fc.tuple(
+    ...VALID_CLUSTER_OBJECTS.map((good) =>
+      fc.oneof({ weight: 3, arbitrary: fc.constant(good) }, buildMutatedArbitrary(good)),
+    ),
+  )
+  const property = fc.asyncProperty(clusterStates, async (objects) => {
+    const cluster = new InMemoryCluster(objects)
+    const before = cluster.snapshotAddresses()
     await cluster.start()
-    checkSentences(cluster.problems())
+    checkProblemMessages(cluster.listProblems())
     checkWrites(cluster.api)
-    const after = cluster.holdings()
+    const after = cluster.snapshotAddresses()
     if (cluster.hasNoPools)
-      for (const [key, holding] of before) assert.deepEqual(ips(after.get(key)), ips(holding), key)
-    for (const good of WORLD) cluster.put(good)
-    await cluster.settled()
-    assert.deepEqual(cluster.problems(), [])
-    for (const [key, holding] of cluster.holdings())
-      assert.equal(ips(holding).length, 1, `${key} must have an address again`)
+      for (const [key, addresses] of before)
+        assert.deepEqual(parseAssignedIps(after.get(key)), parseAssignedIps(addresses), key)
+    for (const good of VALID_CLUSTER_OBJECTS) cluster.put(good)
+    await cluster.waitForIdle()
+    assert.deepEqual(cluster.listProblems(), [])
+    for (const [key, addresses] of cluster.snapshotAddresses())
+      assert.equal(parseAssignedIps(addresses).length, 1, `${key} must have an address again`)
     await cluster.stop()
   })
   await fc.assert(property, { numRuns: RUNS, seed: SEED, endOnFailure: false })

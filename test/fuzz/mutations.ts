@@ -7,7 +7,7 @@ const CORPUS: readonly string[] = [
   'apiVersion: metallb.io/v1beta1\nkind: BGPPeer\nmetadata:\n  name: peer\nspec:\n  myASN: 64500\n  peerASN: 64501\n  peerAddress: 10.0.0.1\n  bfdProfile: x\n  passwordSecret: {name: s}\n  nodeSelectors:\n  - matchLabels: &l {rack: "1"}\n---\napiVersion: metallb.io/v1beta1\nkind: BGPAdvertisement\nmetadata: {name: b}\nspec: {localPref: 7, communities: [gold], peers: [peer], ipAddressPoolSelectors: [{matchLabels: {a: b}}]}\n',
   'apiVersion: fleet.metallb.io/v1alpha1\nkind: GlobalService\nmetadata: {name: web}\nspec:\n  address: 192.0.2.9\n  clusters: [{name: a}, {name: b}]\n  policy: failover\n  healthCheck:\n    http: {path: /health, port: 80}\n    interval: 5s\n    fails: 3\n  failback: 5m\n---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: a, annotations: {fleet.metallb.io/shared: "true"}}\nspec: {addresses: [192.0.2.0/24]}\n',
 ]
-const PIECES = [
+const FRAGMENTS = [
   '- ',
   ': ',
   '{',
@@ -47,7 +47,7 @@ const PIECES = [
  * Returns a seeded pseudo-random generator (mulberry32) for numbers in [0, 1), which is good enough for choosing
  * mutations.
  */
-export function randomOf(seed: number): () => number {
+export function createSeededRandom(seed: number): () => number {
   let state = seed >>> 0
   return () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -61,22 +61,22 @@ export function randomOf(seed: number): () => number {
  * Returns a randomly mutated manifest from the corpus. Most mutations are small, because input that stays valid reaches
  * the most validation rules.
  */
-export function mutate(random: () => number): Buffer {
-  const below = (limit: number): number => Math.floor(random() * limit)
-  let bytes = Buffer.from(CORPUS[below(CORPUS.length)] ?? '')
-  for (let times = 1 + below(4); times > 0; times--) {
-    const at = below(bytes.length + 1)
-    const end = Math.min(bytes.length, at + below(random() < 0.2 ? bytes.length : 12))
-    const piece = Buffer.from(PIECES[below(PIECES.length)] ?? '')
-    const [head, middle, tail] = [bytes.subarray(0, at), bytes.subarray(at, end), bytes.subarray(end)]
+export function generateMutatedManifest(random: () => number): Buffer {
+  const randomBelow = (limit: number): number => Math.floor(random() * limit)
+  let bytes = Buffer.from(CORPUS[randomBelow(CORPUS.length)] ?? '')
+  for (let times = 1 + randomBelow(4); times > 0; times--) {
+    const offset = randomBelow(bytes.length + 1)
+    const end = Math.min(bytes.length, offset + randomBelow(random() < 0.2 ? bytes.length : 12))
+    const piece = Buffer.from(FRAGMENTS[randomBelow(FRAGMENTS.length)] ?? '')
+    const [head, middle, tail] = [bytes.subarray(0, offset), bytes.subarray(offset, end), bytes.subarray(end)]
     const choices = [
       [head, piece, tail],
       [head, piece, middle, tail],
       [head, tail],
       [head, middle, middle, tail],
-      [bytes, Buffer.from('\n---\n'), Buffer.from(CORPUS[below(CORPUS.length)] ?? '')],
+      [bytes, Buffer.from('\n---\n'), Buffer.from(CORPUS[randomBelow(CORPUS.length)] ?? '')],
     ]
-    bytes = Buffer.concat(choices[below(choices.length)] ?? [])
+    bytes = Buffer.concat(choices[randomBelow(choices.length)] ?? [])
   }
   return bytes
 }

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-import { fuzzReflex } from './reflex.ts'
+import { defineFastPathFuzzTests } from './reflex.ts'
 
-const WIRES = [0, 1].flatMap((wire) => [
-  `link add near${wire} type veth peer name far${wire}`,
-  `link set near${wire} up`,
-  `link set far${wire} up`,
+const VETH_COMMANDS = [0, 1].flatMap((index) => [
+  `link add near${index} type veth peer name far${index}`,
+  `link set near${index} up`,
+  `link set far${index} up`,
 ])
 
-fuzzReflex({
+defineFastPathFuzzTests({
   name: 'neighbor-reflex',
   files: /^(neighbor.*|arp|ndp|packet-socket|heartbeat|thread|time-slice)\./,
-  network: WIRES,
+  network: VETH_COMMANDS,
 })

@@ -9,13 +9,13 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { inNamespace } from '../lab/wire-namespace.ts'
+import { buildUnshareCommand } from '../lab/wire-namespace.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SECONDS = process.env['FUZZ_SECONDS'] ?? '5'
 const SEED = '5881'
 
-export type ReflexPlan = Readonly<{
+export type FastPathFuzzOptions = Readonly<{
   /**
    * Name of the fuzz target NAME.fuzz.c, which calls the functions that JavaScript may call and prints two activity
    * counters.
@@ -28,15 +28,15 @@ export type ReflexPlan = Readonly<{
 }>
 
 /** Defines tests that call the fast path's API in random order and expect no sanitizer report. */
-export function fuzzReflex({ name, files, network }: ReflexPlan): void {
+export function defineFastPathFuzzTests({ name, files, network }: FastPathFuzzOptions): void {
   const directory = mkdtempSync(join(tmpdir(), `${name}-`))
   after(() => rmSync(directory, { recursive: true }))
   for (const sanitizers of ['address,undefined', 'thread']) {
     void test(`${name} survives ${SECONDS} seconds of API calls in random order with -fsanitize=${sanitizers}`, () => {
-      const program = join(directory, sanitizers)
-      build(program, sanitizers, { name, files })
-      const run = `printf '${network.join('\\n')}\\n' | ip -batch - && exec "$0" ${SECONDS} ${SEED}`
-      const [command, args] = inNamespace(['sh', '-c', run, program])
+      const fuzzerPath = join(directory, sanitizers)
+      buildFuzzTarget(fuzzerPath, sanitizers, { name, files })
+      const script = `printf '${network.join('\\n')}\\n' | ip -batch - && exec "$0" ${SECONDS} ${SEED}`
+      const [command, args] = buildUnshareCommand(['sh', '-c', script, fuzzerPath])
       const { status, signal, stdout, stderr } = spawnSync(command, args, { encoding: 'utf8', maxBuffer: 1 << 26 })
       assert.equal(
         status,
@@ -52,12 +52,16 @@ export function fuzzReflex({ name, files, network }: ReflexPlan): void {
   }
 }
 
-function build(program: string, sanitizers: string, { name, files }: Pick<ReflexPlan, 'name' | 'files'>): void {
+function buildFuzzTarget(
+  fuzzerPath: string,
+  sanitizers: string,
+  { name, files }: Pick<FastPathFuzzOptions, 'name' | 'files'>,
+): void {
   const native = readdirSync(join(ROOT, 'src/os/native')).filter((file) => file.endsWith('.c') && files.test(file))
   const sources = [`test/fuzz/${name}.fuzz.c`, ...native.map((file) => `src/os/native/${file}`)]
   const flags = ['-g', '-O1', '-std=gnu11', '-Wall', '-Wextra', '-Werror', '-pthread', `-fsanitize=${sanitizers}`]
   try {
-    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', program], { cwd: ROOT })
+    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {
     assert.fail(
       `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,

@@ -4,6 +4,7 @@
  * field.
  */
 import {
+  type ApiResource,
   BFD_PROFILES,
   BGP_ADVERTISEMENTS,
   BGP_PEERS,
@@ -15,7 +16,6 @@ import {
   L2_ADVERTISEMENTS,
   NAMESPACES,
   NODES,
-  type Resource,
   SECRETS,
   SERVICE_L2_STATUSES,
   SERVICES,
@@ -23,17 +23,23 @@ import {
 import { NAMESPACE } from '../model/objects.ts'
 
 /** A Kubernetes object as the API server sends it, together with its resource type. */
-export type Stored = Readonly<{ resource: Resource; raw: unknown }>
+export type RawApiObject = Readonly<{ resource: ApiResource; raw: unknown }>
 
-const stored = (resource: Resource, name: string, sections: object, labels: object = {}, annotations = {}): Stored => {
+const buildRawObject = (
+  resource: ApiResource,
+  name: string,
+  sections: object,
+  labels: object = {},
+  annotations = {},
+): RawApiObject => {
   const namespace = resource === SERVICES || resource === ENDPOINT_SLICES ? 'default' : NAMESPACE
   const common = { name, uid: `uid-${name}`, creationTimestamp: '2026-01-01T00:00:00Z', resourceVersion: '1' }
   const metadata = { ...common, labels, annotations, ...(resource.namespaced ? { namespace } : {}) }
   return { resource, raw: { metadata, ...sections } }
 }
 const selector = { matchLabels: { a: 'b' }, matchExpressions: [{ key: 'c', operator: 'NotIn', values: ['d', 'e'] }] }
-const service = (name: string, ip: string, spec: object = {}, annotations: object = {}): Stored =>
-  stored(
+const buildService = (name: string, ip: string, spec: object = {}, annotations: object = {}): RawApiObject =>
+  buildRawObject(
     SERVICES,
     name,
     {
@@ -56,8 +62,8 @@ const service = (name: string, ip: string, spec: object = {}, annotations: objec
     {},
     { 'metallb.io/ip-allocated-from-pool': 'a', ...annotations },
   )
-const slice = (name: string): Stored =>
-  stored(
+const buildEndpointSlice = (name: string): RawApiObject =>
+  buildRawObject(
     ENDPOINT_SLICES,
     `${name}-1`,
     { endpoints: [{ addresses: ['10.1.0.1'], nodeName: 'n1', conditions: { ready: true, serving: true } }] },
@@ -65,21 +71,21 @@ const slice = (name: string): Stored =>
   )
 
 /** The objects of a small cluster with a valid configuration. */
-export const WORLD: readonly Stored[] = [
-  stored(NODES, 'n1', {
+export const VALID_CLUSTER_OBJECTS: readonly RawApiObject[] = [
+  buildRawObject(NODES, 'n1', {
     status: {
       addresses: [{ type: 'InternalIP', address: '192.0.2.1' }],
       conditions: [{ type: 'NetworkUnavailable', status: 'False' }],
     },
   }),
-  stored(NAMESPACES, 'default', {}, { a: 'b' }),
-  stored(SECRETS, 's', { type: 'kubernetes.io/basic-auth', data: { password: 'YQ==' } }),
-  stored(CONFIG_MAPS, 'bgpextras', { data: { extras: '' } }),
-  stored(IP_ADDRESS_POOLS, 'a', {
+  buildRawObject(NAMESPACES, 'default', {}, { a: 'b' }),
+  buildRawObject(SECRETS, 's', { type: 'kubernetes.io/basic-auth', data: { password: 'YQ==' } }),
+  buildRawObject(CONFIG_MAPS, 'bgpextras', { data: { extras: '' } }),
+  buildRawObject(IP_ADDRESS_POOLS, 'a', {
     spec: { addresses: ['192.0.2.10-192.0.2.20', '2001:db8::/64'], autoAssign: true, avoidBuggyIPs: false },
     status: { assignedIPv4: 2, availableIPv4: 9, assignedIPv6: 0, availableIPv6: 9223372036854775807n.toString() },
   }),
-  stored(IP_ADDRESS_POOLS, 'b', {
+  buildRawObject(IP_ADDRESS_POOLS, 'b', {
     spec: {
       addresses: ['198.51.100.0/24'],
       serviceAllocation: {
@@ -90,7 +96,7 @@ export const WORLD: readonly Stored[] = [
       },
     },
   }),
-  stored(L2_ADVERTISEMENTS, 'l', {
+  buildRawObject(L2_ADVERTISEMENTS, 'l', {
     spec: {
       ipAddressPools: ['a'],
       interfaces: ['eth0'],
@@ -98,7 +104,7 @@ export const WORLD: readonly Stored[] = [
       preferredNodeSelectors: [{ weight: 1, preference: selector }],
     },
   }),
-  stored(BGP_ADVERTISEMENTS, 'x', {
+  buildRawObject(BGP_ADVERTISEMENTS, 'x', {
     spec: {
       ipAddressPoolSelectors: [selector],
       peers: ['p'],
@@ -111,7 +117,7 @@ export const WORLD: readonly Stored[] = [
       serviceSelectors: [selector],
     },
   }),
-  stored(BGP_PEERS, 'p', {
+  buildRawObject(BGP_PEERS, 'p', {
     spec: {
       myASN: 64500,
       peerASN: 64500,
@@ -129,9 +135,9 @@ export const WORLD: readonly Stored[] = [
       ttlSecurityHops: 1,
     },
   }),
-  stored(BFD_PROFILES, 'fast', { spec: { receiveInterval: 100, transmitInterval: 100, echoMode: false } }),
-  stored(COMMUNITIES, 'c', { spec: { communities: [{ name: 'vip', value: 'large:1:2:3' }] } }),
-  stored(CONFIGURATION_STATES, 'controller', {
+  buildRawObject(BFD_PROFILES, 'fast', { spec: { receiveInterval: 100, transmitInterval: 100, echoMode: false } }),
+  buildRawObject(COMMUNITIES, 'c', { spec: { communities: [{ name: 'vip', value: 'large:1:2:3' }] } }),
+  buildRawObject(CONFIGURATION_STATES, 'controller', {
     status: {
       result: 'Valid',
       errorSummary: '',
@@ -146,15 +152,15 @@ export const WORLD: readonly Stored[] = [
       ],
     },
   }),
-  stored(
+  buildRawObject(
     SERVICE_L2_STATUSES,
     'l2-1',
     { status: { node: 'n1', serviceName: 'web', serviceNamespace: 'default', interfaces: [{ name: 'eth0' }] } },
     { 'metallb.io/node': 'n1', 'metallb.io/service-name': 'web', 'metallb.io/service-namespace': 'default' },
   ),
-  service('web', '192.0.2.10'),
-  slice('web'),
-  service(
+  buildService('web', '192.0.2.10'),
+  buildEndpointSlice('web'),
+  buildService(
     'local',
     '192.0.2.11',
     {
@@ -166,17 +172,17 @@ export const WORLD: readonly Stored[] = [
     },
     { 'metallb.universe.tf/allow-shared-ip': 'k', 'metallb.io/address-pool': 'a' },
   ),
-  slice('local'),
+  buildEndpointSlice('local'),
 ]
 
-const DEEP: unknown = JSON.parse(`${'['.repeat(150)}${']'.repeat(150)}`)
-const ODD: unknown = JSON.parse(
+const DEEPLY_NESTED: unknown = JSON.parse(`${'['.repeat(150)}${']'.repeat(150)}`)
+const PROTOTYPE_KEYS: unknown = JSON.parse(
   '{"__proto__":{"polluted":1},"constructor":{"prototype":{"polluted":1}},"toString":null}',
 )
 /** Replacement value that removes the field or list item. */
 export const ABSENT = Symbol('absent')
 /** Named values that the fuzz tests substitute for valid field values. */
-export const VALUES: readonly (readonly [string, unknown])[] = [
+export const REPLACEMENT_VALUES: readonly (readonly [string, unknown])[] = [
   ['absent', ABSENT],
   ['null', null],
   ['a number', 7],
@@ -196,43 +202,52 @@ export const VALUES: readonly (readonly [string, unknown])[] = [
   ['a list of 10,000 strings', Array.from({ length: 10_000 }, (_, index) => `x${index}`)],
   ['an empty map', {}],
   ['a map of null', { '': null }],
-  ['deep nesting', DEEP],
-  ['prototype pollution keys', ODD],
+  ['deep nesting', DEEPLY_NESTED],
+  ['prototype pollution keys', PROTOTYPE_KEYS],
 ]
 
-export type Path = readonly (string | number)[]
+export type JsonPath = readonly (string | number)[]
 
 /**
  * Yields the path of every nested value of an object, except `metadata` itself and the name and namespace that identify
  * the object.
  */
-export function* pathsIn(value: unknown, path: Path = []): Generator<Path> {
+export function* listMutablePaths(value: unknown, path: JsonPath = []): Generator<JsonPath> {
   if (path.length > 0 && !['metadata', 'metadata.name', 'metadata.namespace'].includes(path.join('.'))) yield path
   if (typeof value !== 'object' || value === null) return
   for (const [key, inner] of Object.entries(value))
-    yield* pathsIn(inner, [...path, Array.isArray(value) ? Number(key) : key])
+    yield* listMutablePaths(inner, [...path, Array.isArray(value) ? Number(key) : key])
 }
 
 /** Returns a copy of `value` in which the value at the path is replaced, or removed if the replacement is `ABSENT`. */
-export function replaced(value: unknown, [key, ...rest]: Path, by: unknown): unknown {
-  if (key === undefined) return by
+export function replaceAtPath(value: unknown, [key, ...rest]: JsonPath, replacement: unknown): unknown {
+  if (key === undefined) return replacement
   if (Array.isArray(value)) {
     const before: readonly unknown[] = value
     return before.flatMap((item, index) =>
-      index !== key ? [item] : rest.length === 0 && by === ABSENT ? [] : [replaced(item, rest, by)],
+      index !== key
+        ? [item]
+        : rest.length === 0 && replacement === ABSENT
+          ? []
+          : [replaceAtPath(item, rest, replacement)],
     )
   }
   const entries = Object.entries(value ?? {}).flatMap(([name, inner]): [string, unknown][] =>
-    name !== key ? [[name, inner]] : rest.length === 0 && by === ABSENT ? [] : [[name, replaced(inner, rest, by)]],
+    name !== key
+      ? [[name, inner]]
+      : rest.length === 0 && replacement === ABSENT
+        ? []
+        : [[name, replaceAtPath(inner, rest, replacement)]],
   )
   return Object.fromEntries(entries)
 }
 
 /** Returns the nested value at a JSON path, or undefined if there is none. */
-export const at = (value: unknown, path: Path): unknown =>
+export const getValueAtPath = (value: unknown, path: JsonPath): unknown =>
   path.reduce<unknown>((from, key) => Reflect.get(Object(from), key), value)
 /** Returns the JSON type of a value: 'list' for an array, 'null' for null, and otherwise its `typeof`. */
-export const sortOf = (value: unknown): string =>
+export const getJsonType = (value: unknown): string =>
   Array.isArray(value) ? 'list' : value === null ? 'null' : typeof value
 /** Returns the key of an object in the form `kind/name`. */
-export const keyOf = ({ resource, raw }: Stored): string => `${resource.kind}/${String(at(raw, ['metadata', 'name']))}`
+export const formatKindAndName = ({ resource, raw }: RawApiObject): string =>
+  `${resource.kind}/${String(getValueAtPath(raw, ['metadata', 'name']))}`

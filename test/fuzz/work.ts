@@ -6,7 +6,7 @@ import { parseAllDocuments } from 'yaml'
  * Returns the CPU time of this thread in milliseconds. Tests use it for time limits, because it excludes other load on
  * the machine.
  */
-export function workMs(): number {
+export function readThreadCpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
@@ -19,37 +19,37 @@ const QUARTER_MB = SERVICE.repeat(Math.ceil(2 ** 18 / SERVICE.length))
 /**
  * Other processes that share the core and its caches can double the CPU time of the same work for seconds at a time.
  */
-const MEASUREMENTS = 5
+const MAX_ATTEMPTS = 5
 
 /**
  * Returns the CPU cost of `work` as the MB of ordinary Services that the YAML library parses in the same time. The
  * reference is measured before and after, so the result is the same on slow and fast machines. Returns the minimum of
  * several attempts, stopping at the first within `limitMb`.
  */
-export async function workInMb(boundMb: number, work: () => Promise<void>): Promise<number> {
-  let leastMb = Number.POSITIVE_INFINITY
-  for (let measured = 0; measured < MEASUREMENTS && leastMb > boundMb; measured++) {
-    const beforeMs = quarterMbMs()
-    const startMs = workMs()
+export async function measureCostInYamlMb(limitMb: number, work: () => Promise<void>): Promise<number> {
+  let minMb = Number.POSITIVE_INFINITY
+  for (let attempt = 0; attempt < MAX_ATTEMPTS && minMb > limitMb; attempt++) {
+    const beforeMs = measureReferenceMs()
+    const startMs = readThreadCpuMs()
     await work()
-    const tookMs = workMs() - startMs
-    leastMb = Math.min(leastMb, tookMs / (2 * (beforeMs + quarterMbMs())))
+    const elapsedMs = readThreadCpuMs() - startMs
+    minMb = Math.min(minMb, elapsedMs / (2 * (beforeMs + measureReferenceMs())))
   }
-  return leastMb
+  return minMb
 }
 
 /**
  * Reports whether `work` takes at most one second of CPU time or, on a slow machine, no longer than parsing 1 MB of
  * Services.
  */
-export async function isWithinASecond(work: () => void): Promise<boolean> {
-  const startMs = workMs()
+export async function isWithinOneCpuSecond(work: () => void): Promise<boolean> {
+  const startMs = readThreadCpuMs()
   work()
-  return workMs() - startMs <= 1000 || (await workInMb(1, async () => work())) <= 1
+  return readThreadCpuMs() - startMs <= 1000 || (await measureCostInYamlMb(1, async () => work())) <= 1
 }
 
-function quarterMbMs(): number {
-  const startMs = workMs()
+function measureReferenceMs(): number {
+  const startMs = readThreadCpuMs()
   parseAllDocuments(QUARTER_MB)
-  return workMs() - startMs
+  return readThreadCpuMs() - startMs
 }

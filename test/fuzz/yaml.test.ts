@@ -5,19 +5,19 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ManifestFile, readManifest } from '../../src/manifests/read.ts'
-import { workMs } from './work.ts'
+import { type ManifestFile, parseManifestFile } from '../../src/manifests/read.ts'
+import { readThreadCpuMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
 /** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
-const LEAST_RUNS = 100
+const MIN_RUNS = 100
 /** CPU time limit per MB of input, plus a fixed allowance for a busy machine and schema compilation. */
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 
-function read(bytes: Uint8Array, file: string): ManifestFile {
-  const steps = readManifest({ file, bytes }, { namespace: 'metallb-system' })
+function parseBytes(bytes: Uint8Array, file: string): ManifestFile {
+  const steps = parseManifestFile({ file, bytes }, { namespace: 'metallb-system' })
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -25,15 +25,15 @@ function read(bytes: Uint8Array, file: string): ManifestFile {
 }
 
 /** Asserts the invariants that hold for every parsed manifest file. */
-function judge({ entries, problems, broken }: ManifestFile): void {
+function assertValidResult({ entries, problems, broken }: ManifestFile): void {
   for (const { object, key, ref } of entries) {
     assert.equal(key, `${ref.kind}/${ref.namespace}/${ref.name}`)
     assert.doesNotMatch(ref.namespace + ref.name, /\/|^\.+$/, 'object names must be safe to use as file names')
     if (object) JSON.stringify(object)
   }
-  for (const { message, code, line, column, severity } of problems) {
+  for (const { message, code, getLine, column, severity } of problems) {
     assert(
-      message !== '' && code !== '' && (line ?? 0) >= 1 && (column ?? 0) >= 1,
+      message !== '' && code !== '' && (getLine ?? 0) >= 1 && (column ?? 0) >= 1,
       'a problem must have a message, a code and a position',
     )
     assert.doesNotMatch(
@@ -56,7 +56,7 @@ const CORPUS: readonly string[] = [
   '%YAML 1.2\n---\n? complex\n: "esc \\u0041 \\x42"\n...\n--- !!map\na: !!str 1\n',
 ]
 /** Fragments that are significant to a YAML or JSON parser. */
-const PIECES = [
+const FRAGMENTS = [
   '- ',
   ': ',
   '? ',
@@ -97,7 +97,7 @@ const PIECES = [
 ]
 
 /** Returns a seeded pseudo-random generator (mulberry32), which is good enough for choosing mutations. */
-function randomOf(seed: number): () => number {
+function createSeededRandom(seed: number): () => number {
   let state = seed >>> 0
   return () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -108,41 +108,43 @@ function randomOf(seed: number): () => number {
 }
 
 function mutate(random: () => number): Buffer {
-  const below = (limit: number): number => Math.floor(random() * limit)
-  const seed = (): Buffer => Buffer.from(CORPUS[below(CORPUS.length)] ?? '')
-  let bytes = seed()
-  for (let times = 1 + below(8); times > 0; times--) {
-    const at = below(bytes.length + 1)
-    const end = at + below(bytes.length - at + 1)
-    const [head, middle, tail] = [bytes.subarray(0, at), bytes.subarray(at, end), bytes.subarray(end)]
-    const piece = Buffer.from((PIECES[below(PIECES.length)] ?? '').repeat(1 + below(random() < 0.1 ? 300 : 3)))
+  const randomBelow = (limit: number): number => Math.floor(random() * limit)
+  const pickSeed = (): Buffer => Buffer.from(CORPUS[randomBelow(CORPUS.length)] ?? '')
+  let bytes = pickSeed()
+  for (let times = 1 + randomBelow(8); times > 0; times--) {
+    const offset = randomBelow(bytes.length + 1)
+    const end = offset + randomBelow(bytes.length - offset + 1)
+    const [head, middle, tail] = [bytes.subarray(0, offset), bytes.subarray(offset, end), bytes.subarray(end)]
+    const piece = Buffer.from(
+      (FRAGMENTS[randomBelow(FRAGMENTS.length)] ?? '').repeat(1 + randomBelow(random() < 0.1 ? 300 : 3)),
+    )
     const choices = [
       [head, piece, middle, tail],
       [head, tail],
       [head, middle, middle, tail],
-      [head, Buffer.of(below(256)), middle.subarray(1), tail],
-      [head, seed(), tail],
+      [head, Buffer.of(randomBelow(256)), middle.subarray(1), tail],
+      [head, pickSeed(), tail],
       [tail, middle, head],
     ]
-    bytes = Buffer.concat(choices[below(choices.length)] ?? [])
+    bytes = Buffer.concat(choices[randomBelow(choices.length)] ?? [])
   }
   return bytes
 }
 
 test(`parseManifestFile returns objects or well-formed problems for mutated manifests (seed ${SEED}, ${SECONDS} s)`, (context) => {
-  const random = randomOf(SEED)
+  const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
-  for (; performance.now() < stopAt || run < LEAST_RUNS; run++) {
+  for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const bytes = mutate(random)
-    const start = workMs()
+    const start = readThreadCpuMs()
     try {
-      judge(read(bytes, run % 2 === 0 ? 'a.yaml' : 'a.json'))
-      const tookMs = workMs() - start
+      assertValidResult(parseBytes(bytes, run % 2 === 0 ? 'a.yaml' : 'a.json'))
+      const elapsedMs = readThreadCpuMs() - start
       const allowedMs = SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB
-      assert(tookMs <= allowedMs, `${bytes.length} bytes took ${Math.round(tookMs)} ms`)
-    } catch (thrown) {
-      throw new Error(`seed ${SEED}, run ${run}: ${JSON.stringify(bytes.toString('latin1'))}`, { cause: thrown })
+      assert(elapsedMs <= allowedMs, `${bytes.length} bytes took ${Math.round(elapsedMs)} ms`)
+    } catch (error) {
+      throw new Error(`seed ${SEED}, run ${run}: ${JSON.stringify(bytes.toString('latin1'))}`, { cause: error })
     }
   }
   context.diagnostic(`${run} inputs`)
@@ -151,7 +153,7 @@ test(`parseManifestFile returns objects or well-formed problems for mutated mani
 for (const [index, seed] of CORPUS.entries()) {
   test(`parseManifestFile handles every truncation of sample manifest ${index}`, () => {
     const bytes = Buffer.from(seed)
-    for (let end = 0; end <= bytes.length; end++) judge(read(bytes.subarray(0, end), 'a.yaml'))
+    for (let end = 0; end <= bytes.length; end++) assertValidResult(parseBytes(bytes.subarray(0, end), 'a.yaml'))
   })
 }
 
@@ -187,17 +189,17 @@ const REPEATED = [
   '\r',
   '{"items":[',
 ]
-function timeToRead(piece: string, length: number): number {
+function measureParseMs(piece: string, length: number): number {
   const bytes = Buffer.from(piece.repeat(Math.ceil(length / piece.length)))
-  const start = workMs()
-  judge(read(bytes, 'a.yaml'))
-  return workMs() - start
+  const start = readThreadCpuMs()
+  assertValidResult(parseBytes(bytes, 'a.yaml'))
+  return readThreadCpuMs() - start
 }
 
 for (const piece of REPEATED) {
   test(`parseManifestFile takes linear time for repetitions of ${JSON.stringify(piece)}`, () => {
-    timeToRead(piece, 8192)
-    const [short, long] = [timeToRead(piece, 32_768), timeToRead(piece, 131_072)]
+    measureParseMs(piece, 8192)
+    const [short, long] = [measureParseMs(piece, 32_768), measureParseMs(piece, 131_072)]
     // With four times the input, linear time grows by 4 and quadratic time by 16. Garbage collection and other
     // processes add noise.
     assert(long <= 10 * short + SLACK_MS, `${Math.round(short)} ms became ${Math.round(long)} ms`)

@@ -7,125 +7,139 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, test } from 'node:test'
 import { READINESS_PORT, startBalancer } from '../../lab/balancer.ts'
-import { mountControlKeys, serversAt } from '../../lab/control-port.ts'
-import { settleIn } from '../../lab/sandbox.ts'
-import { until } from '../../lab/wait.ts'
+import { createStaticServerPods, mountControlKeys } from '../../lab/control-port.ts'
+import { initSandbox } from '../../lab/sandbox.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { sleep, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { Balancer } from '../../src/programs/fleet/balancer/balancer.ts'
-import { ask, decided, dial, lose, openClusters, PATIENT_MS, PLACE, several } from './balancer-scene.ts'
-import { assertOnlyFleetIsAnswered } from './control-strangers.ts'
+import { HaproxyPublisher } from '../../src/programs/fleet/balancer/balancer.ts'
+import {
+  BALANCER_ENDPOINT,
+  blackholeClusters,
+  connectToBalancer,
+  parseDestinations,
+  queryBalancer,
+  queryBalancerRepeatedly,
+  RESPONSE_TIMEOUT_MS,
+  startClusterBackends,
+} from './balancer-scene.ts'
+import { assertControlPortRequiresFleetKey } from './control-strangers.ts'
 
 const SHOP = 'default/shop'
 /**
  * Upper bound for HAProxy's own failure detection: one check per second, two failures, and a check timeout of one
  * second.
  */
-const BY_ITSELF_MS = 5000
+const HAPROXY_DETECTION_MS = 5000
 
-await settleIn()
+await initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()
-await openClusters()
+await startClusterBackends()
 const keys = await mountControlKeys('/run/keys')
 const plan = {
   directory: '/run/haproxy',
   keys,
   podIp: '::1',
-  ports: { [PLACE]: '80:default:shop', '*:8001': '8080:default:nothing' },
+  ports: { [BALANCER_ENDPOINT]: '80:default:shop', '*:8001': '8080:default:nothing' },
 }
 let haproxy = await startBalancer(plan)
 const lines: string[] = []
 const log = createLog('info', (line) => lines.push(line))
-const open = () =>
-  new Balancer({ servers: serversAt(keys, plan.podIp), clock: systemClock, log, onChange: () => changes++ })
+const createBalancer = () =>
+  new HaproxyPublisher({
+    servers: createStaticServerPods(keys, plan.podIp),
+    clock: systemClock,
+    log,
+    onChange: () => changes++,
+  })
 let changes = 0
-let balancer = open()
+let balancer = createBalancer()
 after(() => {
   balancer.close()
   haproxy.signal('SIGKILL')
 })
 
 /** Applies the targets and waits until every client reaches the expected cluster. */
-async function send(text: string, only: string): Promise<void> {
-  balancer.take(SHOP, decided(text))
-  const all = Array.from({ length: 10 }, () => only).join('')
-  const arrive = async () => (await several(10)).join('') === all || undefined
-  await until(arrive, () => `not all clients arrive at ${only}`)
+async function routeClients(text: string, expectedCluster: string): Promise<void> {
+  balancer.publish(SHOP, parseDestinations(text))
+  const all = Array.from({ length: 10 }, () => expectedCluster).join('')
+  const allArrive = async () => (await queryBalancerRepeatedly(10)).join('') === all || undefined
+  await pollUntil(allArrive, () => `not all clients arrive at ${expectedCluster}`)
 }
 
 /**
  * Waits until the cluster serves a client, asserts that it serves all later clients too, and returns the wait in
  * milliseconds.
  */
-async function answers(cluster: string): Promise<number> {
-  const beganMs = performance.now()
-  await until(
-    async () => (await ask()) === cluster || undefined,
+async function waitForCluster(cluster: string): Promise<number> {
+  const startMs = performance.now()
+  await pollUntil(
+    async () => (await queryBalancer()) === cluster || undefined,
     () => `cluster ${cluster} does not respond`,
-    BY_ITSELF_MS,
+    HAPROXY_DETECTION_MS,
   )
-  const tookMs = performance.now() - beganMs
-  assert.deepEqual(new Set(await several(50)), new Set([cluster]))
-  return tookMs
+  const elapsedMs = performance.now() - startMs
+  assert.deepEqual(new Set(await queryBalancerRepeatedly(50)), new Set([cluster]))
+  return elapsedMs
 }
 
 /** Returns the HTTP status of the readiness probe. */
-async function readiness(): Promise<number> {
+async function fetchReadinessStatus(): Promise<number> {
   return (await fetch(`http://[${plan.podIp}]:${READINESS_PORT}/readyz`)).status
 }
 
 test('HAProxy is not ready until it has a target, and queues early clients until then', async () => {
-  const answer = ask(PATIENT_MS)
+  const response = queryBalancer(RESPONSE_TIMEOUT_MS)
   await sleep(systemClock, 500)
-  assert.equal(await readiness(), 503)
-  balancer.take(SHOP, decided('a'))
-  assert.equal(await answer, 'a')
-  assert.equal(await readiness(), 200)
+  assert.equal(await fetchReadinessStatus(), 503)
+  balancer.publish(SHOP, parseDestinations('a'))
+  assert.equal(await response, 'a')
+  assert.equal(await fetchReadinessStatus(), 200)
 })
 
 test('HAProxy control port rejects every client except the fleet controller', async () => {
-  await assertOnlyFleetIsAnswered(plan, 'show servers state\n', /srv_admin_state/)
+  await assertControlPortRequiresFleetKey(plan, 'show servers state\n', /srv_admin_state/)
 })
 
 /** Returns targets in which the local cluster "a" may serve only until the given Unix time. */
-const limited = (untilSeconds: number) => {
-  const { members, targets } = decided('a | b')
-  return { members, targets: targets.map((one) => (one.cluster === 'a' ? { ...one, untilSeconds } : one)) }
+const buildDeadlineTargets = (untilSeconds: number) => {
+  const { members, targets } = parseDestinations('a | b')
+  return { members, targets: targets.map((entry) => (entry.cluster === 'a' ? { ...entry, untilSeconds } : entry)) }
 }
 
 test('in single-active mode, HAProxy sends clients to the local cluster only until its deadline', async () => {
-  balancer.take(SHOP, limited(0))
-  await answers('b')
-  balancer.take(SHOP, limited(Math.floor(Date.now() / 1000) + 3))
-  await until(
-    async () => (await ask()) === 'a' || undefined,
+  balancer.publish(SHOP, buildDeadlineTargets(0))
+  await waitForCluster('b')
+  balancer.publish(SHOP, buildDeadlineTargets(Math.floor(Date.now() / 1000) + 3))
+  await pollUntil(
+    async () => (await queryBalancer()) === 'a' || undefined,
     () => 'cluster a does not respond',
   )
-  await answers('b')
+  await waitForCluster('b')
 })
 
 test('HAProxy distributes clients across clusters by weight', async () => {
   const percents = { a: 70, b: 20, c: 10 }
-  balancer.take(SHOP, decided('a70 b20 c10'))
-  await until(
-    async () => (await ask()) === 'c' || undefined,
+  balancer.publish(SHOP, parseDestinations('a70 b20 c10'))
+  await pollUntil(
+    async () => (await queryBalancer()) === 'c' || undefined,
     () => 'cluster c does not respond',
   )
-  const names = await several(1000)
+  const names = await queryBalancerRepeatedly(1000)
   for (const [name, percent] of Object.entries(percents)) {
-    const measured = names.filter((one) => one === name).length / 10
+    const measured = names.filter((entry) => entry === name).length / 10
     assert.ok(Math.abs(measured - percent) <= 2, `${name}: ${measured} %`)
   }
 })
 
 test('HAProxy keeps an open connection when its cluster stops being a target', async () => {
-  await send('a | b', 'a')
-  const socket = dial()
+  await routeClients('a | b', 'a')
+  const socket = connectToBalancer()
   for (const targets of ['b | c', 'c5 | b', 'c']) {
     socket.write('stay')
     assert.equal(String((await once(socket, 'data'))[0]), 'a')
-    await send(targets, targets.slice(0, 1))
+    await routeClients(targets, targets.slice(0, 1))
   }
   socket.write('stay')
   assert.equal(String((await once(socket, 'data'))[0]), 'a')
@@ -133,33 +147,33 @@ test('HAProxy keeps an open connection when its cluster stops being a target', a
 })
 
 test('Balancer logs a port without a GlobalService once', () => {
-  const said = lines.filter((line) => line.includes('port 8080 of the balancer leads to'))
-  assert.equal(said.length, 1)
+  const matches = lines.filter((line) => line.includes('port 8080 of the balancer leads to'))
+  assert.equal(matches.length, 1)
 })
 
 test('HAProxy detects a failed and a recovered cluster while the fleet controller is down', async () => {
-  await send('a | c b', 'a')
+  await routeClients('a | c b', 'a')
   balancer.close()
-  await lose('a')
-  console.log(`HAProxy failed over without the controller in ${await answers('c')} ms`)
-  await lose()
-  await answers('a')
-  balancer = open()
+  await blackholeClusters('a')
+  console.log(`HAProxy failed over without the controller in ${await waitForCluster('c')} ms`)
+  await blackholeClusters()
+  await waitForCluster('a')
+  balancer = createBalancer()
 })
 
 test('Balancer reports an unreachable HAProxy and resynchronizes it after a restart', async () => {
-  await send('b | a', 'b')
+  await routeClients('b | a', 'b')
   haproxy.signal('SIGKILL')
-  await until(
-    () => balancer.problemOf(SHOP) ?? undefined,
+  await pollUntil(
+    () => balancer.getProblem(SHOP) ?? undefined,
     () => 'HAProxy is not reported as unreachable',
   )
-  assert.match(balancer.problemOf(SHOP)?.message ?? '', /takes no orders, and goes on .*: connect ECONNREFUSED/)
-  assert.equal(balancer.problemOf('default/other'), null)
+  assert.match(balancer.getProblem(SHOP)?.message ?? '', /takes no orders, and goes on .*: connect ECONNREFUSED/)
+  assert.equal(balancer.getProblem('default/other'), null)
   haproxy = await startBalancer(plan)
-  await answers('b')
-  await until(
-    () => (balancer.problemOf(SHOP) ? undefined : true),
+  await waitForCluster('b')
+  await pollUntil(
+    () => (balancer.getProblem(SHOP) ? undefined : true),
     () => 'HAProxy is still reported as unreachable',
   )
   assert.equal(changes, 2)

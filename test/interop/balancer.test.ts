@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('HAProxy routes clients to clusters as the fleet controller configures it', async () => {
-  await runScript([join(import.meta.dirname, 'balancer-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'balancer-cases.ts')])
 })

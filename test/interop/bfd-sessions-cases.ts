@@ -6,179 +6,201 @@
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import type { Kind, NeighborPlan, Router } from '../../lab/routers/router.ts'
-import { freeze } from '../lab/wire-namespace.ts'
-import { bfdProfile, every, nodeAt, OURS, THEIRS, theirs } from './bfd-objects.ts'
+import type { RouterKind, RouterNeighborConfig, TestRouter } from '../../lab/routers/router.ts'
+import { suspendProcess } from '../lab/wire-namespace.ts'
 import {
-  drop,
-  metricsOf,
-  ourPeer,
-  ourPeers,
-  type Said,
-  saidOf,
-  saidSince,
-  setCable,
-  theirBfd,
-  undrop,
+  buildBfdProfile,
+  buildBfdTimers,
+  buildNodeNeighbor,
+  buildRouterBfdConfig,
+  NODE_ASN,
+  ROUTER_ASN,
+} from './bfd-objects.ts'
+import {
+  addDropRules,
+  fetchRouterBfdStatus,
+  fetchSpeakerPeer,
+  fetchSpeakerPeers,
+  readPeerLogEntries,
+  removeDropRules,
+  type SpeakerLogEntry,
+  scrapeSpeakerMetrics,
+  setHostLinkState,
+  waitForLogEvent,
   waitForStableBfd,
 } from './bfd-scene.ts'
-import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
-import { BgpScene, eventually } from './bgp-scene.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from './bgp-objects.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-scene.ts'
 
-const KINDS: readonly Kind[] = ['frr', 'bird']
+const KINDS: readonly RouterKind[] = ['frr', 'bird']
 const kind = KINDS.find((name) => name === process.argv[2]) ?? 'frr'
 const INTERVAL_MS = 200
 /**
  * Upper bound for detecting a failure. It allows for one extra interval and a loaded machine, and is far below any BGP
  * timer.
  */
-const NOTICED_MS = 3 * INTERVAL_MS + 4000
-const SILENT = /nothing was heard for 600 ms \(Control Detection Time Expired\)/
+const DETECTION_LIMIT_MS = 3 * INTERVAL_MS + 4000
+const DETECTION_TIMEOUT_MESSAGE = /nothing was heard for 600 ms \(Control Detection Time Expired\)/
 /** On a graceful stop, FRR signals the end of the BFD session, whereas BIRD just stops sending. */
-const FAREWELL = kind === 'frr' ? /the peer (?:says it is down|has switched BFD off)/ : SILENT
+const SHUTDOWN_MESSAGE =
+  kind === 'frr' ? /the peer (?:says it is down|has switched BFD off)/ : DETECTION_TIMEOUT_MESSAGE
 const BFD_UDP = 'udp dport 3784'
 
-const FORGED = 10
+const FORGED_PACKET_COUNT = 10
 /** Script that sends BFD Down packets from the first address to the second, as any host on the link could. */
-const FORGER = `
+const FORGER_SCRIPT = `
 const [, from, to] = process.argv
 const socket = require('node:dgram').createSocket('udp4')
 const packet = Buffer.from('2040031800001234000000000003d0900003d09000000000', 'hex')
 socket.bind(0, from, () => {
   socket.setTTL(255)
-  let left = ${FORGED}
+  let left = ${FORGED_PACKET_COUNT}
   const timer = setInterval(() => {
     socket.send(packet, 3784, to)
     if (--left === 0) clearInterval(timer), setTimeout(() => socket.close(), 100)
   }, 50)
 })`
 
-type Row = Readonly<{
+type FailureCase = Readonly<{
   /** Name of the case, and also of its host and its BGPPeer. */
   name: string
   title: string
   ipv6?: boolean
   profile?: string
-  breakIt: (router: Router) => Promise<unknown>
+  injectFailure: (router: TestRouter) => Promise<unknown>
   /** Expected log message for the end of the BFD session. */
   bfd: RegExp
   /** Expected log message for the end of the BGP session, if the cause may be other than BFD. */
   bgp?: RegExp
   /** Reverts the failure. If absent, the failure stays in place. */
-  mend?: (router: Router) => Promise<unknown>
+  recover?: (router: TestRouter) => Promise<unknown>
 }>
 
-const ROWS: readonly Row[] = [
+const CASES: readonly FailureCase[] = [
   {
     name: 'killed',
     title: 'BFD detects a killed router and recovers when it restarts',
-    breakIt: async (router) => router.signal('SIGKILL'),
-    bfd: SILENT,
+    injectFailure: async (router) => router.signal('SIGKILL'),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
     // The router's kernel closes the TCP connection, so BGP may notice before BFD.
     bgp: /BFD: nothing was heard|closed|reset|connection/i,
-    mend: async (router) => {
+    recover: async (router) => {
       await router.stop()
-      await start(router)
+      await startRouter(router)
     },
   },
   {
     name: 'restarted',
     title: 'BFD detects a gracefully stopped router and recovers when it restarts',
-    breakIt: async (router) => router.stop(),
-    bfd: FAREWELL,
+    injectFailure: async (router) => router.stop(),
+    bfd: SHUTDOWN_MESSAGE,
     bgp: /BFD|cease|closed|reset|connection/i,
-    mend: start,
+    recover: startRouter,
   },
   {
     name: 'frozen',
     title: 'BFD detects a router suspended by SIGSTOP and recovers when it resumes',
-    breakIt: async (router) => router.signal('SIGSTOP'),
-    bfd: SILENT,
-    mend: async (router) => router.signal('SIGCONT'),
+    injectFailure: async (router) => router.signal('SIGSTOP'),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    recover: async (router) => router.signal('SIGCONT'),
   },
   {
     name: 'unplugged',
     title: "BFD detects that the router's link is down and recovers when it is up",
-    breakIt: async ({ host }) => setCable(host.name, 'down'),
-    bfd: SILENT,
-    mend: async ({ host }) => setCable(host.name, 'up'),
+    injectFailure: async ({ host }) => setHostLinkState(host.name, 'down'),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    recover: async ({ host }) => setHostLinkState(host.name, 'up'),
   },
   {
     name: 'unheard',
     title: "BFD times out when the router stops receiving and no longer sends the speaker's discriminator",
-    breakIt: async (router) => drop(router, `input ${BFD_UDP}`),
-    bfd: SILENT,
-    bgp: new RegExp(`${SILENT.source}|BFD Down|Cease`, 'i'),
-    mend: undrop,
+    injectFailure: async (router) => addDropRules(router, `input ${BFD_UDP}`),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    bgp: new RegExp(`${DETECTION_TIMEOUT_MESSAGE.source}|BFD Down|Cease`, 'i'),
+    recover: removeDropRules,
   },
   {
     name: 'mute',
     title: "BFD detects the loss of the router's packets and recovers",
-    breakIt: async (router) => drop(router, `output ${BFD_UDP}`),
-    bfd: SILENT,
-    mend: undrop,
+    injectFailure: async (router) => addDropRules(router, `output ${BFD_UDP}`),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    recover: removeDropRules,
   },
   {
     name: 'six',
     title: "BFD over IPv6 detects that the router's link is down and recovers when it is up",
     ipv6: true,
-    breakIt: async ({ host }) => setCable(host.name, 'down'),
-    bfd: SILENT,
-    mend: async ({ host }) => setCable(host.name, 'up'),
+    injectFailure: async ({ host }) => setHostLinkState(host.name, 'down'),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    recover: async ({ host }) => setHostLinkState(host.name, 'up'),
   },
   {
     name: 'cease',
     title: 'a BFD-only failure sends Cease/BFD Down immediately, and BGP reconnects as soon as BFD is up',
     profile: 'patient',
-    breakIt: async (router) => drop(router, `input ${BFD_UDP}`, `output ${BFD_UDP}`),
-    bfd: SILENT,
-    mend: undrop,
+    injectFailure: async (router) => addDropRules(router, `input ${BFD_UDP}`, `output ${BFD_UDP}`),
+    bfd: DETECTION_TIMEOUT_MESSAGE,
+    recover: removeDropRules,
   },
 ]
 
-const scene = await BgpScene.build(['node', ...ROWS.map(({ name }) => name)])
-const routers = new Map<string, Router>()
+const fixture = await BgpFixture.build(['node', ...CASES.map(({ name }) => name)])
+const routers = new Map<string, TestRouter>()
 
-function endsOf({ name, ipv6 }: Row): Pick<NeighborPlan, 'address' | 'localAddress'> {
-  const [address, localAddress] = ipv6 ? [scene.ipv6('node'), scene.ipv6(name)] : [scene.ipv4('node'), scene.ipv4(name)]
+function getAddresses({ name, ipv6 }: FailureCase): Pick<RouterNeighborConfig, 'address' | 'localAddress'> {
+  const [address, localAddress] = ipv6
+    ? [fixture.ipv6('node'), fixture.ipv6(name)]
+    : [fixture.ipv4('node'), fixture.ipv4(name)]
   return { address, localAddress }
 }
 
-async function start(router: Router): Promise<void> {
-  const row = ROWS.find(({ name }) => name === router.host.name)
-  assert(row)
-  const neighbor = nodeAt(endsOf(row), { bfd: theirs(INTERVAL_MS) })
-  await router.start({ asn: THEIRS, routerId: scene.ipv4(row.name), neighbors: [neighbor] })
+async function startRouter(router: TestRouter): Promise<void> {
+  const testCase = CASES.find(({ name }) => name === router.host.name)
+  assert(testCase)
+  const neighbor = buildNodeNeighbor(getAddresses(testCase), { bfd: buildRouterBfdConfig(INTERVAL_MS) })
+  await router.start({ asn: ROUTER_ASN, routerId: fixture.ipv4(testCase.name), neighbors: [neighbor] })
 }
 
-async function peerOf(row: Row): Promise<ReturnType<typeof peer>> {
-  const { localAddress: peerAddress } = endsOf(row)
-  return peer(row.name, { myASN: OURS, peerASN: THEIRS, peerAddress, bfdProfile: row.profile ?? 'quick' })
+async function buildBgpPeer(testCase: FailureCase): Promise<ReturnType<typeof buildBgpPeerManifest>> {
+  const { localAddress: peerAddress } = getAddresses(testCase)
+  return buildBgpPeerManifest(testCase.name, {
+    myASN: NODE_ASN,
+    peerASN: ROUTER_ASN,
+    peerAddress,
+    bfdProfile: testCase.profile ?? 'quick',
+  })
 }
 
-scene.write('base', [
-  node('node', scene.ipv4('node')),
-  pool(),
-  advertisement('all'),
-  ...service('both', ['198.51.100.7', 'fd11::7']),
-  bfdProfile('quick', every(INTERVAL_MS)),
+fixture.write('base', [
+  buildNode('node', fixture.ipv4('node')),
+  buildAddressPool(),
+  buildBgpAdvertisement('all'),
+  ...buildServiceWithEndpoint('both', ['198.51.100.7', 'fd11::7']),
+  buildBfdProfile('quick', buildBfdTimers(INTERVAL_MS)),
   // The router's detection time is 30 s, so it can only learn of the failure from the speaker's BGP NOTIFICATION.
-  bfdProfile('patient', { ...every(INTERVAL_MS, 150), strictStart: true }),
-  ...(await Promise.all(ROWS.map(peerOf))),
+  buildBfdProfile('patient', { ...buildBfdTimers(INTERVAL_MS, 150), strictStart: true }),
+  ...(await Promise.all(CASES.map(buildBgpPeer))),
 ])
-for (const { name } of ROWS) routers.set(name, scene.router(kind, name, ['zebra', 'bfdd']))
-await Promise.all(routers.values().map(start))
-const speaker = await scene.speaker('node', { flags: ['--port', '7472'] })
+for (const { name } of CASES) routers.set(name, fixture.createRouter(kind, name, ['zebra', 'bfdd']))
+await Promise.all(routers.values().map(startRouter))
+const speaker = await fixture.startSpeaker('node', { flags: ['--port', '7472'] })
 
-const told = (name: string) => (): readonly Said[] => saidOf(scene, speaker, name)
+const createLogReader = (name: string) => (): readonly SpeakerLogEntry[] => readPeerLogEntries(fixture, speaker, name)
 
-async function isUpOnBothSides(row: Row, router: Router): Promise<void> {
-  const says = (): string => `${router.describe()}\n${JSON.stringify(told(row.name)(), null, 1)}`
-  await waitForStableBfd({ host: 'node', name: row.name, says })
-  const { address } = endsOf(row)
-  await eventually(
-    async () => ((await theirBfd(router, address)).isUp ? true : undefined),
-    async () => `${(await theirBfd(router, address)).text}. ${says()}`,
+async function waitForBothUp(testCase: FailureCase, router: TestRouter): Promise<void> {
+  const describeState = (): string =>
+    `${router.describe()}\n${JSON.stringify(createLogReader(testCase.name)(), null, 1)}`
+  await waitForStableBfd({ host: 'node', name: testCase.name, describeState })
+  const { address } = getAddresses(testCase)
+  await pollUntilDefined(
+    async () => ((await fetchRouterBfdStatus(router, address)).isUp ? true : undefined),
+    async () => `${(await fetchRouterBfdStatus(router, address)).text}. ${describeState()}`,
   )
 }
 
@@ -186,122 +208,134 @@ async function isUpOnBothSides(row: Row, router: Router): Promise<void> {
  * Waits until the session has been up for a second. FRR recreates its BFD session whenever BGP comes up, which causes a
  * spurious Down.
  */
-async function isSettled(row: Row, router: Router): Promise<void> {
-  await isUpOnBothSides(row, router)
+async function waitUntilStable(testCase: FailureCase, router: TestRouter): Promise<void> {
+  await waitForBothUp(testCase, router)
   if (kind !== 'frr') return
-  const asked = async (): Promise<string> => (await theirBfd(router, endsOf(row).address)).text
-  await eventually(async () => (/"uptime":[1-9]/.test(await asked()) ? true : undefined), asked)
+  const readStatus = async (): Promise<string> =>
+    (await fetchRouterBfdStatus(router, getAddresses(testCase).address)).text
+  await pollUntilDefined(async () => (/"uptime":[1-9]/.test(await readStatus()) ? true : undefined), readStatus)
 }
 
-async function ignored(): Promise<number> {
-  return (await ourPeers('node')).bfdDropped['unproven'] ?? 0
+async function countIgnoredPackets(): Promise<number> {
+  return (await fetchSpeakerPeers('node')).bfdDropped['unproven'] ?? 0
 }
 
-async function downEventsOf({ name }: Row): Promise<number> {
-  const { bfd } = await ourPeer('node', name)
+async function countDownEvents({ name }: FailureCase): Promise<number> {
+  const { bfd } = await fetchSpeakerPeer('node', name)
   assert(bfd, `${name} has no BFD`)
   return bfd.downEvents
 }
 
 /** Asserts that the speaker promptly logs both BGP and BFD as down, each with the expected reason. */
-async function bothAreDown(row: Row, router: Router, sinceMs: number): Promise<void> {
-  const bgp = await saidSince(told(row.name), 'sessionDown', sinceMs)
-  assert.match(bgp.msg, row.bgp ?? row.bfd)
-  const bfd = await saidSince(told(row.name), 'bfdDown', sinceMs)
-  assert.match(bfd.msg, row.bfd)
+async function assertBgpAndBfdDown(testCase: FailureCase, router: TestRouter, sinceMs: number): Promise<void> {
+  const bgp = await waitForLogEvent(createLogReader(testCase.name), 'sessionDown', sinceMs)
+  assert.match(bgp.msg, testCase.bgp ?? testCase.bfd)
+  const bfd = await waitForLogEvent(createLogReader(testCase.name), 'bfdDown', sinceMs)
+  assert.match(bfd.msg, testCase.bfd)
   for (const { atMs, msg } of [bgp, bfd])
-    assert.ok(atMs - sinceMs < NOTICED_MS, `${msg}: it took ${atMs - sinceMs} ms. ${router.describe()}`)
+    assert.ok(atMs - sinceMs < DETECTION_LIMIT_MS, `${msg}: it took ${atMs - sinceMs} ms. ${router.describe()}`)
 }
 
 /**
  * Waits until the router logs the Cease/BFD Down NOTIFICATION (RFC 9384). Its own BFD timer is too slow to be the
  * cause.
  */
-async function loggedCease(router: Router): Promise<void> {
-  const words =
+async function waitForCeaseLogged(router: TestRouter): Promise<void> {
+  const pattern =
     kind === 'frr'
       ? /received from neighbor \S+ 6\/10 \(Cease\/BFD Down\)/
       : /Received: BFD (?:s|S)ession down|Received: .*6\.10/
-  await eventually(
-    async () => (words.test(router.log()) ? true : undefined),
-    () => router.log().split('\n').slice(-40).join('\n'),
+  await pollUntilDefined(
+    async () => (pattern.test(router.readLog()) ? true : undefined),
+    () => router.readLog().split('\n').slice(-40).join('\n'),
   )
 }
 
-async function reconnectedAtOnce({ name }: Row, sinceMs: number): Promise<void> {
-  const bfdUp = await saidSince(told(name), 'bfdUp', sinceMs)
-  const bgpUp = await saidSince(told(name), 'sessionUp', sinceMs)
-  const tookMs = bgpUp.atMs - bfdUp.atMs
-  assert.ok(tookMs >= 0 && tookMs < 1000, `BGP was up ${tookMs} ms after BFD`)
+async function assertImmediateReconnect({ name }: FailureCase, sinceMs: number): Promise<void> {
+  const bfdUp = await waitForLogEvent(createLogReader(name), 'bfdUp', sinceMs)
+  const bgpUp = await waitForLogEvent(createLogReader(name), 'sessionUp', sinceMs)
+  const elapsedMs = bgpUp.atMs - bfdUp.atMs
+  assert.ok(elapsedMs >= 0 && elapsedMs < 1000, `BGP was up ${elapsedMs} ms after BFD`)
 }
 
 // All tests share one root suite, because the fixture's processes are stopped when the first root suite ends.
 await suite(`BFD with ${kind}`, () => {
   suite('failures of individual BFD peers', { concurrency: 4 }, () => {
-    for (const row of ROWS) {
-      test(row.title, async () => {
-        const router = routers.get(row.name)
+    for (const testCase of CASES) {
+      test(testCase.title, async () => {
+        const router = routers.get(testCase.name)
         assert(router)
-        await isSettled(row, router)
-        const [downEvents, sinceMs] = [await downEventsOf(row), Date.now()]
-        await row.breakIt(router)
-        await bothAreDown(row, router, sinceMs)
-        assert.ok((await downEventsOf(row)) > downEvents)
-        if (row.name === 'cease') await loggedCease(router)
-        const mendedMs = Date.now()
-        await row.mend?.(router)
-        await isUpOnBothSides(row, router)
-        if (row.name === 'cease') await reconnectedAtOnce(row, mendedMs)
+        await waitUntilStable(testCase, router)
+        const [downEvents, sinceMs] = [await countDownEvents(testCase), Date.now()]
+        await testCase.injectFailure(router)
+        await assertBgpAndBfdDown(testCase, router, sinceMs)
+        assert.ok((await countDownEvents(testCase)) > downEvents)
+        if (testCase.name === 'cease') await waitForCeaseLogged(router)
+        const recoveredMs = Date.now()
+        await testCase.recover?.(router)
+        await waitForBothUp(testCase, router)
+        if (testCase.name === 'cease') await assertImmediateReconnect(testCase, recoveredMs)
       })
     }
   })
 
   test('after SIGSTOP and SIGCONT of the speaker, BFD recovers without blaming peers for the pause', async () => {
-    const row = ROWS.find(({ name }) => name === 'mute')
+    const testCase = CASES.find(({ name }) => name === 'mute')
     const router = routers.get('mute')
-    assert(row && router)
-    const { address } = endsOf(row)
-    await freeze(speaker.pid)
-    await eventually(
-      async () => ((await theirBfd(router, address)).isUp ? undefined : true),
-      async () => `the router's BFD status: ${(await theirBfd(router, address)).text}`,
+    assert(testCase && router)
+    const { address } = getAddresses(testCase)
+    await suspendProcess(speaker.pid)
+    await pollUntilDefined(
+      async () => ((await fetchRouterBfdStatus(router, address)).isUp ? undefined : true),
+      async () => `the router's BFD status: ${(await fetchRouterBfdStatus(router, address)).text}`,
     )
     const sinceMs = Date.now()
     speaker.signal('SIGCONT')
-    await isUpOnBothSides(row, router)
-    const ended = told('mute')().filter(({ atMs, event }) => atMs >= sinceMs && event === 'sessionDown')
-    const silent = ended.filter(({ msg }) => SILENT.test(msg))
-    assert.deepEqual(silent, [], "the speaker's own pause is not reported as a peer timeout")
+    await waitForBothUp(testCase, router)
+    const ended = createLogReader('mute')().filter(({ atMs, event }) => atMs >= sinceMs && event === 'sessionDown')
+    const timeouts = ended.filter(({ msg }) => DETECTION_TIMEOUT_MESSAGE.test(msg))
+    assert.deepEqual(timeouts, [], "the speaker's own pause is not reported as a peer timeout")
   })
 
   test('BFD ignores forged Down packets that lack the local discriminator', async () => {
-    const row = ROWS.find(({ name }) => name === 'mute')
+    const testCase = CASES.find(({ name }) => name === 'mute')
     const router = routers.get('mute')
-    assert(row && router)
-    await isSettled(row, router)
-    const [sinceMs, before] = [Date.now(), await ignored()]
-    await router.host.run([process.execPath, '-e', FORGER, endsOf(row).localAddress, scene.ipv4('node')])
-    await eventually(
-      async () => ((await ignored()) >= before + FORGED ? true : undefined),
-      async () => `${(await ignored()) - before} packets were ignored. ${JSON.stringify(told('mute')(), null, 1)}`,
+    assert(testCase && router)
+    await waitUntilStable(testCase, router)
+    const [sinceMs, before] = [Date.now(), await countIgnoredPackets()]
+    await router.host.run([
+      process.execPath,
+      '-e',
+      FORGER_SCRIPT,
+      getAddresses(testCase).localAddress,
+      fixture.ipv4('node'),
+    ])
+    await pollUntilDefined(
+      async () => ((await countIgnoredPackets()) >= before + FORGED_PACKET_COUNT ? true : undefined),
+      async () =>
+        `${(await countIgnoredPackets()) - before} packets were ignored. ${JSON.stringify(createLogReader('mute')(), null, 1)}`,
     )
-    const ended = told('mute')().filter(({ atMs, msg }) => atMs >= sinceMs && msg.includes('gives no reason'))
+    const ended = createLogReader('mute')().filter(
+      ({ atMs, msg }) => atMs >= sinceMs && msg.includes('gives no reason'),
+    )
     assert.deepEqual(ended, [])
   })
 
   test('BFD metrics report the state and counters of each session', async () => {
-    const text = await metricsOf(scene.host('node'), scene.ipv4('node'))
-    const value = (metric: string, row: string): number => {
-      const found = ROWS.find(({ name }) => name === row)
+    const text = await scrapeSpeakerMetrics(fixture.host('node'), fixture.ipv4('node'))
+    const readMetric = (metric: string, testCase: string): number => {
+      const found = CASES.find(({ name }) => name === testCase)
       assert(found)
-      const line = text.split('\n').find((one) => one.startsWith(`${metric}{peer="${endsOf(found).localAddress}`))
+      const line = text
+        .split('\n')
+        .find((entry) => entry.startsWith(`${metric}{peer="${getAddresses(found).localAddress}`))
       return Number(/ (\S+)$/.exec(line ?? '')?.[1])
     }
-    for (const { name } of ROWS) assert.equal(value('metallb_bfd_session_up', name), 1, name)
-    assert.ok(value('metallb_bfd_session_up_events', 'mute') >= 2)
-    assert.ok(value('metallb_bfd_session_down_events', 'mute') >= 1)
-    assert.ok(value('metallb_bfd_control_packet_input', 'mute') > 10)
-    assert.ok(value('metallb_bfd_control_packet_output', 'mute') > 10)
-    assert.equal(value('metallb_bfd_echo_packet_output', 'mute'), 0)
+    for (const { name } of CASES) assert.equal(readMetric('metallb_bfd_session_up', name), 1, name)
+    assert.ok(readMetric('metallb_bfd_session_up_events', 'mute') >= 2)
+    assert.ok(readMetric('metallb_bfd_session_down_events', 'mute') >= 1)
+    assert.ok(readMetric('metallb_bfd_control_packet_input', 'mute') > 10)
+    assert.ok(readMetric('metallb_bfd_control_packet_output', 'mute') > 10)
+    assert.equal(readMetric('metallb_bfd_echo_packet_output', 'mute'), 0)
   })
 })

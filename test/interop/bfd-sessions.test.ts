@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 await suite('BFD interoperability with third-party routers', { concurrency: 1 }, () => {
   for (const kind of ['frr', 'bird']) {
     test(`single-hop BFD sessions with ${kind} detect failures and recover`, async () => {
-      await runScript([join(import.meta.dirname, 'bfd-sessions-cases.ts'), kind])
+      await runScriptInSandbox([join(import.meta.dirname, 'bfd-sessions-cases.ts'), kind])
     })
   }
 })

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 await suite('BFD interoperability with third-party routers', { concurrency: 1 }, () => {
   for (const script of ['bfd-terms-cases.ts', 'bfd-paths-cases.ts']) {
     test(`BFD profile options and multihop or unnumbered sessions work with FRR and BIRD (${script})`, async () => {
-      await runScript([join(import.meta.dirname, script)])
+      await runScriptInSandbox([join(import.meta.dirname, script)])
     })
   }
 })

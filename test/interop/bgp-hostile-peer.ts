@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 
-export type Script = Readonly<{
+export type MalformedPeerScript = Readonly<{
   name: string
   port: number
   /** First message to send, in hex. */
@@ -22,7 +22,7 @@ export type Script = Readonly<{
  * Event on a scripted connection. Type `answered` means that the session survived and the speaker resent its routes.
  * Type `told` means that a NOTIFICATION arrived.
  */
-export type Outcome = Readonly<{ name: string; atMs: number }> &
+export type MalformedPeerOutcome = Readonly<{ name: string; atMs: number }> &
   (
     | Readonly<{ type: 'connected' | 'established' | 'answered' | 'closed' }>
     | Readonly<{ type: 'told'; code: number; subcode: number }>
@@ -37,49 +37,49 @@ const KEEPALIVE_MESSAGE = Buffer.from(`${MARKER}001304`, 'hex')
 /** ROUTE-REFRESH for IPv4 unicast. */
 const REFRESH_MESSAGE = Buffer.from(`${MARKER}00170500010001`, 'hex')
 
-class Conversation {
-  readonly #script: Script
+class ScriptedConnection {
+  readonly #script: MalformedPeerScript
   readonly #socket: Socket
-  #stage: 'opening' | 'receiving' | 'asked' = 'opening'
-  #rest: Buffer = Buffer.alloc(0)
+  #phase: 'opening' | 'receiving' | 'asked' = 'opening'
+  #buffered: Buffer = Buffer.alloc(0)
 
-  constructor(script: Script, socket: Socket) {
+  constructor(script: MalformedPeerScript, socket: Socket) {
     this.#script = script
     this.#socket = socket
-    socket.on('data', (bytes) => this.#take(bytes))
+    socket.on('data', (bytes) => this.#onData(bytes))
     socket.on('error', () => {}) // A `close` event follows.
-    socket.on('close', () => tell(script, { type: 'closed' }))
-    tell(script, { type: 'connected' })
+    socket.on('close', () => printOutcome(script, { type: 'closed' }))
+    printOutcome(script, { type: 'connected' })
     socket.write(Buffer.from(script.open, 'hex'))
   }
 
-  #take(bytes: Buffer): void {
-    this.#rest = Buffer.concat([this.#rest, bytes])
-    while (this.#rest.length >= HEADER_BYTES) {
-      const length = this.#rest.readUInt16BE(16)
-      if (this.#rest.length < length) return
-      this.#hear(this.#rest.subarray(0, length))
-      this.#rest = this.#rest.subarray(length)
+  #onData(bytes: Buffer): void {
+    this.#buffered = Buffer.concat([this.#buffered, bytes])
+    while (this.#buffered.length >= HEADER_BYTES) {
+      const length = this.#buffered.readUInt16BE(16)
+      if (this.#buffered.length < length) return
+      this.#onMessage(this.#buffered.subarray(0, length))
+      this.#buffered = this.#buffered.subarray(length)
     }
   }
 
-  #hear(message: Buffer): void {
+  #onMessage(message: Buffer): void {
     const type = message[18]
     if (type === OPEN) this.#socket.write(KEEPALIVE_MESSAGE)
     else if (type === NOTIFICATION) {
-      tell(this.#script, { type: 'told', code: message[19] ?? 0, subcode: message[20] ?? 0 })
-    } else if (type === KEEPALIVE && this.#stage === 'opening') {
-      this.#stage = 'receiving'
-      tell(this.#script, { type: 'established' })
-    } else if (type === UPDATE && this.#stage === 'asked') tell(this.#script, { type: 'answered' })
-    else if (type === UPDATE && message.length === END_OF_RIB_BYTES) void this.#attack()
+      printOutcome(this.#script, { type: 'told', code: message[19] ?? 0, subcode: message[20] ?? 0 })
+    } else if (type === KEEPALIVE && this.#phase === 'opening') {
+      this.#phase = 'receiving'
+      printOutcome(this.#script, { type: 'established' })
+    } else if (type === UPDATE && this.#phase === 'asked') printOutcome(this.#script, { type: 'answered' })
+    else if (type === UPDATE && message.length === END_OF_RIB_BYTES) void this.#sendPayload()
   }
 
-  async #attack(): Promise<void> {
-    this.#stage = 'asked'
+  async #sendPayload(): Promise<void> {
+    this.#phase = 'asked'
     const { bytes, isDripping = false } = this.#script
-    const attack = Buffer.from(bytes, 'hex')
-    const segments = isDripping ? Array.from(attack, (byte) => Buffer.of(byte)) : [attack]
+    const payload = Buffer.from(bytes, 'hex')
+    const segments = isDripping ? Array.from(payload, (byte) => Buffer.of(byte)) : [payload]
     for (const segment of segments) {
       this.#socket.write(segment)
       await setImmediate()
@@ -88,15 +88,19 @@ class Conversation {
   }
 }
 
-type Event = Outcome extends infer T ? (T extends Outcome ? Omit<T, 'name' | 'atMs'> : never) : never
+type OutcomeEvent = MalformedPeerOutcome extends infer T
+  ? T extends MalformedPeerOutcome
+    ? Omit<T, 'name' | 'atMs'>
+    : never
+  : never
 
-function tell({ name }: Script, event: Event): void {
+function printOutcome({ name }: MalformedPeerScript, event: OutcomeEvent): void {
   process.stdout.write(`${JSON.stringify({ name, atMs: Math.round(performance.now()), ...event })}\n`)
 }
 
-const scripts: Script[] = JSON.parse(process.argv[2] ?? '[]')
+const scripts: MalformedPeerScript[] = JSON.parse(process.argv[2] ?? '[]')
 for (const script of scripts) {
-  const server = createServer({ noDelay: true }, (socket) => new Conversation(script, socket))
+  const server = createServer({ noDelay: true }, (socket) => new ScriptedConnection(script, socket))
   server.listen(script.port, '0.0.0.0')
   await once(server, 'listening')
 }

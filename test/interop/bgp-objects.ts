@@ -5,29 +5,29 @@ export type Manifest = Readonly<Record<string, unknown>>
 
 const NAMESPACE = 'metallb-system'
 /** Pool ranges that cover every address that a test may assign to a Service. */
-const POOL = ['198.51.100.0/24', '203.0.113.0/24', 'fd11::/64']
+const POOL_ADDRESSES = ['198.51.100.0/24', '203.0.113.0/24', 'fd11::/64']
 
-export function node(name: string, address: string, labels: Readonly<Record<string, string>> = {}): Manifest {
+export function buildNode(name: string, address: string, labels: Readonly<Record<string, string>> = {}): Manifest {
   const status = { addresses: [{ type: 'InternalIP', address }] }
   return { apiVersion: 'v1', kind: 'Node', metadata: { name, labels }, status }
 }
 
-export function pool(): Manifest {
-  return metallb('v1beta1', 'IPAddressPool', 'pool', { addresses: POOL })
+export function buildAddressPool(): Manifest {
+  return buildMetalLbObject('v1beta1', 'IPAddressPool', 'pool', { addresses: POOL_ADDRESSES })
 }
 
 /** Returns a BGPPeer manifest. */
-export function peer(name: string, spec: object): Manifest {
-  return metallb('v1beta2', 'BGPPeer', name, spec)
+export function buildBgpPeerManifest(name: string, spec: object): Manifest {
+  return buildMetalLbObject('v1beta2', 'BGPPeer', name, spec)
 }
 
 /** Returns a BGPAdvertisement manifest. */
-export function advertisement(name: string, spec: object = {}): Manifest {
-  return metallb('v1beta1', 'BGPAdvertisement', name, spec)
+export function buildBgpAdvertisement(name: string, spec: object = {}): Manifest {
+  return buildMetalLbObject('v1beta1', 'BGPAdvertisement', name, spec)
 }
 
 /** Returns a basic-auth Secret for a BGPPeer's `passwordSecret`. */
-export function secret(name: string, password: string): Manifest {
+export function buildPasswordSecret(name: string, password: string): Manifest {
   const metadata = { name, namespace: NAMESPACE }
   const data = { password: Buffer.from(password).toString('base64') }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', data }
@@ -36,7 +36,7 @@ export function secret(name: string, password: string): Manifest {
 /**
  * Returns a Service with the given addresses already assigned, and an EndpointSlice with one endpoint on `nodeName`.
  */
-export function service(name: string, ips: readonly string[], on = 'elsewhere'): Manifest[] {
+export function buildServiceWithEndpoint(name: string, ips: readonly string[], nodeName = 'elsewhere'): Manifest[] {
   const metadata = { name, namespace: 'default', labels: { app: name } }
   return [
     {
@@ -52,11 +52,11 @@ export function service(name: string, ips: readonly string[], on = 'elsewhere'):
       metadata: { ...metadata, labels: { 'kubernetes.io/service-name': name } },
       addressType: 'IPv4',
       ports: [{ name: 'http', protocol: 'TCP', port: 80 }],
-      endpoints: [{ addresses: ['10.244.1.10'], nodeName: on, conditions: { ready: true } }],
+      endpoints: [{ addresses: ['10.244.1.10'], nodeName, conditions: { ready: true } }],
     },
   ]
 }
 
-function metallb(version: string, kind: string, name: string, spec: object): Manifest {
+function buildMetalLbObject(version: string, kind: string, name: string, spec: object): Manifest {
   return { apiVersion: `metallb.io/${version}`, kind, metadata: { name, namespace: NAMESPACE }, spec }
 }

@@ -5,109 +5,136 @@
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import type { Kind, Router, SeenRoute } from '../../lab/routers/router.ts'
-import { advertisement, node, peer, pool, secret, service } from './bgp-objects.ts'
-import { BgpScene, eventually } from './bgp-scene.ts'
-import { type Ends, type Expected, ROWS, type Row, SECRET } from './bgp-session-rows.ts'
+import type { ReceivedRoute, RouterKind, TestRouter } from '../../lab/routers/router.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildPasswordSecret,
+  buildServiceWithEndpoint,
+} from './bgp-objects.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-scene.ts'
+import {
+  BGP_SESSION_CASES,
+  type BgpSessionCase,
+  type ExpectedRoute,
+  ROUTER_PASSWORD,
+  type SessionAddresses,
+} from './bgp-session-rows.ts'
 
-const KINDS: readonly Kind[] = ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']
+const KINDS: readonly RouterKind[] = ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']
 const kind = KINDS.find((name) => name === process.argv[2])
 assert(kind, `the argument is one of ${KINDS.join(', ')}`)
 /** An unanswered connection attempt takes 7 s to time out. */
-const REFUSED_MS = 20_000
+const FAILURE_TIMEOUT_MS = 20_000
 /** The node's second IPv4 address. */
-const SECOND = '192.168.1.211'
+const SECOND_ADDRESS = '192.168.1.211'
 
-const rows = ROWS.filter(({ except = [] }) => !except.includes(kind))
-const scene = await BgpScene.build(['node', ...rows.map(({ name }) => name)])
+const cases = BGP_SESSION_CASES.filter(({ except = [] }) => !except.includes(kind))
+const fixture = await BgpFixture.build(['node', ...cases.map(({ name }) => name)])
 
-await scene.host('node').run(['ip', 'address', 'add', `${SECOND}/24`, 'dev', 'eth0'])
+await fixture.host('node').run(['ip', 'address', 'add', `${SECOND_ADDRESS}/24`, 'dev', 'eth0'])
 
-function endsOf({ name }: Row): Ends {
-  const [ours4, ours6, theirs4, theirs6] = [scene.ipv4('node'), scene.ipv6('node'), scene.ipv4(name), scene.ipv6(name)]
-  return { ours4, second4: SECOND, ours6, theirs4, theirs6 }
+function getAddresses({ name }: BgpSessionCase): SessionAddresses {
+  const [nodeIpv4, nodeIpv6, routerIpv4, routerIpv6] = [
+    fixture.ipv4('node'),
+    fixture.ipv6('node'),
+    fixture.ipv4(name),
+    fixture.ipv6(name),
+  ]
+  return { nodeIpv4, nodeSecondIpv4: SECOND_ADDRESS, nodeIpv6, routerIpv4, routerIpv6 }
 }
 
 /** Adjusts an expected route for BIRD and OpenBGPD, which show the default localPref on eBGP routes. */
-function asShown(expected: Expected): Expected {
+function applyRouterDefaults(expected: ExpectedRoute): ExpectedRoute {
   return (kind === 'bird' || kind === 'openbgpd') && expected.localPref === null
     ? { ...expected, localPref: 100 }
     : expected
 }
 
-async function startRouter(row: Row): Promise<[string, Router]> {
-  const ends = endsOf(row)
+async function startRouter(testCase: BgpSessionCase): Promise<[string, TestRouter]> {
+  const addresses = getAddresses(testCase)
   // Without zebra, bgpd knows no interfaces and rejects link-local next hops.
-  const router = scene.router(kind ?? 'frr', row.name, ['zebra'])
-  const { ours4: address, theirs4: localAddress } = ends
-  const neighbor = { address, localAddress, families: ['ipv4' as const], ...row.neighbor(ends) }
-  await router.start({ asn: row.asn, routerId: localAddress, neighbors: [neighbor] })
-  return [row.name, router]
+  const router = fixture.createRouter(kind ?? 'frr', testCase.name, ['zebra'])
+  const { nodeIpv4: address, routerIpv4: localAddress } = addresses
+  const neighbor = { address, localAddress, families: ['ipv4' as const], ...testCase.neighbor(addresses) }
+  await router.start({ asn: testCase.asn, routerId: localAddress, neighbors: [neighbor] })
+  return [testCase.name, router]
 }
 
 /** Returns the node address under which the router has its neighbor configured. */
-function usOf(row: Row): string {
-  const ends = endsOf(row)
-  return row.neighbor(ends).address ?? ends.ours4
+function getNeighborAddress(testCase: BgpSessionCase): string {
+  const addresses = getAddresses(testCase)
+  return testCase.neighbor(addresses).address ?? addresses.nodeIpv4
 }
 
 /** Converts a router's route to the expected form, replacing its next hops by `nextHop` if that is among them. */
-function comparable(route: SeenRoute, nextHop: string): Expected {
+function normalizeRoute(route: ReceivedRoute, nextHop: string): ExpectedRoute {
   const { prefix, asPath, origin, med, localPref, communities, largeCommunities, nextHops, stale } = route
   assert.equal(stale, false, `${prefix} is stale`)
   const hop = nextHops.includes(nextHop) ? nextHop : nextHops.join(' ')
   return { prefix, asPath, origin, med, localPref, communities, largeCommunities, nextHop: hop }
 }
 
-async function showsRoutes(router: Router, expected: readonly Expected[]): Promise<void> {
-  let shown: readonly SeenRoute[] = []
-  await eventually(
+async function assertRoutes(router: TestRouter, expected: readonly ExpectedRoute[]): Promise<void> {
+  let shown: readonly ReceivedRoute[] = []
+  await pollUntilDefined(
     async () => {
-      shown = await router.routes()
+      shown = await router.listRoutes()
       return shown.length === expected.length ? true : undefined
     },
     () => `the router shows ${JSON.stringify(shown)}. ${router.describe()}`,
   )
   const inOrder = shown.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1))
-  const seen = inOrder.map((route, at) => comparable(route, expected[at]?.nextHop ?? ''))
-  assert.deepEqual(seen, expected.map(asShown))
+  const seen = inOrder.map((route, at) => normalizeRoute(route, expected[at]?.nextHop ?? ''))
+  assert.deepEqual(seen, expected.map(applyRouterDefaults))
 }
 
-scene.write('base', [
-  node('node', scene.ipv4('node')),
-  pool(),
-  secret('router-secret', `${SECRET}\n`),
-  ...service('both', ['198.51.100.7', 'fd11::7']),
-  ...rows.map((row) => peer(row.name, row.peer(endsOf(row)))),
-  ...rows.map((row) => advertisement(row.name, { peers: [row.name], ...row.advertisement })),
+fixture.write('base', [
+  buildNode('node', fixture.ipv4('node')),
+  buildAddressPool(),
+  buildPasswordSecret('router-secret', `${ROUTER_PASSWORD}\n`),
+  ...buildServiceWithEndpoint('both', ['198.51.100.7', 'fd11::7']),
+  ...cases.map((testCase) => buildBgpPeerManifest(testCase.name, testCase.peer(getAddresses(testCase)))),
+  ...cases.map((testCase) =>
+    buildBgpAdvertisement(testCase.name, { peers: [testCase.name], ...testCase.advertisement }),
+  ),
 ])
-const routers = new Map(await Promise.all(rows.map(startRouter)))
-const speaker = await scene.speaker('node', { flags: ['--bgp-listen', ':179'] })
+const routers = new Map(await Promise.all(cases.map(startRouter)))
+const speaker = await fixture.startSpeaker('node', { flags: ['--bgp-listen', ':179'] })
 
 await suite(`BGP sessions with ${kind}`, { concurrency: 4 }, () => {
-  for (const row of rows) {
-    const router = routers.get(row.name)
+  for (const testCase of cases) {
+    const router = routers.get(testCase.name)
     assert(router)
-    if ('routes' in row) {
-      const expected = row.routes(endsOf(row))
-      test(row.title, async () => {
-        const isUp = async () => ((await router.session(usOf(row))).isUp ? true : undefined)
-        await eventually(isUp, () => `no session with ${row.name}. ${router.describe()} ${tail(row.name)}`)
-        await showsRoutes(router, expected)
+    if ('routes' in testCase) {
+      const expected = testCase.routes(getAddresses(testCase))
+      test(testCase.title, async () => {
+        const isUp = async () => ((await router.getSession(getNeighborAddress(testCase))).isUp ? true : undefined)
+        await pollUntilDefined(
+          isUp,
+          () => `no session with ${testCase.name}. ${router.describe()} ${readPeerLog(testCase.name)}`,
+        )
+        await assertRoutes(router, expected)
       })
     } else {
-      test(row.title, async () => {
-        const said = () => tail(row.name)
-        await eventually(async () => (said().includes('session not up') ? true : undefined), said, REFUSED_MS)
-        assert.match(said(), row.refused)
-        assert.equal((await router.session(usOf(row))).isUp, false)
+      test(testCase.title, async () => {
+        const readLog = () => readPeerLog(testCase.name)
+        await pollUntilDefined(
+          async () => (readLog().includes('session not up') ? true : undefined),
+          readLog,
+          FAILURE_TIMEOUT_MS,
+        )
+        assert.match(readLog(), testCase.refused)
+        assert.equal((await router.getSession(getNeighborAddress(testCase))).isUp, false)
       })
     }
   }
 })
 
 /** Returns the speaker's log lines about one BGPPeer. */
-function tail(name: string): string {
-  const lines = scene.logOf(speaker).split('\n')
+function readPeerLog(name: string): string {
+  const lines = fixture.readLog(speaker).split('\n')
   return lines.filter((line) => line.includes(`"bgpPeer":"${name}"`)).join('\n')
 }

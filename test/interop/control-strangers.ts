@@ -6,29 +6,34 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
-import { makeControlKeys } from '../../src/lib/control-keys.ts'
-import { CONTROL_PORT } from '../../src/programs/fleet/servers/control-port.ts'
+import { generateMtlsKeys } from '../../src/lib/control-keys.ts'
+import { SERVER_POD_CONTROL_PORT } from '../../src/programs/fleet/servers/control-port.ts'
 
 /**
  * Sends `request` with and without valid credentials. Asserts that only the fleet controller's key gets a response, and
  * that it matches `expected`.
  */
-export async function assertOnlyFleetIsAnswered(
+export async function assertControlPortRequiresFleetKey(
   { keys, podIp }: Readonly<{ keys: string; podIp: string }>,
   request: string,
-  answer: RegExp,
+  expected: RegExp,
 ): Promise<void> {
-  const place = { host: podIp, port: CONTROL_PORT }
-  const showing = (pem?: string) => connectTls({ ...place, key: pem, cert: pem, rejectUnauthorized: false })
-  const read = (name: string) => readFileSync(join(keys, name), 'utf8')
-  const ask = async (socket: Socket) => {
+  const endpoint = { host: podIp, port: SERVER_POD_CONTROL_PORT }
+  const connectWithCertificate = (pem?: string) =>
+    connectTls({ ...endpoint, key: pem, cert: pem, rejectUnauthorized: false })
+  const readKey = (name: string) => readFileSync(join(keys, name), 'utf8')
+  const sendRequest = async (socket: Socket) => {
     socket.write(request)
     return await text(socket).catch(() => '')
   }
-  assert.match(await ask(showing(read('fleet.pem'))), answer)
-  const { 'fleet.pem': forged } = await makeControlKeys()
-  assert.doesNotMatch(await ask(connect(place)), answer, 'without TLS')
-  assert.equal(await ask(showing()), '', 'without a certificate')
-  assert.equal(await ask(showing(forged)), '', 'with a forged certificate of the same name')
-  assert.equal(await ask(showing(read('server.pem'))), '', 'with the key of a compromised Pod')
+  assert.match(await sendRequest(connectWithCertificate(readKey('fleet.pem'))), expected)
+  const { 'fleet.pem': forged } = await generateMtlsKeys()
+  assert.doesNotMatch(await sendRequest(connect(endpoint)), expected, 'without TLS')
+  assert.equal(await sendRequest(connectWithCertificate()), '', 'without a certificate')
+  assert.equal(await sendRequest(connectWithCertificate(forged)), '', 'with a forged certificate of the same name')
+  assert.equal(
+    await sendRequest(connectWithCertificate(readKey('server.pem'))),
+    '',
+    'with the key of a compromised Pod',
+  )
 }

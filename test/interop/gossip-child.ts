@@ -3,58 +3,62 @@
  * Child process that runs one member of this project's memberlist implementation, controlled over IPC. gossip-member.ts
  * starts it.
  */
-import { type Gossip, type GossipCounters, type MemberView, openGossip } from '../../src/gossip/session.ts'
-import type { GossipOptions } from '../../src/gossip/session-options.ts'
+import { type Memberlist, type MemberlistCounters, type MemberView, startMemberlist } from '../../src/gossip/session.ts'
+import type { MemberlistOptions } from '../../src/gossip/session-options.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { SocketAddress } from '../../src/lib/sockets.ts'
-import { supervise } from '../../src/lib/supervise.ts'
-import { openNetwork } from '../../src/os/network.ts'
+import { runInBackground } from '../../src/lib/supervise.ts'
+import { createLinuxNetwork } from '../../src/os/network.ts'
 
-export type MemberPlan = Pick<
-  GossipOptions,
+export type GossipMemberOptions = Pick<
+  MemberlistOptions,
   'name' | 'bind' | 'config' | 'key' | 'label' | 'meta' | 'known' | 'versions'
 >
-export type Order =
-  | Readonly<{ type: 'open'; plan: MemberPlan }>
+export type GossipCommand =
+  | Readonly<{ type: 'open'; plan: GossipMemberOptions }>
   | Readonly<{ type: 'join'; peers: readonly SocketAddress[] }>
   | Readonly<{ type: 'members' | 'counters' | 'close' | 'leave' }>
   | Readonly<{ type: 'setMeta'; meta: Uint8Array }>
   | Readonly<{ type: 'declareDead'; name: string }>
-export type Question = Order & Readonly<{ id: number }>
-export type Answers = Readonly<{ joined?: number; members?: readonly MemberView[]; counters?: GossipCounters }>
+export type GossipRequest = GossipCommand & Readonly<{ id: number }>
+export type GossipCommandResult = Readonly<{
+  joined?: number
+  members?: readonly MemberView[]
+  counters?: MemberlistCounters
+}>
 /** IPC message to the parent: the result of a command, or a state change of another member. */
-export type Told =
-  | Readonly<{ type: 'answer'; id: number; answers: Answers }>
+export type GossipProcessMessage =
+  | Readonly<{ type: 'answer'; id: number; answers: GossipCommandResult }>
   | Readonly<{ type: 'change'; member: MemberView }>
 
 /** Long enough to broadcast the leave message on a lossless network. */
-const LEAVE_MS = 1000
+const LEAVE_TIMEOUT_MS = 1000
 
-let gossip: Gossip | undefined
+let gossip: Memberlist | undefined
 
-async function obey(order: Order): Promise<Answers> {
-  if (order.type === 'open') {
-    gossip = await openGossip(optionsOf(order.plan))
-    gossip.listen({ onChange: (member) => tell({ type: 'change', member }), hasProofOfLife: () => false })
+async function handleCommand(command: GossipCommand): Promise<GossipCommandResult> {
+  if (command.type === 'open') {
+    gossip = await startMemberlist(buildGossipOptions(command.plan))
+    gossip.listen({ onChange: (member) => sendToParent({ type: 'change', member }), hasProofOfLife: () => false })
     return {}
   }
-  if (!gossip) throw new Error(`${order.type} before open`)
-  switch (order.type) {
+  if (!gossip) throw new Error(`${command.type} before open`)
+  switch (command.type) {
     case 'join':
-      return { joined: await gossip.join(order.peers) }
+      return { joined: await gossip.join(command.peers) }
     case 'members':
       return { members: gossip.members() }
     case 'counters':
       return { counters: gossip.counters() }
     case 'setMeta':
-      gossip.setMeta(order.meta)
+      gossip.setMeta(command.meta)
       return {}
     case 'declareDead':
-      gossip.declareDead(order.name)
+      gossip.declareDead(command.name)
       return {}
     case 'leave':
-      await gossip.leave(LEAVE_MS)
+      await gossip.leave(LEAVE_TIMEOUT_MS)
       return {}
     case 'close':
       gossip.close()
@@ -62,23 +66,23 @@ async function obey(order: Order): Promise<Answers> {
   }
 }
 
-function optionsOf(plan: MemberPlan): GossipOptions {
+function buildGossipOptions(plan: GossipMemberOptions): MemberlistOptions {
   return {
     ...plan,
-    network: openNetwork(),
+    network: createLinuxNetwork(),
     clock: systemClock,
     random: Math.random,
     log: createLog('info'),
   }
 }
 
-function tell(told: Told): void {
-  process.send?.(told)
+function sendToParent(message: GossipProcessMessage): void {
+  process.send?.(message)
 }
 
-async function answer({ id, ...order }: Question): Promise<void> {
-  tell({ type: 'answer', id, answers: await obey(order) })
+async function handleRequest({ id, ...command }: GossipRequest): Promise<void> {
+  sendToParent({ type: 'answer', id, answers: await handleCommand(command) })
 }
 
-process.on('message', (question: Question) => supervise('order', answer(question)))
+process.on('message', (request: GossipRequest) => runInBackground('order', handleRequest(request)))
 process.on('disconnect', () => process.exit(0))

@@ -9,8 +9,8 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LAN } from '../../src/gossip/config.ts'
-import { GossipScene, LOCAL, type Pair, SECRET, took } from './gossip-scene.ts'
+import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
+import { GOSSIP_KEY, GossipFixture, LOCAL_GOSSIP_CONFIG, type MemberPair, measureDurationMs } from './gossip-scene.ts'
 
 /**
  * Allows for two probe intervals, which Lifeguard's health score stretches when a member misses acks on a loaded
@@ -18,25 +18,31 @@ import { GossipScene, LOCAL, type Pair, SECRET, took } from './gossip-scene.ts'
  */
 const SLACK_MS = 6000
 /** Timeout for a state change that a member broadcasts about itself. */
-const TOLD_MS = 2500
-const BUSY_MS = 5000
+const BROADCAST_TIMEOUT_MS = 2500
+const RECOVERY_TIMEOUT_MS = 5000
 
 const PROFILES = [
-  { profile: 'local', config: LOCAL, key: SECRET, suspectMs: 3000 },
-  { profile: 'lan', config: LAN, key: undefined, suspectMs: 4000 },
+  { profile: 'local', config: LOCAL_GOSSIP_CONFIG, key: GOSSIP_KEY, suspectMs: 3000 },
+  { profile: 'lan', config: LAN_GOSSIP_CONFIG, key: undefined, suspectMs: 4000 },
 ] as const
 
-type End = Readonly<{
+type TerminationCase = Readonly<{
   name: string
-  end: (pair: Pair) => Promise<void>
-  seenBy: (pair: Pair, patienceMs: number) => Promise<unknown>
+  terminate: (pair: MemberPair) => Promise<void>
+  waitForDetection: (pair: MemberPair, timeoutMs: number) => Promise<unknown>
 }>
-const seenByUs: End['seenBy'] = ({ ours, serf }, patienceMs) => ours.sees(serf.name, 'dead', patienceMs)
-const seenBySerf: End['seenBy'] = ({ ours, serf }, patienceMs) => serf.sees(ours.name, 'failed', patienceMs)
-const ENDS: readonly End[] = [
-  { name: 'a killed serf agent', end: ({ serf }) => serf.kill(), seenBy: seenByUs },
-  { name: 'a killed local member', end: ({ ours }) => ours.kill(), seenBy: seenBySerf },
-  { name: 'a local member that closes its sockets', end: ({ ours }) => ours.close(), seenBy: seenBySerf },
+const waitForLocalDetection: TerminationCase['waitForDetection'] = ({ local, serf }, timeoutMs) =>
+  local.waitForState(serf.name, 'dead', timeoutMs)
+const waitForSerfDetection: TerminationCase['waitForDetection'] = ({ local, serf }, timeoutMs) =>
+  serf.waitForState(local.name, 'failed', timeoutMs)
+const TERMINATIONS: readonly TerminationCase[] = [
+  { name: 'a killed serf agent', terminate: ({ serf }) => serf.kill(), waitForDetection: waitForLocalDetection },
+  { name: 'a killed local member', terminate: ({ local }) => local.kill(), waitForDetection: waitForSerfDetection },
+  {
+    name: 'a local member that closes its sockets',
+    terminate: ({ local }) => local.close(),
+    waitForDetection: waitForSerfDetection,
+  },
 ]
 
 const RESTARTS = [
@@ -45,108 +51,112 @@ const RESTARTS = [
   { when: 'after leaving', isLeaving: true, isNoticed: true },
 ]
 
-const scene = await GossipScene.build(40)
+const fixture = await GossipFixture.build(40)
 
 await suite('memberlist failure detection with serf', { concurrency: 5 }, () => {
   for (const { profile, config, key, suspectMs } of PROFILES) {
-    for (const { name, end, seenBy } of ENDS) {
+    for (const { name, terminate, waitForDetection } of TERMINATIONS) {
       test(`${name} is declared dead only after ${suspectMs} ms of suspicion (profile ${profile}${key ? ', encrypted' : ''})`, async (t) => {
-        const pair = await scene.ring(t).pair({ ours: { config, key: key ?? null }, serf: { profile, key } })
-        const tookMs = await took(end(pair).then(() => seenBy(pair, suspectMs + SLACK_MS)))
-        assert.ok(tookMs >= suspectMs, `${tookMs} ms`)
+        const pair = await fixture
+          .createCluster(t)
+          .startPair({ local: { config, key: key ?? null }, serf: { profile, key } })
+        const elapsedMs = await measureDurationMs(
+          terminate(pair).then(() => waitForDetection(pair, suspectMs + SLACK_MS)),
+        )
+        assert.ok(elapsedMs >= suspectMs, `${elapsedMs} ms`)
       })
     }
   }
 
   test('a serf agent that leaves is marked as left immediately', async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
+    const { local, serf } = await fixture.createCluster(t).startPair()
     await serf.leave()
-    await ours.sees(serf.name, 'left', TOLD_MS)
+    await local.waitForState(serf.name, 'left', BROADCAST_TIMEOUT_MS)
   })
 
   test('serf sees the local member leave without suspicion, and marks it failed because it sent no serf leave intent', async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
-    await ours.leave()
-    await serf.sees(ours.name, 'failed', TOLD_MS)
-    assert.deepEqual(serf.said('Suspect'), [])
+    const { local, serf } = await fixture.createCluster(t).startPair()
+    await local.leave()
+    await serf.waitForState(local.name, 'failed', BROADCAST_TIMEOUT_MS)
+    assert.deepEqual(serf.findLogLines('Suspect'), [])
   })
 
   test("a second member's confirmation shortens the suspicion timeout of a crashed member", async (t) => {
-    const ring = scene.ring(t)
-    const [{ ours, serf }, third] = [await ring.pair(), await ring.ours()]
-    assert.equal(await third.join(serf.host, ours.host), 2)
+    const cluster = fixture.createCluster(t)
+    const [{ local, serf }, third] = [await cluster.startPair(), await cluster.startMember()]
+    assert.equal(await third.join(serf.host, local.host), 2)
     await third.kill()
-    const tookMs = await took(
-      Promise.all([ours.sees(third.name, 'dead', 12_000), serf.sees(third.name, 'failed', 12_000)]),
+    const elapsedMs = await measureDurationMs(
+      Promise.all([local.waitForState(third.name, 'dead', 12_000), serf.waitForState(third.name, 'failed', 12_000)]),
     )
     // Without the confirmation, each member would wait six times the 3 s.
-    assert.ok(tookMs >= 3000, `${tookMs} ms`)
+    assert.ok(elapsedMs >= 3000, `${elapsedMs} ms`)
   })
 
   test("a paused local member refutes serf's suspicion and is never declared dead", async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
-    const before = await ours.member(ours.name)
-    await ours.freeze()
-    await serf.saysThat(`Suspect ${ours.name} has failed`, BUSY_MS)
-    ours.signal('SIGCONT')
+    const { local, serf } = await fixture.createCluster(t).startPair()
+    const before = await local.getMember(local.name)
+    await local.freeze()
+    await serf.waitForLog(`Suspect ${local.name} has failed`, RECOVERY_TIMEOUT_MS)
+    local.signal('SIGCONT')
     await sleep(4000)
-    const after = await ours.member(ours.name)
+    const after = await local.getMember(local.name)
     assert.ok((after?.incarnation ?? 0) > (before?.incarnation ?? 0))
-    assert.equal((await serf.member(ours.name))?.status, 'alive')
-    assert.deepEqual(serf.said('EventMemberFailed'), [])
+    assert.equal((await serf.getMember(local.name))?.status, 'alive')
+    assert.deepEqual(serf.findLogLines('EventMemberFailed'), [])
   })
 
   test('a local member that was paused until declared dead rejoins with a higher incarnation', async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
-    const before = await ours.member(ours.name)
-    await ours.freeze()
-    await serf.sees(ours.name, 'failed', 3000 + SLACK_MS)
+    const { local, serf } = await fixture.createCluster(t).startPair()
+    const before = await local.getMember(local.name)
+    await local.freeze()
+    await serf.waitForState(local.name, 'failed', 3000 + SLACK_MS)
     await sleep(1000)
-    ours.signal('SIGCONT')
-    await serf.sees(ours.name, 'alive', BUSY_MS)
-    const after = await ours.member(ours.name)
+    local.signal('SIGCONT')
+    await serf.waitForState(local.name, 'alive', RECOVERY_TIMEOUT_MS)
+    const after = await local.getMember(local.name)
     assert.ok((after?.incarnation ?? 0) > (before?.incarnation ?? 0))
     assert.deepEqual(
-      ours.changes.filter(({ member }) => member.state === 'dead'),
+      local.changes.filter(({ member }) => member.state === 'dead'),
       [],
       'the resumed member declares no other member dead',
     )
   })
 
   test('a serf agent that was paused until declared dead is accepted again', async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
-    const before = await ours.member(serf.name)
+    const { local, serf } = await fixture.createCluster(t).startPair()
+    const before = await local.getMember(serf.name)
     serf.program.signal('SIGSTOP')
-    await ours.sees(serf.name, 'dead', 3000 + SLACK_MS)
+    await local.waitForState(serf.name, 'dead', 3000 + SLACK_MS)
     serf.program.signal('SIGCONT')
-    const after = await ours.sees(serf.name, 'alive', BUSY_MS)
+    const after = await local.waitForState(serf.name, 'alive', RECOVERY_TIMEOUT_MS)
     assert.ok(after.incarnation > (before?.incarnation ?? 0))
   })
 
   for (const { when, isLeaving, isNoticed } of RESTARTS) {
     test(`a serf agent that restarts ${when} rejoins with its new tags`, async (t) => {
-      const ring = scene.ring(t)
-      const { ours, serf } = await ring.pair()
+      const cluster = fixture.createCluster(t)
+      const { local, serf } = await cluster.startPair()
       if (isLeaving) await serf.leave()
       await serf.kill()
-      if (isNoticed) await ours.sees(serf.name, isLeaving ? 'left' : 'dead', 3000 + SLACK_MS)
-      const anew = await ring.serf({ tags: { life: 'second' } }, serf.host)
-      assert.equal(await anew.join(ours.host), true)
-      await ours.sees(serf.name, 'alive', BUSY_MS)
-      await ours.hearsTag(serf.name, 'second')
-      await anew.sees(ours.name, 'alive', BUSY_MS)
+      if (isNoticed) await local.waitForState(serf.name, isLeaving ? 'left' : 'dead', 3000 + SLACK_MS)
+      const restarted = await cluster.startSerf({ tags: { life: 'second' } }, serf.host)
+      assert.equal(await restarted.join(local.host), true)
+      await local.waitForState(serf.name, 'alive', RECOVERY_TIMEOUT_MS)
+      await local.waitForSerfTag(serf.name, 'second')
+      await restarted.waitForState(local.name, 'alive', RECOVERY_TIMEOUT_MS)
     })
 
     test(`a local member that restarts ${when} rejoins with its new metadata`, async (t) => {
-      const ring = scene.ring(t)
-      const { ours, serf } = await ring.pair()
-      if (isLeaving) await ours.leave()
-      await ours.kill()
-      if (isNoticed) await serf.sees(ours.name, 'failed', 3000 + SLACK_MS)
-      const anew = await ring.ours({ meta: new TextEncoder().encode('second life') }, ours.host)
-      assert.equal(await anew.join(serf.host), 1)
-      await serf.sees(ours.name, 'alive', BUSY_MS)
-      await serf.showsRole(ours.name, 'second life')
+      const cluster = fixture.createCluster(t)
+      const { local, serf } = await cluster.startPair()
+      if (isLeaving) await local.leave()
+      await local.kill()
+      if (isNoticed) await serf.waitForState(local.name, 'failed', 3000 + SLACK_MS)
+      const restarted = await cluster.startMember({ meta: new TextEncoder().encode('second life') }, local.host)
+      assert.equal(await restarted.join(serf.host), 1)
+      await serf.waitForState(local.name, 'alive', RECOVERY_TIMEOUT_MS)
+      await serf.waitForRole(local.name, 'second life')
     })
   }
 })

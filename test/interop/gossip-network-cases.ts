@@ -6,179 +6,185 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Host } from '../../lab/host.ts'
-import { until } from '../../lab/wait.ts'
-import type { OurMember } from './gossip-member.ts'
-import { GossipScene, type Pair, SECRET } from './gossip-scene.ts'
+import type { NetnsHost } from '../../lab/host.ts'
+import { pollUntil } from '../../lab/wait.ts'
+import type { GossipMemberProcess } from './gossip-member.ts'
+import { GOSSIP_KEY, GossipFixture, type MemberPair } from './gossip-scene.ts'
 import type { SerfAgent } from './serf-agent.ts'
 
 const SUSPECT_MS = 3000
 const SLACK_MS = 6000
-const BUSY_MS = 5000
+const RECOVERY_TIMEOUT_MS = 5000
 const LOSS_MS = 20_000
 /** Period in which every member is probed several times. */
 const TRUSTED_MS = 9000
 /** Long enough for a dead message to leave the broadcast queue: it is sent twice, in two gossip rounds of 100 ms. */
-const UNHEARD_MS = 1500
+const BROADCAST_DRAIN_MS = 1500
 /** A false dead message is refuted within a few gossip rounds, even if some are lost. */
-const LASTING_MS = 5000
+const MAX_FALSE_DEATH_MS = 5000
 
 /** Adds an nftables rule to a host's input hook. A drop on output would return an error to the sender. */
-async function filter(host: Host, rule: string): Promise<void> {
+async function addInputRule(host: NetnsHost, rule: string): Promise<void> {
   await host.run(
     ['nft', '-f', '-'],
     `table inet trouble { chain input { type filter hook input priority 0; ${rule}; }\n }`,
   )
 }
 
-async function unfilter(host: Host): Promise<void> {
+async function removeRules(host: NetnsHost): Promise<void> {
   await host.run(['nft', 'delete', 'table', 'inet', 'trouble'])
 }
 
 /** Returns the number of packets that matched the host's rule. */
-async function countedBy(host: Host): Promise<number> {
+async function readPacketCount(host: NetnsHost): Promise<number> {
   const listed = await host.run(['nft', 'list', 'table', 'inet', 'trouble'])
   return Number(/counter packets (\d+)/.exec(listed)?.[1] ?? 0)
 }
 
 /** Drops all traffic between two hosts. */
-async function cut(one: Host, other: Host): Promise<void> {
-  await filter(one, `ip saddr ${other.plan.address} drop`)
-  await filter(other, `ip saddr ${one.plan.address} drop`)
+async function partition(first: NetnsHost, other: NetnsHost): Promise<void> {
+  await addInputRule(first, `ip saddr ${other.config.address} drop`)
+  await addInputRule(other, `ip saddr ${first.config.address} drop`)
 }
 
-async function heal(...hosts: readonly Host[]): Promise<void> {
-  for (const host of hosts) await unfilter(host)
+async function heal(...hosts: readonly NetnsHost[]): Promise<void> {
+  for (const host of hosts) await removeRules(host)
 }
 
-async function seeEachOther(
-  { ours, serf }: Pair,
+async function waitForMutualState(
+  { local, serf }: MemberPair,
   state: Readonly<{ ours: 'alive' | 'dead'; serf: 'alive' | 'failed' }>,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<void> {
-  await Promise.all([ours.sees(serf.name, state.ours, patienceMs), serf.sees(ours.name, state.serf, patienceMs)])
+  await Promise.all([
+    local.waitForState(serf.name, state.ours, timeoutMs),
+    serf.waitForState(local.name, state.serf, timeoutMs),
+  ])
 }
 
 /**
  * Polls every member for `durationMs`. Returns the members that an observer considered dead for too long, as "MEMBER of
  * OBSERVER".
  */
-async function lastingDeaths(
-  ours: readonly OurMember[],
+async function findPersistentDeaths(
+  local: readonly GossipMemberProcess[],
   serfs: readonly SerfAgent[],
-  forMs: number,
+  durationMs: number,
 ): Promise<string[]> {
   const sinceMs = new Map<string, number>()
-  const lasting = new Set<string>()
-  const look = (observer: string, name: string, isDead: boolean): void => {
-    const about = `${name} of ${observer}`
-    if (!isDead) sinceMs.delete(about)
-    else if (!sinceMs.has(about)) sinceMs.set(about, performance.now())
-    if (performance.now() - (sinceMs.get(about) ?? Infinity) > LASTING_MS) lasting.add(about)
+  const persistent = new Set<string>()
+  const observe = (observer: string, name: string, isDead: boolean): void => {
+    const key = `${name} of ${observer}`
+    if (!isDead) sinceMs.delete(key)
+    else if (!sinceMs.has(key)) sinceMs.set(key, performance.now())
+    if (performance.now() - (sinceMs.get(key) ?? Infinity) > MAX_FALSE_DEATH_MS) persistent.add(key)
   }
-  const endMs = performance.now() + forMs
+  const endMs = performance.now() + durationMs
   while (performance.now() < endMs) {
-    for (const observer of ours) {
-      for (const { name, state } of await observer.members()) look(observer.name, name, state === 'dead')
+    for (const observer of local) {
+      for (const { name, state } of await observer.members()) observe(observer.name, name, state === 'dead')
     }
     for (const observer of serfs) {
-      for (const { name, status } of await observer.members()) look(observer.name, name, status === 'failed')
+      for (const { name, status } of await observer.members()) observe(observer.name, name, status === 'failed')
     }
     await sleep(500)
   }
-  return [...lasting]
+  return [...persistent]
 }
 
 /**
  * Waits for a period in which no member is suspected. Without indirect pings, a suspicion would occur every other
  * second. With them, it occurs only if this machine stalls for most of a second, and the member then refutes it.
  */
-async function trusted(name: string, { ours, serf }: Pair): Promise<void> {
-  const suspicions = (): number => ours.changes.length + serf.said('Suspect').length
-  let [count, sinceMs] = [suspicions(), performance.now()]
-  const isSo = async (): Promise<true | undefined> => {
+async function waitUntilUnsuspected(name: string, { local, serf }: MemberPair): Promise<void> {
+  const countSuspicions = (): number => local.changes.length + serf.findLogLines('Suspect').length
+  let [count, sinceMs] = [countSuspicions(), performance.now()]
+  const condition = async (): Promise<true | undefined> => {
     await sleep(100)
-    const now = suspicions()
+    const now = countSuspicions()
     if (now !== count) [count, sinceMs] = [now, performance.now()]
     return performance.now() - sinceMs >= TRUSTED_MS ? true : undefined
   }
-  await until(isSo, () => `${name} is suspected again and again. ${serf.program.describe()}`, 5 * TRUSTED_MS)
+  await pollUntil(condition, () => `${name} is suspected again and again. ${serf.program.describe()}`, 5 * TRUSTED_MS)
 }
 
-const scene = await GossipScene.build(24)
+const fixture = await GossipFixture.build(24)
 
 await suite('memberlist with serf on a faulty network', { concurrency: true }, () => {
   test('no member stays dead under 30 % UDP packet loss for 20 s', async (t) => {
-    const ring = scene.ring(t)
-    const ours = await Promise.all([ring.ours({ key: SECRET }), ring.ours({ key: SECRET })])
-    const serfs = await Promise.all([ring.serf({ key: SECRET }), ring.serf({ key: SECRET })])
-    const all = [...ours, ...serfs]
+    const cluster = fixture.createCluster(t)
+    const local = await Promise.all([
+      cluster.startMember({ key: GOSSIP_KEY }),
+      cluster.startMember({ key: GOSSIP_KEY }),
+    ])
+    const serfs = await Promise.all([cluster.startSerf({ key: GOSSIP_KEY }), cluster.startSerf({ key: GOSSIP_KEY })])
+    const all = [...local, ...serfs]
     // Join every pair directly: this profile sends each broadcast only twice and may miss one of four members.
     for (const [index, member] of all.entries()) {
       for (const other of all.slice(0, index)) assert.equal(Number(await member.join(other.host)), 1)
     }
-    const everybodyIsAlive = async (): Promise<true | undefined> => {
+    const areAllAlive = async (): Promise<true | undefined> => {
       const states = [
-        ...(await Promise.all(ours.map((member) => member.members()))).flat().map(({ state }) => state),
+        ...(await Promise.all(local.map((member) => member.members()))).flat().map(({ state }) => state),
         ...(await Promise.all(serfs.map((member) => member.members()))).flat().map(({ status }) => status),
       ]
       return states.length === all.length ** 2 && states.every((state) => state === 'alive') ? true : undefined
     }
-    await until(everybodyIsAlive, () => 'all should find each other', BUSY_MS)
-    for (const { host } of all) await filter(host, 'udp dport 7946 numgen random mod 100 < 30 counter drop')
-    assert.deepEqual(await lastingDeaths(ours, serfs, LOSS_MS), [])
-    for (const { host } of all) assert.ok((await countedBy(host)) > 0, 'no packet was dropped')
+    await pollUntil(areAllAlive, () => 'all should find each other', RECOVERY_TIMEOUT_MS)
+    for (const { host } of all) await addInputRule(host, 'udp dport 7946 numgen random mod 100 < 30 counter drop')
+    assert.deepEqual(await findPersistentDeaths(local, serfs, LOSS_MS), [])
+    for (const { host } of all) assert.ok((await readPacketCount(host)) > 0, 'no packet was dropped')
     await heal(...all.map(({ host }) => host))
-    await until(everybodyIsAlive, () => 'all should be alive in the end', BUSY_MS)
+    await pollUntil(areAllAlive, () => 'all should be alive in the end', RECOVERY_TIMEOUT_MS)
   })
 
   test('partitioned members declare each other dead and recover after an explicit rejoin', async (t) => {
-    const pair = await scene.ring(t).pair()
-    const { ours, serf } = pair
-    await cut(ours.host, serf.host)
-    await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
-    await sleep(UNHEARD_MS)
-    await heal(ours.host, serf.host)
+    const pair = await fixture.createCluster(t).startPair()
+    const { local, serf } = pair
+    await partition(local.host, serf.host)
+    await waitForMutualState(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
+    await sleep(BROADCAST_DRAIN_MS)
+    await heal(local.host, serf.host)
     // Neither memberlist nor this implementation reconnects to dead members. That is the caller's job.
-    await sleep(UNHEARD_MS)
-    await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, 0)
-    assert.equal(await ours.join(serf.host), 1)
-    await seeEachOther(pair, { ours: 'alive', serf: 'alive' }, BUSY_MS)
+    await sleep(BROADCAST_DRAIN_MS)
+    await waitForMutualState(pair, { ours: 'dead', serf: 'failed' }, 0)
+    assert.equal(await local.join(serf.host), 1)
+    await waitForMutualState(pair, { ours: 'alive', serf: 'alive' }, RECOVERY_TIMEOUT_MS)
   })
 
   test('serf learns from a ping that it was declared dead, and refutes it', async (t) => {
-    const { ours, serf } = await scene.ring(t).pair()
-    await cut(ours.host, serf.host)
-    await ours.declareDead(serf.name)
-    await sleep(UNHEARD_MS)
-    await seeEachOther({ ours, serf }, { ours: 'dead', serf: 'alive' }, 0)
-    await heal(ours.host, serf.host)
-    await ours.sees(serf.name, 'alive', BUSY_MS)
-    assert.equal((await serf.member(ours.name))?.status, 'alive')
+    const { local, serf } = await fixture.createCluster(t).startPair()
+    await partition(local.host, serf.host)
+    await local.declareDead(serf.name)
+    await sleep(BROADCAST_DRAIN_MS)
+    await waitForMutualState({ local, serf }, { ours: 'dead', serf: 'alive' }, 0)
+    await heal(local.host, serf.host)
+    await local.waitForState(serf.name, 'alive', RECOVERY_TIMEOUT_MS)
+    assert.equal((await serf.getMember(local.name))?.status, 'alive')
   })
 
   test("serf's reconnect finds the local member after a partition heals", async (t) => {
-    const pair = await scene.ring(t).pair({ serf: { reconnectEveryS: 1 } })
-    await cut(pair.ours.host, pair.serf.host)
-    await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
-    await heal(pair.ours.host, pair.serf.host)
-    await seeEachOther(pair, { ours: 'alive', serf: 'alive' }, BUSY_MS)
+    const pair = await fixture.createCluster(t).startPair({ serf: { reconnectEveryS: 1 } })
+    await partition(pair.local.host, pair.serf.host)
+    await waitForMutualState(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
+    await heal(pair.local.host, pair.serf.host)
+    await waitForMutualState(pair, { ours: 'alive', serf: 'alive' }, RECOVERY_TIMEOUT_MS)
   })
 
-  for (const blinded of ['serf', 'we'] as const) {
-    test(`indirect pings keep a member alive that ${blinded === 'we' ? 'the local member does' : 'serf does'} not reach directly`, async (t) => {
-      const ring = scene.ring(t)
-      const { ours, serf } = await ring.pair()
-      const third = await ring.ours()
-      assert.equal(await third.join(serf.host, ours.host), 2)
-      const observer = blinded === 'we' ? ours : serf
-      await cut(observer.host, third.host)
-      await trusted(third.name, { ours, serf })
+  for (const partitioned of ['serf', 'we'] as const) {
+    test(`indirect pings keep a member alive that ${partitioned === 'we' ? 'the local member does' : 'serf does'} not reach directly`, async (t) => {
+      const cluster = fixture.createCluster(t)
+      const { local, serf } = await cluster.startPair()
+      const third = await cluster.startMember()
+      assert.equal(await third.join(serf.host, local.host), 2)
+      const observer = partitioned === 'we' ? local : serf
+      await partition(observer.host, third.host)
+      await waitUntilUnsuspected(third.name, { local, serf })
       assert.deepEqual(
-        ours.changes.filter(({ member: { state } }) => state === 'dead'),
+        local.changes.filter(({ member: { state } }) => state === 'dead'),
         [],
       )
-      assert.equal((await serf.member(third.name))?.status, 'alive')
+      assert.equal((await serf.getMember(third.name))?.status, 'alive')
     })
   }
 })

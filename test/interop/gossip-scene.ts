@@ -8,20 +8,20 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { SEARCH_PATH } from '../../lab/command.ts'
-import type { Host } from '../../lab/host.ts'
+import type { NetnsHost } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { type GossipConfig, LAN } from '../../src/gossip/config.ts'
-import type { MemberPlan } from './gossip-child.ts'
-import { OurMember } from './gossip-member.ts'
-import { SerfAgent, type SerfPlan } from './serf-agent.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { type GossipConfig, LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
+import type { GossipMemberOptions } from './gossip-child.ts'
+import { GossipMemberProcess } from './gossip-member.ts'
+import { SerfAgent, type SerfAgentOptions } from './serf-agent.ts'
 
 /**
  * memberlist's preset for one machine, as in `serf agent -profile=local`: the suspicion timeout is 3 s instead of 4 s.
  * The TCP timeout is raised from 1 s to 5 s for loaded machines.
  */
-export const LOCAL: GossipConfig = {
-  ...LAN,
+export const LOCAL_GOSSIP_CONFIG: GossipConfig = {
+  ...LAN_GOSSIP_CONFIG,
   tcpTimeoutMs: 5000,
   indirectChecks: 1,
   retransmitMult: 2,
@@ -38,95 +38,110 @@ export const LOCAL: GossipConfig = {
  */
 export const SERF_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 4)
 
-export const SECRET = Uint8Array.from({ length: 32 }, (_, index) => index * 7)
+export const GOSSIP_KEY = Uint8Array.from({ length: 32 }, (_, index) => index * 7)
 
-export class GossipScene {
+export class GossipFixture {
   readonly #directory: string
-  readonly #hosts: Host[]
+  readonly #hosts: NetnsHost[]
 
-  constructor(directory: string, hosts: readonly Host[]) {
+  constructor(directory: string, hosts: readonly NetnsHost[]) {
     this.#directory = directory
     this.#hosts = [...hosts]
   }
 
   /** Creates `count` hosts, which must suffice for all tests of the file. Call it once per sandbox. */
-  static async build(count: number): Promise<GossipScene> {
-    const directory = sandboxDirectory()
+  static async build(count: number): Promise<GossipFixture> {
+    const directory = getSandboxDirectory()
     assert(directory, 'this file is run by gossip-serf.test.ts, in a sandbox')
     const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, 'serf')))
     assert(isInstalled, 'these tests need serf: apt-get install serf')
-    await settleIn()
+    await initSandbox()
     // The launcher may wait for this process, but the IPC channel must not keep this process alive.
     process.channel?.unref()
     const plans = Array.from({ length: count }, (_, index) => {
-      const last = index + 1
-      const mac = `02:00:00:00:00:${last.toString(16).padStart(2, '0')}`
-      return { name: `host-${last}`, address: `192.168.1.${last}`, mac, ownAddresses: [], routes: [], settings: {} }
+      const lastOctet = index + 1
+      const mac = `02:00:00:00:00:${lastOctet.toString(16).padStart(2, '0')}`
+      return {
+        name: `host-${lastOctet}`,
+        address: `192.168.1.${lastOctet}`,
+        mac,
+        loopbackAddresses: [],
+        routes: [],
+        sysctls: {},
+      }
     })
-    return new GossipScene(directory, await buildNetwork(plans))
+    return new GossipFixture(directory, await buildNetwork(plans))
   }
 
   /** Returns a host that no other test uses. */
-  host(): Host {
+  allocateHost(): NetnsHost {
     const host = this.#hosts.shift()
     assert(host, 'the network has too few hosts for all tests')
     return host
   }
 
   /** Returns an empty cluster whose members are killed when the test ends. */
-  ring(test: TestContext): Ring {
-    const ring = new Ring(this, this.#directory)
-    test.after(() => ring.end())
-    return ring
+  createCluster(test: TestContext): GossipTestCluster {
+    const cluster = new GossipTestCluster(this, this.#directory)
+    test.after(() => cluster.stop())
+    return cluster
   }
 }
 
-export class Ring {
-  readonly #scene: GossipScene
+export class GossipTestCluster {
+  readonly #fixture: GossipFixture
   readonly #directory: string
-  readonly #started: (OurMember | SerfAgent)[] = []
+  readonly #started: (GossipMemberProcess | SerfAgent)[] = []
 
-  constructor(scene: GossipScene, directory: string) {
-    this.#scene = scene
+  constructor(fixture: GossipFixture, directory: string) {
+    this.#fixture = fixture
     this.#directory = directory
   }
 
   /** Starts a member of this project's implementation, on a fresh host by default. */
-  async ours(plan: Partial<MemberPlan> = {}, host: Host = this.#scene.host()): Promise<OurMember> {
-    const versioned = { config: LOCAL, versions: SERF_VERSIONS, ...plan }
-    return this.#keep(await OurMember.start(host, this.#directory, versioned))
+  async startMember(
+    plan: Partial<GossipMemberOptions> = {},
+    host: NetnsHost = this.#fixture.allocateHost(),
+  ): Promise<GossipMemberProcess> {
+    const versioned = { config: LOCAL_GOSSIP_CONFIG, versions: SERF_VERSIONS, ...plan }
+    return this.#track(await GossipMemberProcess.start(host, this.#directory, versioned))
   }
 
   /** Starts a serf agent, on a fresh host by default. */
-  async serf(plan: Partial<SerfPlan> = {}, host: Host = this.#scene.host()): Promise<SerfAgent> {
-    return this.#keep(await SerfAgent.start(host, this.#directory, { profile: 'local', ...plan }))
+  async startSerf(
+    plan: Partial<SerfAgentOptions> = {},
+    host: NetnsHost = this.#fixture.allocateHost(),
+  ): Promise<SerfAgent> {
+    return this.#track(await SerfAgent.start(host, this.#directory, { profile: 'local', ...plan }))
   }
 
   /**
    * Starts a local member and a serf agent, joins the former to the latter, and waits until each sees the other alive.
    */
-  async pair(plans: Readonly<{ ours?: Partial<MemberPlan>; serf?: Partial<SerfPlan> }> = {}): Promise<Pair> {
-    const [ours, serf] = await Promise.all([this.ours(plans.ours), this.serf(plans.serf)])
-    assert.equal(await ours.join(serf.host), 1, 'serf responds to the join')
-    await Promise.all([ours.sees(serf.name, 'alive', 3000), serf.sees(ours.name, 'alive', 3000)])
-    return { ours, serf }
+  async startPair(
+    plans: Readonly<{ local?: Partial<GossipMemberOptions>; serf?: Partial<SerfAgentOptions> }> = {},
+  ): Promise<MemberPair> {
+    const [local, serf] = await Promise.all([this.startMember(plans.local), this.startSerf(plans.serf)])
+    assert.equal(await local.join(serf.host), 1, 'serf responds to the join')
+    await Promise.all([local.waitForState(serf.name, 'alive', 3000), serf.waitForState(local.name, 'alive', 3000)])
+    return { local, serf }
   }
 
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     await Promise.all(this.#started.map((member) => member.kill()))
   }
 
-  #keep<M extends OurMember | SerfAgent>(member: M): M {
+  #track<M extends GossipMemberProcess | SerfAgent>(member: M): M {
     this.#started.push(member)
     return member
   }
 }
 
-export type Pair = Readonly<{ ours: OurMember; serf: SerfAgent }>
+export type MemberPair = Readonly<{ local: GossipMemberProcess; serf: SerfAgent }>
 
 /** Returns the milliseconds until the promise resolves. */
-export async function took(wait: Promise<unknown>): Promise<number> {
+export async function measureDurationMs(promise: Promise<unknown>): Promise<number> {
   const startMs = performance.now()
-  await wait
+  await promise
   return performance.now() - startMs
 }

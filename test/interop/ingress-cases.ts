@@ -6,24 +6,24 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
-import { Program } from '../../lab/program.ts'
-import { settleIn } from '../../lab/sandbox.ts'
-import { until } from '../../lab/wait.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { initSandbox } from '../../lab/sandbox.ts'
+import { pollUntil } from '../../lab/wait.ts'
 import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
-import { makeCertificate } from '../../src/lib/certificate.ts'
+import { createSelfSignedCertificate } from '../../src/lib/certificate.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { Prober } from '../../src/programs/fleet/probing/prober.ts'
-import { globalService } from '../model/objects.ts'
+import { MemberHealthProber } from '../../src/programs/fleet/probing/prober.ts'
+import { buildGlobalService } from '../model/objects.ts'
 
-const TEMPORARY = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((use) => `${use}_temp_path /run;`)
+const TEMP_PATH_DIRECTIVES = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((use) => `${use}_temp_path /run;`)
 /**
  * Port 443 rejects TLS handshakes without a known SNI name. Port 8443 accepts any and routes by the `Host` header only.
  */
-const CONFIGURATION = `
+const NGINX_CONFIG = `
 daemon off; master_process off; user root; pid /run/nginx.pid; error_log stderr notice;
 events {}
 http {
-  access_log off; ${TEMPORARY.join(' ')}
+  access_log off; ${TEMP_PATH_DIRECTIVES.join(' ')}
   ssl_certificate /run/tls.pem; ssl_certificate_key /run/tls.pem; ssl_protocols TLSv1.2 TLSv1.3;
   server { listen 443 ssl default_server; ssl_reject_handshake on; }
   server { listen 80 default_server; listen 8443 ssl default_server; return 404; }
@@ -33,17 +33,17 @@ http {
   server { listen 80; server_name ill.example.com; return 308 https://$host$request_uri; }
 }`
 
-await settleIn()
+await initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()
 // The certificate is self-signed, has the wrong name and has expired.
 const names = { commonName: 'other', dnsNames: ['other.example.com'] }
-const { cert, key } = await makeCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
+const { cert, key } = await createSelfSignedCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
 writeFileSync('/run/tls.pem', cert + key)
-writeFileSync('/run/nginx.conf', CONFIGURATION)
-const nginx = new Program({ name: 'nginx', command: ['nginx', '-e', 'stderr', '-c', '/run/nginx.conf'] }, '/run')
+writeFileSync('/run/nginx.conf', NGINX_CONFIG)
+const nginx = new LoggedProcess({ name: 'nginx', command: ['nginx', '-e', 'stderr', '-c', '/run/nginx.conf'] }, '/run')
 after(() => nginx.signal('SIGKILL'))
-await nginx.said('getrlimit') // This is the last line that nginx logs at startup.
+await nginx.waitForLog('getrlimit') // This is the last line that nginx logs at startup.
 
 const SHOP = { host: 'shop.example.com' }
 const HTTPS = { scheme: 'HTTPS' }
@@ -96,18 +96,20 @@ const CASES: readonly (readonly [name: string, http: object, place: string, why:
   ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'the answer has status 400'],
   ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
 ]
-for (const [name, http, place, why] of CASES) {
+for (const [name, http, endpoint, why] of CASES) {
   test(name, async (context) => {
     const healthCheck = { http: { path: '/health', ...http }, timeout: '10s', passes: 1, fails: 1 }
-    const parsed = parseGlobalService(globalService('shop', { healthCheck }))
+    const parsed = parseGlobalService(buildGlobalService('shop', { healthCheck }))
     assert.ok(parsed.ok && parsed.service.healthCheck)
-    const prober = new Prober({ clock: systemClock, random: () => 0, onChange: () => {} })
+    const prober = new MemberHealthProber({ clock: systemClock, random: () => 0, onChange: () => {} })
     context.after(() => prober.close())
     prober.set(
-      new Map([['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, places: [place], tenant: '' }]]),
+      new Map([
+        ['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, probeAddresses: [endpoint], tenant: '' }],
+      ]),
     )
-    const judged = () => (prober.sighting('a')?.health === 'unknown' ? undefined : prober.sighting('a'))
-    const seen = await until(judged, () => `the probe did not finish. ${nginx.describe()}`)
-    assert.deepEqual([seen.health, seen.why], [why === '' ? 'up' : 'down', why])
+    const getResult = () => (prober.getHistory('a')?.health === 'unknown' ? undefined : prober.getHistory('a'))
+    const result = await pollUntil(getResult, () => `the probe did not finish. ${nginx.describe()}`)
+    assert.deepEqual([result.health, result.reason], [why === '' ? 'up' : 'down', why])
   })
 }

@@ -6,47 +6,64 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../../lab/command.ts'
-import { mountControlKeys, serversAt, startHaproxy } from '../../lab/control-port.ts'
+import { createStaticServerPods, mountControlKeys, startHaproxy } from '../../lab/control-port.ts'
 import { startNameServer } from '../../lab/name-server.ts'
-import { Program } from '../../lab/program.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { type DnsSetup, delegationOf } from '../../src/fleet/name-servers.ts'
-import { conclude } from '../../src/fleet/outcome.ts'
-import type { FleetOutcome } from '../../src/fleet/outcome-types.ts'
-import type { Seen } from '../../src/fleet/sighting.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { buildDelegationRecords, type FleetDnsConfig } from '../../src/fleet/name-servers.ts'
+import { evaluateGlobalService as conclude } from '../../src/fleet/outcome.ts'
+import type { GlobalServiceEvaluation } from '../../src/fleet/outcome-types.ts'
+import type { ObservedHealth } from '../../src/fleet/sighting.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { type Ip, parseIp } from '../../src/lib/ip.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { NamesPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
-import { PowerDns } from '../../src/programs/fleet/names/power-dns.ts'
-import { ControlPort } from '../../src/programs/fleet/servers/control-port.ts'
+import { PowerDnsPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
+import { PowerDnsClient } from '../../src/programs/fleet/names/power-dns.ts'
+import { ControlPortClient } from '../../src/programs/fleet/servers/control-port.ts'
 
 export const ZONE = 'lb.example.com'
-export const RESOLVER = '127.0.0.53'
-const OURS = '127.0.0.10'
+export const RESOLVER_ADDRESS = '127.0.0.53'
+const SERVER_ADDRESS = '127.0.0.10'
 const API_PORT = 8081
 
 /** Each cluster has an IPv4 and an IPv6 address. */
-export const ADDRESSES: Readonly<Record<string, readonly [string, string]>> = {
+export const CLUSTER_ADDRESSES: Readonly<Record<string, readonly [string, string]>> = {
   a: ['192.0.2.10', '2001:db8::a'],
   b: ['192.0.2.60', '2001:db8::b'],
   c: ['192.0.2.110', '2001:db8::c'],
 }
 
-function ip(text: string): Ip {
+function mustParseIp(text: string): Ip {
   const found = parseIp(text)
   if (!found) throw new Error(`${text} is no IP address`)
   return found
 }
 
-export const SETUP: DnsSetup = { zones: [ZONE], nameServers: [{ cluster: 'a', ips: [ip(OURS)] }] }
+export const DNS_CONFIG: FleetDnsConfig = {
+  zones: [ZONE],
+  nameServers: [{ cluster: 'a', ips: [mustParseIp(SERVER_ADDRESS)] }],
+}
 
-const MEMBER = { type: 'LoadBalancer', ips: [ip('192.0.2.10')], refusal: null, silence: null, probeAt: [], ports: [80] }
+const MEMBER = {
+  type: 'LoadBalancer',
+  ips: [mustParseIp('192.0.2.10')],
+  allocationError: null,
+  notAnnouncedReason: null,
+  probeAt: [],
+  ports: [80],
+}
 
-export type Wish = Readonly<{ hostname: string; ttlSeconds?: number; weights: Readonly<Record<string, number>> }>
+export type GlobalServiceDnsSpec = Readonly<{
+  hostname: string
+  ttlSeconds?: number
+  weights: Readonly<Record<string, number>>
+}>
 
 /** Evaluates a weighted GlobalService whose clusters are all healthy except those in `down`. */
-export function decided({ hostname, ttlSeconds = 10, weights }: Wish, ...down: readonly string[]): FleetOutcome {
+export function evaluateGlobalService(
+  { hostname, ttlSeconds = 10, weights }: GlobalServiceDnsSpec,
+  ...down: readonly string[]
+): GlobalServiceEvaluation {
   const members = Object.keys(weights)
   const service = {
     namespace: 'default',
@@ -62,55 +79,59 @@ export function decided({ hostname, ttlSeconds = 10, weights }: Wish, ...down: r
     failbackMs: 0,
     isStrict: false,
   } as const
-  const sighting = (name: string): Seen => ({ health: down.includes(name) ? 'down' : 'up', sinceMs: 0, why: '' })
+  const buildHealth = (name: string): ObservedHealth => ({
+    health: down.includes(name) ? 'down' : 'up',
+    sinceMs: 0,
+    reason: '',
+  })
   return conclude({
     service,
     self: 'a',
     members,
-    own: { member: MEMBER, endpoints: 1, isDrained: false },
-    said: new Map(),
+    local: { member: MEMBER, endpoints: 1, isDrained: false },
+    remoteStatuses: new Map(),
     problems: new Map(),
-    sightings: new Map(members.map((name) => [name, sighting(name)])),
-    addresses: new Map(members.map((name) => [name, (ADDRESSES[name] ?? []).map(ip)])),
+    observedHealth: new Map(members.map((name) => [name, buildHealth(name)])),
+    addresses: new Map(members.map((name) => [name, (CLUSTER_ADDRESSES[name] ?? []).map(mustParseIp)])),
     isConnected: true,
     hasWitness: true,
-    before: null,
+    previous: null,
     nowMs: 0,
   })
 }
 
-export type Question = Readonly<{ at: string; name: string; type?: string }>
+export type DnsQuery = Readonly<{ at: string; name: string; type?: string }>
 
 /** Runs dig and returns the answer section, one record per line. */
-export async function dig({ at, name, type = 'A' }: Question): Promise<readonly string[]> {
+export async function runDig({ at, name, type = 'A' }: DnsQuery): Promise<readonly string[]> {
   const printed = await run(['dig', `@${at}`, name, type, '+noall', '+answer', '+tries=1', '+time=2'])
   return printed.split('\n').flatMap((line) => (line === '' ? [] : line.replaceAll(/\s+/g, ' ')))
 }
 
-export class NamesScene {
-  readonly directory = join(sandboxDirectory() ?? '', 'names')
+export class FleetDnsFixture {
+  readonly directory = join(getSandboxDirectory() ?? '', 'names')
   readonly keys = join(this.directory, 'keys')
-  readonly podIp = OURS
+  readonly podIp = SERVER_ADDRESS
   /** Second client of the PowerDNS API, independent of the publisher. */
-  readonly api = new PowerDns(new ControlPort(OURS, this.keys))
+  readonly api = new PowerDnsClient(new ControlPortClient(SERVER_ADDRESS, this.keys))
   /** Clusters that cannot be read. */
-  readonly unread = new Set<string>()
+  readonly unreadableClusters = new Set<string>()
   readonly #changes: string[] = []
-  #server: Program | undefined
-  #resolver: Program | undefined
+  #server: LoggedProcess | undefined
+  #resolver: LoggedProcess | undefined
 
-  static async open(): Promise<NamesScene> {
-    await settleIn()
-    const scene = new NamesScene()
-    mkdirSync(scene.directory)
-    await mountControlKeys(scene.keys)
-    startHaproxy(scene, `127.0.0.1:${API_PORT}`)
-    await scene.startServer()
-    return scene
+  static async create(): Promise<FleetDnsFixture> {
+    await initSandbox()
+    const fixture = new FleetDnsFixture()
+    mkdirSync(fixture.directory)
+    await mountControlKeys(fixture.keys)
+    startHaproxy(fixture, `127.0.0.1:${API_PORT}`)
+    await fixture.startServer()
+    return fixture
   }
 
-  get at(): string {
-    return OURS
+  get serverAddress(): string {
+    return SERVER_ADDRESS
   }
 
   /** Keys of the GlobalServices whose problem changed, in order. */
@@ -122,32 +143,38 @@ export class NamesScene {
   async startServer({ isEmpty = false } = {}): Promise<void> {
     const directory = join(this.directory, 'pdns')
     if (isEmpty) rmSync(directory, { recursive: true })
-    this.#server = await startNameServer({ directory, keys: this.keys, address: OURS, port: 53, apiPort: API_PORT })
+    this.#server = await startNameServer({
+      directory,
+      keys: this.keys,
+      address: SERVER_ADDRESS,
+      port: 53,
+      apiPort: API_PORT,
+    })
   }
 
   async stopServer(): Promise<void> {
     this.#server?.signal('SIGKILL')
-    await this.#server?.ended()
+    await this.#server?.waitForExit()
   }
 
   /**
    * Starts or restarts the resolver with these additional records in example.com. It caches nothing, so every query
    * reaches PowerDNS.
    */
-  async startResolver(lines: readonly string[] = delegationOf(ZONE, SETUP)): Promise<void> {
+  async startResolver(lines: readonly string[] = buildDelegationRecords(ZONE, DNS_CONFIG)): Promise<void> {
     this.#resolver?.signal('SIGKILL')
-    await this.#resolver?.ended()
+    await this.#resolver?.waitForExit()
     const zoneFile = join(this.directory, 'example.com.zone')
-    const own = [
+    const parentRecords = [
       'example.com. 60 IN SOA ns.example.com. root.example.com. 1 60 60 60 1',
       'example.com. 60 IN NS ns.example.com.',
     ]
-    writeFileSync(zoneFile, `${[...own, 'ns.example.com. 60 IN A 127.0.0.1', ...lines].join('\n')}\n`)
+    writeFileSync(zoneFile, `${[...parentRecords, 'ns.example.com. 60 IN A 127.0.0.1', ...lines].join('\n')}\n`)
     const file = join(this.directory, 'unbound.conf')
     writeFileSync(
       file,
       `server:
-  interface: ${RESOLVER}
+  interface: ${RESOLVER_ADDRESS}
   username: ""
   chroot: ""
   directory: "${this.directory}"
@@ -170,24 +197,24 @@ auth-zone:
 `,
     )
     const command = ['setpriv', '--pdeathsig', 'KILL', 'unbound', '-d', '-c', file]
-    this.#resolver = new Program({ name: 'unbound', command }, this.directory)
-    await this.#resolver.said('start of service')
+    this.#resolver = new LoggedProcess({ name: 'unbound', command }, this.directory)
+    await this.#resolver.waitForLog('start of service')
   }
 
   /** Creates the fleet controller's DNS publisher. `pace` is the factor by which its clock is sped up. */
-  publish({ pace = 1, servers = serversAt(this.keys, OURS) } = {}): NamesPublisher {
+  createPublisher({ pace = 1, servers = createStaticServerPods(this.keys, SERVER_ADDRESS) } = {}): PowerDnsPublisher {
     const clock: Clock = {
       ...systemClock,
       monotonicMs: () => systemClock.monotonicMs() * pace,
       after: (delayMs, fire) => systemClock.after(delayMs / pace, fire),
     }
-    return new NamesPublisher({
-      setup: SETUP,
+    return new PowerDnsPublisher({
+      config: DNS_CONFIG,
       servers,
-      resolver: `${RESOLVER}:53`,
+      resolver: `${RESOLVER_ADDRESS}:53`,
       clock,
       hasExternalDns: false,
-      isEveryClusterRead: () => this.unread.size === 0,
+      isEveryClusterRead: () => this.unreadableClusters.size === 0,
       random: Math.random,
       log: createLog('none'),
       onChange: (key) => this.#changes.push(key),

@@ -7,12 +7,12 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { someAddresses } from '../../lab/failover-objects.ts'
-import type { FailoverScene } from '../../lab/failover-scene.ts'
-import type { Program } from '../../lab/program.ts'
-import { buildScene } from '../lab/failover-start.ts'
-import { buildLookScene, warningsOf } from '../lab/look-scene.ts'
-import { peer } from './bgp-objects.ts'
+import { generateServiceAddresses } from '../../lab/failover-objects.ts'
+import type { FailoverFixture } from '../../lab/failover-scene.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import { createFailoverFixture } from '../lab/failover-start.ts'
+import { createL2ProbeFixture, listProbeWarnings } from '../lab/look-scene.ts'
+import { buildBgpPeerManifest } from './bgp-objects.ts'
 import { probeFrom, startDhcpcd, startKeepalived, startNetworkd, TIMEOUT_MS, waitForIp } from './neighbors-daemons.ts'
 
 const ROUNDS = Number(process.env['METALLB_PROBE_ROUNDS'] ?? 2)
@@ -43,13 +43,13 @@ const PACKETS = {
 
 const listTransitions = (log: string) => log.match(/Entering \w+ STATE/g)
 
-const runIp = (scene: FailoverScene, host: string, command: string) =>
-  scene.host(host).run(['ip', ...command.split(' ')])
+const runIp = (fixture: FailoverFixture, host: string, command: string) =>
+  fixture.host(host).run(['ip', ...command.split(' ')])
 
 /** Captures what the node sends, apart from VRRP itself. */
-async function startCapture(scene: FailoverScene): Promise<Program> {
-  const filter = `ether src ${scene.macOf(NODE)} and not proto 112`
-  const capture = scene.startOther(NODE, 'capture', [
+async function startCapture(fixture: FailoverFixture): Promise<LoggedProcess> {
+  const filter = `ether src ${fixture.getMac(NODE)} and not proto 112`
+  const capture = fixture.startProcess(NODE, 'capture', [
     'tcpdump',
     '-Z',
     'root',
@@ -59,24 +59,25 @@ async function startCapture(scene: FailoverScene): Promise<Program> {
     'eth0',
     filter,
   ])
-  await capture.said('listening on', TIMEOUT_MS)
+  await capture.waitForLog('listening on', TIMEOUT_MS)
   return capture
 }
 
-async function probeAll(scene: FailoverScene, addresses: readonly string[]): Promise<void> {
-  for (let round = 0; round < ROUNDS; round++) await Promise.all(addresses.map((one) => probeFrom(scene, NODE, one)))
+async function probeAll(fixture: FailoverFixture, addresses: readonly string[]): Promise<void> {
+  for (let round = 0; round < ROUNDS; round++)
+    await Promise.all(addresses.map((entry) => probeFrom(fixture, NODE, entry)))
 }
 
 /** Fails if a host has a neighbour entry whose MAC address is not that of the expected host. Returns the number of entries. */
-async function assertNeighbors(scene: FailoverScene, owners: ReadonlyMap<string, string>): Promise<number> {
+async function assertNeighbors(fixture: FailoverFixture, owners: ReadonlyMap<string, string>): Promise<number> {
   let count = 0
   for (const host of [DHCPCD, NETWORKD, 'client']) {
-    for (const [line, address = '', mac] of (await runIp(scene, host, 'neighbour')).matchAll(
+    for (const [line, address = '', mac] of (await runIp(fixture, host, 'neighbour')).matchAll(
       /^(\S+) .*lladdr (\S+)/gm,
     )) {
       const owner = owners.get(address)
       if (owner === undefined) continue
-      assert.equal(mac, scene.macOf(owner), `${host} has a wrong entry: ${line}`)
+      assert.equal(mac, fixture.getMac(owner), `${host} has a wrong entry: ${line}`)
       count++
     }
   }
@@ -84,57 +85,58 @@ async function assertNeighbors(scene: FailoverScene, owners: ReadonlyMap<string,
 }
 
 test("the speaker's probes and announcements cost no host an address, route or VRRP role, and poison no neighbor cache", async (context) => {
-  const scene = await buildScene({ nodes: [NODE, DHCPCD, NETWORKD], addresses: SERVICES, preferred: NODE })
+  const fixture = await createFailoverFixture({ nodes: [NODE, DHCPCD, NETWORKD], addresses: SERVICES, preferred: NODE })
   writeFileSync(
-    join(scene.manifests, 'peer.json'),
-    JSON.stringify(peer('router', { myASN: 64512, peerASN: 64513, interface: 'eth0' })),
+    join(fixture.manifests, 'peer.json'),
+    JSON.stringify(buildBgpPeerManifest('router', { myASN: 64512, peerASN: 64513, interface: 'eth0' })),
   )
-  for (const host of [DHCPCD, NETWORKD]) await runIp(scene, host, '-4 address flush dev eth0')
+  for (const host of [DHCPCD, NETWORKD]) await runIp(fixture, host, '-4 address flush dev eth0')
   // The VRRP hosts must be routers. Otherwise keepalived's advertisements would lack the router flag, which deletes
   // routes (RFC 4861 §7.2.5), and the kernel's router solicitations would be mistaken for the speaker's.
-  for (const host of [NODE, 'visitor']) await scene.host(host).run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1'])
-  await runIp(scene, NODE, 'address add 2001:db8::11/64 dev eth0 nodad')
-  const dhcpcd = startDhcpcd(scene, { host: DHCPCD, address: DHCPCD_ADDRESS, gateway: GATEWAY })
-  startNetworkd(scene, { host: NETWORKD, address: NETWORKD_ADDRESS, gateway: GATEWAY })
-  for (const host of [NODE, 'visitor']) await waitForIp(scene, host, ['-6 address show dev eth0 -tentative', 'fe80::'])
-  const master = await startKeepalived(scene, { host: NODE, priority: 255, groups: VRRP_GROUPS })
-  const backup = await startKeepalived(scene, { host: 'visitor', priority: 100, groups: VRRP_GROUPS })
-  for (const host of [DHCPCD, NETWORKD]) await waitForIp(scene, host, ['route', `default via ${GATEWAY}`])
-  await scene.host(NODE).run([process.execPath, join(import.meta.dirname, 'neighbors-router.ts'), GATEWAY_6])
-  for (const host of [NETWORKD, 'client']) await waitForIp(scene, host, ['-6 route', `default via ${GATEWAY_6}`])
+  for (const host of [NODE, 'visitor']) await fixture.host(host).run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1'])
+  await runIp(fixture, NODE, 'address add 2001:db8::11/64 dev eth0 nodad')
+  const dhcpcd = startDhcpcd(fixture, { host: DHCPCD, address: DHCPCD_ADDRESS, gateway: GATEWAY })
+  startNetworkd(fixture, { host: NETWORKD, address: NETWORKD_ADDRESS, gateway: GATEWAY })
+  for (const host of [NODE, 'visitor'])
+    await waitForIp(fixture, host, ['-6 address show dev eth0 -tentative', 'fe80::'])
+  const master = await startKeepalived(fixture, { host: NODE, priority: 255, groups: VRRP_GROUPS })
+  const backup = await startKeepalived(fixture, { host: 'visitor', priority: 100, groups: VRRP_GROUPS })
+  for (const host of [DHCPCD, NETWORKD]) await waitForIp(fixture, host, ['route', `default via ${GATEWAY}`])
+  await fixture.host(NODE).run([process.execPath, join(import.meta.dirname, 'neighbors-router.ts'), GATEWAY_6])
+  for (const host of [NETWORKD, 'client']) await waitForIp(fixture, host, ['-6 route', `default via ${GATEWAY_6}`])
   const monitors = [DHCPCD, NETWORKD, 'client'].map((host) =>
-    scene.startOther(host, `monitor-${host}`, ['ip', 'monitor', 'address', 'route']),
+    fixture.startProcess(host, `monitor-${host}`, ['ip', 'monitor', 'address', 'route']),
   )
-  const capture = await startCapture(scene)
+  const capture = await startCapture(fixture)
   const [masterLog, backupLog] = [master.log, backup.log]
 
   // In the first phase, the speaker's node is the VRRP master.
-  await scene.start(NODE)
-  await scene.host('client').run(['sysctl', '-w', 'net.ipv6.conf.eth0.dad_transmits=3'])
-  await runIp(scene, 'client', `address add ${TENTATIVE}/64 dev eth0`)
-  await probeAll(scene, [TENTATIVE, DHCPCD_ADDRESS, NETWORKD_ADDRESS, '192.168.1.40', '203.0.113.7'])
-  await waitForIp(scene, 'client', ['-6 address show dev eth0 -tentative', TENTATIVE])
-  assert.deepEqual((await probeFrom(scene, NODE, DHCPCD_ADDRESS)).nodes, [DHCPCD])
-  assert.equal((await probeFrom(scene, NODE, NODE_ADDRESS)).isSkipped, true)
+  await fixture.start(NODE)
+  await fixture.host('client').run(['sysctl', '-w', 'net.ipv6.conf.eth0.dad_transmits=3'])
+  await runIp(fixture, 'client', `address add ${TENTATIVE}/64 dev eth0`)
+  await probeAll(fixture, [TENTATIVE, DHCPCD_ADDRESS, NETWORKD_ADDRESS, '192.168.1.40', '203.0.113.7'])
+  await waitForIp(fixture, 'client', ['-6 address show dev eth0 -tentative', TENTATIVE])
+  assert.deepEqual((await probeFrom(fixture, NODE, DHCPCD_ADDRESS)).nodes, [DHCPCD])
+  assert.equal((await probeFrom(fixture, NODE, NODE_ADDRESS)).isSkipped, true)
   const launcher = ['env', `METALLB_ML_BIND_ADDR=${NODE_ADDRESS}`, join(import.meta.dirname, '../../bin/metallb')]
   await assert.rejects(
-    scene.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
+    fixture.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
     /accepts no connection/,
   )
   assert.deepEqual([master.log, backup.log].map(listTransitions), [masterLog, backupLog].map(listTransitions))
   const packets = capture.log
 
   // In the second phase, the floating addresses move away while the speaker keeps probing.
-  for (const host of [DHCPCD, NETWORKD, 'client']) await scene.host(host).run(['ping', '-c', '1', GATEWAY])
+  for (const host of [DHCPCD, NETWORKD, 'client']) await fixture.host(host).run(['ping', '-c', '1', GATEWAY])
   master.signal('SIGTERM')
-  await probeAll(scene, [DHCPCD_ADDRESS, NETWORKD_ADDRESS])
-  for (const name of Object.keys(VRRP_GROUPS)) await backup.said(`(${name}) Entering MASTER STATE`, TIMEOUT_MS)
-  await probeAll(scene, [DHCPCD_ADDRESS, NETWORKD_ADDRESS, GATEWAY, '2001:db8::1'])
-  const owners = new Map([[NODE_ADDRESS, NODE], ...[GATEWAY, GATEWAY_6].map((one) => [one, 'visitor'] as const)])
-  assert.ok((await assertNeighbors(scene, owners)) >= 6)
+  await probeAll(fixture, [DHCPCD_ADDRESS, NETWORKD_ADDRESS])
+  for (const name of Object.keys(VRRP_GROUPS)) await backup.waitForLog(`(${name}) Entering MASTER STATE`, TIMEOUT_MS)
+  await probeAll(fixture, [DHCPCD_ADDRESS, NETWORKD_ADDRESS, GATEWAY, '2001:db8::1'])
+  const owners = new Map([[NODE_ADDRESS, NODE], ...[GATEWAY, GATEWAY_6].map((entry) => [entry, 'visitor'] as const)])
+  assert.ok((await assertNeighbors(fixture, owners)) >= 6)
   assert.doesNotMatch(backup.log.slice(backupLog.length), /Entering (?:BACKUP|FAULT) STATE/)
-  for (const { name, log, hasEnded } of monitors)
-    assert.deepEqual([name, hasEnded, log.match(/^Deleted.*/gm)], [name, false, null])
+  for (const { name, log, hasExited } of monitors)
+    assert.deepEqual([name, hasExited, log.match(/^Deleted.*/gm)], [name, false, null])
   assert.doesNotMatch(dhcpcd.log, /claims|defence/)
 
   const counts = Object.entries(PACKETS).map(([kind, pattern]) => ({
@@ -154,23 +156,27 @@ test("the speaker's probes and announcements cost no host an address, route or V
   assert.deepEqual(new Set(Array.from(sources, ([, source]) => source)), new Set(['fe80::ff:fe00:b']))
 
   // As a control that this test can fail, check that ARP requests from 0.0.0.0 do make dhcpcd delete its address.
-  await scene
+  await fixture
     .host('client')
     .run(['arping', '-0', '-c', '3', '-W', '0.2', '-I', 'eth0', DHCPCD_ADDRESS])
     .catch(() => {
       // arping fails if a request gets no reply, as the last one should.
     })
-  await monitors[0]?.said('Deleted', TIMEOUT_MS)
+  await monitors[0]?.waitForLog('Deleted', TIMEOUT_MS)
 })
 
 test('the speaker reports a Linux router with proxy ARP and its default delay as a proxy, not as a conflict', async () => {
-  const scene = await buildLookScene({ nodes: [NODE], addresses: someAddresses(5) })
-  await runIp(scene, 'visitor', 'address add 198.18.255.254/16 dev eth0')
+  const fixture = await createL2ProbeFixture({ nodes: [NODE], addresses: generateServiceAddresses(5) })
+  await runIp(fixture, 'visitor', 'address add 198.18.255.254/16 dev eth0')
   const settings = ['ip_forward=1', 'conf.eth0.proxy_arp_pvlan=1', 'neigh.eth0.proxy_delay=80', 'conf.all.rp_filter=1']
-  await scene.host('visitor').run(['sysctl', '-w', ...settings.map((setting) => `net.ipv4.${setting}`)])
-  const speaker = await scene.start(NODE)
-  await speaker.said('"event":"proxyArp"', TIMEOUT_MS)
+  await fixture.host('visitor').run(['sysctl', '-w', ...settings.map((setting) => `net.ipv4.${setting}`)])
+  const speaker = await fixture.start(NODE)
+  await speaker.waitForLog('"event":"proxyArp"', TIMEOUT_MS)
   // Each of these takes as long as a probe that could still confirm a conflict.
-  for (const address of someAddresses(3)) assert.deepEqual((await probeFrom(scene, NODE, address)).strangers, [])
-  assert.match(warningsOf(scene, NODE).join('\n'), new RegExp(`^proxyArp station ${scene.macOf('visitor')} [^\n]+$`))
+  for (const address of generateServiceAddresses(3))
+    assert.deepEqual((await probeFrom(fixture, NODE, address)).strangers, [])
+  assert.match(
+    listProbeWarnings(fixture, NODE).join('\n'),
+    new RegExp(`^proxyArp station ${fixture.getMac('visitor')} [^\n]+$`),
+  )
 })

@@ -4,13 +4,13 @@
  */
 import assert from 'node:assert/strict'
 import { parseIp } from '../../src/lib/ip.ts'
-import { ipBytes, UNSPECIFIED } from '../../src/lib/ip-bytes.ts'
+import { IPV6_UNSPECIFIED, ipToBytes } from '../../src/lib/ip-bytes.ts'
 import { encodeRouterMessage } from '../../src/lib/router-advertisement.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { loadNative } from '../../src/os/native.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { loadNativeAddon } from '../../src/os/native.ts'
 
-const toBytes = (address = '') => ipBytes(parseIp(address) ?? UNSPECIFIED)
-const [native, links] = [loadNative(), openLinks()]
+const toBytes = (address = '') => ipToBytes(parseIp(address) ?? IPV6_UNSPECIFIED)
+const [native, links] = [loadNativeAddon(), startLinkMonitor()]
 const link = links.list().find(({ name }) => name === 'eth0')
 assert.ok(link)
 const handle = native.routersOpen(link.index, new TextEncoder().encode(link.name), () => {})

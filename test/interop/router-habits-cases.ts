@@ -5,22 +5,35 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import type { Router } from '../../lab/routers/router.ts'
-import { sandboxDirectory } from '../../lab/sandbox.ts'
-import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
-import { BgpScene, eventually } from './bgp-scene.ts'
-import { FIRST_PORT, OURS, PASSWORD, REPLAYED, THEIRS, WITH_FRR } from './router-habits-rows.ts'
+import type { TestRouter } from '../../lab/routers/router.ts'
+import { getSandboxDirectory } from '../../lab/sandbox.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from './bgp-objects.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-scene.ts'
+import {
+  EMULATED_ROUTERS,
+  FIRST_PORT,
+  FRR_BASED_ROUTERS,
+  NODE_ASN,
+  PASSWORD,
+  ROUTER_ASN,
+} from './router-habits-rows.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const NEW_ADDRESS = '192.168.1.211'
-const REAL = [
-  ...WITH_FRR,
+const FRR_ROUTERS = [
+  ...FRR_BASED_ROUTERS,
   { name: 'no-policy', lines: [' bgp ebgp-requires-policy'] },
   {
     name: 'range',
     lines: [
       ' neighbor nodes peer-group',
-      ` neighbor nodes remote-as ${OURS}`,
+      ` neighbor nodes remote-as ${NODE_ASN}`,
       ` neighbor nodes password ${PASSWORD}`,
       ' bgp listen range 192.168.1.0/24 peer-group nodes',
       ' address-family ipv4 unicast',
@@ -29,32 +42,45 @@ const REAL = [
   },
 ]
 
-const scene = await BgpScene.build(['node', 'replayed', ...REAL.map(({ name }) => name)])
-const us = scene.ipv4('node')
-const session = { myASN: OURS, peerASN: THEIRS, password: PASSWORD, enableGracefulRestart: true }
-const both = { ...session, peerAddress: scene.ipv4('replayed'), dualStackAddressFamily: true, holdTime: '240s' }
-scene.write('base', [
-  node('node', us),
-  pool(),
-  advertisement('all', { communities: ['64500:1'] }),
-  ...service('web', ['198.51.100.1', 'fd11::1']),
-  ...REPLAYED.map(({ name }, index) => peer(name, { ...both, peerPort: FIRST_PORT + index })),
-  ...REAL.map(({ name }) => peer(name, { ...session, peerAddress: scene.ipv4(name) })),
+const fixture = await BgpFixture.build(['node', 'replayed', ...FRR_ROUTERS.map(({ name }) => name)])
+const nodeAddress = fixture.ipv4('node')
+const session = { myASN: NODE_ASN, peerASN: ROUTER_ASN, password: PASSWORD, enableGracefulRestart: true }
+const dualStackSession = {
+  ...session,
+  peerAddress: fixture.ipv4('replayed'),
+  dualStackAddressFamily: true,
+  holdTime: '240s',
+}
+fixture.write('base', [
+  buildNode('node', nodeAddress),
+  buildAddressPool(),
+  buildBgpAdvertisement('all', { communities: ['64500:1'] }),
+  ...buildServiceWithEndpoint('web', ['198.51.100.1', 'fd11::1']),
+  ...EMULATED_ROUTERS.map(({ name }, index) =>
+    buildBgpPeerManifest(name, { ...dualStackSession, peerPort: FIRST_PORT + index }),
+  ),
+  ...FRR_ROUTERS.map(({ name }) => buildBgpPeerManifest(name, { ...session, peerAddress: fixture.ipv4(name) })),
 ])
-const replayed = scene.start('replayed', 'replayed', [
+const emulator = fixture.start('replayed', 'replayed', [
   process.execPath,
   join(import.meta.dirname, 'router-habits-peer.ts'),
-  us,
+  nodeAddress,
 ])
-const routers = new Map(await Promise.all(REAL.map(startFrr)))
-await replayed.said('ready', 20_000)
-const speaker = await scene.speaker('node')
+const routers = new Map(await Promise.all(FRR_ROUTERS.map(startFrr)))
+await emulator.waitForLog('ready', 20_000)
+const speaker = await fixture.startSpeaker('node')
 
-async function startFrr({ name, lines }: (typeof REAL)[number]): Promise<[string, Router]> {
-  const [router, localAddress] = [scene.router('frr', name), scene.ipv4(name)]
-  const neighbor = { address: us, localAddress, remoteAs: OURS, password: PASSWORD, families: ['ipv4' as const] }
+async function startFrr({ name, lines }: (typeof FRR_ROUTERS)[number]): Promise<[string, TestRouter]> {
+  const [router, localAddress] = [fixture.createRouter('frr', name), fixture.ipv4(name)]
+  const neighbor = {
+    address: nodeAddress,
+    localAddress,
+    remoteAs: NODE_ASN,
+    password: PASSWORD,
+    families: ['ipv4' as const],
+  }
   await router.start({
-    asn: THEIRS,
+    asn: ROUTER_ASN,
     routerId: localAddress,
     neighbors: name === 'range' ? [] : [neighbor],
     extra: lines,
@@ -62,85 +88,92 @@ async function startFrr({ name, lines }: (typeof REAL)[number]): Promise<[string
   return [name, router]
 }
 
-function frr(name: string): Router {
+function getFrr(name: string): TestRouter {
   return routers.get(name) ?? assert.fail(`there is no router ${name}`)
 }
 
-function peers(...words: readonly string[]): Promise<string> {
-  return run([join(ROOT, 'bin/metallb'), 'peers', ...words, '--run-dir', join(sandboxDirectory() ?? '', 'run-node')])
+function runPeersCommand(...args: readonly string[]): Promise<string> {
+  return run([join(ROOT, 'bin/metallb'), 'peers', ...args, '--run-dir', join(getSandboxDirectory() ?? '', 'run-node')])
 }
 
 /** Returns the lines that the emulated router has printed and that start with the prefix. */
-function heardBy(name: string, word: string): string[] {
-  const lines = scene.logOf(replayed).split('\n')
-  return lines.filter((line) => line.startsWith(`${name} ${word}`)).map((line) => line.slice(name.length + 1))
+function readEmulatorLines(name: string, prefix: string): string[] {
+  const lines = fixture.readLog(emulator).split('\n')
+  return lines.filter((line) => line.startsWith(`${name} ${prefix}`)).map((line) => line.slice(name.length + 1))
 }
 
 /** Waits until the router's only route has the given next hop. */
-async function routesVia(router: Router, nextHop: string): Promise<void> {
-  const shown = async () =>
-    (await router.routes()).map((one) => `${one.prefix} ${one.nextHops.join()} ${one.communities.join()}`).join()
-  await eventually(
-    async () => ((await shown()) === `198.51.100.1/32 ${nextHop} 64500:1` ? true : undefined),
-    async () => `${await shown()} ${router.describe()} ${speaker.describe()}`,
+async function waitForNextHop(router: TestRouter, nextHop: string): Promise<void> {
+  const formatRoutes = async () =>
+    (await router.listRoutes())
+      .map((entry) => `${entry.prefix} ${entry.nextHops.join()} ${entry.communities.join()}`)
+      .join()
+  await pollUntilDefined(
+    async () => ((await formatRoutes()) === `198.51.100.1/32 ${nextHop} 64500:1` ? true : undefined),
+    async () => `${await formatRoutes()} ${router.describe()} ${speaker.describe()}`,
   )
 }
 
-for (const { name, title, lacking = [] } of REPLAYED) {
+for (const { name, title, missing = [] } of EMULATED_ROUTERS) {
   test(`an emulated ${title} (${name}) receives its routes without a protocol error`, async () => {
-    const ipv6 = lacking.includes('IPv6') ? [] : [`route fd11::1/128 ${scene.ipv6('node')} ${OURS} 64500:1`]
-    const expected = [`route 198.51.100.1/32 ${us} ${OURS} 64500:1`, ...ipv6]
-    const isThere = async () => (heardBy(name, 'route').length >= expected.length ? true : undefined)
-    await eventually(isThere, () => `${scene.logOf(replayed)} ${speaker.describe()}`)
-    assert.deepEqual(heardBy(name, 'route').toSorted(), expected)
-    assert.deepEqual([heardBy(name, 'up'), heardBy(name, 'complaint')], [['up'], []])
+    const ipv6 = missing.includes('IPv6') ? [] : [`route fd11::1/128 ${fixture.ipv6('node')} ${NODE_ASN} 64500:1`]
+    const expected = [`route 198.51.100.1/32 ${nodeAddress} ${NODE_ASN} 64500:1`, ...ipv6]
+    const hasRoutes = async () => (readEmulatorLines(name, 'route').length >= expected.length ? true : undefined)
+    await pollUntilDefined(hasRoutes, () => `${fixture.readLog(emulator)} ${speaker.describe()}`)
+    assert.deepEqual(readEmulatorLines(name, 'route').toSorted(), expected)
+    assert.deepEqual([readEmulatorLines(name, 'up'), readEmulatorLines(name, 'complaint')], [['up'], []])
   })
 }
 
-type Shown = Readonly<{
+type PeerStatus = Readonly<{
   name: string
   timers: { holdMs: number }
   capabilities: { leftOut: string[]; lacking: string[] }
 }>
 
 test("`peers` shows each router's hold time and the omitted and missing capabilities", async () => {
-  const [json, table, one] = await Promise.all([peers('-o', 'json'), peers(), peers('ios-names')])
-  const document: { peers: readonly Shown[] } = JSON.parse(json)
-  for (const { name, habits, leftOut = [], lacking = [] } of REPLAYED) {
-    const { timers, capabilities } = document.peers.find((shown) => shown.name === name) ?? assert.fail(name)
+  const [json, table, entry] = await Promise.all([
+    runPeersCommand('-o', 'json'),
+    runPeersCommand(),
+    runPeersCommand('ios-names'),
+  ])
+  const response: { peers: readonly PeerStatus[] } = JSON.parse(json)
+  for (const { name, quirks, omitted = [], missing = [] } of EMULATED_ROUTERS) {
+    const { timers, capabilities } = response.peers.find((shown) => shown.name === name) ?? assert.fail(name)
     assert.deepEqual(
       [name, timers.holdMs, capabilities.leftOut, capabilities.lacking],
-      [name, habits.holdS * 1000, leftOut, lacking],
+      [name, quirks.holdS * 1000, omitted, missing],
     )
   }
   assert.match(
     table,
     /^ios-closes: the router refused our OPEN, so we left out extended message, graceful restart, hostname;/m,
   )
-  assert.match(one, /^ {2}left out +extended message\n {2}lacking +graceful restart$/m)
+  assert.match(entry, /^ {2}left out +extended message\n {2}lacking +graceful restart$/m)
 })
 
-for (const { name, title } of WITH_FRR)
-  test(`FRR configured like ${title} receives its route`, () => routesVia(frr(name), us))
+for (const { name, title } of FRR_BASED_ROUTERS)
+  test(`FRR configured like ${title} receives its route`, () => waitForNextHop(getFrr(name), nodeAddress))
 
 test('FRR with its default settings establishes the session but accepts no routes without a policy', async () => {
-  const router = frr('no-policy')
-  const isComplete = async () => ((await router.session(us)).endOfRib.length > 0 ? true : undefined)
-  await eventually(isComplete, () => router.describe())
-  assert.deepEqual(await router.routes(), [])
-  assert.match(await router.command('show bgp summary'), /\(Policy\)/)
+  const router = getFrr('no-policy')
+  const isComplete = async () => ((await router.getSession(nodeAddress)).endOfRib.length > 0 ? true : undefined)
+  await pollUntilDefined(isComplete, () => router.describe())
+  assert.deepEqual(await router.listRoutes(), [])
+  assert.match(await router.runCommand('show bgp summary'), /\(Policy\)/)
 })
 
 test("when the node's address changes, the router drops the old next hop long before its hold time expires", async () => {
-  await routesVia(frr('range'), us)
-  await scene
+  await waitForNextHop(getFrr('range'), nodeAddress)
+  await fixture
     .host('node')
-    .run(['sh', '-ec', `ip address del ${us}/24 dev eth0; ip address add ${NEW_ADDRESS}/24 dev eth0`])
-  await routesVia(frr('range'), NEW_ADDRESS)
-  assert.match(scene.logOf(speaker), new RegExp(`session down: this node no longer has the address ${us}`))
+    .run(['sh', '-ec', `ip address del ${nodeAddress}/24 dev eth0; ip address add ${NEW_ADDRESS}/24 dev eth0`])
+  await waitForNextHop(getFrr('range'), NEW_ADDRESS)
+  assert.match(fixture.readLog(speaker), new RegExp(`session down: this node no longer has the address ${nodeAddress}`))
 })
 
 test('docs/dev/routers-tested.md has a row for each tested router', () => {
   const guide = readFileSync(join(ROOT, 'docs/dev/routers-tested.md'), 'utf8')
-  for (const { title } of [...REPLAYED, ...WITH_FRR]) assert.ok(guide.includes(`\n| ${title} |`), title)
+  for (const { title } of [...EMULATED_ROUTERS, ...FRR_BASED_ROUTERS])
+    assert.ok(guide.includes(`\n| ${title} |`), title)
 })

@@ -5,28 +5,29 @@
  */
 import { formatIp } from '../../src/lib/ip.ts'
 import { formatCidr } from '../../src/lib/prefix.ts'
-import { openPeerSockets } from '../../src/os/peer-sockets.ts'
-import { type Heard, playRouter } from '../bgp/odd-router.ts'
-import { FIRST_PORT, PASSWORD, REPLAYED } from './router-habits-rows.ts'
+import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
+import { type QuirkyRouterEvent, runQuirkyRouter } from '../bgp/odd-router.ts'
+import { EMULATED_ROUTERS, FIRST_PORT, PASSWORD } from './router-habits-rows.ts'
 
-function linesOf(heard: Heard): readonly string[] {
-  if (heard.type === 'complaint') return [`complaint ${heard.text}`]
-  if (heard.type !== 'update') return [heard.type]
-  const { reach, attributes } = heard.update
+function formatEvent(event: QuirkyRouterEvent): readonly string[] {
+  if (event.type === 'complaint') return [`complaint ${event.text}`]
+  if (event.type !== 'update') return [event.type]
+  const { reach, attributes } = event.update
   const path = attributes.asPath?.flatMap(({ asns }) => asns).join()
-  const communities = attributes.communities?.map((one) => `${one >>> 16}:${one & 0xffff}`).join()
+  const communities = attributes.communities?.map((community) => `${community >>> 16}:${community & 0xffff}`).join()
   return reach.flatMap(({ prefixes, nextHops }) =>
     prefixes.map((prefix) => `route ${formatCidr(prefix)} ${nextHops.map(formatIp).join()} ${path} ${communities}`),
   )
 }
 
-for (const [index, { name, habits }] of REPLAYED.entries()) {
-  const hear = (heard: Heard) => linesOf(heard).forEach((line) => process.stdout.write(`${name} ${line}\n`))
-  await openPeerSockets().listen({
+for (const [index, { name, quirks }] of EMULATED_ROUTERS.entries()) {
+  const printEvent = (event: QuirkyRouterEvent) =>
+    formatEvent(event).forEach((line) => process.stdout.write(`${name} ${line}\n`))
+  await createBgpSocketFactory().listen({
     local: { address: '0.0.0.0', port: FIRST_PORT + index },
     peers: new Map([[process.argv[2] ?? '', { md5: PASSWORD }]]),
-    onStream: (stream) => playRouter(stream, habits, hear),
-    onFault: (fault) => process.stderr.write(`${fault.message}\n`),
+    onStream: (stream) => runQuirkyRouter(stream, quirks, printEvent),
+    onError: (error) => process.stderr.write(`${error.message}\n`),
   })
 }
 process.stdout.write('ready\n')

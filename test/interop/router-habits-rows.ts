@@ -5,27 +5,34 @@
  * RFCs. For all routers these are assumed: the order of capabilities and messages, IPv6 support, a password, and that
  * communities are accepted.
  */
-import { fourOctetAs, type Habits, IPV4, IPV6, REFRESH, refusing } from '../bgp/odd-router.ts'
+import {
+  encodeFourOctetAsCapability,
+  IPV4,
+  IPV6,
+  REFRESH,
+  type RouterQuirks,
+  rejectCapability,
+} from '../bgp/odd-router.ts'
 
-export const [OURS, THEIRS] = [64_500, 64_501]
+export const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
 export const PASSWORD = 'a-secret'
 export const FIRST_PORT = 2000
 
-export type Replayed = Readonly<{
+export type EmulatedRouter = Readonly<{
   /** Name of the router's BGPPeer. */
   name: string
   /** Name of the router in docs/dev/routers-tested.md. */
   title: string
-  habits: Habits
+  quirks: RouterQuirks
   /**
    * Capabilities that the speaker's last OPEN omits. `missing` lists the features that a BGPPeer with IPv6 and graceful
    * restart does not get.
    */
-  leftOut?: readonly string[]
-  lacking?: readonly string[]
+  omitted?: readonly string[]
+  missing?: readonly string[]
 }>
 
-const USUAL = [IPV4, IPV6, REFRESH, fourOctetAs(THEIRS)]
+const COMMON_CAPABILITIES = [IPV4, IPV6, REFRESH, encodeFourOctetAsCapability(ROUTER_ASN)]
 const [OLD_REFRESH, ENHANCED_REFRESH, EXTENDED_NEXT_HOP] = ['8000', '4600', '0506000100010002']
 /**
  * Dynamic capability for multiprotocol, route refresh and graceful restart, under the deprecated and the current code.
@@ -38,60 +45,68 @@ const [END_OF_RIB, KEEPALIVE] = ['0200000000', '04']
 const EXTRAS = ['extended message', 'graceful restart', 'hostname']
 const NO_RESTART = ['graceful restart']
 
-function router(holdS: number, more: readonly string[], habits: Partial<Habits> = {}): Habits {
-  return { asn: THEIRS, holdS, capabilities: [...USUAL, ...more], ...habits }
+function buildQuirks(
+  holdS: number,
+  extraCapabilities: readonly string[],
+  quirks: Partial<RouterQuirks> = {},
+): RouterQuirks {
+  return { asn: ROUTER_ASN, holdS, capabilities: [...COMMON_CAPABILITIES, ...extraCapabilities], ...quirks }
 }
 
-export const REPLAYED: readonly Replayed[] = [
+export const EMULATED_ROUTERS: readonly EmulatedRouter[] = [
   {
     name: 'ios-unspecific',
     title: 'Cisco IOS',
-    habits: router(180, [OLD_REFRESH], { refuses: refusing(73, '0200') }),
-    leftOut: EXTRAS,
-    lacking: NO_RESTART,
+    quirks: buildQuirks(180, [OLD_REFRESH], { rejectOpen: rejectCapability(73, '0200') }),
+    omitted: EXTRAS,
+    missing: NO_RESTART,
   },
   {
     name: 'ios-closes',
     title: 'Cisco IOS',
-    habits: router(180, [OLD_REFRESH], { refuses: refusing(73, 'close') }),
-    leftOut: EXTRAS,
-    lacking: NO_RESTART,
+    quirks: buildQuirks(180, [OLD_REFRESH], { rejectOpen: rejectCapability(73, 'close') }),
+    omitted: EXTRAS,
+    missing: NO_RESTART,
   },
   {
     name: 'ios-names',
     title: 'Cisco IOS',
-    habits: router(180, [OLD_REFRESH], { refuses: refusing(6, '02070600') }),
-    leftOut: ['extended message'],
-    lacking: NO_RESTART,
+    quirks: buildQuirks(180, [OLD_REFRESH], { rejectOpen: rejectCapability(6, '02070600') }),
+    omitted: ['extended message'],
+    missing: NO_RESTART,
   },
   {
     name: 'ios-xe',
     title: 'Cisco IOS XE',
-    habits: router(180, [OLD_REFRESH, ENHANCED_REFRESH], { greets: [KEEPALIVE, END_OF_RIB] }),
-    lacking: NO_RESTART,
+    quirks: buildQuirks(180, [OLD_REFRESH, ENHANCED_REFRESH], { initialMessages: [KEEPALIVE, END_OF_RIB] }),
+    missing: NO_RESTART,
   },
   {
     name: 'nx-os',
     title: 'Cisco NX-OS',
-    habits: router(180, [...DYNAMIC, OLD_REFRESH, RESTARTS, EXTENDED_NEXT_HOP], {
-      opensFirst: true,
-      greets: [END_OF_RIB],
+    quirks: buildQuirks(180, [...DYNAMIC, OLD_REFRESH, RESTARTS, EXTENDED_NEXT_HOP], {
+      sendsOpenFirst: true,
+      initialMessages: [END_OF_RIB],
     }),
   },
-  { name: 'junos', title: 'Junos', habits: router(90, [HELPER_N, LONG_LIVED_HELPER], { greets: [END_OF_RIB] }) },
+  {
+    name: 'junos',
+    title: 'Junos',
+    quirks: buildQuirks(90, [HELPER_N, LONG_LIVED_HELPER], { initialMessages: [END_OF_RIB] }),
+  },
   {
     name: 'eos',
     title: 'Arista EOS',
-    habits: router(180, [HELPER, ADD_PATH_RECEIVE], { opensFirst: true, greets: [END_OF_RIB] }),
+    quirks: buildQuirks(180, [HELPER, ADD_PATH_RECEIVE], { sendsOpenFirst: true, initialMessages: [END_OF_RIB] }),
   },
-  { name: 'mikrotik', title: 'MikroTik RouterOS 7', habits: router(180, [HELPER], { opensFirst: true }) },
-  { name: 'huawei', title: 'Huawei VRP', habits: router(180, []), lacking: NO_RESTART },
-  { name: 'nokia', title: 'Nokia SR OS', habits: router(90, [], { opensFirst: true }), lacking: NO_RESTART },
+  { name: 'mikrotik', title: 'MikroTik RouterOS 7', quirks: buildQuirks(180, [HELPER], { sendsOpenFirst: true }) },
+  { name: 'huawei', title: 'Huawei VRP', quirks: buildQuirks(180, []), missing: NO_RESTART },
+  { name: 'nokia', title: 'Nokia SR OS', quirks: buildQuirks(90, [], { sendsOpenFirst: true }), missing: NO_RESTART },
   {
     name: 'two-octets',
     title: 'a router without 4-byte AS numbers',
-    habits: router(180, [], { capabilities: [IPV4, REFRESH] }),
-    lacking: ['IPv6', ...NO_RESTART],
+    quirks: buildQuirks(180, [], { capabilities: [IPV4, REFRESH] }),
+    missing: ['IPv6', ...NO_RESTART],
   },
 ]
 
@@ -99,7 +114,7 @@ export const REPLAYED: readonly Replayed[] = [
  * Systems that are based on FRR. The real FRR stands in for them, with lines from their templates added to those of
  * lab/routers/frr-config.ts.
  */
-export const WITH_FRR = [
+export const FRR_BASED_ROUTERS = [
   { name: 'opnsense', title: 'OPNsense', lines: [' bgp default ipv4-unicast', ' bgp graceful-restart'] },
   { name: 'vyos', title: 'VyOS', lines: [' no bgp network import-check'] },
   {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('the speaker peers with emulated routers of many vendors and survives a node address change', async () => {
-  await runScript([join(import.meta.dirname, 'router-habits-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'router-habits-cases.ts')])
 })

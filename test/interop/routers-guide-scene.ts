@@ -8,146 +8,169 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { run } from '../../lab/command.ts'
-import type { Program } from '../../lab/program.ts'
-import { Bird } from '../../lab/routers/bird.ts'
-import { Frr } from '../../lab/routers/frr.ts'
-import { sandboxDirectory } from '../../lab/sandbox.ts'
-import { fieldsOf, textAt } from '../../src/lib/unchecked.ts'
-import { advertisement, type Manifest, node, peer, service } from './bgp-objects.ts'
-import { BgpScene, eventually } from './bgp-scene.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import { BirdRouter } from '../../lab/routers/bird.ts'
+import { FrrRouter } from '../../lab/routers/frr.ts'
+import { getSandboxDirectory } from '../../lab/sandbox.ts'
+import { asRecord, getNestedString } from '../../src/lib/unchecked.ts'
+import {
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+  type Manifest,
+} from './bgp-objects.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-scene.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 export const NODES = ['node-1', 'node-2'] as const
 export const ROUTERS = ['frr', 'bird', 'frr-each', 'bird-each'] as const
 export type RouterName = (typeof ROUTERS)[number]
 /** Service addresses. The last one is in a pool that the guide's prefix list does not include. */
-export const [INSIDE, EDGE, OUTSIDE] = ['198.51.100.7', '203.0.113.250', '192.0.2.1']
-export const INSIDE_IPV6 = '2001:db8:1::'
+export const [POOL_ADDRESS, POOL_EDGE_ADDRESS, UNLISTED_ADDRESS] = ['198.51.100.7', '203.0.113.250', '192.0.2.1']
+export const POOL_ADDRESS_IPV6 = '2001:db8:1::'
 const METALLB = join(ROOT, 'bin/metallb')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/routers.md'), 'utf8')
 
 /** Returns the guide's code block that starts with the comment `# title`. */
-function printed(title: string): string {
+function readGuideBlock(title: string): string {
   const blocks = [...GUIDE.matchAll(/^```\w*\n(.*?)^```$/gms)].map(([, text = '']) => text)
   const found = blocks.find((text) => text.startsWith(`# ${title}\n`))
   assert.ok(found, `the guide has no block # ${title}`)
   return found
 }
 
-export function replaced(text: string, before: RegExp, now: string): string {
-  assert.match(text, before)
-  return text.replace(before, now)
+export function replaceOrFail(text: string, pattern: RegExp, replacement: string): string {
+  assert.match(text, pattern)
+  return text.replace(pattern, replacement)
 }
 
-export const CONFIGURATIONS = { frr: printed('/etc/frr/frr.conf'), bird: printed('/etc/bird/bird.conf') }
-const IPV6_POOL = { ...advertisement('ipv6', { addresses: [`${INSIDE_IPV6}/120`] }), kind: 'IPAddressPool' }
+export const GUIDE_ROUTER_CONFIGS = {
+  frr: readGuideBlock('/etc/frr/frr.conf'),
+  bird: readGuideBlock('/etc/bird/bird.conf'),
+}
+const IPV6_POOL = {
+  ...buildBgpAdvertisement('ipv6', { addresses: [`${POOL_ADDRESS_IPV6}/120`] }),
+  kind: 'IPAddressPool',
+}
 
 /** Returns the configuration with a copy of the matching section added for IPv6. */
-function repeated(configuration: string, part: RegExp): string {
+function duplicateForIpv6(configuration: string, part: RegExp): string {
   const [found = ''] = part.exec(configuration) ?? []
-  return replaced(configuration, part, `${found}${found.replaceAll('ipv4', 'ipv6')}`)
+  return replaceOrFail(configuration, part, `${found}${found.replaceAll('ipv4', 'ipv6')}`)
 }
 
 /** Returns the output of `metallb prefix-list` for the given router type. */
-export async function prefixList(router: 'frr' | 'bird', path: string, input = ''): Promise<string> {
+export async function runPrefixList(router: 'frr' | 'bird', path: string, input = ''): Promise<string> {
   return await run([METALLB, 'prefix-list', path, '-o', router], input)
 }
 
 /** Returns the guide's configurations with its instructions for per-node neighbors and for IPv6 applied. */
-async function varied(): Promise<Readonly<Record<'frr-each' | 'bird-each', string>>> {
+async function buildPerNodeConfigs(): Promise<Readonly<Record<'frr-each' | 'bird-each', string>>> {
   const pool = JSON.stringify(IPV6_POOL)
-  const frr = replaced(CONFIGURATIONS.frr, /^ bgp listen range .*\n/m, printed('frr: each node'))
-  const bird = replaced(CONFIGURATIONS.bird, /^protocol bgp from nodes \{.*?^\}\n/ms, printed('bird: each node'))
-  const both = repeated(frr, /^ address-family .*? exit-address-family\n/ms)
-  const kernels = repeated(bird, /^protocol kernel \{.*?^\}\n/ms)
+  const frr = replaceOrFail(GUIDE_ROUTER_CONFIGS.frr, /^ bgp listen range .*\n/m, readGuideBlock('frr: each node'))
+  const bird = replaceOrFail(
+    GUIDE_ROUTER_CONFIGS.bird,
+    /^protocol bgp from nodes \{.*?^\}\n/ms,
+    readGuideBlock('bird: each node'),
+  )
+  const both = duplicateForIpv6(frr, /^ address-family .*? exit-address-family\n/ms)
+  const kernels = duplicateForIpv6(bird, /^protocol kernel \{.*?^\}\n/ms)
   return {
-    'frr-each': `${await prefixList('frr', '-', pool)}${replaced(both, /^ address-family ipv6 .*\n/m, '$&  neighbor nodes activate\n')}`,
-    'bird-each': `${await prefixList('bird', '-', pool)}${repeated(kernels, /^ {2}ipv4 \{\n.*?^ {2}\};\n/ms)}`,
+    'frr-each': `${await runPrefixList('frr', '-', pool)}${replaceOrFail(both, /^ address-family ipv6 .*\n/m, '$&  neighbor nodes activate\n')}`,
+    'bird-each': `${await runPrefixList('bird', '-', pool)}${duplicateForIpv6(kernels, /^ {2}ipv4 \{\n.*?^ {2}\};\n/ms)}`,
   }
 }
 
 /** Speaker options with a drain time long enough to inspect deprioritized routes, even on a loaded machine. */
-export const DRAINING = { flags: ['--bgp-drain-time=30s'] }
+export const LONG_DRAIN_OPTIONS = { flags: ['--bgp-drain-time=30s'] }
 
-export const scene = await BgpScene.build([...NODES, ...ROUTERS])
+export const fixture = await BgpFixture.build([...NODES, ...ROUTERS])
 
 /** Returns the guide's objects, with its BGPPeer repeated for each test router's address. */
-function guideObjects(): Manifest[] {
-  const objects = parseAllDocuments(printed('cluster.yaml')).map((document) => fieldsOf(document.toJS()))
+function loadGuideObjects(): Manifest[] {
+  const objects = parseAllDocuments(readGuideBlock('cluster.yaml')).map((document) => asRecord(document.toJS()))
   return objects.flatMap((object) => {
-    if (textAt(object, 'kind') !== 'BGPPeer') return [object]
+    if (getNestedString(object, 'kind') !== 'BGPPeer') return [object]
     return ROUTERS.map((name) => {
-      const here = { peerAddress: scene.ipv4(name), dualStackAddressFamily: name.endsWith('each') }
-      return peer(name, { ...fieldsOf(object['spec']), ...here })
+      const overrides = { peerAddress: fixture.ipv4(name), dualStackAddressFamily: name.endsWith('each') }
+      return buildBgpPeerManifest(name, { ...asRecord(object['spec']), ...overrides })
     })
   })
 }
 
-function otherPools(): Manifest[] {
-  const pool = { ...advertisement('other', { addresses: [`${OUTSIDE}/32`] }), kind: 'IPAddressPool' }
-  return [pool, IPV6_POOL, advertisement('other', { ipAddressPools: ['other', 'ipv6'] })]
+function buildOtherPools(): Manifest[] {
+  const pool = { ...buildBgpAdvertisement('other', { addresses: [`${UNLISTED_ADDRESS}/32`] }), kind: 'IPAddressPool' }
+  return [pool, IPV6_POOL, buildBgpAdvertisement('other', { ipAddressPools: ['other', 'ipv6'] })]
 }
 
 const [frr, frrEach] = [
-  scene.router('frr', 'frr', ['zebra', 'bfdd']),
-  scene.router('frr', 'frr-each', ['zebra', 'bfdd']),
+  fixture.createRouter('frr', 'frr', ['zebra', 'bfdd']),
+  fixture.createRouter('frr', 'frr-each', ['zebra', 'bfdd']),
 ]
-const [bird, birdEach] = [scene.router('bird', 'bird'), scene.router('bird', 'bird-each')]
-assert.ok(frr instanceof Frr && frrEach instanceof Frr && bird instanceof Bird && birdEach instanceof Bird)
+const [bird, birdEach] = [fixture.createRouter('bird', 'bird'), fixture.createRouter('bird', 'bird-each')]
+assert.ok(
+  frr instanceof FrrRouter &&
+    frrEach instanceof FrrRouter &&
+    bird instanceof BirdRouter &&
+    birdEach instanceof BirdRouter,
+)
 export const routers = { frr, bird, 'frr-each': frrEach, 'bird-each': birdEach }
 
 /** Writes the Node manifests, optionally marking one node as drained. */
 export function writeNodes(drained?: string): void {
   const nodes = NODES.map((name) => {
     const annotations = name === drained ? { 'metallb.io/drain': 'new kernel' } : {}
-    return { ...node(name, scene.ipv4(name)), metadata: { name, annotations } }
+    return { ...buildNode(name, fixture.ipv4(name)), metadata: { name, annotations } }
   })
-  scene.write('nodes', nodes)
+  fixture.write('nodes', nodes)
 }
 
 /** Starts all routers and a speaker on each node, and returns the speakers. */
-export async function start(): Promise<readonly Program[]> {
+export async function startRoutersAndSpeakers(): Promise<readonly LoggedProcess[]> {
   writeNodes()
-  const services = [INSIDE, EDGE, OUTSIDE, INSIDE_IPV6].flatMap((ip, index) => service(`web-${index}`, [ip]))
-  scene.write('cluster', [...guideObjects(), ...otherPools(), ...services])
-  const configurations = { ...CONFIGURATIONS, ...(await varied()) }
-  await Promise.all(ROUTERS.map((name) => routers[name].startWith(configurations[name])))
-  return await Promise.all(NODES.map((name) => scene.speaker(name, DRAINING)))
+  const services = [POOL_ADDRESS, POOL_EDGE_ADDRESS, UNLISTED_ADDRESS, POOL_ADDRESS_IPV6].flatMap((ip, index) =>
+    buildServiceWithEndpoint(`web-${index}`, [ip]),
+  )
+  fixture.write('cluster', [...loadGuideObjects(), ...buildOtherPools(), ...services])
+  const configurations = { ...GUIDE_ROUTER_CONFIGS, ...(await buildPerNodeConfigs()) }
+  await Promise.all(ROUTERS.map((name) => routers[name].startWithConfigText(configurations[name])))
+  return await Promise.all(NODES.map((name) => fixture.startSpeaker(name, LONG_DRAIN_OPTIONS)))
 }
 
 /** Returns the nodes to which a router's kernel forwards traffic for the address. */
-export async function nodesAt(router: RouterName, address: string): Promise<readonly string[]> {
-  const route = await scene.host(router).run(['ip', 'route', 'show', address])
-  return NODES.filter((name) => route.includes(`via ${scene.ipv4(name)} `))
+export async function listNextHopNodes(router: RouterName, address: string): Promise<readonly string[]> {
+  const route = await fixture.host(router).run(['ip', 'route', 'show', address])
+  return NODES.filter((name) => route.includes(`via ${fixture.ipv4(name)} `))
 }
 
 /** Waits until each of the routers forwards the address to exactly these nodes. */
-export async function forwarding(
+export async function waitForForwarding(
   names: readonly RouterName[],
   address: string,
   nodes: readonly string[],
 ): Promise<void> {
   for (const name of names) {
     let seen: readonly string[] = []
-    const isSo = async () => {
-      seen = await nodesAt(name, address)
+    const check = async () => {
+      seen = await listNextHopNodes(name, address)
       return seen.join() === nodes.join() ? true : undefined
     }
-    await eventually(isSo, () => `${name} forwards ${address} to [${seen.join()}]. ${routers[name].describe()}`)
+    await pollUntilDefined(check, () => `${name} forwards ${address} to [${seen.join()}]. ${routers[name].describe()}`)
   }
 }
 
 /** One peer in the output of `metallb peers`, limited to the fields that the guide covers. */
-export type SeenPeer = Readonly<{
+export type GuidePeerStatus = Readonly<{
   name: string
   state: string
   received: Readonly<{ announced: number }>
   bfd: Readonly<{ state: string }> | null
 }>
 
-export async function peersOf(name: string): Promise<readonly SeenPeer[]> {
-  const place = ['--run-dir', join(sandboxDirectory() ?? '', `run-${name}`)]
-  const answer = await scene.host(name).run([METALLB, 'peers', '-o', 'json', ...place])
-  const { peers }: { peers: readonly SeenPeer[] } = JSON.parse(answer)
+export async function fetchPeers(name: string): Promise<readonly GuidePeerStatus[]> {
+  const flags = ['--run-dir', join(getSandboxDirectory() ?? '', `run-${name}`)]
+  const output = await fixture.host(name).run([METALLB, 'peers', '-o', 'json', ...flags])
+  const { peers }: { peers: readonly GuidePeerStatus[] } = JSON.parse(output)
   return peers
 }

@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Host } from '../../lab/host.ts'
-import { Program } from '../../lab/program.ts'
-import { readText } from '../../lab/read-text.ts'
-import { until } from '../../lab/wait.ts'
+import type { NetnsHost } from '../../lab/host.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { readFileIfExists } from '../../lab/read-text.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
-export type SerfPlan = Readonly<{
+export type SerfAgentOptions = Readonly<{
   profile: 'local' | 'lan'
   key?: Uint8Array | undefined
   tags?: Readonly<Record<string, string>>
@@ -29,37 +29,40 @@ export type SerfMember = Readonly<{
   tags: Readonly<Record<string, string>>
 }>
 
-export const RING_PORT = 7946
+export const GOSSIP_PORT = 7946
 const POLL_MS = 50
 
 export class SerfAgent {
   readonly name: string
-  readonly host: Host
-  readonly program: Program
+  readonly host: NetnsHost
+  readonly program: LoggedProcess
   readonly #log: string
 
-  constructor(host: Host, directory: string, command: readonly string[]) {
+  constructor(host: NetnsHost, directory: string, command: readonly string[]) {
     this.name = host.name
     this.host = host
     const name = `${host.name}-${process.hrtime.bigint()}`
     this.#log = join(directory, `${name}.log`)
-    this.program = new Program({ name, command, host }, directory)
+    this.program = new LoggedProcess({ name, command, getHost: host }, directory)
   }
 
   /** Starts an agent that is named after the host and bound to its address. It has not joined any cluster yet. */
-  static async start(host: Host, directory: string, plan: SerfPlan): Promise<SerfAgent> {
-    const { profile, key, tags = {}, isCompressing = true, reconnectEveryS = 30, address = host.plan.address } = plan
+  static async start(host: NetnsHost, directory: string, plan: SerfAgentOptions): Promise<SerfAgent> {
+    const { profile, key, tags = {}, isCompressing = true, reconnectEveryS = 30, address = host.config.address } = plan
     const file = join(directory, `${host.name}.json`)
     const secret = key && { encrypt_key: Buffer.from(key).toString('base64') }
     const settings = { tags, reconnect_interval: `${reconnectEveryS}s` }
     writeFileSync(file, JSON.stringify({ ...settings, ...secret }))
-    const place = [`-node=${host.name}`, `-bind=${address.includes(':') ? `[${address}]` : address}:${RING_PORT}`]
+    const identityFlags = [
+      `-node=${host.name}`,
+      `-bind=${address.includes(':') ? `[${address}]` : address}:${GOSSIP_PORT}`,
+    ]
     const flags = [`-profile=${profile}`, '-log-level=debug', `-disable-compression=${!isCompressing}`]
-    const command = ['serf', 'agent', ...place, ...flags, `-config-file=${file}`]
+    const command = ['serf', 'agent', ...identityFlags, ...flags, `-config-file=${file}`]
     const agent = new SerfAgent(host, directory, command)
-    await agent.program.said('agent: Serf agent starting')
+    await agent.program.waitForLog('agent: Serf agent starting')
     // The agent's RPC interface becomes available a moment later.
-    await until(
+    await pollUntil(
       () => agent.members().catch(() => undefined),
       () => agent.program.describe(),
     )
@@ -67,78 +70,78 @@ export class SerfAgent {
   }
 
   /** Runs `serf join` and returns whether it succeeded. */
-  async join(other: Host): Promise<boolean> {
-    return await this.#serf('join', `${other.plan.address}:${RING_PORT}`).then(
+  async join(other: NetnsHost): Promise<boolean> {
+    return await this.#runSerf('join', `${other.config.address}:${GOSSIP_PORT}`).then(
       () => true,
       () => false,
     )
   }
 
   async members(): Promise<readonly SerfMember[]> {
-    const { members }: { members: readonly SerfMember[] } = JSON.parse(await this.#serf('members', '-format=json'))
+    const { members }: { members: readonly SerfMember[] } = JSON.parse(await this.#runSerf('members', '-format=json'))
     return members
   }
 
-  async member(name: string): Promise<SerfMember | undefined> {
+  async getMember(name: string): Promise<SerfMember | undefined> {
     return (await this.members()).find((member) => member.name === name)
   }
 
   /** Sets a tag, which changes the agent's metadata and broadcasts it. */
   async setTag(name: string, value: string): Promise<void> {
-    await this.#serf('tags', '-set', `${name}=${value}`)
+    await this.#runSerf('tags', '-set', `${name}=${value}`)
   }
 
   /** Leaves the cluster gracefully, after which the agent exits. */
   async leave(): Promise<void> {
-    await this.#serf('leave')
+    await this.#runSerf('leave')
   }
 
   /** Waits until the agent reports the member with the given status, and returns that member. */
-  async sees(name: string, status: SerfStatus, patienceMs: number): Promise<SerfMember> {
+  async waitForState(name: string, status: SerfStatus, timeoutMs: number): Promise<SerfMember> {
     let latest: SerfMember | undefined
-    const isSo = async (): Promise<SerfMember | undefined> => {
-      latest = await this.member(name)
+    const check = async (): Promise<SerfMember | undefined> => {
+      latest = await this.getMember(name)
       if (latest?.status === status) return latest
       await new Promise((resolve) => {
         setTimeout(resolve, POLL_MS)
       })
       return undefined
     }
-    const otherwise = (): string =>
+    const describeFailure = (): string =>
       `serf should see ${name} as ${status}, not ${latest?.status}. ${this.program.describe()}`
-    return await until(isSo, otherwise, patienceMs)
+    return await pollUntil(check, describeFailure, timeoutMs)
   }
 
   /**
    * Waits until the agent has received a member's metadata. serf shows metadata that is not in its tag format as the
    * member's role.
    */
-  async showsRole(name: string, role: string): Promise<void> {
+  async waitForRole(name: string, role: string): Promise<void> {
     let latest: string | undefined
-    const isSo = async (): Promise<true | undefined> => {
-      latest = (await this.member(name))?.tags['role']
+    const check = async (): Promise<true | undefined> => {
+      latest = (await this.getMember(name))?.tags['role']
       return latest === role ? true : undefined
     }
-    await until(isSo, () => `serf should show that ${name} is ${role}, and it shows ${latest}`)
+    await pollUntil(check, () => `serf should show that ${name} is ${role}, and it shows ${latest}`)
   }
 
   /** Waits until the agent's log contains the text. */
-  async saysThat(word: string, patienceMs: number): Promise<void> {
-    const isSo = (): true | undefined => (this.said(word).length > 0 ? true : undefined)
-    await until(isSo, () => `serf should log ${word}. ${this.program.describe()}`, patienceMs)
+  async waitForLog(text: string, timeoutMs: number): Promise<void> {
+    const check = (): true | undefined => (this.findLogLines(text).length > 0 ? true : undefined)
+    await pollUntil(check, () => `serf should log ${text}. ${this.program.describe()}`, timeoutMs)
   }
 
   /** Returns the lines of the agent's log that contain the text. */
-  said(word: string): readonly string[] {
-    return (readText(this.#log) ?? '').split('\n').filter((line) => line.includes(word))
+  findLogLines(text: string): readonly string[] {
+    return (readFileIfExists(this.#log) ?? '').split('\n').filter((line) => line.includes(text))
   }
 
   async kill(): Promise<void> {
     this.program.signal('SIGKILL')
-    await this.program.ended()
+    await this.program.waitForExit()
   }
 
-  #serf(...args: readonly string[]): Promise<string> {
+  #runSerf(...args: readonly string[]): Promise<string> {
     const [command = '', ...rest] = args
     assert(command !== '')
     return this.host.run(['serf', command, ...rest])

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from '../lab/failover-sandbox.ts'
+import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
 
 test('a speaker shares a memberlist and the layer 2 election with a serf agent', async () => {
-  await runScript([join(import.meta.dirname, 'speaker-serf-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'speaker-serf-cases.ts')])
 })

@@ -7,34 +7,40 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Frr } from '../../lab/routers/frr.ts'
-import { sandboxDirectory } from '../../lab/sandbox.ts'
-import { isUp, ourPeerIs } from './bfd-scene.ts'
-import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
-import { BgpScene, eventually } from './bgp-scene.ts'
+import { FrrRouter } from '../../lab/routers/frr.ts'
+import { getSandboxDirectory } from '../../lab/sandbox.ts'
+import { isBgpAndBfdUp, waitForSpeakerPeer } from './bfd-scene.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from './bgp-objects.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-scene.ts'
 
 /** The working session is iBGP, so its routes have a local preference. The eBGP peer's address is unreachable. */
 const [ASN, ANOTHER_ASN] = [64_500, 64_501]
-const NOBODY = '192.168.1.99'
+const UNREACHABLE_PEER = '192.168.1.99'
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
 
-const scene = await BgpScene.build(['router', 'node'])
-const [us, them] = [scene.ipv4('node'), scene.ipv4('router')]
-const router = scene.router('frr', 'router', ['zebra', 'bfdd'])
-assert(router instanceof Frr)
+const fixture = await BgpFixture.build(['router', 'node'])
+const [nodeAddress, routerAddress] = [fixture.ipv4('node'), fixture.ipv4('router')]
+const router = fixture.createRouter('frr', 'router', ['zebra', 'bfdd'])
+assert(router instanceof FrrRouter)
 
-async function start(frr: Frr): Promise<void> {
+async function startRouter(frr: FrrRouter): Promise<void> {
   const families = ['ipv4' as const, 'ipv6' as const]
-  const common = { localAddress: them, families, bfd: { intervalMs: 1000, multiplier: 5 } }
+  const common = { localAddress: routerAddress, families, bfd: { intervalMs: 1000, multiplier: 5 } }
   await frr.start({
     asn: ASN,
-    routerId: them,
+    routerId: routerAddress,
     neighbors: [
-      { ...common, address: us, remoteAs: ASN },
-      { ...common, address: NOBODY, remoteAs: ANOTHER_ASN },
+      { ...common, address: nodeAddress, remoteAs: ASN },
+      { ...common, address: UNREACHABLE_PEER, remoteAs: ANOTHER_ASN },
     ],
     extra: [
-      ...[us, NOBODY].map((address) => ` neighbor ${address} description somebody`),
+      ...[nodeAddress, UNREACHABLE_PEER].map((address) => ` neighbor ${address} description somebody`),
       ' no bgp network import-check',
       ' address-family ipv4 unicast',
       '  network 203.0.113.9/32',
@@ -48,57 +54,59 @@ async function start(frr: Frr): Promise<void> {
 
 const session = { myASN: ASN, dualStackAddressFamily: true, bfdProfile: 'fast' }
 const timers = { transmitInterval: 1000, receiveInterval: 1000, detectMultiplier: 5 }
-scene.write('all', [
-  node('node', us),
-  pool(),
-  { ...peer('fast', timers), apiVersion: 'metallb.io/v1beta1', kind: 'BFDProfile' },
-  peer('router', { ...session, peerASN: ASN, peerAddress: them }),
-  peer('nobody', { ...session, peerASN: ANOTHER_ASN, peerAddress: NOBODY }),
-  advertisement('all', { communities: ['64500:1', 'large:64500:1:2'], med: 5 }),
-  ...service('web', ['198.51.100.7', 'fd11::7']),
+fixture.write('all', [
+  buildNode('node', nodeAddress),
+  buildAddressPool(),
+  { ...buildBgpPeerManifest('fast', timers), apiVersion: 'metallb.io/v1beta1', kind: 'BFDProfile' },
+  buildBgpPeerManifest('router', { ...session, peerASN: ASN, peerAddress: routerAddress }),
+  buildBgpPeerManifest('nobody', { ...session, peerASN: ANOTHER_ASN, peerAddress: UNREACHABLE_PEER }),
+  buildBgpAdvertisement('all', { communities: ['64500:1', 'large:64500:1:2'], med: 5 }),
+  ...buildServiceWithEndpoint('web', ['198.51.100.7', 'fd11::7']),
 ])
-await Promise.all([start(router), scene.speaker('node')])
-const scripted = { host: 'node', name: 'router', says: () => router.describe() }
-await ourPeerIs(scripted, isUp)
+await Promise.all([startRouter(router), fixture.startSpeaker('node')])
+const peerQuery = { host: 'node', name: 'router', describeState: () => router.describe() }
+await waitForSpeakerPeer(peerQuery, isBgpAndBfdUp)
 // FRR and the speaker only have the field `lastResetDueTo` after a reset.
-await router.command('clear bgp *')
-await ourPeerIs(scripted, (one) => isUp(one) && one.flaps > 0)
-await eventually(
-  async () => ((await router.routes()).length === 4 ? true : undefined),
+await router.runCommand('clear bgp *')
+await waitForSpeakerPeer(peerQuery, (peerStatus) => isBgpAndBfdUp(peerStatus) && peerStatus.flaps > 0)
+await pollUntilDefined(
+  async () => ((await router.listRoutes()).length === 4 ? true : undefined),
   () => router.describe(),
 )
 
 /** Matches JSON keys that are data, such as addresses and prefixes. */
-const DATA = /[.:]/
+const DATA_KEY_PATTERN = /[.:]/
 
 /**
  * Returns the path and type of each JSON value, such as `peers.*.state string`. Data keys and list indexes are
  * collapsed.
  */
-function shapeOf(value: unknown, path = ''): string[] {
+function describeShape(value: unknown, path = ''): string[] {
   if (typeof value !== 'object' || value === null) return [`${path} ${typeof value}`]
-  if (Array.isArray(value)) return [`${path} list`, ...value.flatMap((item) => shapeOf(item, `${path}[]`))]
+  if (Array.isArray(value)) return [`${path} list`, ...value.flatMap((item) => describeShape(item, `${path}[]`))]
   const fields = Object.entries(value).flatMap(([name, field]) =>
-    shapeOf(field, `${path}.${DATA.test(name) ? '*' : name}`),
+    describeShape(field, `${path}.${DATA_KEY_PATTERN.test(name) ? '*' : name}`),
   )
   return [`${path} object`, ...fields]
 }
 
-const askFrr = async (frr: Frr, text: string) =>
-  shapeOf(JSON.parse(await (text.startsWith('show bfd') ? frr.ask('bfdd', text) : frr.command(text))))
+const queryFrrShape = async (frr: FrrRouter, text: string) =>
+  describeShape(
+    JSON.parse(await (text.startsWith('show bfd') ? frr.runDaemonCommand('bfdd', text) : frr.runCommand(text))),
+  )
 
-function vtysh(text: string): Promise<string> {
-  const place = ['--run-dir', join(sandboxDirectory() ?? '', 'run-node')]
-  return scene.host('node').run([METALLB, 'vtysh', ...place, '-c', text])
+function runVtyshShim(text: string): Promise<string> {
+  const flags = ['--run-dir', join(getSandboxDirectory() ?? '', 'run-node')]
+  return fixture.host('node').run([METALLB, 'vtysh', ...flags, '-c', text])
 }
 
-const askUs = async (text: string) => shapeOf(JSON.parse(await vtysh(text)))
+const queryShimShape = async (text: string) => describeShape(JSON.parse(await runVtyshShim(text)))
 
 /**
  * Each entry is a command and the fields that MetalLB's tests and published scripts read from its output. `PEER` stands
  * for the remote address. FRR shows some fields only for the optional detail command.
  */
-const QUESTIONS: readonly (readonly [text: string, read: readonly string[], details?: string])[] = [
+const COMMANDS: readonly (readonly [text: string, read: readonly string[], details?: string])[] = [
   ['show bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.pfxSnt number']],
   ['show ip bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.peerUptime string']],
   ['show bgp ipv4 unicast summary json', ['.peers.*.state string', '.totalPeers number']],
@@ -139,20 +147,26 @@ const QUESTIONS: readonly (readonly [text: string, read: readonly string[], deta
   ],
   ['show bfd peers counters json', ['[].peer string', '[].control-packet-input number', '[].session-down number']],
 ]
-for (const [text, read, details] of QUESTIONS) {
+for (const [text, requiredFields, details] of COMMANDS) {
   test(`the vtysh shim's "${text}" has only FRR's fields and all that scripts read`, async () => {
-    const theirs = new Set(await askFrr(router, text.replace('PEER', us)))
-    for (const field of details === undefined ? [] : await askFrr(router, details)) theirs.add(field)
-    const ours = new Set(await askUs(text.replace('PEER', them)))
-    assert.deepEqual([...ours.difference(theirs)], [])
+    const frrFields = new Set(await queryFrrShape(router, text.replace('PEER', nodeAddress)))
+    for (const field of details === undefined ? [] : await queryFrrShape(router, details)) frrFields.add(field)
+    const shimFields = new Set(await queryShimShape(text.replace('PEER', routerAddress)))
+    assert.deepEqual([...shimFields.difference(frrFields)], [])
     assert.deepEqual(
-      read.filter((field) => !ours.has(field) || !theirs.has(field)),
+      requiredFields.filter((field) => !shimFields.has(field) || !frrFields.has(field)),
       [],
     )
   })
 }
 
 test("the vtysh shim's `debug bgp neighbor` toggles message logging in a running speaker", async () => {
-  assert.match(await vtysh(`debug bgp neighbor ${them}`), /^messages of BGP peer router are in the log from now on/)
-  assert.match(await vtysh(`no debug bgp neighbor ${them}`), /^messages of BGP peer router are no longer in the log/)
+  assert.match(
+    await runVtyshShim(`debug bgp neighbor ${routerAddress}`),
+    /^messages of BGP peer router are in the log from now on/,
+  )
+  assert.match(
+    await runVtyshShim(`no debug bgp neighbor ${routerAddress}`),
+    /^messages of BGP peer router are no longer in the log/,
+  )
 })

@@ -2,19 +2,19 @@
 /** Runs a real controller and a speaker's Service cache against an in-memory API server, in simulated time. */
 
 import { createLog } from '../../src/lib/log.ts'
-import { type KubeObject, keyOf, RESERVATION } from '../../src/lib/object.ts'
-import { type Fields, fieldsOf } from '../../src/lib/unchecked.ts'
+import { buildObjectKey, type KubeObject, RESERVATION_KIND } from '../../src/lib/object.ts'
+import { asRecord, type UnstructuredObject } from '../../src/lib/unchecked.ts'
 import { PoolIndex } from '../../src/model/pool-index.ts'
 import { Controller } from '../../src/programs/controller/controller.ts'
-import { holdingOf } from '../../src/programs/controller/holding.ts'
-import { Catalog } from '../../src/programs/speaker/catalog.ts'
-import { pool } from '../model/objects.ts'
+import { parseServiceStatus } from '../../src/programs/controller/holding.ts'
+import { ServiceCache } from '../../src/programs/speaker/catalog.ts'
+import { buildPoolObject } from '../model/objects.ts'
 import { SimClock } from '../sim/clock.ts'
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { pool as parsedPool } from './objects.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { buildPool as parsedPool } from './objects.ts'
 
 export const HOUR_MS = 3_600_000
-export const GATEWAY = { loadBalancerClass: 'example.com/gateway' } as const
+export const GATEWAY_CLASS_SPEC = { loadBalancerClass: 'example.com/gateway' } as const
 const NAMESPACE = 'metallb-system'
 
 /**
@@ -22,22 +22,22 @@ const NAMESPACE = 'metallb-system'
  * announces the class of `GATEWAY`.
  */
 export class ControllerFixture {
-  readonly api = new MemoryObjects({ versioned: true })
+  readonly api = new MemoryApiServer({ versioned: true })
   readonly clock = new SimClock()
   readonly logLines: string[] = []
-  readonly #catalog = new Catalog({ classes: [], namespace: NAMESPACE })
+  readonly #speakerCache = new ServiceCache({ classes: [], namespace: NAMESPACE })
   #controller: Controller | null = null
 
   constructor(size = 9) {
-    const [range, announceClasses] = [`192.0.2.1-192.0.2.${size}`, [GATEWAY.loadBalancerClass]]
-    this.api.apply(pool('p', [range], { keepFor: '24h', announceClasses }))
-    this.#catalog.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
+    const [range, announceClasses] = [`192.0.2.1-192.0.2.${size}`, [GATEWAY_CLASS_SPEC.loadBalancerClass]]
+    this.api.apply(buildPoolObject('p', [range], { keepFor: '24h', announceClasses }))
+    this.#speakerCache.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
   }
 
   /** Starts a new controller, stopping the previous one first. */
   async start(): Promise<void> {
     await this.stop()
-    const [client, log] = [this.api.open(), createLog('info', (line) => this.logLines.push(line))]
+    const [client, log] = [this.api.createClient(), createLog('info', (line) => this.logLines.push(line))]
     const common = { log, clock: this.clock, namespace: NAMESPACE, classes: [], fillDefaults: true }
     this.#controller = new Controller({ ...common, source: client, sink: client })
     await this.#controller.start()
@@ -45,9 +45,9 @@ export class ControllerFixture {
 
   /** Starts syncing the speaker's Service cache from the API server. */
   startSpeaker(): Promise<void> {
-    return this.api.open().start({
+    return this.api.createClient().start({
       onEvents: (events) => {
-        for (const event of events) this.#catalog.apply(event)
+        for (const event of events) this.#speakerCache.apply(event)
       },
       onProblems: () => {},
     })
@@ -58,8 +58,8 @@ export class ControllerFixture {
     this.#controller = null
   }
 
-  async settle(): Promise<void> {
-    await this.#controller?.settled()
+  async waitForIdle(): Promise<void> {
+    await this.#controller?.idle()
   }
 
   /**
@@ -75,35 +75,35 @@ export class ControllerFixture {
       spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
       ...(address !== undefined && { status: { loadBalancer: { ingress: [{ ip: address }] } } }),
     })
-    return this.settle()
+    return this.waitForIdle()
   }
 
   delete(key: string): Promise<void> {
     const [namespace = '', name = ''] = key.split('/')
     this.api.delete('Service', namespace, name)
-    return this.settle()
+    return this.waitForIdle()
   }
 
   /** Applies an AddressReservation. The fields of `status` are merged into its status. */
-  reserve(name: string, spec: object, status?: Fields): Promise<void> {
+  reserve(name: string, spec: object, status?: UnstructuredObject): Promise<void> {
     this.api.apply({
       apiVersion: 'ipam.metallb.io/v1alpha1',
-      kind: RESERVATION,
+      kind: RESERVATION_KIND,
       metadata: { name, namespace: NAMESPACE, labels: {}, annotations: {} },
       spec,
       ...(status && { status: { ...this.readStatus(name), ...status } }),
     })
-    return this.settle()
+    return this.waitForIdle()
   }
 
   async advance(byMs: number): Promise<void> {
     await this.clock.advance(byMs)
-    await this.settle()
+    await this.waitForIdle()
   }
 
   /** Returns the status of an AddressReservation. */
-  readStatus(name: string): Fields {
-    return fieldsOf(this.api.objects.get(keyOf(RESERVATION, NAMESPACE, name))?.['status'])
+  readStatus(name: string): UnstructuredObject {
+    return asRecord(this.api.objects.get(buildObjectKey(RESERVATION_KIND, NAMESPACE, name))?.['status'])
   }
 
   findService(key: string): KubeObject | undefined {
@@ -113,12 +113,12 @@ export class ControllerFixture {
   /** Returns the addresses in a Service's status, separated by commas. */
   readAddress(key: string): string {
     const service = this.findService(key)
-    return service ? holdingOf(service).ips.join() : ''
+    return service ? parseServiceStatus(service).ips.join() : ''
   }
 
   /** Returns whether a speaker would announce an address for the Service. Call `startSpeaker` first. */
   isAnnounced(key: string): boolean {
-    return (this.#catalog.get(key)?.service.ingress.length ?? 0) > 0
+    return (this.#speakerCache.get(key)?.service.ingress.length ?? 0) > 0
   }
 }
 

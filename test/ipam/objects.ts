@@ -1,53 +1,59 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builders of parsed pools, Services and reservations for allocation tests and benchmarks. */
 import assert from 'node:assert/strict'
-import type { Verdict } from '../../src/ipam/converge.ts'
-import { ALLOCATED_FROM_POOL } from '../../src/ipam/converge.ts'
+import type { ConvergeResult } from '../../src/ipam/converge.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../src/ipam/converge.ts'
 import { parseIp } from '../../src/lib/ip.ts'
-import { parseCidr, type Range, rangeOf } from '../../src/lib/prefix.ts'
-import type { AddressBlock, Allocation, Pool } from '../../src/model/pool.ts'
+import { cidrToRange, type IpRange, parseCidr } from '../../src/lib/prefix.ts'
+import type { AddressBlock, Pool, ServiceAllocation } from '../../src/model/pool.ts'
 import type { Reservation } from '../../src/model/reservation.ts'
 import type { Selector } from '../../src/model/selector.ts'
 import type { Service } from '../../src/model/service.ts'
 
 /** Builds a parsed pool from space-separated entries such as `192.0.2.0/28` or `192.0.2.1-192.0.2.9`. */
-export function pool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
-  const blocks = addresses === '' ? [] : addresses.split(' ').map(block)
-  const usual = { autoAssign: true, avoidBuggyIps: false, allowExternalIps: false, announceClasses: [] }
-  return { name, labels: {}, blocks, ...usual, allocation: null, ...fields }
+export function buildPool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
+  const blocks = addresses === '' ? [] : addresses.split(' ').map(parseBlock)
+  const defaults = { autoAssign: true, avoidBuggyIps: false, allowExternalIps: false, announceClasses: [] }
+  return { name, labels: {}, blocks, ...defaults, allocation: null, ...fields }
 }
 
-function block(text: string): AddressBlock {
-  return { text, range: text.includes('/') ? rangeOfCidr(text) : rangeBetween(text) }
+function parseBlock(text: string): AddressBlock {
+  return { text, range: text.includes('/') ? parseCidrRange(text) : parseDashRange(text) }
 }
 
-function rangeOfCidr(text: string): Range {
+function parseCidrRange(text: string): IpRange {
   const cidr = parseCidr(text)
   assert(cidr, text)
-  return rangeOf(cidr)
+  return cidrToRange(cidr)
 }
 
-function rangeBetween(text: string): Range {
+function parseDashRange(text: string): IpRange {
   const [first, last] = text.split('-').map((end) => parseIp(end))
   assert(first && last && first.family === last.family, text)
   return { family: first.family, first: first.bits, last: last.bits }
 }
 
 /** Returns the pool fields for a serviceAllocation with this priority, these namespaces and these selectors. */
-export function pinned({ priority = 0, namespaces = [], selectors = [] }: PinnedTo): { allocation: Allocation } {
+export function withServiceAllocation({ priority = 0, namespaces = [], selectors = [] }: ServiceAllocationFields): {
+  allocation: ServiceAllocation
+} {
   return { allocation: { priority, namespaces: new Set(namespaces), serviceSelectors: selectors } }
 }
 
-type PinnedTo = Readonly<{ priority?: number; namespaces?: readonly string[]; selectors?: readonly Selector[] }>
+type ServiceAllocationFields = Readonly<{
+  priority?: number
+  namespaces?: readonly string[]
+  selectors?: readonly Selector[]
+}>
 
-export function label(key: string, ...values: string[]): Selector {
+export function buildLabelSelector(key: string, ...values: string[]): Selector {
   return { requirements: [{ key, operator: 'In', values }] }
 }
 
 /**
  * Builds a parsed LoadBalancer Service with one IPv4 cluster IP and port TCP/80. `key` is `name` or `namespace/name`.
  */
-export function service(key: string, fields: Partial<Service> = {}): Service {
+export function buildService(key: string, fields: Partial<Service> = {}): Service {
   const [name = '', namespace = 'default'] = key.split('/').toReversed()
   return {
     key: `${namespace}/${name}`,
@@ -75,27 +81,29 @@ export function service(key: string, fields: Partial<Service> = {}): Service {
 }
 
 /** Builds a parsed AddressReservation for these space-separated addresses. */
-export function reservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
-  const usual = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', flaw: null }
+export function buildReservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
+  const defaults = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', error: null }
   const history = { movedFrom: '', movedTo: '', boundServices: [] }
-  return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...usual, ...history, ...fields }
+  return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...defaults, ...history, ...fields }
 }
 
-export const dual = { clusterFamilies: ['ipv4', 'ipv6'], ipFamilyPolicy: 'PreferDualStack' } as const
-export const requireDual = { ...dual, ipFamilyPolicy: 'RequireDualStack' } as const
-export const ipv6 = { clusterFamilies: ['ipv6'], ipFamilies: ['ipv6'] } as const
+export const PREFER_DUAL_STACK = { clusterFamilies: ['ipv4', 'ipv6'], ipFamilyPolicy: 'PreferDualStack' } as const
+export const REQUIRE_DUAL_STACK = { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'RequireDualStack' } as const
+export const IPV6_ONLY = { clusterFamilies: ['ipv6'], ipFamilies: ['ipv6'] } as const
 
-export function asks(annotations: Readonly<Record<string, string>>): { annotations: Service['annotations'] } {
+export function withMetallbAnnotations(annotations: Readonly<Record<string, string>>): {
+  annotations: Service['annotations']
+} {
   return {
     annotations: Object.fromEntries(Object.entries(annotations).map(([key, value]) => [`metallb.io/${key}`, value])),
   }
 }
 
-export function holds(...ips: string[]): { ingress: Service['ingress'] } {
+export function withIngressIps(...ips: string[]): { ingress: Service['ingress'] } {
   return { ingress: ips.map((ip) => ({ ip })) }
 }
 
-export function ports(...texts: string[]): { ports: Service['ports'] } {
+export function withPorts(...texts: string[]): { ports: Service['ports'] } {
   return {
     ports: texts.map((text) => {
       const [protocol = '', port] = text.split('/')
@@ -105,11 +113,11 @@ export function ports(...texts: string[]): { ports: Service['ports'] } {
 }
 
 /** Returns the Service as it is after the allocation has been written to its status and pool annotation. */
-export function written(before: Service, { lease }: Pick<Verdict, 'lease'>): Service {
-  const { [ALLOCATED_FROM_POOL]: _, ...annotations } = before.annotations
+export function applyAllocationToService(before: Service, { allocation }: Pick<ConvergeResult, 'allocation'>): Service {
+  const { [ALLOCATED_FROM_POOL_ANNOTATION]: _, ...annotations } = before.annotations
   return {
     ...before,
-    ingress: (lease?.ips ?? []).map((ip) => ({ ip })),
-    annotations: lease ? { ...annotations, [ALLOCATED_FROM_POOL]: lease.pool } : annotations,
+    ingress: (allocation?.ips ?? []).map((ip) => ({ ip })),
+    annotations: allocation ? { ...annotations, [ALLOCATED_FROM_POOL_ANNOTATION]: allocation.pool } : annotations,
   }
 }

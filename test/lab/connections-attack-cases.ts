@@ -8,66 +8,68 @@ import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import type { AdmittedLink, ConnectionSearch } from '../../src/connections/codec.ts'
+import type { ForwardingEntry, ForwardingInterface } from '../../src/connections/codec.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
-import { buildIcmpError, buildSegment, sendFrom, splitIntoFragments, TCP_FLAGS } from './connections-packets.ts'
+import { buildIcmpError, buildSegment, sendRawPackets, splitIntoFragments, TCP_FLAGS } from './connections-packets.ts'
 import {
-  ADDRESSES,
-  addressed,
-  broken,
-  buildScene,
-  close,
-  configure,
-  eventually,
-  leave,
-  listed,
-  listOf,
-  moveTo,
-  nft,
-  openAt,
-  PROGRAM,
+  AGENT_BINARY,
+  applyNftScript,
+  buildAddressCommands,
+  buildForwardingList,
+  buildForwardingNetwork,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  openConnectionsViaNode,
+  routeServicesToNode,
+  runIpBatch,
+  SERVICE_IPS,
+  stopForwardingFixture,
+  waitForCondition,
 } from './connections-scene.ts'
 
 /** Addresses that node-2 routes via `uplink`, via `side` and via its Pod's interface, and its local addresses. */
 const CLIENT = ['198.51.100.7', 'fd01::7']
-const STRANGER = ['10.8.0.9', 'fd08::9']
+const ATTACKER = ['10.8.0.9', 'fd08::9']
 const POD = ['10.244.2.2', 'fd02:2::2']
 const NODE = ['10.0.0.2', 'fd00::2']
 
-const writers = await buildScene()
-const [, second] = writers
-after(leave)
+const agents = await buildForwardingNetwork()
+const [, second] = agents
+after(stopForwardingFixture)
 await run(['ip', 'netns', 'add', 'stranger'])
-await configure('node-2', [
+await runIpBatch('node-2', [
   'link add side type veth peer name eth0 netns stranger',
-  ...addressed('side', '10.8.0.2/24', 'fd08::2'),
+  ...buildAddressCommands('side', '10.8.0.2/24', 'fd08::2'),
 ])
-await configure('stranger', [
-  ...addressed('eth0', '10.8.0.9/24', 'fd08::9'),
+await runIpBatch('stranger', [
+  ...buildAddressCommands('eth0', '10.8.0.9/24', 'fd08::9'),
   'route add default via 10.8.0.2',
   'route add ::/0 via fd08::2',
 ])
-await Promise.all(writers.map((writer) => writer.restart().then(() => writer.tell())))
+await Promise.all(agents.map((agent) => agent.restart().then(() => agent.sendList())))
 // The router would reply to the resets for forged sources with ICMP errors, which are forwarded too.
 const dropReplies = ['ip', 'ip6'].map(
-  (name, at) => `${name} saddr ${ADDRESSES[at]} ${name} daddr != ${CLIENT[at]} drop;`,
+  (name, at) => `${name} saddr ${SERVICE_IPS[at]} ${name} daddr != ${CLIENT[at]} drop;`,
 )
-await nft(
+await applyNftScript(
   'router',
   `table inet quiet { chain in { type filter hook prerouting priority 0; ${dropReplies.join(' ')} }; }`,
 )
 
 const readCounter = async (host: string, table: string) =>
-  Number(/packets (\d+)/.exec(await listed(host, 'table', ...table.split(' ')))?.[1])
+  Number(/packets (\d+)/.exec(await listNftObjects(host, 'table', ...table.split(' ')))?.[1])
 
 /** Sends node-2's default forwarding list to its agent, with these changes applied. */
-const tellSecond = (changes: Partial<ConnectionSearch> | ((entry: ConnectionSearch) => Partial<ConnectionSearch>)) =>
-  second.tell({
-    finds: listOf(2).finds.map((entry) => ({
+const updateSecondAgent = (
+  changes: Partial<ForwardingEntry> | ((entry: ForwardingEntry) => Partial<ForwardingEntry>),
+) =>
+  second.sendList({
+    forwards: buildForwardingList(2).forwards.map((entry) => ({
       ...entry,
       ...(typeof changes === 'function' ? changes(entry) : changes),
     })),
-    rejects: listOf(2).rejects,
+    rejects: buildForwardingList(2).rejects,
   })
 
 /** Returns nftables commands that recreate a table that counts frames for the Service addresses before reassembly. */
@@ -75,20 +77,20 @@ const buildCountingTable = (name: string, verdict: string) => `table inet ${name
   delete table inet ${name}
   table inet ${name} {
     chain tally { counter ${verdict}; }
-    chain in { type filter hook prerouting priority -500; ip daddr ${ADDRESSES[0]} goto tally; ip6 daddr ${ADDRESSES[1]} goto tally; }
+    chain in { type filter hook prerouting priority -500; ip daddr ${SERVICE_IPS[0]} goto tally; ip6 daddr ${SERVICE_IPS[1]} goto tally; }
   }`
 
 /** Sends the packets and returns how many frames node-2 forwards to node-3, which drops them. */
 async function countCopies(host: string, packets: readonly Buffer[]): Promise<number> {
-  await nft('node-2', buildCountingTable('arrived', 'accept'))
-  await nft('node-3', buildCountingTable('copies', 'drop'))
-  await sendFrom(host, packets)
-  await eventually(
+  await applyNftScript('node-2', buildCountingTable('arrived', 'accept'))
+  await applyNftScript('node-3', buildCountingTable('copies', 'drop'))
+  await sendRawPackets(host, packets)
+  await waitForCondition(
     'node-2 has received all packets',
     async () => (await readCounter('node-2', 'inet arrived')) >= packets.length,
   )
   const copies = await readCounter('node-3', 'inet copies')
-  await nft('node-3', 'delete table inet copies')
+  await applyNftScript('node-3', 'delete table inet copies')
   return copies
 }
 
@@ -103,36 +105,36 @@ const buildProbes = (sources: readonly string[], ttls: readonly number[]) =>
     ]),
   )
 const ALL_TTLS = [64, 10, 9, 8, 7, 6, 5, 4, 3]
-const SEARCHED_TTLS = [64, 10, 9, 8]
-const UPLINK: AdmittedLink = { name: 'uplink', role: 'ingress' }
+const FORWARDED_TTLS = [64, 10, 9, 8]
+const UPLINK: ForwardingInterface = { name: 'uplink', role: 'ingress' }
 
 // Resolve the neighbors first, so that no test packet waits for ARP or NDP.
-const warm = await openAt(1, 1)
-await moveTo(2)
-assert.equal(await broken(warm), 0)
-close(warm)
+const warm = await openConnectionsViaNode(1, 1)
+await routeServicesToNode(2)
+assert.equal(await countBrokenConnections(warm), 0)
+destroySockets(warm)
 
 test('connection forwarding applies a reverse path check on the announced interface at every hop', async () => {
-  const genuine = buildProbes(CLIENT, SEARCHED_TTLS)
-  await eventually(
+  const genuine = buildProbes(CLIENT, FORWARDED_TTLS)
+  await waitForCondition(
     'the closed connections are quiet',
     async () => (await countCopies('router', genuine)) === genuine.length,
   )
-  assert.equal(await countCopies('router', buildProbes([...STRANGER, ...POD, ...NODE], ALL_TTLS)), 0)
+  assert.equal(await countCopies('router', buildProbes([...ATTACKER, ...POD, ...NODE], ALL_TTLS)), 0)
 })
 
 test('connection forwarding ignores packets from another interface or a Pod, whatever their source and TTL', async () => {
   for (const host of ['stranger', 'pod-2']) {
-    assert.equal(await countCopies(host, buildProbes([...CLIENT, ...STRANGER, ...POD], ALL_TTLS)), 0, host)
+    assert.equal(await countCopies(host, buildProbes([...CLIENT, ...ATTACKER, ...POD], ALL_TTLS)), 0, host)
   }
 })
 
 test('a transit interface accepts only forwarded packets, and an asymmetric interface accepts any routable source', async () => {
-  await tellSecond({ links: [UPLINK, { name: 'side', role: 'transit' }] })
-  assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...STRANGER], [64, 10])), 0)
+  await updateSecondAgent({ links: [UPLINK, { name: 'side', role: 'transit' }] })
+  assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...ATTACKER], [64, 10])), 0)
   assert.equal(await countCopies('stranger', buildProbes(CLIENT, [9, 8])), 16)
   assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
-  await tellSecond({ links: [{ name: 'side', role: 'asymmetric' }] })
+  await updateSecondAgent({ links: [{ name: 'side', role: 'asymmetric' }] })
   assert.equal(await countCopies('stranger', buildProbes(CLIENT, [64])), 8)
   assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
   assert.equal(await countCopies('router', buildProbes(CLIENT, ALL_TTLS)), 0)
@@ -141,7 +143,7 @@ test('a transit interface accepts only forwarded packets, and an asymmetric inte
 const RANGES = ['198.51.100.16/28', '203.0.113.9/32', '64.0.0.0/4', 'fd01:0:0:10::/60', 'fd03::9/128'].flatMap(
   (text) => parseCidr(text) ?? [],
 )
-const restrictPort80 = ({ ip, port }: ConnectionSearch) => ({
+const restrictPort80 = ({ ip, port }: ForwardingEntry) => ({
   sourceRanges: port === 80 ? RANGES.filter(({ family }) => family === ip.family) : undefined,
 })
 
@@ -149,10 +151,10 @@ const buildSegments = (sources: readonly string[], port: number, ttls: readonly 
   sources.flatMap((source) => ttls.map((ttl) => buildSegment({ source, port, ttl })))
 
 test("connection forwarding enforces each port's source ranges for TCP but accepts ICMP errors from any router", async () => {
-  await tellSecond(restrictPort80)
+  await updateSecondAgent(restrictPort80)
   const allowed = ['198.51.100.16', '198.51.100.31', '203.0.113.9', '79.1.2.3', 'fd01:0:0:1f::1', 'fd03::9']
   const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
-  assert.equal(await countCopies('router', buildSegments(allowed, 80, SEARCHED_TTLS)), 24)
+  assert.equal(await countCopies('router', buildSegments(allowed, 80, FORWARDED_TTLS)), 24)
   assert.equal(await countCopies('router', buildSegments(denied, 80, ALL_TTLS)), 0)
   assert.equal(await countCopies('stranger', buildSegments(allowed, 80, ALL_TTLS)), 0)
   assert.equal(await countCopies('router', buildSegments(denied, 81, [64])), 6)
@@ -163,13 +165,14 @@ test("connection forwarding enforces each port's source ranges for TCP but accep
     ),
     6,
   )
-  for (const family of ['ip', 'ip6']) await nft('stranger', await listed('node-2', 'table', family, 'metallb'))
-  await nft('stranger', 'flush ruleset')
+  for (const family of ['ip', 'ip6'])
+    await applyNftScript('stranger', await listNftObjects('node-2', 'table', family, 'metallb'))
+  await applyNftScript('stranger', 'flush ruleset')
 })
 
 /** Returns the elements of all nftables sets and maps that the agent manages, each with its family and set name. */
 async function listElements(): Promise<string[]> {
-  const tables = await Promise.all(['ip', 'ip6'].map((family) => listed('node-2', 'table', family, 'metallb')))
+  const tables = await Promise.all(['ip', 'ip6'].map((family) => listNftObjects('node-2', 'table', family, 'metallb')))
   const sets = tables.flatMap((table, at) =>
     [...table.matchAll(/(set|map) (\w+) \{([^{}]*)elements = \{([^}]*)/g)]
       .filter(([, , , head = '']) => !head.includes('size'))
@@ -183,8 +186,8 @@ async function listElements(): Promise<string[]> {
 }
 
 test('the forwarding agent restores flushed sets and maps and removes foreign elements', async () => {
-  const links: AdmittedLink[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
-  await tellSecond((entry) => ({ ...restrictPort80(entry), links }))
+  const links: ForwardingInterface[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
+  await updateSecondAgent((entry) => ({ ...restrictPort80(entry), links }))
   const before = await listElements()
   const sets = [...new Set(before.map((element) => element.split(' ').slice(0, 4).join(' ')))]
   assert.equal(sets.length, 2 * 15 + RANGES.length)
@@ -194,12 +197,15 @@ test('the forwarding agent restores flushed sets and maps and removes foreign el
       .map((set) => `flush ${set}`)
       .join('\n'),
     'flush set ip6 metallb alive',
-    `add element ip metallb ingress_links { ${ADDRESSES[0]} . "side" }\nadd element ip6 metallb any_source { ${ADDRESSES[1]} . 80 }`,
+    `add element ip metallb ingress_links { ${SERVICE_IPS[0]} . "side" }\nadd element ip6 metallb any_source { ${SERVICE_IPS[1]} . 80 }`,
   ]) {
-    await nft('node-2', damage)
-    await eventually(`the agent has undone ${damage}`, async () => (await listElements()).join() === before.join())
+    await applyNftScript('node-2', damage)
+    await waitForCondition(
+      `the agent has undone ${damage}`,
+      async () => (await listElements()).join() === before.join(),
+    )
   }
-  await second.tell()
+  await second.sendList()
 })
 
 test('forged segments with wrong sequence numbers do not break a forwarded connection', async () => {
@@ -210,8 +216,8 @@ test('forged segments with wrong sequence numbers do not break a forwarded conne
     [2, 6],
     [3, 64],
   ] as const) {
-    const sockets = await openAt(1, 4 * attacks.length)
-    await moveTo(target)
+    const sockets = await openConnectionsViaNode(1, 4 * attacks.length)
+    await routeServicesToNode(target)
     const packets = sockets.flatMap(({ localAddress = '', localPort = 0, remotePort = 0 }, at) => {
       // Whether conntrack treats the real packets as late depends on which half of the sequence space they fall in.
       const sequence = (Math.floor(at / attacks.length) % 4) * 2 ** 30
@@ -220,22 +226,26 @@ test('forged segments with wrong sequence numbers do not break a forwarded conne
         buildSegment({ ...segment, flags, sequence: sequence + step }),
       )
     })
-    await sendFrom('router', packets)
-    await moveTo(2)
-    assert.deepEqual([await broken(sockets), await broken(sockets)], [0, 0], `at node-${target} with ${ttl}`)
-    close(sockets)
+    await sendRawPackets('router', packets)
+    await routeServicesToNode(2)
+    assert.deepEqual(
+      [await countBrokenConnections(sockets), await countBrokenConnections(sockets)],
+      [0, 0],
+      `at node-${target} with ${ttl}`,
+    )
+    destroySockets(sockets)
   }
 })
 
 test('a connection works even if its first packet after the SYN is a FIN', async () => {
-  await moveTo(1)
+  await routeServicesToNode(1)
   const rules = 'iifname outside tcp flags & fin != 0 counter accept; iifname outside tcp flags & syn == 0 drop'
-  await nft('router', `table inet lossy { chain out { type filter hook forward priority 0; ${rules}; }; }`)
-  const sockets = ADDRESSES.map((host) => connect({ host, port: 80 }).end('?').resume())
-  await eventually('both FINs have passed', async () => (await readCounter('router', 'inet lossy')) >= 2)
-  await nft('router', 'delete table inet lossy')
-  await eventually('the Pods have responded', () => sockets.every(({ bytesRead }) => bytesRead === 1))
-  close(sockets)
+  await applyNftScript('router', `table inet lossy { chain out { type filter hook forward priority 0; ${rules}; }; }`)
+  const sockets = SERVICE_IPS.map((host) => connect({ host, port: 80 }).end('?').resume())
+  await waitForCondition('both FINs have passed', async () => (await readCounter('router', 'inet lossy')) >= 2)
+  await applyNftScript('router', 'delete table inet lossy')
+  await waitForCondition('the Pods have responded', () => sockets.every(({ bytesRead }) => bytesRead === 1))
+  destroySockets(sockets)
 })
 
 const LIMIT = 100
@@ -245,10 +255,10 @@ for (const [title, sources, size, dataBytes] of [
   ['tiny IPv4 fragments', '203.0.113.', 24, 500],
 ] as const) {
   test(`the forwarding rate limit bounds the frames caused by segments in ${title}`, async () => {
-    await moveTo(2)
+    await routeServicesToNode(2)
     await second.rules.remove()
-    await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
-    await second.tell()
+    await second.restart([AGENT_BINARY, `--packets-per-second=${LIMIT}`])
+    await second.sendList()
     const packets = Array.from({ length: 100 }, (_, at) => {
       const source = sources.includes(':') ? `${sources}${at + 1}::1` : `${sources}${at + 1}`
       return splitIntoFragments(buildSegment({ source, dataBytes }), size, at + 1)
@@ -264,8 +274,8 @@ for (const [title, sources, size, dataBytes] of [
 
 test('connection forwarding limits one client to a quarter of the byte rate', async () => {
   await second.rules.remove()
-  await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
-  await second.tell()
+  await second.restart([AGENT_BINARY, `--packets-per-second=${LIMIT}`])
+  await second.sendList()
   const segment = buildSegment({ source: 'fd03::1', dataBytes: 60_000 })
   const packets = [1, 2, 3, 4].flatMap((id) => splitIntoFragments(segment, 1448, id))
   const startMs = performance.now()

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds and sends the packets that an attacker forges for the Service addresses of conn-forwarding-fixture.ts. */
 import { run } from '../../lab/command.ts'
-import { ipBytes } from '../../src/lib/ip-bytes.ts'
-import { ADDRESSES, inside, ip, PEER } from './connections-scene.ts'
+import { ipToBytes } from '../../src/lib/ip-bytes.ts'
+import { buildNetnsCommand, mustParseIp, PEER_TOOL, SERVICE_IPS } from './connections-scene.ts'
 
 export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
 
@@ -10,7 +10,7 @@ export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
  * Description of a forged TCP segment. The IP family of `source` selects the Service address. The default is an ACK
  * without data for port 80.
  */
-export type Segment = Readonly<{
+export type ForgedTcpSegment = Readonly<{
   source: string
   sourcePort?: number
   port?: number
@@ -21,9 +21,10 @@ export type Segment = Readonly<{
 }>
 
 const isIpv6 = (address: string) => address.includes(':')
-const findServiceAddress = (source: string) => ADDRESSES[isIpv6(source) ? 1 : 0]
+const findServiceAddress = (source: string) => SERVICE_IPS[isIpv6(source) ? 1 : 0]
 const encodeWords = (...words: readonly number[]) => Buffer.from(words.flatMap((word) => [word >> 8, word & 255]))
-const encodeAddresses = (...addresses: readonly string[]) => Buffer.concat(addresses.map((one) => ipBytes(ip(one))))
+const encodeAddresses = (...addresses: readonly string[]) =>
+  Buffer.concat(addresses.map((address) => ipToBytes(mustParseIp(address))))
 
 /** Computes the Internet checksum (RFC 1071) over an even number of bytes. */
 function computeChecksum(...parts: readonly Buffer[]): number {
@@ -46,7 +47,7 @@ function addIpHeader(addresses: Buffer, payload: Buffer, { protocol = 6, ttl = 6
 }
 
 /** Returns an IP packet with the TCP segment. */
-export function buildSegment(segment: Segment): Buffer {
+export function buildSegment(segment: ForgedTcpSegment): Buffer {
   const { source, sourcePort = 999, port = 80, ttl = 64, flags = TCP_FLAGS.ack, sequence = 0, dataBytes = 0 } = segment
   const addresses = encodeAddresses(source, findServiceAddress(source))
   const header = encodeWords(
@@ -67,7 +68,7 @@ export function buildSegment(segment: Segment): Buffer {
 }
 
 /** Returns an ICMP Destination Unreachable from `source` that quotes a TCP segment of the Service. */
-export function buildIcmpError({ source, ttl = 64 }: Segment): Buffer {
+export function buildIcmpError({ source, ttl = 64 }: ForgedTcpSegment): Buffer {
   const service = findServiceAddress(source)
   const addresses = encodeAddresses(source, service)
   const quoted = addIpHeader(encodeAddresses(service, source), encodeWords(80, 999, 0, 0), {})
@@ -91,6 +92,6 @@ export function splitIntoFragments(packet: Buffer, size: number, id: number): Bu
 }
 
 /** Sends raw IP packets from a host, using its routing table. */
-export async function sendFrom(host: string, packets: readonly Buffer[]): Promise<void> {
-  await run(inside(host, PEER, 'send'), packets.map((packet) => `${packet.toString('hex')}\n`).join(''))
+export async function sendRawPackets(host: string, packets: readonly Buffer[]): Promise<void> {
+  await run(buildNetnsCommand(host, PEER_TOOL, 'send'), packets.map((packet) => `${packet.toString('hex')}\n`).join(''))
 }

@@ -5,7 +5,7 @@
  */
 
 /** Returns Calico's default rules, with a NetworkPolicy that allows only port 80 to reach the Pod. */
-const calico = () => `*raw
+const buildCalicoRules = () => `*raw
 :cali-PREROUTING -
 :cali-OUTPUT -
 -A PREROUTING -j cali-PREROUTING
@@ -60,7 +60,7 @@ COMMIT
 `
 
 /** Returns the rules of Flannel with --ip-masq, on a node that forwards nothing else. */
-const flannel = (node: number) => `*nat
+const buildFlannelRules = (node: number) => `*nat
 :FLANNEL-POSTRTG -
 -A POSTROUTING -j FLANNEL-POSTRTG
 -A FLANNEL-POSTRTG -m mark --mark 0x4000/0x4000 -j RETURN
@@ -79,7 +79,10 @@ COMMIT
 COMMIT
 `
 
-export const PLUGINS: Readonly<Record<string, (node: number) => string>> = { Calico: calico, Flannel: flannel }
+export const CNI_RULE_BUILDERS: Readonly<Record<string, (node: number) => string>> = {
+  Calico: buildCalicoRules,
+  Flannel: buildFlannelRules,
+}
 
 /** Input for `iptables-restore` that removes all CNI rules. */
-export const NO_PLUGIN = '*raw\nCOMMIT\n*mangle\nCOMMIT\n*nat\nCOMMIT\n*filter\n:FORWARD ACCEPT\nCOMMIT\n'
+export const EMPTY_IPTABLES_RULES = '*raw\nCOMMIT\n*mangle\nCOMMIT\n*nat\nCOMMIT\n*filter\n:FORWARD ACCEPT\nCOMMIT\n'

@@ -13,25 +13,25 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import { sandboxDirectory } from '../../lab/sandbox.ts'
-import { core, l2, pool } from '../model/objects.ts'
+import { getSandboxDirectory } from '../../lab/sandbox.ts'
+import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../model/objects.ts'
 import {
-  ADDRESSES,
-  addressed,
-  broken,
-  buildScene,
-  close,
-  configure,
-  eventually,
-  inside,
-  leave,
-  listed,
-  PATIENCE_MS,
-  start,
+  buildAddressCommands,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  runIpBatch,
+  SERVICE_IPS,
+  startOnHost,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
 } from './connections-scene.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/metallb')
-const DIRECTORY = sandboxDirectory() ?? ''
+const DIRECTORY = getSandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')
 const NODES = [1, 2] as const
 const [IS_TRANSIT, IS_ASYMMETRIC] = ['transit', 'asymmetric'].map((name) => process.argv.includes(name))
@@ -46,7 +46,7 @@ function writeManifests({ service, pods, drained }: ClusterState): void {
     return { apiVersion: 'v1', kind: 'Node', metadata: { name: `node-${node}`, annotations }, status: { addresses } }
   })
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports: [{ port: 80 }] }
-  const status = { loadBalancer: { ingress: ADDRESSES.map((ip) => ({ ip })) } }
+  const status = { loadBalancer: { ingress: SERVICE_IPS.map((ip) => ({ ip })) } }
   const slice = {
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
@@ -56,9 +56,9 @@ function writeManifests({ service, pods, drained }: ClusterState): void {
   }
   const items = [
     ...nodes,
-    pool('public', ['192.0.2.0/24', '2001:db8:80::/64']),
-    l2('public', { interfaces: ['uplink'] }),
-    core('Service', service, { spec, status }, { namespace: 'default' }),
+    buildPoolObject('public', ['192.0.2.0/24', '2001:db8:80::/64']),
+    buildL2Advertisement('public', { interfaces: ['uplink'] }),
+    buildCoreObject('Service', service, { spec, status }, { namespace: 'default' }),
     slice,
   ]
   writeFileSync(join(DIRECTORY, 'next'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
@@ -67,18 +67,18 @@ function writeManifests({ service, pods, drained }: ClusterState): void {
 
 /** Waits until the router's neighbour cache sends both addresses to the node. */
 async function waitForOwner(node: number): Promise<void> {
-  const mac = (await run(inside(`node-${node}`, 'cat', '/sys/class/net/uplink/address'))).trim()
-  await eventually(`the router sends both addresses to node-${node}`, async () => {
+  const mac = (await run(buildNetnsCommand(`node-${node}`, 'cat', '/sys/class/net/uplink/address'))).trim()
+  await waitForCondition(`the router sends both addresses to node-${node}`, async () => {
     const lines = (await run(['ip', '-n', 'router', 'neighbour'])).split('\n')
-    return ADDRESSES.every((address) => lines.some((line) => line.startsWith(`${address} `) && line.includes(mac)))
+    return SERVICE_IPS.every((address) => lines.some((line) => line.startsWith(`${address} `) && line.includes(mac)))
   })
 }
 
 async function openConnections(): Promise<Socket[]> {
-  const sockets = ADDRESSES.flatMap((host) =>
+  const sockets = SERVICE_IPS.flatMap((host) =>
     Array.from({ length: 10 }, () => connect({ host, port: 80, noDelay: true }).on('error', () => {})),
   )
-  assert.equal(await broken(sockets), 0)
+  assert.equal(await countBrokenConnections(sockets), 0)
   return sockets
 }
 
@@ -86,79 +86,78 @@ async function openConnections(): Promise<Socket[]> {
  * Creates a dedicated subnet between a node and the router on the given interfaces, and makes it the node's default
  * route.
  */
-async function routeBy(node: number, [link, routerLink]: readonly [string, string], network: number): Promise<void> {
+async function addRoutedNetwork(
+  node: number,
+  [link, routerLink]: readonly [string, string],
+  network: number,
+): Promise<void> {
   const [ipv4, ipv6] = [`10.${network}.0.`, `fd${network}::`]
-  await configure('router', addressed(routerLink, `${ipv4}254/24`, `${ipv6}254`))
-  await configure(`node-${node}`, [
+  await runIpBatch('router', buildAddressCommands(routerLink, `${ipv4}254/24`, `${ipv6}254`))
+  await runIpBatch(`node-${node}`, [
     `address flush dev ${link} scope global`,
-    ...addressed(link, `${ipv4}1/24`, `${ipv6}1`),
+    ...buildAddressCommands(link, `${ipv4}1/24`, `${ipv6}1`),
     `route replace default via ${ipv4}254`,
     `route replace ::/0 via ${ipv6}254`,
   ])
 }
 
-const writers = await buildScene()
-after(leave)
-await configure(
+const agents = await buildForwardingNetwork()
+after(stopForwardingFixture)
+await runIpBatch(
   'router',
-  ADDRESSES.map((address) => `route add ${address} dev switch`),
+  SERVICE_IPS.map((address) => `route add ${address} dev switch`),
 )
-await configure('node-1', ['link add mgmt type veth peer name mgmt netns node-2'])
-if (IS_TRANSIT) await routeBy(2, ['uplink', 'switch'], 20)
+await runIpBatch('node-1', ['link add mgmt type veth peer name mgmt netns node-2'])
+if (IS_TRANSIT) await addRoutedNetwork(2, ['uplink', 'switch'], 20)
 for (const node of IS_ASYMMETRIC ? NODES : []) {
-  await configure('router', [`link add back${node} type veth peer name back netns node-${node}`])
-  await routeBy(node, ['back', `back${node}`], 30 + node)
+  await runIpBatch('router', [`link add back${node} type veth peer name back netns node-${node}`])
+  await addRoutedNetwork(node, ['back', `back${node}`], 30 + node)
 }
 mkdirSync(MANIFESTS)
 writeManifests({ service: 'old', pods: [1] })
 await Promise.all(
   NODES.map(async (node) => {
     const host = `node-${node}`
-    const writer = writers[node - 1] ?? assert.fail()
-    await configure(host, addressed('mgmt', `10.9.0.${node}/24`, `fd09::${node}`))
-    await run(inside(host, 'sysctl', '-w', `net.ipv4.conf.all.rp_filter=${IS_TRANSIT || IS_ASYMMETRIC ? 2 : 1}`))
-    await writer.restart()
-    const place = ['--manifests', MANIFESTS, '--node-name', host, '--run-dir', join(DIRECTORY, `run-${node}`)]
-    const flags = [
-      '--ml-bindaddr',
-      `10.9.0.${node}`,
-      '--connections',
-      'find',
-      '--connections-socket',
-      writer.socketPath,
-    ]
-    await start(host, [LAUNCHER, 'speaker', ...place, ...flags], `speaker-${node}`).said(
+    const agent = agents[node - 1] ?? assert.fail()
+    await runIpBatch(host, buildAddressCommands('mgmt', `10.9.0.${node}/24`, `fd09::${node}`))
+    await run(
+      buildNetnsCommand(host, 'sysctl', '-w', `net.ipv4.conf.all.rp_filter=${IS_TRANSIT || IS_ASYMMETRIC ? 2 : 1}`),
+    )
+    await agent.restart()
+    const nodeFlags = ['--manifests', MANIFESTS, '--node-name', host, '--run-dir', join(DIRECTORY, `run-${node}`)]
+    const flags = ['--ml-bindaddr', `10.9.0.${node}`, '--connections', 'find', '--connections-socket', agent.socketPath]
+    await startOnHost(host, [LAUNCHER, 'speaker', ...nodeFlags, ...flags], `speaker-${node}`).waitForLog(
       '"msg":"ready"',
-      2 * PATIENCE_MS,
+      2 * TIMEOUT_MS,
     )
   }),
 )
 
 test('connections survive when their address moves to a Service with policy Local on another node', async () => {
-  await eventually('node-2 forwards to the addresses of node-1', async () => {
-    const ruleset = await listed('node-2', 'ruleset')
+  await waitForCondition('node-2 forwards to the addresses of node-1', async () => {
+    const ruleset = await listNftObjects('node-2', 'ruleset')
     const targets = IS_TRANSIT ? ['10.9.0.1', 'fd09::1'] : ['10.0.0.1', 'fd00::1']
     return targets.every((target) => ruleset.includes(`: ${target}`))
   })
   const sockets = await openConnections()
   writeManifests({ service: 'new', pods: [2] })
   await waitForOwner(2)
-  assert.equal(await broken(sockets), 0)
-  close(sockets)
+  assert.equal(await countBrokenConnections(sockets), 0)
+  destroySockets(sockets)
 })
 
 test('connections survive when the announcing node loses its conntrack entries', async () => {
   const sockets = await openConnections()
-  await run(inside('node-2', 'conntrack', '--flush'))
-  assert.equal(await broken(sockets), 0)
-  close(sockets)
+  await run(buildNetnsCommand('node-2', 'conntrack', '--flush'))
+  assert.equal(await countBrokenConnections(sockets), 0)
+  destroySockets(sockets)
 })
 
 test('connections survive a drain, and the reverse-path filter drops no forwarded packet', async () => {
   const sockets = await openConnections()
   writeManifests({ service: 'new', pods: [1, 2], drained: 2 })
   await waitForOwner(1)
-  assert.equal(await broken(sockets), 0)
-  assert.match(await run(inside('node-2', 'nstat', '-asz', 'TcpExtIPReversePathFilter')), /Filter +0 /)
-  close(sockets)
+  assert.equal(await countBrokenConnections(sockets), 0)
+  assert.match(await run(buildNetnsCommand('node-2', 'nstat', '-asz', 'TcpExtIPReversePathFilter')), /Filter +0 /)
+  destroySockets(sockets)
 })

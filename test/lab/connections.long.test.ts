@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from './failover-sandbox.ts'
+import { runScriptInSandbox } from './failover-sandbox.ts'
 
 test('the connection forwarding agent copes with firewalls, floods and malformed input', async () => {
-  await runScript([join(import.meta.dirname, 'connections-hard-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'connections-hard-cases.ts')])
 })
 
 test('speakers forward established connections between nodes that have two networks', async () => {
-  await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'connections-speaker-cases.ts')])
 })
 
 for (const role of ['transit', 'asymmetric']) {
   test(`speakers forward established connections over an interface with the role ${role}`, async () => {
-    await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts'), role])
+    await runScriptInSandbox([join(import.meta.dirname, 'connections-speaker-cases.ts'), role])
   })
 }
 
 test('connection forwarding rejects forged packets', async () => {
-  await runScript([join(import.meta.dirname, 'connections-attack-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'connections-attack-cases.ts')])
 })

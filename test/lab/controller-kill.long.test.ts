@@ -11,56 +11,56 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Daemon } from '../build/daemon.ts'
+import { DaemonProcess } from '../build/daemon.ts'
 
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
-const KILLS = 25
-const SERVICES = 40
-const ADDRESSES = 30 // Fewer addresses than Services, so that a freed address is always in demand.
+const KILL_COUNT = 25
+const SERVICE_COUNT = 40
+const POOL_SIZE = 30 // Fewer addresses than Services, so that a freed address is always in demand.
 const POOL = {
   apiVersion: 'metallb.io/v1beta1',
   kind: 'IPAddressPool',
   metadata: { name: 'a', namespace: 'metallb-system' },
-  spec: { addresses: [`192.0.2.1-192.0.2.${ADDRESSES}`] },
+  spec: { addresses: [`192.0.2.1-192.0.2.${POOL_SIZE}`] },
 }
 
 /** Returns a seeded linear congruential generator, so that the same seed gives the same operations. */
-function dice(seed: number): (sides: number) => number {
+function createRandomInt(seed: number): (limit: number) => number {
   let state = seed
-  return (sides) => {
+  return (limit) => {
     state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-    return Math.floor((state / 2_147_483_648) * sides)
+    return Math.floor((state / 2_147_483_648) * limit)
   }
 }
 
 /** Returns each Service's address according to the status files. */
-function holdings(directory: string): Map<string, string> {
+function readAssignedAddresses(directory: string): Map<string, string> {
   const folder = join(directory, '.status/services')
-  const held = new Map<string, string>()
+  const assigned = new Map<string, string>()
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
     const { metadata, status } = JSON.parse(readFileSync(join(folder, file), 'utf8'))
     const [entry] = status.loadBalancer.ingress ?? []
-    if (entry) held.set(metadata.name, entry.ip)
+    if (entry) assigned.set(metadata.name, entry.ip)
   }
-  return held
+  return assigned
 }
 
-function assertSound(held: ReadonlyMap<string, string>, when: string): void {
-  const ips = [...held.values()]
-  assert.equal(new Set(ips).size, ips.length, `${when}: an address is assigned twice: ${JSON.stringify([...held])}`)
-  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= ADDRESSES, `${when}: ${ip} is outside the pool`)
+function assertValidAllocations(assigned: ReadonlyMap<string, string>, when: string): void {
+  const ips = [...assigned.values()]
+  assert.equal(new Set(ips).size, ips.length, `${when}: an address is assigned twice: ${JSON.stringify([...assigned])}`)
+  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= POOL_SIZE, `${when}: ${ip} is outside the pool`)
 }
 
-test(`the controller loses and duplicates no address over ${KILLS} kills at random moments`, async (context) => {
+test(`the controller loses and duplicates no address over ${KILL_COUNT} kills at random moments`, async (context) => {
   const seed = Date.now() % 1_000_000
   context.diagnostic(`seed ${seed}`)
-  const roll = dice(seed)
+  const randomInt = createRandomInt(seed)
   const directory = mkdtempSync(join(tmpdir(), 'metallb-kill-'))
   const present = new Set<string>()
   /** Addresses at the last kill of the Services that have existed continuously since. */
   let known = new Map<string, string>()
   const write = (name: string) => {
-    const spec = { type: 'LoadBalancer', ports: [{ port: 1 + roll(1000) }] }
+    const spec = { type: 'LoadBalancer', ports: [{ port: 1 + randomInt(1000) }] }
     const manifest = { apiVersion: 'v1', kind: 'Service', metadata: { name, namespace: 'default' }, spec }
     writeFileSync(join(directory, `${name}.json`), JSON.stringify(manifest))
     present.add(name)
@@ -72,36 +72,36 @@ test(`the controller loses and duplicates no address over ${KILLS} kills at rand
   }
   try {
     writeFileSync(join(directory, 'pool.json'), JSON.stringify(POOL))
-    for (let i = 0; i < SERVICES; i++) write(`s${i}`)
-    for (let kill = 1; kill <= KILLS; kill++) {
-      const daemon = new Daemon([METALLB, 'controller', '--manifests', directory])
-      const gone = once(daemon.child, 'close')
+    for (let i = 0; i < SERVICE_COUNT; i++) write(`s${i}`)
+    for (let kill = 1; kill <= KILL_COUNT; kill++) {
+      const daemon = new DaemonProcess([METALLB, 'controller', '--manifests', directory])
+      const closed = once(daemon.child, 'close')
       // Some controllers are killed during startup and some while reconciling.
-      if (roll(3) > 0) await daemon.ready
-      for (let change = roll(12); change > 0; change--) {
-        const name = `s${roll(SERVICES)}`
-        if (roll(3) === 0) remove(name)
+      if (randomInt(3) > 0) await daemon.ready
+      for (let change = randomInt(12); change > 0; change--) {
+        const name = `s${randomInt(SERVICE_COUNT)}`
+        if (randomInt(3) === 0) remove(name)
         else write(name)
-        if (roll(2) === 0) await sleep(roll(25))
+        if (randomInt(2) === 0) await sleep(randomInt(25))
       }
-      await sleep(roll(60))
+      await sleep(randomInt(60))
       daemon.child.kill('SIGKILL')
-      await gone
-      const held = holdings(directory)
-      assertSound(held, `kill ${kill}`)
+      await closed
+      const assigned = readAssignedAddresses(directory)
+      assertValidAllocations(assigned, `kill ${kill}`)
       for (const [name, ip] of known) {
-        assert.equal(held.get(name), ip, `kill ${kill}: ${name} was moved or lost its address`)
+        assert.equal(assigned.get(name), ip, `kill ${kill}: ${name} was moved or lost its address`)
       }
-      known = new Map([...held].filter(([name]) => present.has(name)))
+      known = new Map([...assigned].filter(([name]) => present.has(name)))
     }
-    const last = new Daemon([METALLB, 'controller', '--manifests', directory])
+    const last = new DaemonProcess([METALLB, 'controller', '--manifests', directory])
     await last.ready
     assert.equal(await last.stop(), 0, last.output)
-    const held = holdings(directory)
-    assertSound(held, 'at the end')
-    assert.equal(held.size, Math.min(present.size, ADDRESSES), 'Services get addresses until the pool is exhausted')
+    const assigned = readAssignedAddresses(directory)
+    assertValidAllocations(assigned, 'at the end')
+    assert.equal(assigned.size, Math.min(present.size, POOL_SIZE), 'Services get addresses until the pool is exhausted')
     assert.deepEqual(
-      [...held.keys()].filter((name) => !present.has(name)),
+      [...assigned.keys()].filter((name) => !present.has(name)),
       [],
       'no deleted Service keeps an address',
     )

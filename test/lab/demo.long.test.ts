@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { STORY } from '../../lab/story.ts'
-import { assertBroken, DemoRun } from './demo-run.ts'
+import { DEMO_STEPS } from '../../lab/story.ts'
+import { assertDemoFailsAtStep, DemoProcess } from './demo-run.ts'
 
-const BROKEN: [string, string, RegExp][] = [
+const DISABLED_COMPONENTS: [string, string, RegExp][] = [
   [
     'controller',
     'a Service gets an address',
@@ -29,17 +29,17 @@ const BROKEN: [string, string, RegExp][] = [
     /router-\d should have sessions with all nodes, and shows: node-1 \w+, [^]*Look at/,
   ],
 ]
-for (const [component, step, sentence] of BROKEN) {
+for (const [component, step, message] of DISABLED_COMPONENTS) {
   test(`with the ${component} disabled, the demo fails at "${step}" and names the component`, async () => {
-    await assertBroken(STORY, component, step, sentence)
+    await assertDemoFailsAtStep(DEMO_STEPS, component, step, message)
   })
 }
 
 test("Ctrl-C stops the demo's routers and removes its files", async () => {
-  const demo = new DemoRun('lab/demo.ts')
-  await demo.said('BGP is Established')
-  assert.notDeepEqual(demo.processes(), [], 'the demo has running processes')
+  const demo = new DemoProcess('lab/demo.ts')
+  await demo.waitForOutput('BGP is Established')
+  assert.notDeepEqual(demo.listSandboxPids(), [], 'the demo has running processes')
   demo.child.kill('SIGINT')
-  assert.equal(await demo.ended(), 130, demo.output)
-  demo.assertGone()
+  assert.equal(await demo.waitForExit(), 130, demo.output)
+  demo.assertCleanedUp()
 })

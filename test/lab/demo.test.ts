@@ -8,16 +8,16 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import { STORY, STORY_WITHOUT_ROOT } from '../../lab/story.ts'
-import { DemoRun, eventually, outcomesOf, type Surroundings } from './demo-run.ts'
+import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../lab/story.ts'
+import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-run.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /**
  * Runs as root without the capability to create namespaces. That matches an ordinary user but can still read the
  * checkout.
  */
-const WITHOUT_RIGHTS = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
-const NO_MORE_NAMESPACES = [
+const DROP_CAPABILITIES = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
+const DISABLE_USER_NAMESPACES = [
   'unshare',
   '--user',
   '--map-root-user',
@@ -27,56 +27,56 @@ const NO_MORE_NAMESPACES = [
   'sh',
 ]
 
-type Launch = [args: readonly string[], surroundings?: Surroundings]
-const start = (...launch: Launch) => new DemoRun('lab/demo.ts', ...launch)
-const outcomes = (output: string) => outcomesOf(STORY, output)
-const ALL_OK = STORY.map(({ name }) => [name, 'ok'])
+type Launch = [args: readonly string[], surroundings?: DemoLaunchOptions]
+const startDemo = (...launch: Launch) => new DemoProcess('lab/demo.ts', ...launch)
+const parseResults = (output: string) => parseStepResults(DEMO_STEPS, output)
+const ALL_OK = DEMO_STEPS.map(({ name }) => [name, 'ok'])
 
 test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
   const startMs = performance.now()
-  const demo = start(['--keep'])
-  await demo.said('It keeps running until Ctrl-C')
-  assert.deepEqual(outcomes(demo.output), ALL_OK)
+  const demo = startDemo(['--keep'])
+  await demo.waitForOutput('It keeps running until Ctrl-C')
+  assert.deepEqual(parseResults(demo.output), ALL_OK)
   assert.ok(performance.now() - startMs < 30_000)
   const enter = [join(ROOT, 'lab/enter'), `metallb-lab-${demo.child.pid}`, 'client']
   const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
   assert.match(seen, /192\.168\.1\.100\/24/)
   demo.child.kill('SIGINT')
-  assert.equal(await demo.ended(), 0, demo.output)
-  demo.assertGone()
+  assert.equal(await demo.waitForExit(), 0, demo.output)
+  demo.assertCleanedUp()
 })
 
 test('the demo passes without root privileges, in a user namespace with BIRD as the router', async () => {
-  const demo = start([], { wrapper: WITHOUT_RIGHTS })
-  assert.equal(await demo.ended(), 0, demo.output)
+  const demo = startDemo([], { wrapper: DROP_CAPABILITIES })
+  assert.equal(await demo.waitForExit(), 0, demo.output)
   assert.deepEqual(
-    outcomesOf(STORY_WITHOUT_ROOT, demo.output),
-    STORY_WITHOUT_ROOT.map(({ name }) => [name, 'ok']),
+    parseStepResults(ROOTLESS_DEMO_STEPS, demo.output),
+    ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
   )
   assert.match(demo.output, /left out: two downloads/)
   assert.match(demo.output, /router-1: BIRD /)
-  demo.assertGone()
+  demo.assertCleanedUp()
 })
 
 test('SIGKILL of the demo also kills its processes, and the next run removes its files', async () => {
-  const killed = start([])
-  await killed.said('are ready')
+  const killed = startDemo([])
+  await killed.waitForOutput('are ready')
   killed.child.kill('SIGKILL')
-  assert.equal(await killed.ended(), null)
-  await eventually('its processes are gone', () => killed.processes().length === 0)
+  assert.equal(await killed.waitForExit(), null)
+  await waitForCondition('its processes are gone', () => killed.listSandboxPids().length === 0)
   assert.ok(existsSync(killed.directory), 'the killed demo could not remove its files')
-  const next = start([])
-  await next.said('a switch')
+  const next = startDemo([])
+  await next.waitForOutput('a switch')
   next.child.kill('SIGTERM')
-  assert.equal(await next.ended(), 143)
-  killed.assertGone()
-  next.assertGone()
+  assert.equal(await next.waitForExit(), 143)
+  killed.assertCleanedUp()
+  next.assertCleanedUp()
 })
 
-const REFUSALS: [string, Launch, number, RegExp][] = [
+const STARTUP_ERRORS: [string, Launch, number, RegExp][] = [
   [
     'the demo explains what to do if it cannot create namespaces',
-    [[], { wrapper: [...NO_MORE_NAMESPACES, ...WITHOUT_RIGHTS] }],
+    [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
     1,
     /lets us make none\. Run it as root/,
   ],
@@ -94,12 +94,12 @@ const REFUSALS: [string, Launch, number, RegExp][] = [
     /controller\|responder\|forwarding\|sessions/,
   ],
 ]
-for (const [name, launch, code, sentence] of REFUSALS) {
+for (const [name, launch, code, message] of STARTUP_ERRORS) {
   test(name, async () => {
-    const demo = start(...launch)
-    assert.equal(await demo.ended(), code)
-    assert.match(demo.output, sentence)
+    const demo = startDemo(...launch)
+    assert.equal(await demo.waitForExit(), code)
+    assert.match(demo.output, message)
     assert.doesNotMatch(demo.output, /\n {4}at /, 'the output contains a stack trace')
-    demo.assertGone()
+    demo.assertCleanedUp()
   })
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from './failover-sandbox.ts'
+import { runScriptInSandbox } from './failover-sandbox.ts'
 
 test('a drained node hands over its addresses without losing a request', async (context) => {
-  const said = await runScript(['--test-force-exit', join(import.meta.dirname, 'drain-cases.ts')])
-  for (const line of said.matchAll(/\d+ requests, .*/g)) context.diagnostic(line[0])
+  const output = await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'drain-cases.ts')])
+  for (const line of output.matchAll(/\d+ requests, .*/g)) context.diagnostic(line[0])
 })

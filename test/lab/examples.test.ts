@@ -7,40 +7,40 @@ import assert from 'node:assert/strict'
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { type Outcome, outcomeOf, summary } from './outcome.ts'
+import { evaluateManifests, type ManifestEvaluation, summarizeProblems } from './outcome.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../examples')
 
-function file(path: string): string {
+function readExampleFile(path: string): string {
   return readFileSync(join(EXAMPLES, path), 'utf8')
 }
 
-const tried = new Set<string>()
+const covered = new Set<string>()
 
 /** Returns all manifests of an example directory, ordered by file name. */
-function all(directory: string): string[] {
-  tried.add(directory)
+function readExample(directory: string): string[] {
+  covered.add(directory)
   const names = globSync('*.yaml', { cwd: join(EXAMPLES, directory) }).toSorted()
   assert.notEqual(names.length, 0, directory)
-  return names.map((name) => file(`${directory}/${name}`))
+  return names.map((name) => readExampleFile(`${directory}/${name}`))
 }
 
-function replaced(text: string, before: string, now: string): string {
-  assert.ok(text.includes(before), `the example has no ${before}`)
-  return text.replace(before, now)
+function replaceOrFail(text: string, search: string, replacement: string): string {
+  assert.ok(text.includes(search), `the example has no ${search}`)
+  return text.replace(search, replacement)
 }
 
-const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => file(`basics/${name}.yaml`))
-const BASICS_WITHOUT_SERVICE = ['deployment', 'machines', 'pool'].map((name) => file(`basics/${name}.yaml`))
+const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => readExampleFile(`basics/${name}.yaml`))
+const BASICS_WITHOUT_SERVICE = ['deployment', 'machines', 'pool'].map((name) => readExampleFile(`basics/${name}.yaml`))
 /** Variant that guides also print, with two things that the example corrects. It works but causes a warning. */
-const BGP_DEPRECATED = all('basics-bgp').map((text) => {
+const BGP_DEPRECATED = readExample('basics-bgp').map((text) => {
   if (!text.includes('kind: BGPPeer')) return text
-  const old = replaced(text, 'metallb.io/v1beta2\nkind: BGPPeer', 'metallb.io/v1beta1\nkind: BGPPeer')
-  return replaced(old, '  communities:\n', '  localPref: 100\n  communities:\n')
+  const old = replaceOrFail(text, 'metallb.io/v1beta2\nkind: BGPPeer', 'metallb.io/v1beta1\nkind: BGPPeer')
+  return replaceOrFail(old, '  communities:\n', '  localPref: 100\n  communities:\n')
 })
 const BGP_AS_PRINTED = BGP_DEPRECATED.map((text) =>
   text.includes('- router1\n')
-    ? replaced(text, '    - router1\n', '    - router1.example.com\n    - router2.example.com\n')
+    ? replaceOrFail(text, '    - router1\n', '    - router1.example.com\n    - router2.example.com\n')
     : text,
 )
 /** The SHA-256 of "node-3#192.168.1.240" is the lowest of the three nodes. */
@@ -48,8 +48,8 @@ const OWNER = 'node-3'
 
 type Expected = Readonly<{
   problems: readonly string[]
-  addresses: Outcome['addresses']
-  answers: Outcome['answers']
+  addresses: ManifestEvaluation['addresses']
+  answers: ManifestEvaluation['announcements']
   routes: readonly string[]
 }>
 const NGINX_AT_240: Expected = {
@@ -61,15 +61,19 @@ const NGINX_AT_240: Expected = {
 const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/bgp-advertisement spec.localPref'
 
 const CASES: [string, string[], Expected][] = [
-  ["example basics assigns the pool's first address and announces it from one node", all('basics'), NGINX_AT_240],
+  [
+    "example basics assigns the pool's first address and announces it from one node",
+    readExample('basics'),
+    NGINX_AT_240,
+  ],
   [
     'example basics-interface announces the address on eth0 only',
-    [...all('basics-interface'), ...BASICS_WITHOUT_POOL],
+    [...readExample('basics-interface'), ...BASICS_WITHOUT_POOL],
     { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
   ],
   [
     'examples basics and basics-interface are rejected together because their pools overlap',
-    [...all('basics'), ...all('basics-interface')],
+    [...readExample('basics'), ...readExample('basics-interface')],
     {
       problems: ['error poolOverlap IPAddressPool/layer2-pool spec.addresses[0]'],
       addresses: {},
@@ -79,12 +83,12 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     'example basics-health keeps the address and owner of basics',
-    [...BASICS_WITHOUT_SERVICE, ...all('basics-health')],
+    [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
     NGINX_AT_240,
   ],
   [
     'example basics-ingress gets the next address after basics, and its Ingress is ignored',
-    [...all('basics'), ...all('basics-ingress')],
+    [...readExample('basics'), ...readExample('basics-ingress')],
     {
       ...NGINX_AT_240,
       addresses: { ...NGINX_AT_240.addresses, 'ingress-nginx/nginx-ingress': '192.168.1.241' },
@@ -93,7 +97,7 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     'example basics-bgp assigns the .0 address and advertises it with its community',
-    all('basics-bgp'),
+    readExample('basics-bgp'),
     {
       problems: [],
       addresses: { 'default/nginx-service': '203.0.113.0' },
@@ -123,7 +127,7 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     'example bgp-multi-router advertises the first address from every node to every router',
-    all('bgp-multi-router'),
+    readExample('bgp-multi-router'),
     {
       problems: [],
       addresses: { 'default/critical-service': '198.51.100.240' },
@@ -135,7 +139,7 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     'example zones announces each address from a node in its zone',
-    all('zones'),
+    readExample('zones'),
     {
       problems: [],
       addresses: { 'default/shop': '192.168.1.240', 'default/blog': '192.168.1.245' },
@@ -145,7 +149,7 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     "example zones-bgp advertises from each zone's nodes to that zone's router",
-    all('zones-bgp'),
+    readExample('zones-bgp'),
     {
       problems: [],
       addresses: { 'default/shop': '198.51.100.0' },
@@ -157,7 +161,7 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     "example several-clusters assigns the GlobalService's address and advertises it by BGP only",
-    all('several-clusters'),
+    readExample('several-clusters'),
     {
       problems: [],
       addresses: { 'default/shop': '203.0.113.10' },
@@ -167,21 +171,22 @@ const CASES: [string, string[], Expected][] = [
   ],
   [
     'examples basics and basics-bgp can be combined because their pools do not overlap',
-    [...all('basics'), file('basics-bgp/bgp.yaml')],
+    [...readExample('basics'), readExampleFile('basics-bgp/bgp.yaml')],
     NGINX_AT_240,
   ],
 ]
 for (const [name, files, expected] of CASES) {
   test(name, () => {
-    const outcome = outcomeOf(...files)
-    const { addresses, answers, routes } = outcome
-    assert.deepEqual({ problems: summary(outcome), addresses, answers, routes }, expected)
+    const outcome = evaluateManifests(...files)
+    const { addresses, announcements, routes } = outcome
+    assert.deepEqual({ problems: summarizeProblems(outcome), addresses, answers: announcements, routes }, expected)
   })
 }
 
 test('example bgp-multi-router prepends the AS path for the second router and sets localPref for the iBGP router', () => {
-  const told = outcomeOf(...all('bgp-multi-router')).model?.bgpByPool.get('production-pool') ?? []
-  const seen = told.map(({ peers, asPrepend, med, localPref }) => [
+  const advertisements =
+    evaluateManifests(...readExample('bgp-multi-router')).model?.bgpByPool.get('production-pool') ?? []
+  const seen = advertisements.map(({ peers, asPrepend, med, localPref }) => [
     [...peers].join(' '),
     { longerBy: asPrepend?.count ?? 0, med, localPref },
   ])
@@ -194,27 +199,27 @@ test('example bgp-multi-router prepends the AS path for the second router and se
 
 test('every example directory is covered by a test', () => {
   const directories = readdirSync(EXAMPLES, { withFileTypes: true }).filter((entry) => entry.isDirectory())
-  tried.add('helm') // test/build/chart.test.ts renders these values and installations.
-  tried.add('istio') // test/worlds/guide-outputs.test.ts compares its weights.
-  tried.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
-  tried.add('failover-test') // test/cluster/drain-cases.ts runs it.
-  assert.deepEqual([...tried].toSorted(), directories.map(({ name }) => name).toSorted())
+  covered.add('helm') // test/build/chart.test.ts renders these values and installations.
+  covered.add('istio') // test/worlds/guide-outputs.test.ts compares its weights.
+  covered.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
+  covered.add('failover-test') // test/cluster/drain-cases.ts runs it.
+  assert.deepEqual([...covered].toSorted(), directories.map(({ name }) => name).toSorted())
 })
 
 test("a pool overlap is reported with the other pool's name and the shared address", () => {
-  const [problem] = outcomeOf(...all('basics'), ...all('basics-interface')).problems
+  const [problem] = evaluateManifests(...readExample('basics'), ...readExample('basics-interface')).problems
   assert.match(problem?.message ?? '', /first-pool/)
   assert.match(problem?.message ?? '', /192\.168\.1\.240/)
 })
 
 test('an unknown peer is reported with the names of the existing peers', () => {
-  const [problem] = outcomeOf(...BGP_AS_PRINTED).problems
+  const [problem] = evaluateManifests(...BGP_AS_PRINTED).problems
   assert.match(problem?.message ?? '', /router1\.example\.com/)
   assert.match(problem?.message ?? '', /\brouter1\b(?!\.)/)
 })
 
 test('the deprecated BGPPeer version is parsed with its timers and router ID', () => {
-  const [peer] = outcomeOf(...BGP_DEPRECATED).model?.peers ?? []
+  const [peer] = evaluateManifests(...BGP_DEPRECATED).model?.peers ?? []
   assert.deepEqual([peer?.myAsn, peer?.remoteAs, peer?.holdMs, peer?.keepaliveMs], [65001, 65000, 30_000, 10_000])
   assert.deepEqual(peer?.routerId, { family: 'ipv4', bits: 0xc0a8010an })
 })

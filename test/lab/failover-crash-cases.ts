@@ -6,76 +6,79 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { assertSoleOwner, longestSilenceMs, startRing } from './failover-start.ts'
-import { freeze, sleep } from './wire-namespace.ts'
+import { assertSoleOwner, measureLongestReplyGapMs, startSpeakerCluster } from './failover-start.ts'
+import { sleep, suspendProcess } from './wire-namespace.ts'
 
 /** Twice the benchmark's threshold of 1 s, because the machine may be loaded. */
-const TAKEN_OVER_MS = 2000
-const ONE_OWNER_MS = 2000
+const MAX_FAILOVER_MS = 2000
+const MAX_DUAL_OWNER_MS = 2000
 /** Half of the outage that a crash causes. The benchmark enforces the real threshold of 50 ms. */
-const HANDED_OVER_MS = 200
+const MAX_HANDOVER_GAP_MS = 200
 
 test('other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
-  const { scene, prober, owner } = await startRing()
+  const { fixture, prober, owner } = await startSpeakerCluster()
   const crashedMs = monotonicMs()
-  scene.speaker('node-1').signal('SIGKILL')
-  const tookMs = (await prober.takenOver(owner, crashedMs)) - crashedMs
-  assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
-  const backMs = monotonicMs()
-  await scene.start('node-1')
-  await prober.settled(owner)
-  assert.ok(longestSilenceMs(prober, backMs) <= HANDED_OVER_MS, 'failback causes no gap in ARP replies')
+  fixture.speaker('node-1').signal('SIGKILL')
+  const elapsedMs = (await prober.waitForTakeover(owner, crashedMs)) - crashedMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
+  const restartedMs = monotonicMs()
+  await fixture.start('node-1')
+  await prober.waitForSoleOwner(owner)
+  assert.ok(
+    measureLongestReplyGapMs(prober, restartedMs) <= MAX_HANDOVER_GAP_MS,
+    'failback causes no gap in ARP replies',
+  )
 })
 
 test('other nodes take over from a suspended speaker, which is the sole owner again within 2 s of resuming', async () => {
-  const { scene, prober, owner } = await startRing()
+  const { fixture, prober, owner } = await startSpeakerCluster()
   const hungMs = monotonicMs()
-  await freeze(scene.speaker('node-1').pid)
-  const tookMs = (await prober.takenOver(owner, hungMs)) - hungMs
-  assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
+  await suspendProcess(fixture.speaker('node-1').pid)
+  const elapsedMs = (await prober.waitForTakeover(owner, hungMs)) - hungMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
   await sleep(1000)
-  const awakeMs = monotonicMs()
-  scene.speaker('node-1').signal('SIGCONT')
-  await sleep(ONE_OWNER_MS + 1000)
-  await assertSoleOwner(prober, awakeMs, ONE_OWNER_MS)
-  await prober.settled(owner)
+  const resumedMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGCONT')
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  await assertSoleOwner(prober, resumedMs, MAX_DUAL_OWNER_MS)
+  await prober.waitForSoleOwner(owner)
 })
 
 test('suspending a speaker for 150 ms causes no failover', async () => {
-  const { scene, prober, owner } = await startRing()
+  const { fixture, prober, owner } = await startSpeakerCluster()
   const hungMs = monotonicMs()
-  await freeze(scene.speaker('node-1').pid)
+  await suspendProcess(fixture.speaker('node-1').pid)
   await sleep(150)
-  scene.speaker('node-1').signal('SIGCONT')
+  fixture.speaker('node-1').signal('SIGCONT')
   await sleep(1500)
-  await prober.settled(owner)
+  await prober.waitForSoleOwner(owner)
   const span = { fromMs: hungMs, toMs: monotonicMs() }
-  for (const ip of prober.ips) assert.deepEqual([...prober.record.claimants(ip, span)], [owner])
+  for (const ip of prober.ips) assert.deepEqual([...prober.record.listClaimants(ip, span)], [owner])
 })
 
 test('a speaker hands over its addresses on SIGTERM before it exits', async () => {
-  const { scene, prober, owner } = await startRing()
-  const toldMs = monotonicMs()
-  scene.speaker('node-1').signal('SIGTERM')
-  assert.equal(await scene.speaker('node-1').ended(), 0)
-  const goneMs = monotonicMs()
-  assert.ok(goneMs - toldMs <= 2000, `it ended after ${goneMs - toldMs} ms`)
-  await prober.takenOver(owner, toldMs)
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const signalledMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGTERM')
+  assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
+  const exitedMs = monotonicMs()
+  assert.ok(exitedMs - signalledMs <= 2000, `it ended after ${exitedMs - signalledMs} ms`)
+  await prober.waitForTakeover(owner, signalledMs)
   await sleep(1000)
-  const silentMs = longestSilenceMs(prober, toldMs)
-  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an ARP reply`)
-  await assertSoleOwner(prober, toldMs, ONE_OWNER_MS)
+  const gapMs = measureLongestReplyGapMs(prober, signalledMs)
+  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
+  await assertSoleOwner(prober, signalledMs, MAX_DUAL_OWNER_MS)
 })
 
 test('a rolling restart of all speakers causes no long ARP gap, and every address returns to its owner', async () => {
-  const { scene, prober, owner } = await startRing()
-  const beganMs = monotonicMs()
-  for (const node of scene.nodes) {
-    scene.speaker(node).signal('SIGTERM')
-    assert.equal(await scene.speaker(node).ended(), 0)
-    await scene.start(node)
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const startMs = monotonicMs()
+  for (const node of fixture.nodes) {
+    fixture.speaker(node).signal('SIGTERM')
+    assert.equal(await fixture.speaker(node).waitForExit(), 0)
+    await fixture.start(node)
   }
-  await prober.settled(owner)
-  const silentMs = longestSilenceMs(prober, beganMs)
-  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an ARP reply`)
+  await prober.waitForSoleOwner(owner)
+  const gapMs = measureLongestReplyGapMs(prober, startMs)
+  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
 })

@@ -6,78 +6,78 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { assertSoleOwner, buildScene, probe, startRing } from './failover-start.ts'
+import { assertSoleOwner, createFailoverFixture, startArpProber, startSpeakerCluster } from './failover-start.ts'
 import { sleep } from './wire-namespace.ts'
 
-const TAKEN_OVER_MS = 2000
-const ONE_OWNER_MS = 2000
+const MAX_FAILOVER_MS = 2000
+const MAX_DUAL_OWNER_MS = 2000
 
 test("other nodes take over while the owner's link is down, and it is the sole owner again afterwards", async () => {
-  const { scene, prober, owner } = await startRing()
-  const pulledMs = monotonicMs()
-  await scene.setCable('node-1', 'down')
-  const tookMs = (await prober.takenOver(owner, pulledMs)) - pulledMs
-  assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const linkDownMs = monotonicMs()
+  await fixture.setLinkState('node-1', 'down')
+  const elapsedMs = (await prober.waitForTakeover(owner, linkDownMs)) - linkDownMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
   await sleep(500)
-  const pluggedMs = monotonicMs()
-  await scene.setCable('node-1', 'up')
-  await sleep(ONE_OWNER_MS + 1000)
-  await assertSoleOwner(prober, pluggedMs, ONE_OWNER_MS)
-  await prober.settled(owner)
+  const linkUpMs = monotonicMs()
+  await fixture.setLinkState('node-1', 'up')
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  await assertSoleOwner(prober, linkUpMs, MAX_DUAL_OWNER_MS)
+  await prober.waitForSoleOwner(owner)
 })
 
 test('both sides of a partition announce every address, and the split brain ends within 2 s of healing', async () => {
-  const { scene, prober, owner } = await startRing()
-  const beyond = await probe(scene, prober.ips, 'visitor')
-  const away = ['node-2', 'node-3', 'visitor']
-  const cutMs = monotonicMs()
-  await scene.cut(away)
-  const tookMs = (await beyond.takenOver(owner, cutMs)) - cutMs
-  assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const remoteProber = await startArpProber(fixture, prober.ips, 'visitor')
+  const partitioned = ['node-2', 'node-3', 'visitor']
+  const partitionedMs = monotonicMs()
+  await fixture.partition(partitioned)
+  const elapsedMs = (await remoteProber.waitForTakeover(owner, partitionedMs)) - partitionedMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
   await sleep(1500)
-  await prober.settled(owner)
-  const others = new Set(['node-2', 'node-3'].map((node) => scene.macOf(node)))
-  for (const ip of beyond.ips) assert.ok(others.has(beyond.record.latestAnswer(ip)?.mac ?? 'nobody'))
+  await prober.waitForSoleOwner(owner)
+  const others = new Set(['node-2', 'node-3'].map((node) => fixture.getMac(node)))
+  for (const ip of remoteProber.ips) assert.ok(others.has(remoteProber.record.findLastReply(ip)?.mac ?? 'nobody'))
   const healedMs = monotonicMs()
-  await scene.heal(away)
-  await sleep(ONE_OWNER_MS + 1000)
-  for (const station of [prober, beyond]) {
-    await assertSoleOwner(station, healedMs, ONE_OWNER_MS)
-    await station.settled(owner)
+  await fixture.heal(partitioned)
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  for (const client of [prober, remoteProber]) {
+    await assertSoleOwner(client, healedMs, MAX_DUAL_OWNER_MS)
+    await client.waitForSoleOwner(owner)
   }
 })
 
 test('speakers rejoin after a partition that outlasts the suspicion timeout', async () => {
-  const { scene, prober, owner } = await startRing()
-  const beyond = await probe(scene, prober.ips, 'visitor')
-  const away = ['node-2', 'node-3', 'visitor']
-  await scene.cut(away)
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const remoteProber = await startArpProber(fixture, prober.ips, 'visitor')
+  const partitioned = ['node-2', 'node-3', 'visitor']
+  await fixture.partition(partitioned)
   await sleep(7000) // The suspicion timeout for three members has expired by then.
   const healedMs = monotonicMs()
-  await scene.heal(away)
-  await sleep(ONE_OWNER_MS + 1000)
-  await assertSoleOwner(beyond, healedMs, ONE_OWNER_MS)
-  await prober.settled(owner)
+  await fixture.heal(partitioned)
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  await assertSoleOwner(remoteProber, healedMs, MAX_DUAL_OWNER_MS)
+  await prober.waitForSoleOwner(owner)
 })
 
 test("another node takes over when the owner's advertised interface becomes a bridge port, and the log names the bridge", async () => {
-  const scene = await buildScene({ interfaces: ['eth0'] })
-  await scene.startAll({})
-  const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
-  await prober.settled(scene.macOf('node-1'))
-  const host = scene.host('node-1')
+  const fixture = await createFailoverFixture({ interfaces: ['eth0'] })
+  await fixture.startAll({})
+  const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  const host = fixture.host('node-1')
   const changedMs = monotonicMs()
   // The bridge gets the node's address first, so that the memberlist stays connected.
   const commands = [
-    `link add br0 address ${host.plan.mac} up type bridge`,
-    `address add ${host.plan.address}/24 dev br0`,
+    `link add br0 address ${host.config.mac} up type bridge`,
+    `address add ${host.config.address}/24 dev br0`,
     'link set eth0 master br0',
     'address flush dev eth0',
   ]
   await host.run(['sh', '-ec', commands.map((command) => `ip ${command}`).join('; ')])
-  await prober.takenOver(host.plan.mac, changedMs)
-  await scene.speaker('node-1').said('eth0 is a port of br0; name br0')
-  await scene.speaker('node-1').said('node-1 has no usable interface')
-  await sleep(ONE_OWNER_MS + 1000)
-  await assertSoleOwner(prober, changedMs, ONE_OWNER_MS)
+  await prober.waitForTakeover(host.config.mac, changedMs)
+  await fixture.speaker('node-1').waitForLog('eth0 is a port of br0; name br0')
+  await fixture.speaker('node-1').waitForLog('node-1 has no usable interface')
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  await assertSoleOwner(prober, changedMs, MAX_DUAL_OWNER_MS)
 })

@@ -6,16 +6,16 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { runInSandbox } from '../../lab/sandbox.ts'
-import { verdictOn } from './wire-namespace.ts'
+import { describeProcessFailure } from './wire-namespace.ts'
 
 /** Just below Node's test timeout, so that the error can include the script's output. */
-const LIMIT_MS = 290_000
+const DEFAULT_TIMEOUT_MS = 290_000
 
 /**
  * Runs a Node script in a new sandbox and returns its stdout. Throws with the script's output if it fails or times out.
  * The sandbox is destroyed when this process exits.
  */
-export async function runScript(command: readonly string[], timeoutMs = LIMIT_MS): Promise<string> {
+export async function runScriptInSandbox(command: readonly string[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<string> {
   // Otherwise the inner test run would report to the outer one in Node's internal format.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
   const options = { env, timeout: timeoutMs, maxBuffer: 1 << 26 }
@@ -24,9 +24,11 @@ export async function runScript(command: readonly string[], timeoutMs = LIMIT_MS
     const { stdout } = await promisify(execFile)('setpriv', launcher, options)
     return stdout
   } catch (error) {
-    const said = ['stdout', 'stderr'].map((stream) => String(Reflect.get(Object(error), stream)))
+    const output = ['stdout', 'stderr'].map((stream) => String(Reflect.get(Object(error), stream)))
     // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
-    throw new Error(`${command.join(' ')} ${verdictOn(error, timeoutMs)} in its sandbox:\n${said.join('\n')}`)
+    throw new Error(
+      `${command.join(' ')} ${describeProcessFailure(error, timeoutMs)} in its sandbox:\n${output.join('\n')}`,
+    )
   }
 }
 

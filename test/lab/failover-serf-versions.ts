@@ -7,8 +7,8 @@
 import assert from 'node:assert/strict'
 import { registerHooks } from 'node:module'
 
-const OURS = 'Uint8Array.of(1, 5, 2, 0, 0, 0)'
-const THEIRS = 'Uint8Array.of(1, 5, 2, 2, 5, 4)'
+const DEFAULT_VERSIONS_SOURCE = 'Uint8Array.of(1, 5, 2, 0, 0, 0)'
+const SERF_VERSIONS_SOURCE = 'Uint8Array.of(1, 5, 2, 2, 5, 4)'
 
 registerHooks({
   load(url, context, nextLoad) {
@@ -16,7 +16,7 @@ registerHooks({
     if (!url.endsWith('/src/gossip/member.ts')) return loaded
     assert(loaded.source, 'the source is read before it is run')
     const text = typeof loaded.source === 'string' ? loaded.source : new TextDecoder().decode(loaded.source)
-    assert(text.includes(OURS), 'member.ts no longer contains the expected version literal')
-    return { ...loaded, source: text.replace(OURS, THEIRS) }
+    assert(text.includes(DEFAULT_VERSIONS_SOURCE), 'member.ts no longer contains the expected version literal')
+    return { ...loaded, source: text.replace(DEFAULT_VERSIONS_SOURCE, SERF_VERSIONS_SOURCE) }
   },
 })

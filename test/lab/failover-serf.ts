@@ -4,52 +4,57 @@
  * hashicorp/memberlist.
  */
 import { join } from 'node:path'
-import type { FailoverScene } from '../../lab/failover-scene.ts'
-import type { Program } from '../../lab/program.ts'
-import { until } from '../../lab/wait.ts'
+import type { FailoverFixture } from '../../lab/failover-scene.ts'
+import type { LoggedProcess } from '../../lab/program.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const VERSIONS = join(import.meta.dirname, 'failover-serf-versions.ts')
+const VERSION_HOOK = join(import.meta.dirname, 'failover-serf-versions.ts')
 
 /** Command that starts `metallb` with protocol versions that serf accepts. */
-export const LAUNCHER_FOR_SERF: readonly string[] = [process.execPath, '--import', VERSIONS, join(ROOT, 'src/main.ts')]
+export const SERF_COMPATIBLE_LAUNCHER: readonly string[] = [
+  process.execPath,
+  '--import',
+  VERSION_HOOK,
+  join(ROOT, 'src/main.ts'),
+]
 
-export class Serf {
-  readonly program: Program
-  readonly #scene: FailoverScene
+export class SerfMemberProcess {
+  readonly program: LoggedProcess
+  readonly #fixture: FailoverFixture
   readonly #node: string
 
   /**
    * Starts the agent under the node's name. It stays alone until a speaker joins it. `key` is the 32-byte gossip
    * encryption key.
    */
-  constructor(scene: FailoverScene, node: string, key?: Uint8Array) {
-    this.#scene = scene
+  constructor(fixture: FailoverFixture, node: string, key?: Uint8Array) {
+    this.#fixture = fixture
     this.#node = node
-    const { address } = scene.host(node).plan
+    const { address } = fixture.host(node).config
     const encrypt = key ? [`-encrypt=${Buffer.from(key).toString('base64')}`] : []
     const command = ['serf', 'agent', `-node=${node}`, `-bind=${address}:7946`, '-log-level=debug', ...encrypt]
-    this.program = scene.startOther(node, `serf-${node}`, command)
+    this.program = fixture.startProcess(node, `serf-${node}`, command)
   }
 
   /** Returns each member's status as serf sees it: `alive`, `failed` or `left`. */
   async members(): Promise<ReadonlyMap<string, string>> {
-    const text = await this.#scene.host(this.#node).run(['serf', 'members', '-format=json'])
+    const text = await this.#fixture.host(this.#node).run(['serf', 'members', '-format=json'])
     const { members }: { members: { name: string; status: string }[] } = JSON.parse(text)
     return new Map(members.map(({ name, status }) => [name, status]))
   }
 
   /** Waits until serf reports the member with the given status. */
-  async sees(name: string, status: string, patienceMs: number): Promise<void> {
+  async waitForStatus(name: string, status: string, timeoutMs: number): Promise<void> {
     let latest: ReadonlyMap<string, string> = new Map()
-    await until(
+    await pollUntil(
       async () => {
         latest = await this.members()
         return latest.get(name) === status ? true : undefined
       },
       () =>
         `serf should see ${name} as ${status}, and it sees ${JSON.stringify([...latest])}. ${this.program.describe()}`,
-      patienceMs,
+      timeoutMs,
     )
   }
 }

@@ -5,48 +5,48 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { someAddresses } from '../../lab/failover-objects.ts'
+import { generateServiceAddresses } from '../../lab/failover-objects.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { rankingOf } from '../../src/plan/election.ts'
-import { assertSoleOwner, probe, startRing } from './failover-start.ts'
-import { whileHung } from './hang-thread.ts'
+import { rankCandidates } from '../../src/plan/election.ts'
+import { assertSoleOwner, startArpProber, startSpeakerCluster } from './failover-start.ts'
+import { withMainThreadSuspended } from './hang-thread.ts'
 import { sleep } from './wire-namespace.ts'
 
 /** Watchdog timeout, after which the native threads stop sending for the hung speaker. */
-const SILENT_MS = 3000
+const WATCHDOG_MS = 3000
 /** Same limit as for a crash. */
-const TAKEN_OVER_MS = 2000
-const ONE_OWNER_MS = 2000
+const MAX_FAILOVER_MS = 2000
+const MAX_DUAL_OWNER_MS = 2000
 
 test("other nodes announce existing and new Services while a speaker's main thread hangs, until it resumes", async () => {
-  const { scene, prober, owner } = await startRing()
-  const isOurs = (ip: string) => rankingOf({ candidates: scene.nodes, ads: [], ip })[0] === 'node-1'
-  const added = someAddresses(100).slice(scene.addresses.length).filter(isOurs).slice(0, 3)
-  const stations = [prober, await probe(scene, added, 'visitor')]
-  await whileHung(scene.speaker('node-1').pid, async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const isOwnedByFirstNode = (ip: string) => rankCandidates({ candidates: fixture.nodes, ads: [], ip })[0] === 'node-1'
+  const added = generateServiceAddresses(100).slice(fixture.addresses.length).filter(isOwnedByFirstNode).slice(0, 3)
+  const probers = [prober, await startArpProber(fixture, added, 'visitor')]
+  await withMainThreadSuspended(fixture.speaker('node-1').pid, async () => {
     const hungMs = monotonicMs()
-    scene.add(added)
-    for (const station of stations) {
-      const tookMs = (await station.takenOver(owner, hungMs)) - hungMs
-      assert.ok(tookMs <= SILENT_MS + TAKEN_OVER_MS, `${tookMs} ms`)
+    fixture.addServices(added)
+    for (const client of probers) {
+      const elapsedMs = (await client.waitForTakeover(owner, hungMs)) - hungMs
+      assert.ok(elapsedMs <= WATCHDOG_MS + MAX_FAILOVER_MS, `${elapsedMs} ms`)
     }
     await sleep(2000)
-    for (const station of stations) await assertSoleOwner(station, hungMs, SILENT_MS + TAKEN_OVER_MS)
+    for (const client of probers) await assertSoleOwner(client, hungMs, WATCHDOG_MS + MAX_FAILOVER_MS)
   })
-  const awakeMs = monotonicMs()
-  await sleep(ONE_OWNER_MS + 1000)
-  for (const station of stations) {
-    await assertSoleOwner(station, awakeMs, ONE_OWNER_MS)
-    await station.settled(owner)
+  const resumedMs = monotonicMs()
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  for (const client of probers) {
+    await assertSoleOwner(client, resumedMs, MAX_DUAL_OWNER_MS)
+    await client.waitForSoleOwner(owner)
   }
 })
 
 test('a main thread stall of 1.5 s, the worst case for long work, causes no failover', async () => {
-  const { scene, prober, owner } = await startRing()
+  const { fixture, prober, owner } = await startSpeakerCluster()
   const hungMs = monotonicMs()
-  await whileHung(scene.speaker('node-1').pid, () => sleep(1500))
+  await withMainThreadSuspended(fixture.speaker('node-1').pid, () => sleep(1500))
   await sleep(1500)
-  await prober.settled(owner)
+  await prober.waitForSoleOwner(owner)
   const span = { fromMs: hungMs, toMs: monotonicMs() }
-  for (const ip of prober.ips) assert.deepEqual([...prober.record.claimants(ip, span)], [owner])
+  for (const ip of prober.ips) assert.deepEqual([...prober.record.listClaimants(ip, span)], [owner])
 })

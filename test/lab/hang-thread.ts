@@ -3,14 +3,16 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { buildTool } from './wire-namespace.ts'
+import { buildNativeTestTool } from './wire-namespace.ts'
 
 /** Suspends only the main thread of a process until `action` completes. */
-export async function whileHung(pid: number, meanwhile: () => Promise<void>): Promise<void> {
-  const holder = spawn(buildTool('test/lab/hang-thread.c'), [String(pid)], { stdio: ['pipe', 'pipe', 'inherit'] })
+export async function withMainThreadSuspended(pid: number, action: () => Promise<void>): Promise<void> {
+  const holder = spawn(buildNativeTestTool('test/lab/hang-thread.c'), [String(pid)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
   await once(holder.stdout, 'data')
   try {
-    await meanwhile()
+    await action()
   } finally {
     holder.stdin.end()
     assert.deepEqual(await once(holder, 'exit'), [0, null])

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from './failover-sandbox.ts'
+import { runScriptInSandbox } from './failover-sandbox.ts'
 
 test("layer 2 addresses fail over when a speaker's main thread hangs", async () => {
-  await runScript([join(import.meta.dirname, 'hang-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'hang-cases.ts')])
 })

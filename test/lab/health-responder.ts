@@ -7,10 +7,10 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 
-const [host = '', port = '', count = '1', mute] = process.argv.slice(2)
+const [host = '', port = '', count = '1', hang] = process.argv.slice(2)
 const servers = Array.from({ length: Number(count) }, (_, at) => {
   const server = createServer(({ url }, response) => {
-    if (mute === undefined) response.writeHead(url === '/' ? 200 : 404).end('well\n')
+    if (hang === undefined) response.writeHead(url === '/' ? 200 : 404).end('well\n')
   })
   return once(server.listen(Number(port) + at, host), 'listening')
 })

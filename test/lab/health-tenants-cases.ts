@@ -6,52 +6,55 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { addressOf } from '../../lab/observe.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { HealthScene } from './health-scene.ts'
+import { waitForServiceAddress } from '../../lab/observe.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { HealthCheckFixture } from './health-scene.ts'
 
-const directory = sandboxDirectory()
+const directory = getSandboxDirectory()
 assert(directory, 'this file is run by health.long.test.ts, in a sandbox')
-await settleIn()
+await initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()
 
 const PORT = 8081
 /** Ports of the greedy tenant. The first ones respond on one node only, and the rest hang on every node. */
-const [FIRST, ANSWERED, HANGING] = [20_000, 180, 150]
+const [FIRST_PORT, RESPONDING, HANGING] = [20_000, 180, 150]
 /** Three probes at 2 s intervals, the first within one interval, plus slack for a loaded machine. */
-const FALLS_MS = 3 * 2000 + 2000
+const FAIL_TIMEOUT_MS = 3 * 2000 + 2000
 
 test("330 health checks in one namespace neither move another namespace's address nor delay its failover", async () => {
-  const scene = await HealthScene.build(directory)
-  const { nodes } = scene.stage
-  await Promise.all(nodes.map((node) => scene.answer(node, PORT)))
-  scene.serveAnother('checked', PORT)
-  const ip = await addressOf(scene.stage, 'checked')
-  const [owner, next] = scene.orderFor(ip)
+  const fixture = await HealthCheckFixture.build(directory)
+  const { nodes } = fixture.cluster
+  await Promise.all(nodes.map((node) => fixture.startResponder(node, PORT)))
+  fixture.applyServiceCopy('checked', PORT)
+  const ip = await waitForServiceAddress(fixture.cluster, 'checked')
+  const [owner, next] = fixture.rankNodes(ip)
   assert(owner && next)
-  const prober = await scene.watch(ip)
-  await prober.settled(owner.plan.mac)
-  for (const node of nodes) await scene.speaker(node).said(`health check on port ${PORT} is passing`, FALLS_MS)
+  const prober = await fixture.startArpProber(ip)
+  await prober.waitForSoleOwner(owner.config.mac)
+  for (const node of nodes)
+    await fixture.getSpeaker(node).waitForLog(`health check on port ${PORT} is passing`, FAIL_TIMEOUT_MS)
 
   const fromMs = monotonicMs()
-  await scene.answer(owner, FIRST, { count: ANSWERED })
-  await Promise.all(nodes.map((node) => scene.answer(node, FIRST + ANSWERED, { count: HANGING, mute: true })))
-  scene.serveTenant(
-    'greedy',
-    Array.from({ length: ANSWERED + HANGING }, (_, at) => FIRST + at),
+  await fixture.startResponder(owner, FIRST_PORT, { count: RESPONDING })
+  await Promise.all(
+    nodes.map((node) => fixture.startResponder(node, FIRST_PORT + RESPONDING, { count: HANGING, mute: true })),
   )
-  const last = `health check on port ${FIRST + ANSWERED - 1}`
-  await scene.speaker(owner).said(`${last} is passing`, 2 * FALLS_MS)
-  await scene.speaker(next).said(`${last} fails here`, 2 * FALLS_MS)
-  await prober.caughtUp()
-  const claimants = prober.record.claimants(ip, { fromMs, toMs: monotonicMs() })
-  assert.deepEqual([...claimants], [owner.plan.mac], "the healthy Service's address did not move")
+  fixture.applyTenantServices(
+    'greedy',
+    Array.from({ length: RESPONDING + HANGING }, (_, at) => FIRST_PORT + at),
+  )
+  const last = `health check on port ${FIRST_PORT + RESPONDING - 1}`
+  await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, 2 * FAIL_TIMEOUT_MS)
+  await fixture.getSpeaker(next).waitForLog(`${last} fails here`, 2 * FAIL_TIMEOUT_MS)
+  await prober.flush()
+  const claimants = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
+  assert.deepEqual([...claimants], [owner.config.mac], "the healthy Service's address did not move")
 
-  const hushedMs = monotonicMs()
-  await scene.hush(owner, PORT)
-  const tookMs = (await prober.takenOver(owner.plan.mac, hushedMs)) - hushedMs
-  assert.ok(tookMs <= FALLS_MS, `${tookMs} ms`)
-  await prober.settled(next.plan.mac)
+  const stoppedMs = monotonicMs()
+  await fixture.stopResponder(owner, PORT)
+  const elapsedMs = (await prober.waitForTakeover(owner.config.mac, stoppedMs)) - stoppedMs
+  assert.ok(elapsedMs <= FAIL_TIMEOUT_MS, `${elapsedMs} ms`)
+  await prober.waitForSoleOwner(next.config.mac)
   await prober.stop()
 })

@@ -8,15 +8,15 @@ import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually, NODES, nft } from './connections-scene.ts'
+import { applyNftScript, NODES, waitForCondition } from './connections-scene.ts'
 import {
   addClientNics,
+  clearOpenedPorts,
   countLogEvents,
   countNextHops,
-  forgetOpenedPorts,
   listArpResponders,
   listOpenedPorts,
-  OWN_ADDRESSES,
+  NODE_1_ADDRESSES,
   readLog,
   restartSpeaker,
   SECOND_NIC_ADDRESS,
@@ -88,7 +88,7 @@ type Outcome = Readonly<{ elsewhere: readonly Connection[]; throughNode: readonl
 
 /** Runs `outage` under traffic, and returns the established connections once each has echoed again or has broken. */
 async function runUnderTraffic(outage: (client: Client) => Promise<void>): Promise<Outcome> {
-  await forgetOpenedPorts(1)
+  await clearOpenedPorts(1)
   const client = new Client()
   try {
     await sleep(1000)
@@ -100,14 +100,14 @@ async function runUnderTraffic(outage: (client: Client) => Promise<void>): Promi
     const ports = await listOpenedPorts(1)
     const elsewhere = established.filter(({ port }) => !ports.has(port))
     const isDecided = ({ echoedAtMs, error }: Connection) => error !== null || echoedAtMs > endMs
-    await eventually('each connection of another node has echoed or broken', () => elsewhere.every(isDecided))
+    await waitForCondition('each connection of another node has echoed or broken', () => elsewhere.every(isDecided))
     return { elsewhere, throughNode: established.filter(({ port }) => ports.has(port)) }
   } finally {
     client.close()
   }
 }
 
-async function pullCable(outageMs: number): Promise<void> {
+async function takeLinkDown(outageMs: number): Promise<void> {
   await setSwitchPort(1, 'down')
   await sleep(outageMs)
   await setSwitchPort(1, 'up')
@@ -116,23 +116,23 @@ async function pullCable(outageMs: number): Promise<void> {
 /** The bridge takes up to a second to use a port that has returned, and a lost ARP request costs another one. */
 async function waitForFailback({ connections }: Client): Promise<void> {
   const firstPort = nextPort
-  await eventually('node-1 gets new connections for its Layer 2 addresses', async () => {
+  await waitForCondition('node-1 gets new connections for its Layer 2 addresses', async () => {
     const ports = await listOpenedPorts(1)
     const opened = connections.filter(({ port }) => port >= firstPort && ports.has(port))
-    return OWN_ADDRESSES.every((address) => opened.some((one) => one.address === address))
+    return NODE_1_ADDRESSES.every((address) => opened.some((connection) => connection.address === address))
   })
 }
 
 /** Waits until exactly one node replies to ARP for the address on the second NIC, and it is an expected node. */
-async function waitForResponder(what: string, isExpected: (node: number) => boolean): Promise<void> {
-  await eventually(what, async () => {
+async function waitForResponder(description: string, isExpected: (node: number) => boolean): Promise<void> {
+  await waitForCondition(description, async () => {
     const responders = await listArpResponders(SECOND_NIC_ADDRESS)
     return responders.length === 1 && responders.every(isExpected)
   })
 }
 
 const waitForNextHops = (count: number) =>
-  eventually(`the router has ${count} next hops`, async () => (await countNextHops()) === count)
+  waitForCondition(`the router has ${count} next hops`, async () => (await countNextHops()) === count)
 
 function listBroken(connections: readonly Connection[]): string[] {
   return connections.flatMap(({ address, port, error }) => (error === null ? [] : `${address} from ${port}: ${error}`))
@@ -150,7 +150,7 @@ for (const outageMs of [1000, 10_000]) {
       if (outageMs === 10_000 && round > 0) await restartSpeaker(1).then(() => waitForNextHops(NODES.length))
       const rejoinsBefore = countLogEvents(1, 'rejoined')
       const outcome = await runUnderTraffic(async (client) => {
-        await pullCable(outageMs)
+        await takeLinkDown(outageMs)
         const returnMs = performance.now()
         await waitForFailback(client)
         slowestFailbackMs = Math.max(slowestFailbackMs, performance.now() - returnMs)
@@ -158,7 +158,7 @@ for (const outageMs of [1000, 10_000]) {
       })
       for (const address of SERVICE_ADDRESSES) {
         assert.ok(
-          outcome.elsewhere.some((one) => one.address === address),
+          outcome.elsewhere.some((connection) => connection.address === address),
           `no other node served ${address}`,
         )
       }
@@ -166,9 +166,9 @@ for (const outageMs of [1000, 10_000]) {
       elsewhere.push(...outcome.elsewhere)
       throughNode.push(...outcome.throughNode)
     }
-    const [others, own] = [elsewhere, throughNode].map((some) => `${listBroken(some).length} of ${some.length}`)
+    const [others, firstNode] = [elsewhere, throughNode].map((some) => `${listBroken(some).length} of ${some.length}`)
     t.diagnostic(
-      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${own} of node-1; slowest failback ${Math.round(slowestFailbackMs)} ms`,
+      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${firstNode} of node-1; slowest failback ${Math.round(slowestFailbackMs)} ms`,
     )
     assert.deepEqual(listBroken(elsewhere), [], readLog(1))
     // The other nodes keep node-1 as a forwarding target through a short flap.
@@ -181,15 +181,18 @@ test('a node that has not rejoined the memberlist advertises no BGP route and se
   await setSwitchPort(1, 'down')
   const drop = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
   const chains = ['input', 'output'].map((hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${drop}; }`)
-  await nft('node-1', `table inet blocked {\n${chains.join('\n')}\n}`)
+  await applyNftScript('node-1', `table inet blocked {\n${chains.join('\n')}\n}`)
   t.after(async () => {
-    await nft('node-1', 'delete table inet blocked')
+    await applyNftScript('node-1', 'delete table inet blocked')
     await waitForNextHops(NODES.length)
   })
   await waitForNextHops(NODES.length - 1)
   const { throughNode } = await runUnderTraffic(async () => {
     await setSwitchPort(1, 'up')
-    await eventually('the BGP session is established again', () => countLogEvents(1, 'sessionUp') > sessionsBefore)
+    await waitForCondition(
+      'the BGP session is established again',
+      () => countLogEvents(1, 'sessionUp') > sessionsBefore,
+    )
   })
   assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
 })
@@ -205,9 +208,9 @@ test('with two NICs, an address on the second NIC keeps exactly one owner during
 
 test('a drained node announces nothing during or after a link outage', async () => {
   writeManifests({ drainedNode: 1 })
-  await eventually('node-1 is drained', () => readLog(1).includes('and announces nothing'))
+  await waitForCondition('node-1 is drained', () => readLog(1).includes('and announces nothing'))
   const announcedBefore = countLogEvents(1, 'serviceAnnounced')
-  const { elsewhere, throughNode } = await runUnderTraffic(() => pullCable(2000))
+  const { elsewhere, throughNode } = await runUnderTraffic(() => takeLinkDown(2000))
   assert.deepEqual([listBroken(elsewhere), throughNode.length], [[], 0])
   assert.equal(countLogEvents(1, 'serviceAnnounced'), announcedBefore, readLog(1))
 })

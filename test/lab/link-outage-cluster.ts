@@ -8,22 +8,22 @@ import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
-import { Program } from '../../lab/program.ts'
-import { sandboxDirectory } from '../../lab/sandbox.ts'
-import { rankingOf } from '../../src/plan/election.ts'
+import { LoggedProcess } from '../../lab/program.ts'
+import { getSandboxDirectory } from '../../lab/sandbox.ts'
+import { rankCandidates } from '../../src/plan/election.ts'
 import {
-  ADDRESSES,
-  buildScene,
-  eventually,
-  inside,
-  leave,
-  listed,
+  applyNftScript,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  type ForwardingAgentFixture,
+  listNftObjects,
   NODES,
-  nft,
-  type Writer,
+  SERVICE_IPS,
+  stopForwardingFixture,
+  waitForCondition,
 } from './connections-scene.ts'
 
-const DIRECTORY = sandboxDirectory() ?? ''
+const DIRECTORY = getSandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')
 const NAMES = NODES.map((node) => `node-${node}`)
 const START_TIMEOUT_MS = 60_000
@@ -31,24 +31,24 @@ const START_TIMEOUT_MS = 60_000
 /** Returns the first address with the prefix for which the election chooses `owner`. */
 function findAddress(prefix: string, owner: string): string {
   const candidates = Array.from({ length: 100 }, (_, at) => `${prefix}${100 + at}`)
-  return candidates.find((ip) => rankingOf({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
+  return candidates.find((ip) => rankCandidates({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
 }
 
 /** Layer 2 addresses that node-1 announces. */
-export const OWN_ADDRESSES = [findAddress('10.0.0.', 'node-1'), findAddress('fd00::', 'node-1')]
-const L2_ADDRESSES = [...OWN_ADDRESSES, findAddress('10.0.0.', 'node-2')]
+export const NODE_1_ADDRESSES = [findAddress('10.0.0.', 'node-1'), findAddress('fd00::', 'node-1')]
+const L2_ADDRESSES = [...NODE_1_ADDRESSES, findAddress('10.0.0.', 'node-2')]
 /** Address in the subnet of `addClientNics` for which the election chooses node-1. */
 export const SECOND_NIC_ADDRESS = findAddress('10.0.1.', 'node-1')
-const [BGP_ADDRESS] = ADDRESSES
+const [BGP_ADDRESS] = SERVICE_IPS
 export const SERVICE_ADDRESSES = [...L2_ADDRESSES, BGP_ADDRESS]
 
-let writers: readonly Writer[] = []
-const programs = new Map<string, Program>()
+let agents: readonly ForwardingAgentFixture[] = []
+const processes = new Map<string, LoggedProcess>()
 
-function startProgram(name: string, command: readonly string[]): Program {
-  const program = new Program({ name, command }, DIRECTORY)
-  programs.set(name, program)
-  return program
+function startProcess(name: string, command: readonly string[]): LoggedProcess {
+  const child = new LoggedProcess({ name, command }, DIRECTORY)
+  processes.set(name, child)
+  return child
 }
 
 function buildMetallbObject(kind: string, name: string, spec: object): object {
@@ -107,7 +107,7 @@ export function writeManifests({ drainedNode }: Readonly<{ drainedNode?: number 
 async function startRouter(): Promise<void> {
   // Hash policy 1 would use the hash of the sender's socket, which crosses a veth and changes with each retransmission.
   const hashing = ['net.ipv4.fib_multipath_hash_fields=0x37', 'net.ipv4.fib_multipath_hash_policy=3']
-  await run(inside('router', 'sysctl', '-w', ...hashing))
+  await run(buildNetnsCommand('router', 'sysctl', '-w', ...hashing))
   const sessions = NODES.map(
     (node) => `protocol bgp node${node} { local 10.0.0.254 as 64513; neighbor 10.0.0.${node} as 64512; passive;
       error wait time 1, 2; ipv4 { import all; export none; }; }`,
@@ -115,7 +115,7 @@ async function startRouter(): Promise<void> {
   const kernel = 'protocol kernel { merge paths on; ipv4 { export all; }; }'
   const file = join(DIRECTORY, 'bird.conf')
   writeFileSync(file, ['log stderr all; router id 10.0.0.254; protocol device {}', kernel, ...sessions].join('\n'))
-  startProgram('bird', inside('router', 'bird', '-f', '-c', file, '-s', join(DIRECTORY, 'bird.sock')))
+  startProcess('bird', buildNetnsCommand('router', 'bird', '-f', '-c', file, '-s', join(DIRECTORY, 'bird.sock')))
 }
 
 /**
@@ -137,32 +137,32 @@ function buildNodeRules(node: number): string {
 /** Stops the node's speaker if it runs, and starts a new one. Resolves when that is ready. */
 export async function restartSpeaker(node: number): Promise<void> {
   const name = `speaker-${node}`
-  programs.get(name)?.signal('SIGTERM')
-  await programs.get(name)?.ended()
+  processes.get(name)?.signal('SIGTERM')
+  await processes.get(name)?.waitForExit()
   const flags = [
     `--manifests=${MANIFESTS}`,
     `--node-name=node-${node}`,
     `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
     `--ml-bindaddr=10.0.0.${node}`,
     '--connections=find',
-    `--connections-socket=${writers[node - 1]?.socketPath}`,
+    `--connections-socket=${agents[node - 1]?.socketPath}`,
   ]
-  const command = inside(`node-${node}`, join(import.meta.dirname, '../../bin/metallb'), 'speaker', ...flags)
-  await startProgram(name, command).said('"msg":"ready"', START_TIMEOUT_MS)
+  const command = buildNetnsCommand(`node-${node}`, join(import.meta.dirname, '../../bin/metallb'), 'speaker', ...flags)
+  await startProcess(name, command).waitForLog('"msg":"ready"', START_TIMEOUT_MS)
 }
 
 /** Starts the router, agents and speakers. Resolves when the router has a next hop for every node. */
 export async function startCluster(): Promise<void> {
-  writers = await buildScene()
+  agents = await buildForwardingNetwork()
   mkdirSync(MANIFESTS)
   writeManifests()
   await startRouter()
-  const starts = writers.map(async (writer, at) => {
-    await Promise.all([nft(writer.host, buildNodeRules(at + 1)), writer.restart()])
+  const starts = agents.map(async (agent, at) => {
+    await Promise.all([applyNftScript(agent.host, buildNodeRules(at + 1)), agent.restart()])
     await restartSpeaker(at + 1)
   })
   await Promise.all(starts)
-  await eventually('the router has all next hops', async () => (await countNextHops()) === NODES.length)
+  await waitForCondition('the router has all next hops', async () => (await countNextHops()) === NODES.length)
 }
 
 /**
@@ -184,7 +184,7 @@ export async function addClientNics(): Promise<void> {
 /** Sends one ARP request on the second switch, and returns the numbers of the nodes that reply. */
 export async function listArpResponders(address: string): Promise<number[]> {
   const record = `arp operation reply arp saddr ip ${address} add @senders { arp saddr ether }`
-  await nft(
+  await applyNftScript(
     'router',
     `table arp replies; delete table arp replies
     table arp replies {
@@ -195,13 +195,15 @@ export async function listArpResponders(address: string): Promise<number[]> {
   await run(['ip', '-n', 'router', '-batch', '-'], `neigh flush dev clients\nneigh replace ${address} dev clients use`)
   await sleep(200)
   return (
-    (await listed('router', 'set', 'arp', 'replies', 'senders')).match(/(?<=02:00:00:00:01:0)\d/g)?.map(Number) ?? []
+    (await listNftObjects('router', 'set', 'arp', 'replies', 'senders'))
+      .match(/(?<=02:00:00:00:01:0)\d/g)
+      ?.map(Number) ?? []
   )
 }
 
 export function stopCluster(): void {
-  for (const program of programs.values()) program.signal('SIGKILL')
-  leave()
+  for (const child of processes.values()) child.signal('SIGKILL')
+  stopForwardingFixture()
 }
 
 /** Counts the lines of a speaker's log that have this `event` field. */
@@ -210,7 +212,7 @@ export function countLogEvents(node: number, event: string): number {
 }
 
 export function readLog(node: number): string {
-  return programs.get(`speaker-${node}`)?.log ?? ''
+  return processes.get(`speaker-${node}`)?.log ?? ''
 }
 
 export async function countNextHops(): Promise<number> {
@@ -225,10 +227,10 @@ export async function setSwitchPort(node: number, state: 'up' | 'down'): Promise
 /** Returns the client ports of the connections whose SYN has reached the node since `clearOpenedPorts`. */
 export async function listOpenedPorts(node: number): Promise<ReadonlySet<number>> {
   const [, elements = ''] =
-    /elements = \{([^}]*)/.exec(await listed(`node-${node}`, 'set', 'inet', 'outage', 'opened')) ?? []
+    /elements = \{([^}]*)/.exec(await listNftObjects(`node-${node}`, 'set', 'inet', 'outage', 'opened')) ?? []
   return new Set(elements.match(/\d+/g)?.map(Number))
 }
 
-export async function forgetOpenedPorts(node: number): Promise<void> {
-  await nft(`node-${node}`, 'flush set inet outage opened')
+export async function clearOpenedPorts(node: number): Promise<void> {
+  await applyNftScript(`node-${node}`, 'flush set inet outage opened')
 }

@@ -5,13 +5,13 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach } from 'node:test'
-import { type ArpFrame, BROADCAST_MAC, decode, encode } from '../../src/l2/arp.ts'
-import { inNamespace, ip, makeWire, Tap, until } from './wire-namespace.ts'
+import { type ArpFrame, BROADCAST_MAC, decodeArpFrame, encodeArpFrame } from '../../src/l2/arp.ts'
+import { buildUnshareCommand, createVethPairWithoutIpv6, EthernetTap, runIp, waitUntil } from './wire-namespace.ts'
 
 export const VIP = '198.51.100.1'
 const VIP_NUMBER = 0xc633_6401
-const STATION = '02:00:00:00:00:ff'
-const PROGRAM = join(import.meta.dirname, 'wire-responder.ts')
+const HOST_MAC = '02:00:00:00:00:ff'
+const RESPONDER_SCRIPT = join(import.meta.dirname, 'wire-responder.ts')
 
 const cleanUps: (() => unknown)[] = []
 afterEach(async () => {
@@ -19,69 +19,71 @@ afterEach(async () => {
 })
 
 /** Registers a cleanup to run after the test. Cleanups run in reverse order. */
-export function afterwards(cleanUp: () => unknown): void {
+export function deferCleanup(cleanUp: () => unknown): void {
   cleanUps.push(cleanUp)
 }
 
 /** Creates the veth pair `near` and `far` and returns a tap on `far`, which the responder excludes. */
-export async function wire(): Promise<Tap> {
-  makeWire('near', 'far')
-  afterwards(() => ip('link', 'del', 'far'))
-  return await station('far')
+export async function createTappedLink(): Promise<EthernetTap> {
+  createVethPairWithoutIpv6('near', 'far')
+  deferCleanup(() => runIp('link', 'del', 'far'))
+  return await openTap('far')
 }
 
 /** Opens a tap on an interface that is up. It is closed after the test. */
-export async function station(name: string): Promise<Tap> {
-  const tap = new Tap(name)
-  afterwards(() => tap.close())
+export async function openTap(name: string): Promise<EthernetTap> {
+  const tap = new EthernetTap(name)
+  deferCleanup(() => tap.close())
   await tap.ready
   return tap
 }
 
 /** Starts a responder process that claims `VIP` on the named interfaces, or on all if none is named. */
-export async function responder(...interfaces: readonly string[]): Promise<{ lines: string[] }> {
-  const child = spawn(process.execPath, [PROGRAM, VIP, ...interfaces], { stdio: ['ignore', 'pipe', 'inherit'] })
-  afterwards(() => child.kill('SIGKILL'))
+export async function spawnResponder(...interfaces: readonly string[]): Promise<{ lines: string[] }> {
+  const child = spawn(process.execPath, [RESPONDER_SCRIPT, VIP, ...interfaces], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  deferCleanup(() => child.kill('SIGKILL'))
   const lines: string[] = []
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line))
-  await until(() => lines.some((line) => line.includes('"ready"')), 'the responder', 10_000)
+  await waitUntil(() => lines.some((line) => line.includes('"ready"')), 'the responder', 10_000)
   return { lines }
 }
 
 /** Brings an interface up with IPv6 disabled, so that the kernel sends no packets of its own. */
-export function setUp(name: string): void {
+export function bringUpWithoutIpv6(name: string): void {
   execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.disable_ipv6=1`])
-  ip('link', 'set', name, 'up')
+  runIp('link', 'set', name, 'up')
 }
 
-const arpOf = (frames: readonly Uint8Array[]): ArpFrame[] =>
-  frames.map((frame) => decode(frame)).filter((frame): frame is ArpFrame => !('malformed' in frame))
+const decodeArpFrames = (frames: readonly Uint8Array[]): ArpFrame[] =>
+  frames.map((frame) => decodeArpFrame(frame)).filter((frame): frame is ArpFrame => !('malformed' in frame))
 
 /** Sends an ARP request for `VIP` and returns the MAC addresses that reply. */
-export async function answerers(tap: Tap): Promise<string[]> {
-  tap.take()
-  const asked: ArpFrame = {
+export async function queryArpResponders(tap: EthernetTap): Promise<string[]> {
+  tap.drainFrames()
+  const request: ArpFrame = {
     destination: BROADCAST_MAC,
-    source: STATION,
+    source: HOST_MAC,
     operation: 'request',
-    senderMac: STATION,
+    senderMac: HOST_MAC,
     senderIp: 0xc633_6409,
     targetMac: '00:00:00:00:00:00',
     targetIp: VIP_NUMBER,
   }
-  tap.send(encode(asked))
-  const heard = arpOf(await tap.settle())
-  return heard.filter(({ destination }) => destination === STATION).map(({ senderMac }) => senderMac)
+  tap.send(encodeArpFrame(request))
+  const received = decodeArpFrames(await tap.drainWhenIdle())
+  return received.filter(({ destination }) => destination === HOST_MAC).map(({ senderMac }) => senderMac)
 }
 
 /** Waits until exactly these MAC addresses reply to ARP requests for `VIP`. */
-export async function answeredBy(tap: Tap, ...macs: readonly string[]): Promise<void> {
+export async function waitForArpResponders(tap: EthernetTap, ...macs: readonly string[]): Promise<void> {
   const deadline = performance.now() + 5000
   for (;;) {
-    const heard = await answerers(tap)
-    if (heard.toSorted().join() === macs.toSorted().join()) return
+    const received = await queryArpResponders(tap)
+    if (received.toSorted().join() === macs.toSorted().join()) return
     if (performance.now() > deadline)
-      throw new Error(`got ARP replies from [${heard.join()}] instead of [${macs.join()}]`)
+      throw new Error(`got ARP replies from [${received.join()}] instead of [${macs.join()}]`)
   }
 }
 
@@ -89,10 +91,10 @@ export async function answeredBy(tap: Tap, ...macs: readonly string[]): Promise<
  * Waits until a gratuitous ARP request and reply have both arrived from the MAC address. Returns false after
  * `timeoutMs`.
  */
-export async function announcedBy(tap: Tap, mac: string, timeoutMs = 5000): Promise<boolean> {
+export async function waitForGratuitousArp(tap: EthernetTap, mac: string, timeoutMs = 5000): Promise<boolean> {
   const kinds = new Set<string>()
   for (const deadline = performance.now() + timeoutMs; performance.now() < deadline; ) {
-    for (const frame of arpOf(await tap.settle(20))) {
+    for (const frame of decodeArpFrames(await tap.drainWhenIdle(20))) {
       const isGratuitous = frame.destination === BROADCAST_MAC && frame.senderIp === frame.targetIp
       if (isGratuitous && frame.senderMac === mac && frame.senderIp === VIP_NUMBER) kinds.add(frame.operation)
     }
@@ -102,11 +104,11 @@ export async function announcedBy(tap: Tap, mac: string, timeoutMs = 5000): Prom
 }
 
 /** Creates a network namespace that lasts until the end of the test. Returns the PID of the process that holds it. */
-export async function otherNamespace(): Promise<string> {
-  const [program, args] = inNamespace(['sleep', '60'])
-  const client: ChildProcess = spawn(program, args, { stdio: 'ignore' })
-  afterwards(() => client.kill('SIGKILL'))
-  const pid = () => readFileSync(`/proc/${client.pid}/task/${client.pid}/children`, 'utf8').trim()
-  await until(() => pid() !== '', 'the other namespace')
-  return pid()
+export async function createTemporaryNamespace(): Promise<string> {
+  const [executable, args] = buildUnshareCommand(['sleep', '60'])
+  const client: ChildProcess = spawn(executable, args, { stdio: 'ignore' })
+  deferCleanup(() => client.kill('SIGKILL'))
+  const readPid = () => readFileSync(`/proc/${client.pid}/task/${client.pid}/children`, 'utf8').trim()
+  await waitUntil(() => readPid() !== '', 'the other namespace')
+  return readPid()
 }

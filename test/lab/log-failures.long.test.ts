@@ -25,7 +25,7 @@ writeFileSync(
   }),
 )
 
-const metallb = (directory: string, ...args: readonly string[]) => [
+const buildMetallbCommand = (directory: string, ...args: readonly string[]) => [
   process.execPath,
   join(ROOT, 'src/main.ts'),
   ...args,
@@ -39,9 +39,9 @@ const metallb = (directory: string, ...args: readonly string[]) => [
 
 /** Each daemon creates a socket in the directory after it has installed its signal handlers. */
 const DAEMONS: Readonly<Record<string, (directory: string) => readonly string[]>> = {
-  controller: (directory) => metallb(directory, 'controller', '--webhook-mode=disabled'),
-  speaker: (directory) => metallb(directory, 'speaker', '--node-name=a'),
-  'fleet-controller': (directory) => metallb(directory, 'fleet-controller', '--cluster=a'),
+  controller: (directory) => buildMetallbCommand(directory, 'controller', '--webhook-mode=disabled'),
+  speaker: (directory) => buildMetallbCommand(directory, 'speaker', '--node-name=a'),
+  'fleet-controller': (directory) => buildMetallbCommand(directory, 'fleet-controller', '--cluster=a'),
   connections: (directory) => [join(ROOT, 'build/native/connections'), `--socket=${directory}/socket`],
 }
 

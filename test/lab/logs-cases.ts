@@ -8,10 +8,10 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import { apply, remove } from '../../lab/manifests.ts'
-import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { BASICS, buildStage } from '../../lab/stage.ts'
-import { until } from '../../lab/wait.ts'
+import { applyManifestFile, deleteManifestFile } from '../../lab/manifests.ts'
+import { getSandboxDirectory, initSandbox } from '../../lab/sandbox.ts'
+import { BASICS_EXAMPLE_DIR, buildDemoFixture } from '../../lab/stage.ts'
+import { pollUntil } from '../../lab/wait.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/dev/samples.md'), 'utf8')
@@ -24,38 +24,38 @@ const PODS = {
 }
 const TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/g
 
-const directory = sandboxDirectory()
+const directory = getSandboxDirectory()
 assert(directory, 'this file is run by logs.test.ts, in a sandbox')
-await settleIn()
+await initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()
-const stage = await buildStage(directory)
+const fixture = await buildDemoFixture(directory)
 const tools = join(directory, 'tools')
 mkdirSync(tools)
-writeFileSync(join(tools, 'kubectl'), standIn())
+writeFileSync(join(tools, 'kubectl'), buildFakeKubectl())
 chmodSync(join(tools, 'kubectl'), 0o755)
 
 /**
  * Returns a shell script that stands in for kubectl. It prints the Pods' logs one after another, or runs the kubectl
  * plugin.
  */
-function standIn(): string {
+function buildFakeKubectl(): string {
   const logs = Object.entries(PODS).map(([log, pod]) => {
-    return `  sed 's#^#[pod/${pod}/${log.split('-')[0]}] #' ${join(stage.directory, log)}.log`
+    return `  sed 's#^#[pod/${pod}/${log.split('-')[0]}] #' ${join(fixture.directory, log)}.log`
   })
   return `#!/bin/sh\nif [ "$1" = logs ]; then\n${logs.join('\n')}\nelse shift; exec ${ROOT}/bin/kubectl-metallb "$@"; fi\n`
 }
 
 /** Runs a documented command and returns its output lines with timestamps masked. */
-async function printed(command: string): Promise<readonly string[]> {
-  const words = ['env', `PATH=${tools}${delimiter}${process.env['PATH']}`, 'sh', '-c', `${command} || true`]
-  return (await run(words)).trimEnd().replaceAll(TIME, 'TIME').split('\n')
+async function runDocumentedCommand(command: string): Promise<readonly string[]> {
+  const args = ['env', `PATH=${tools}${delimiter}${process.env['PATH']}`, 'sh', '-c', `${command} || true`]
+  return (await run(args)).trimEnd().replaceAll(TIME, 'TIME').split('\n')
 }
 
 /**
  * Returns the full command and the output, with timestamps masked, of the documented block that starts with `start`.
  */
-function blockOf(start: string): Readonly<{ command: string; output: readonly string[] }> {
+function readDocumentedBlock(start: string): Readonly<{ command: string; output: readonly string[] }> {
   const [, block = ''] = GUIDE.split(`\n$ ${start}`)
   const [text = ''] = block.split('\n```')
   const [rest = '', ...output] = text.replaceAll('\\\n', '').split('\n')
@@ -63,26 +63,27 @@ function blockOf(start: string): Readonly<{ command: string; output: readonly st
 }
 
 function drain(node: string): void {
-  const file = join(stage.directory, 'machines.yaml')
-  const text = readFileSync(join(BASICS, 'machines.yaml'), 'utf8')
+  const file = join(fixture.directory, 'machines.yaml')
+  const text = readFileSync(join(BASICS_EXAMPLE_DIR, 'machines.yaml'), 'utf8')
   writeFileSync(file, text.replace(`name: ${node}\n`, '$&  annotations: { metallb.io/drain: new kernel }\n'))
-  apply(file, stage.manifests)
+  applyManifestFile(file, fixture.manifests)
 }
 
 test("`kubectl metallb logs` shows an address's allocation, announcement, move and withdrawal as documented", async () => {
-  const { command, output } = blockOf('kubectl metallb logs')
-  const says = async (words: RegExp) => {
-    const isSaid = async () => (words.test((await printed(command)).join('\n')) ? true : undefined)
-    await until(isSaid, () => `${command} should print ${words}`, 20_000)
+  const { command, output } = readDocumentedBlock('kubectl metallb logs')
+  const waitForOutput = async (pattern: RegExp) => {
+    const matches = async () => (pattern.test((await runDocumentedCommand(command)).join('\n')) ? true : undefined)
+    await pollUntil(matches, () => `${command} should print ${pattern}`, 20_000)
   }
-  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) apply(join(BASICS, file), stage.manifests)
-  await says(/ announcing from node "node-3"/)
+  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml'])
+    applyManifestFile(join(BASICS_EXAMPLE_DIR, file), fixture.manifests)
+  await waitForOutput(/ announcing from node "node-3"/)
   drain('node-3')
-  await says(/ withdrawn from node "node-3"/)
-  remove('service.yaml', stage.manifests)
-  await says(/ Released IP /)
-  await says(/ withdrawn from node "node-2"/)
-  assert.deepEqual(byPod(await printed(command)), byPod(output))
+  await waitForOutput(/ withdrawn from node "node-3"/)
+  deleteManifestFile('service.yaml', fixture.manifests)
+  await waitForOutput(/ Released IP /)
+  await waitForOutput(/ withdrawn from node "node-2"/)
+  assert.deepEqual(groupByPod(await runDocumentedCommand(command)), groupByPod(output))
 })
 
 /**
@@ -90,16 +91,16 @@ test("`kubectl metallb logs` shows an address's allocation, announcement, move a
  * millisecond. Also normalizes the withdrawal reason, because without an API server the address can disappear just
  * before its Service.
  */
-function byPod(lines: readonly string[]): ReadonlyMap<string | undefined, readonly string[]> {
+function groupByPod(lines: readonly string[]): ReadonlyMap<string | undefined, readonly string[]> {
   const reasons = lines.map((line) => line.replace(/: \S+ has no address in .*$/, ': the Service was deleted'))
   return Map.groupBy(reasons, (line) => line.split(' ')[1])
 }
 
 test('the documented plain `kubectl logs` command shows the allocation, announcement and withdrawal events', async () => {
-  const { command } = blockOf('kubectl logs')
-  const lines = await printed(command)
+  const { command } = readDocumentedBlock('kubectl logs')
+  const lines = await runDocumentedCommand(command)
   const events = lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')
-  const told = [
+  const expected = [
     'IPAllocated',
     'IPReleased',
     'serviceAnnounced',
@@ -107,5 +108,5 @@ test('the documented plain `kubectl logs` command shows the allocation, announce
     'serviceWithdrawn',
     'serviceWithdrawn',
   ]
-  assert.deepEqual(events.toSorted(), told, lines.join('\n'))
+  assert.deepEqual(events.toSorted(), expected, lines.join('\n'))
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from './failover-sandbox.ts'
+import { runScriptInSandbox } from './failover-sandbox.ts'
 
 test('the documented commands trace one address through the controller and speaker logs', async () => {
-  await runScript(['--test-force-exit', join(import.meta.dirname, 'logs-cases.ts')])
+  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'logs-cases.ts')])
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { runScript } from './failover-sandbox.ts'
+import { runScriptInSandbox } from './failover-sandbox.ts'
 
 test('a speaker that cannot reach its peers avoids a split brain', async () => {
-  await runScript([join(import.meta.dirname, 'lonely-cases.ts')])
+  await runScriptInSandbox([join(import.meta.dirname, 'lonely-cases.ts')])
 })

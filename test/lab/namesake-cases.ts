@@ -6,41 +6,41 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { assertSoleOwner, buildScene, probe } from './failover-start.ts'
+import { assertSoleOwner, createFailoverFixture, startArpProber } from './failover-start.ts'
 import { sleep } from './wire-namespace.ts'
 
 /** A process takes seconds to start on a loaded machine. */
-const STARTED_MS = 20_000
+const START_TIMEOUT_MS = 20_000
 
 test('the speaker of a cloned machine logs the name conflict and announces nothing until the original is gone', async () => {
-  const scene = await buildScene()
-  await scene.startAll()
-  const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
-  await prober.settled(scene.macOf('node-1'))
+  const fixture = await createFailoverFixture()
+  await fixture.startAll()
+  const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
   const copiedMs = monotonicMs()
-  const copy = scene.launch('visitor', { as: 'node-1' })
-  await copy.said('"event":"nameInUse"', STARTED_MS)
+  const copy = fixture.launch('visitor', { nodeName: 'node-1' })
+  await copy.waitForLog('"event":"nameInUse"', START_TIMEOUT_MS)
   await sleep(3000)
-  await prober.caughtUp()
+  await prober.flush()
   const span = { fromMs: copiedMs, toMs: monotonicMs() }
-  for (const ip of prober.ips) assert.deepEqual([...prober.record.claimants(ip, span)], [scene.macOf('node-1')])
-  scene.speaker('node-1').signal('SIGKILL')
-  await prober.settled(scene.macOf('visitor'), 1000)
+  for (const ip of prober.ips) assert.deepEqual([...prober.record.listClaimants(ip, span)], [fixture.getMac('node-1')])
+  fixture.speaker('node-1').signal('SIGKILL')
+  await prober.waitForSoleOwner(fixture.getMac('visitor'), 1000)
 })
 
 test('a crashed node that returns with a new IP address rejoins the memberlist promptly', async () => {
-  const scene = await buildScene()
-  await scene.startAll()
-  const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
-  const owner = scene.macOf('node-1')
-  await prober.settled(owner)
-  scene.speaker('node-1').signal('SIGKILL')
-  await prober.takenOver(owner, monotonicMs())
+  const fixture = await createFailoverFixture()
+  await fixture.startAll()
+  const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
+  const owner = fixture.getMac('node-1')
+  await prober.waitForSoleOwner(owner)
+  fixture.speaker('node-1').signal('SIGKILL')
+  await prober.waitForTakeover(owner, monotonicMs())
   const move = 'address flush dev eth0\naddress add 192.168.1.31/24 dev eth0'
-  await scene.host('node-1').run(['ip', '-batch', '-'], move)
-  await scene.start('node-1', { address: '192.168.1.31' })
-  const backMs = monotonicMs()
+  await fixture.host('node-1').run(['ip', '-batch', '-'], move)
+  await fixture.start('node-1', { address: '192.168.1.31' })
+  const restartedMs = monotonicMs()
   await sleep(3000)
-  await assertSoleOwner(prober, backMs, 2000)
-  await prober.settled(owner)
+  await assertSoleOwner(prober, restartedMs, 2000)
+  await prober.waitForSoleOwner(owner)
 })

@@ -10,16 +10,16 @@ import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { release } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
-import { BROADCAST_MAC, encode, gratuitous } from '../../src/l2/arp.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
-import { buildTool, ip, makeWire, Tap, until } from './wire-namespace.ts'
+import { BROADCAST_MAC, buildGratuitousArp, encodeArpFrame } from '../../src/l2/arp.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { startNeighborFastPath } from '../../src/os/neighbor-reflex.ts'
+import { buildNativeTestTool, createVethPairWithoutIpv6, EthernetTap, runIp, waitUntil } from './wire-namespace.ts'
 
-const MINE = '198.51.100.1'
-const MINE_NUMBER = 0xc633_6401
-const STATION = '02:00:00:00:00:ff'
-const REQUEST = encode({
-  ...gratuitous('request', MINE_NUMBER, STATION),
+const CLAIMED_IP = '198.51.100.1'
+const CLAIMED_IP_NUMBER = 0xc633_6401
+const HOST_MAC = '02:00:00:00:00:ff'
+const REQUEST = encodeArpFrame({
+  ...buildGratuitousArp('request', CLAIMED_IP_NUMBER, HOST_MAC),
   destination: BROADCAST_MAC,
   senderIp: 0xc633_6409,
 })
@@ -29,83 +29,84 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp()
 })
 
-function wire(pauseMs = 0) {
-  makeWire('near', 'far')
-  const links = openLinks()
-  const reflex = openNeighborReflex({ pauseMs })
+function setUpFastPath(pauseMs = 0) {
+  createVethPairWithoutIpv6('near', 'far')
+  const links = startLinkMonitor()
+  const fastPath = startNeighborFastPath({ pauseMs })
   cleanUps.push(() => {
-    reflex.close()
+    fastPath.close()
     links.close()
-    ip('link', 'del', 'near')
+    runIp('link', 'del', 'near')
   })
   const near = () => {
     const found = links.list().find(({ name }) => name === 'near')
     assert.ok(found)
     return found
   }
-  reflex.attach('arp', near())
-  reflex.update([{ ip: MINE, reach: 'all' }])
-  return { links, reflex, near }
+  fastPath.attach('arp', near())
+  fastPath.update([{ ip: CLAIMED_IP, links: 'all' }])
+  return { links, fastPath, near }
 }
 
-async function station(): Promise<Tap> {
-  const tap = new Tap('far')
+async function openTap(): Promise<EthernetTap> {
+  const tap = new EthernetTap('far')
   cleanUps.push(() => tap.close())
   await tap.ready
   return tap
 }
 
 /** Floods the claimed address with ARP requests, as fast as the machine can, until the test ends. */
-function flood(): ChildProcess {
-  const child = spawn(buildTool('test/bench/arp-client.c'), ['far', '198.51.100.1', 'rate', '400000', '30'], {
+function startFlood(): ChildProcess {
+  const child = spawn(buildNativeTestTool('test/bench/arp-client.c'), ['far', '198.51.100.1', 'rate', '400000', '30'], {
     stdio: 'ignore',
   })
   cleanUps.push(() => child.kill('SIGKILL'))
   return child
 }
 
-const descriptors = () => readdirSync('/proc/self/fd').length
+const countDescriptors = () => readdirSync('/proc/self/fd').length
 /** Suspends this process for 0.8 s. */
-const pause = () => execFileSync('sh', ['-c', `kill -STOP ${process.pid}; sleep 0.8; kill -CONT ${process.pid}`])
-const blocked = (seconds: number) => execFileSync('sleep', [String(seconds)])
+const suspendProcess = () =>
+  execFileSync('sh', ['-c', `kill -STOP ${process.pid}; sleep 0.8; kill -CONT ${process.pid}`])
+const blockThread = (seconds: number) => execFileSync('sleep', [String(seconds)])
 
 test('the interface list reports EMFILE once and catches up when file descriptors are available again', async () => {
-  makeWire('near', 'far')
-  const faults: string[] = []
-  const links = openLinks((fault) => faults.push(fault.message))
+  createVethPairWithoutIpv6('near', 'far')
+  const errors: string[] = []
+  const links = startLinkMonitor((error) => errors.push(error.message))
   cleanUps.push(() => {
     links.close()
-    ip('link', 'del', 'near')
+    runIp('link', 'del', 'near')
   })
   const isUp = () => links.list().find(({ name }) => name === 'near')?.up
   execFileSync('prlimit', ['--pid', String(process.pid), '--nofile=256:'])
-  const taken: number[] = []
-  cleanUps.push(() => taken.splice(0).map((descriptor) => closeSync(descriptor)))
+  const opened: number[] = []
+  cleanUps.push(() => opened.splice(0).map((descriptor) => closeSync(descriptor)))
   const later = spawn('sh', ['-c', 'sleep 0.3; ip link set near down'], { stdio: ['ignore', 'ignore', 'inherit'] })
   await once(later, 'spawn')
-  const takeAll = () => {
-    for (;;) taken.push(openSync('/dev/null', 'r'))
+  const exhaustDescriptors = () => {
+    for (;;) opened.push(openSync('/dev/null', 'r'))
   }
-  assert.throws(takeAll, /EMFILE/)
-  await until(() => faults.length > 0, 'the error')
+  assert.throws(exhaustDescriptors, /EMFILE/)
+  await waitUntil(() => errors.length > 0, 'the error')
   assert.equal(isUp(), true)
-  for (const descriptor of taken.splice(0)) closeSync(descriptor)
-  await until(() => isUp() === false, 'near to be reported down')
-  assert.deepEqual(faults, ['cannot list the network interfaces: the kernel says EMFILE'])
+  for (const descriptor of opened.splice(0)) closeSync(descriptor)
+  await waitUntil(() => isUp() === false, 'near to be reported down')
+  assert.deepEqual(errors, ['cannot list the network interfaces: the kernel says EMFILE'])
 })
 
 test('the interface list stays correct after a netlink queue overflow', async () => {
-  const { links, near } = wire()
+  const { links, near } = setUpFastPath()
   const batch = `${'link set near mtu 1400\nlink set near mtu 1500\n'.repeat(1500)}link set near down\n`
   execFileSync('ip', ['-batch', '-'], { input: batch }) // This thread blocks and reads no notifications meanwhile.
-  await until(() => !near().up, 'near to be reported down')
-  ip('link', 'set', 'near', 'up')
-  await until(() => near().up, 'near to be reported up')
+  await waitUntil(() => !near().up, 'near to be reported down')
+  runIp('link', 'set', 'near', 'up')
+  await waitUntil(() => near().up, 'near to be reported up')
   assert.ok(links.list().length >= 2)
 })
 
 test('the fast path replies on an interface that is recreated unnoticed with the same index and MAC address', async () => {
-  const { reflex, near } = wire(300)
+  const { fastPath, near } = setUpFastPath(300)
   const { index, mac } = near()
   execFileSync('sh', [
     '-ec',
@@ -116,19 +117,19 @@ test('the fast path replies on an interface that is recreated unnoticed with the
      ip link set far up
      sleep 1.5`,
   ])
-  const tap = await station()
+  const tap = await openTap()
   tap.send(REQUEST)
-  assert.equal((await tap.expect(1)).length, 1)
-  assert.equal(reflex.counters().addresses[0]?.replies, 1)
+  assert.equal((await tap.waitForFrames(1)).length, 1)
+  assert.equal(fastPath.counters().addresses[0]?.replies, 1)
 })
 
 test("an ARP flood does not delay the main thread's updates of the claimed addresses", async () => {
-  const { reflex } = wire()
-  flood()
-  await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
+  const { fastPath } = setUpFastPath()
+  startFlood()
+  await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
   const times = Array.from({ length: 300 }, (_, i) => {
     const started = performance.now()
-    reflex.update([{ ip: `198.51.101.${i % 256}`, reach: i < 256 ? 'all' : null }])
+    fastPath.update([{ ip: `198.51.101.${i % 256}`, links: i < 256 ? 'all' : null }])
     return performance.now() - started
   })
   // If updates waited for the flood, every one would be slow. A loaded machine slows some updates, but never half of
@@ -138,71 +139,77 @@ test("an ARP flood does not delay the main thread's updates of the claimed addre
 })
 
 test('attaching and detaching interfaces during an ARP flood leaks no file descriptors', async () => {
-  const { reflex, near } = wire()
-  flood()
-  await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
-  const before = descriptors()
+  const { fastPath, near } = setUpFastPath()
+  startFlood()
+  await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
+  const before = countDescriptors()
   for (let i = 0; i < 200; i++) {
-    reflex.detach({ protocol: 'arp', index: near().index })
-    assert.throws(() => reflex.attach('arp', { ...near(), index: 99_999, name: 'none' }), /there is no such interface/)
-    reflex.attach('arp', near())
-    assert.throws(() => reflex.attach('arp', near()))
-    for (const claimed of ['198.51.100.2', MINE])
-      reflex.update([{ ip: claimed, reach: i % 2 ? 'all' : [near().index] }])
-    if (i % 20 === 0) await until(() => descriptors() === before, 'detached sockets to be closed')
+    fastPath.detach({ protocol: 'arp', index: near().index })
+    assert.throws(
+      () => fastPath.attach('arp', { ...near(), index: 99_999, name: 'none' }),
+      /there is no such interface/,
+    )
+    fastPath.attach('arp', near())
+    assert.throws(() => fastPath.attach('arp', near()))
+    for (const claimed of ['198.51.100.2', CLAIMED_IP])
+      fastPath.update([{ ip: claimed, links: i % 2 ? 'all' : [near().index] }])
+    if (i % 20 === 0) await waitUntil(() => countDescriptors() === before, 'detached sockets to be closed')
   }
-  await until(() => descriptors() === before, 'the last socket to be closed')
-  const replies = reflex.counters().addresses[0]?.replies ?? 0
-  await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
+  await waitUntil(() => countDescriptors() === before, 'the last socket to be closed')
+  const replies = fastPath.counters().addresses[0]?.replies ?? 0
+  await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
 })
 
 test('the fast path reports a pause even when its queue is full of unread conflicts', async () => {
-  const { reflex } = wire(300)
-  const tap = await station()
+  const { fastPath } = setUpFastPath(300)
+  const tap = await openTap()
   let suspended = 0
-  reflex.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
+  fastPath.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
   // The main thread blocks for 7 s, during which about 70 conflicts are queued. Then the process is suspended.
-  const claim = Buffer.from(encode(gratuitous('reply', MINE_NUMBER, STATION))).toString('hex')
+  const claim = Buffer.from(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP_NUMBER, HOST_MAC))).toString('hex')
   const script = `import { spawn } from 'node:child_process'
-    const tap = spawn(${JSON.stringify(buildTool('test/lab/tap.c'))}, ['far'], { stdio: ['pipe', 'ignore', 'inherit'] })
+    const tap = spawn(${JSON.stringify(buildNativeTestTool('test/lab/tap.c'))}, ['far'], { stdio: ['pipe', 'ignore', 'inherit'] })
     setInterval(() => tap.stdin.write('${claim}\\n'), 20)
     setTimeout(() => process.kill(${process.pid}, 'SIGSTOP'), 6900)
     setTimeout(() => process.kill(${process.pid}, 'SIGCONT'), 7600)
     setTimeout(() => { tap.kill(); process.exit() }, 7800)`
   const other = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: 'ignore' })
   cleanUps.push(() => other.kill('SIGKILL'))
-  blocked(8)
-  await until(() => suspended > 0, 'the report of the pause')
-  tap.take()
-  reflex.confirm()
+  blockThread(8)
+  await waitUntil(() => suspended > 0, 'the report of the pause')
+  tap.drainFrames()
+  fastPath.confirm()
   tap.send(REQUEST)
-  assert.ok((await tap.expect(1)).length > 0)
+  assert.ok((await tap.waitForFrames(1)).length > 0)
 })
 
 test('a confirm() that predates a second pause does not resume ARP replies', async () => {
-  const { reflex } = wire(300)
-  const tap = await station()
+  const { fastPath } = setUpFastPath(300)
+  const tap = await openTap()
   let suspended = 0
-  reflex.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
-  pause()
-  await until(() => suspended === 1, 'the first report')
-  pause() // A second pause occurs while the first is still being handled.
-  reflex.confirm()
+  fastPath.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
+  suspendProcess()
+  await waitUntil(() => suspended === 1, 'the first report')
+  suspendProcess() // A second pause occurs while the first is still being handled.
+  fastPath.confirm()
   tap.send(REQUEST)
-  assert.deepEqual(await tap.settle(), [])
-  await until(() => suspended === 2, 'the second report')
-  reflex.confirm()
+  assert.deepEqual(await tap.drainWhenIdle(), [])
+  await waitUntil(() => suspended === 2, 'the second report')
+  fastPath.confirm()
   tap.send(REQUEST)
-  assert.equal((await tap.settle()).length, 1)
+  assert.equal((await tap.drainWhenIdle()).length, 1)
 })
 
-const END = join(import.meta.dirname, 'native-end.ts')
-for (const how of ['exit', 'worker', 'abandon', 'close'] as const) {
-  test(`a process with the native addon exits cleanly during an ARP flood (${how})`, () => {
-    wire()
-    const client = flood()
+const EXIT_SCRIPT = join(import.meta.dirname, 'native-end.ts')
+for (const exitMode of ['exit', 'worker', 'abandon', 'close'] as const) {
+  test(`a process with the native addon exits cleanly during an ARP flood (${exitMode})`, () => {
+    setUpFastPath()
+    const client = startFlood()
     for (let i = 0; i < 5; i++) {
-      const { status, signal, stderr } = spawnSync(process.execPath, [END, how], { encoding: 'utf8', timeout: 20_000 })
+      const { status, signal, stderr } = spawnSync(process.execPath, [EXIT_SCRIPT, exitMode], {
+        encoding: 'utf8',
+        timeout: 20_000,
+      })
       assert.deepEqual({ status, signal, stderr }, { status: 0, signal: null, stderr: '' })
     }
     assert.equal(client.exitCode, null)
@@ -210,15 +217,15 @@ for (const how of ['exit', 'worker', 'abandon', 'close'] as const) {
 }
 
 test('the fast path thread requests a short scheduler slice, so that it runs promptly on a busy core', async () => {
-  wire()
+  setUpFastPath()
   const threads = readdirSync('/proc/self/task').map((id) => `/proc/self/task/${id}`)
-  const reflex = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'neighbor-reflex\n')
-  assert.ok(reflex)
+  const fastPath = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'neighbor-reflex\n')
+  assert.ok(fastPath)
   const [major = 0, minor = 0] = release().split('.').map(Number)
   if (major < 6 || (major === 6 && minor < 12)) return // Older kernels ignore the request.
   // The thread appears in /proc before it has run.
-  await until(
-    () => /^se\.slice\s*:\s*100000$/m.test(readFileSync(`${reflex}/sched`, 'utf8')),
+  await waitUntil(
+    () => /^se\.slice\s*:\s*100000$/m.test(readFileSync(`${fastPath}/sched`, 'utf8')),
     'the short scheduler slice',
   )
 })

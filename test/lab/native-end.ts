@@ -6,28 +6,28 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread, Worker } from 'node:worker_threads'
-import { openLinks } from '../../src/os/links.ts'
-import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { startNeighborFastPath } from '../../src/os/neighbor-reflex.ts'
 
-const [, , how] = process.argv
-if (how === 'worker' && isMainThread) {
+const [, , exitMode] = process.argv
+if (exitMode === 'worker' && isMainThread) {
   const worker = new Worker(import.meta.filename, { argv: ['worker'] })
   await once(worker, 'online')
   await sleep(500)
   await worker.terminate()
 } else {
-  const links = openLinks()
+  const links = startLinkMonitor()
   const near = links.list().find(({ name }) => name === 'near')
   if (!near) throw new Error('there is no interface near')
-  const reflex = openNeighborReflex({ pauseMs: 100 })
-  reflex.listen({ onSuspended: () => reflex.confirm(), onConflict: () => undefined })
-  reflex.attach('arp', near)
-  reflex.update([{ ip: '198.51.100.1', reach: 'all' }])
+  const fastPath = startNeighborFastPath({ pauseMs: 100 })
+  fastPath.listen({ onSuspended: () => fastPath.confirm(), onConflict: () => undefined })
+  fastPath.attach('arp', near)
+  fastPath.update([{ ip: '198.51.100.1', links: 'all' }])
   await sleep(100)
-  if (how === 'exit') process.exit()
-  if (how === 'close') {
-    reflex.close()
+  if (exitMode === 'exit') process.exit()
+  if (exitMode === 'close') {
+    fastPath.close()
     links.close()
   }
-  if (how === 'worker') await sleep(60_000)
+  if (exitMode === 'worker') await sleep(60_000)
 }

@@ -15,13 +15,13 @@ import { fromHex, toHex } from '../../src/lib/bytes.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const execute = promisify(execFile)
 /** Just below Node's test timeout, so that the error can include the test's output. */
-const LIMIT_MS = 290_000
+const TIMEOUT_MS = 290_000
 
 /**
  * Builds the native addon and compiles a test tool from a single C file, unless it is up to date. Returns the tool's
  * path.
  */
-export function buildTool(source: string): string {
+export function buildNativeTestTool(source: string): string {
   execFileSync(join(ROOT, 'tools/build-native'))
   const from = join(ROOT, source)
   const to = join(ROOT, 'build', source.replace(/\.c$/, ''))
@@ -33,7 +33,7 @@ export function buildTool(source: string): string {
 }
 
 /** Returns the executable and arguments that run `command` as root in a new network namespace. */
-export function inNamespace(command: readonly string[]): [string, string[]] {
+export function buildUnshareCommand(command: readonly string[]): [string, string[]] {
   const flags = process.getuid?.() === 0 ? '-n' : '-Urn'
   return ['unshare', [flags, '--kill-child', '--fork', ...command]]
 }
@@ -42,44 +42,44 @@ export function inNamespace(command: readonly string[]): [string, string[]] {
  * Runs a test file in a new network namespace, optionally under a wrapper command. Throws with its output if a test
  * fails.
  */
-export async function runTestsInNamespace(file: string, within: readonly string[] = []): Promise<void> {
-  buildTool('test/lab/tap.c')
+export async function runTestsInNamespace(file: string, wrapper: readonly string[] = []): Promise<void> {
+  buildNativeTestTool('test/lab/tap.c')
   const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', file]
-  const [program, args] = inNamespace([...within, ...tests])
+  const [executable, args] = buildUnshareCommand([...wrapper, ...tests])
   // Otherwise the inner test run would report to the outer one in Node's internal format.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
   try {
-    await execute(program, args, { cwd: ROOT, env, timeout: LIMIT_MS, maxBuffer: 1 << 24 })
+    await execute(executable, args, { cwd: ROOT, env, timeout: TIMEOUT_MS, maxBuffer: 1 << 24 })
   } catch (error) {
     // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
     throw new Error(
-      `${file} ${verdictOn(error, LIMIT_MS)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
+      `${file} ${describeProcessFailure(error, TIMEOUT_MS)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
     )
   }
 }
 
 /** Describes an execFile error as a timeout if Node killed the process, and as a failure otherwise. */
-export function verdictOn(error: unknown, limitMs: number): string {
-  return Reflect.get(Object(error), 'killed') === true ? `timed out after ${limitMs / 1000} s` : 'failed'
+export function describeProcessFailure(error: unknown, timeoutMs: number): string {
+  return Reflect.get(Object(error), 'killed') === true ? `timed out after ${timeoutMs / 1000} s` : 'failed'
 }
 
 /** Runs iproute2's `ip` in this process's network namespace. */
-export function ip(...args: string[]): void {
+export function runIp(...args: string[]): void {
   execFileSync('ip', args, { stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
 /** Returns the MAC address of an interface in this process's network namespace. */
-export function macOf(name: string): string {
+export function readInterfaceMac(name: string): string {
   const [link] = JSON.parse(execFileSync('ip', ['-json', 'link', 'show', name], { encoding: 'utf8' }))
   return link.address
 }
 
 /** Creates a veth pair and brings it up with IPv6 disabled, so that the kernel sends no packets of its own. */
-export function makeWire(near: string, far: string): void {
-  ip('link', 'add', near, 'type', 'veth', 'peer', 'name', far)
+export function createVethPairWithoutIpv6(near: string, far: string): void {
+  runIp('link', 'add', near, 'type', 'veth', 'peer', 'name', far)
   for (const name of [near, far]) {
     execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.disable_ipv6=1`])
-    ip('link', 'set', name, 'up')
+    runIp('link', 'set', name, 'up')
   }
 }
 
@@ -94,7 +94,7 @@ export function enableIpv6(name: string): void {
 }
 
 /** Captures every Ethernet frame that arrives on an interface, and can inject arbitrary frames. */
-export class Tap {
+export class EthernetTap {
   readonly #process: ChildProcess
   readonly #frames: Uint8Array[] = []
   #unsent = 0
@@ -104,8 +104,8 @@ export class Tap {
    * Opens a tap on the named interface. `wrapper` is a command prefix that enters another namespace; by default this
    * process's namespace is used.
    */
-  constructor(name: string, enter: readonly string[] = []) {
-    const command = [...enter, buildTool('test/lab/tap.c'), name]
+  constructor(name: string, wrapper: readonly string[] = []) {
+    const command = [...wrapper, buildNativeTestTool('test/lab/tap.c'), name]
     const child = spawn(command[0] ?? '', command.slice(1), { stdio: ['pipe', 'pipe', 'inherit'] })
     this.#process = child
     const ready = Promise.withResolvers<void>()
@@ -123,40 +123,40 @@ export class Tap {
   }
 
   /** Removes and returns the frames captured since the last call. */
-  take(): Uint8Array[] {
+  drainFrames(): Uint8Array[] {
     return this.#frames.splice(0)
   }
 
   /**
    * Waits until all frames are sent and none has arrived for `quietMs`, then removes and returns the captured frames.
    */
-  async settle(quietMs = 100): Promise<Uint8Array[]> {
-    await until(() => this.#unsent === 0, 'frames to be sent')
+  async drainWhenIdle(quietMs = 100): Promise<Uint8Array[]> {
+    await waitUntil(() => this.#unsent === 0, 'frames to be sent')
     for (let seen = -1; seen < this.#frames.length; ) {
       seen = this.#frames.length
       await sleep(quietMs)
     }
-    return this.take()
+    return this.drainFrames()
   }
 
   /** Waits up to `timeoutMs` until `count` frames have arrived, then removes and returns all captured frames. */
-  async expect(count: number, timeoutMs = 5000): Promise<Uint8Array[]> {
-    await until(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
-    return this.take()
+  async waitForFrames(count: number, timeoutMs = 5000): Promise<Uint8Array[]> {
+    await waitUntil(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
+    return this.drainFrames()
   }
 
   async close(): Promise<void> {
-    const gone = once(this.#process, 'exit')
+    const exited = once(this.#process, 'exit')
     this.#process.stdin?.end()
-    await gone
+    await exited
   }
 }
 
 /** Polls until the condition holds. Throws with `description` after `timeoutMs`. */
-export async function until(happened: () => boolean, what: string, timeoutMs = 5000): Promise<void> {
+export async function waitUntil(condition: () => boolean, description: string, timeoutMs = 5000): Promise<void> {
   const deadline = performance.now() + timeoutMs
-  while (!happened()) {
-    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}`)
+  while (!condition()) {
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${description}`)
     await sleep(5)
   }
 }
@@ -164,11 +164,11 @@ export async function until(happened: () => boolean, what: string, timeoutMs = 5
 /**
  * Sends SIGSTOP to a process and waits until all of its threads have stopped, because signal delivery is asynchronous.
  */
-export async function freeze(pid: number): Promise<void> {
+export async function suspendProcess(pid: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
   const threads = `/proc/${pid}/task`
   const isStopped = (thread: string) => /\) [Tt] /.test(readFileSync(join(threads, thread, 'stat'), 'utf8'))
-  await until(() => readdirSync(threads).every(isStopped), `process ${pid} to stop`)
+  await waitUntil(() => readdirSync(threads).every(isStopped), `process ${pid} to stop`)
 }
 
 export function sleep(ms: number): Promise<void> {

@@ -5,19 +5,19 @@
  * confirms the claim after a pause.
  */
 
-import { Responder } from '../../src/l2/responder.ts'
+import { L2Responder } from '../../src/l2/responder.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { reasonOf } from '../../src/lib/fault.ts'
+import { getErrorMessage } from '../../src/lib/fault.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { openLinks } from '../../src/os/links.ts'
-import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
+import { startLinkMonitor } from '../../src/os/links.ts'
+import { startNeighborFastPath } from '../../src/os/neighbor-reflex.ts'
 
 const [ip = '', ...interfaces] = process.argv.slice(2)
 const log = createLog('all')
 try {
-  const responder = new Responder({
-    reflex: openNeighborReflex({ pauseMs: 400 }),
-    links: openLinks(),
+  const responder = new L2Responder({
+    fastPath: startNeighborFastPath({ pauseMs: 400 }),
+    links: startLinkMonitor(),
     clock: systemClock,
     log,
     excludeInterfaces: [/^(far|later)$/], // These are the taps' ends of the veth pairs.
@@ -35,6 +35,6 @@ try {
   setImmediate(() => log.info('ready'))
   setInterval(() => undefined, 60_000)
 } catch (error) {
-  process.stderr.write(`${reasonOf(error)}\n`)
+  process.stderr.write(`${getErrorMessage(error)}\n`)
   process.exitCode = 1
 }

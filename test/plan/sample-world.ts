@@ -3,20 +3,20 @@
  * Builders of planner input for tests and benchmarks. Each provides defaults for the fields that a case does not set.
  */
 import { parseIp } from '../../src/lib/ip.ts'
-import { formatCidr, parseCidr, rangeOf } from '../../src/lib/prefix.ts'
-import type { BgpAdvertisement, Community, L2Advertisement } from '../../src/model/advertisement.ts'
+import { cidrToRange, formatCidr, parseCidr } from '../../src/lib/prefix.ts'
+import type { BgpAdvertisement, BgpCommunity, L2Advertisement } from '../../src/model/advertisement.ts'
 import type { Endpoint } from '../../src/model/endpoint.ts'
-import type { Model } from '../../src/model/model.ts'
+import type { ConfigModel } from '../../src/model/model.ts'
 import type { Node } from '../../src/model/node.ts'
 import type { Peer } from '../../src/model/peer.ts'
 import type { Pool } from '../../src/model/pool.ts'
 import { PoolIndex } from '../../src/model/pool-index.ts'
 import type { Labels, Selector } from '../../src/model/selector.ts'
 import type { Service } from '../../src/model/service.ts'
-import type { World } from '../../src/plan/world.ts'
+import type { ClusterState } from '../../src/plan/world.ts'
 
 /** Builds the Service `default/web`, with one address from the default pool `a`. */
-export function service(fields: Partial<Service> & { ips?: readonly string[] } = {}): Service {
+export function buildService(fields: Partial<Service> & { ips?: readonly string[] } = {}): Service {
   const { ips = ['10.0.0.1'], ...rest } = fields
   return {
     key: 'default/web',
@@ -44,37 +44,37 @@ export function service(fields: Partial<Service> & { ips?: readonly string[] } =
 }
 
 /** Builds a serving endpoint on the given node. */
-export function ready(nodeName: string | null): Endpoint {
+export function buildReadyEndpoint(nodeName: string | null): Endpoint {
   return { nodeName, canServe: true, addresses: 1 }
 }
 
-export function labelled(key: string, value: string): Selector {
+export function buildLabelSelector(key: string, value: string): Selector {
   return { requirements: [{ key, operator: 'In', values: [value] }] }
 }
 
-export function node(name: string, fields: Partial<Node> = {}): Node {
+export function buildNode(name: string, fields: Partial<Node> = {}): Node {
   const labels: Labels = {}
   return {
     name,
     labels,
     addresses: [],
     networkUnavailable: false,
-    isLost: false,
+    isUnreachable: false,
     outOfService: false,
     excluded: false,
     leaving: null,
     drain: null,
-    settle: null,
+    failbackRequest: null,
     cordoned: false,
     ...fields,
   }
 }
 
-export function pool(name: string, ...prefixes: string[]): Pool {
+export function buildPool(name: string, ...prefixes: string[]): Pool {
   const blocks = prefixes.map((text) => {
     const cidr = parseCidr(text)
     if (!cidr) throw new TypeError(`"${text}" is not a prefix`)
-    return { text: formatCidr(cidr), range: rangeOf(cidr) }
+    return { text: formatCidr(cidr), range: cidrToRange(cidr) }
   })
   return {
     name,
@@ -88,11 +88,14 @@ export function pool(name: string, ...prefixes: string[]): Pool {
   }
 }
 
-export function l2Ad(nodes: Iterable<string>, fields: Partial<L2Advertisement> = {}): L2Advertisement {
+export function buildL2Advertisement(nodes: Iterable<string>, fields: Partial<L2Advertisement> = {}): L2Advertisement {
   return { name: 'l2', nodes: new Set(nodes), interfaces: [], serviceSelectors: [], scores: new Map(), ...fields }
 }
 
-export function bgpAd(nodes: Iterable<string>, fields: Partial<BgpAdvertisement> = {}): BgpAdvertisement {
+export function buildBgpAdvertisement(
+  nodes: Iterable<string>,
+  fields: Partial<BgpAdvertisement> = {},
+): BgpAdvertisement {
   return {
     name: 'bgp',
     nodes: new Set(nodes),
@@ -109,7 +112,7 @@ export function bgpAd(nodes: Iterable<string>, fields: Partial<BgpAdvertisement>
 }
 
 /** Builds a BGP community from `65000:1` or `large:65000:1:2`. */
-export function community(text: string): Community {
+export function buildCommunity(text: string): BgpCommunity {
   const numbers = text.replace('large:', '').split(':').map(Number)
   const [a = 0, b = 0, c = 0] = numbers
   return numbers.length === 2
@@ -118,7 +121,7 @@ export function community(text: string): Community {
 }
 
 /** Builds an eBGP peer with an IPv4 address, which applies to the given nodes. */
-export function peer(name: string, nodes: Iterable<string>, fields: Partial<Peer> = {}): Peer {
+export function buildPeer(name: string, nodes: Iterable<string>, fields: Partial<Peer> = {}): Peer {
   return {
     name,
     myAsn: 64_500,
@@ -146,7 +149,7 @@ export function peer(name: string, nodes: Iterable<string>, fields: Partial<Peer
   }
 }
 
-export type Sketch = Readonly<{
+export type ClusterStateSpec = Readonly<{
   nodes?: readonly Node[]
   pools?: readonly Pool[]
   /** Advertisements, which apply to every pool. */
@@ -159,9 +162,9 @@ export type Sketch = Readonly<{
  * Builds a cluster state in which every node has a live speaker. The default pool is `a`, with 10.0.0.0/8 and
  * 2001:db8::/64.
  */
-export function world(sketch: Sketch, fields: Partial<World> = {}): World {
-  const { nodes = [], pools = [pool('a', '10.0.0.0/8', '2001:db8::/64')], l2 = [], bgp = [], peers = [] } = sketch
-  const model: Model = {
+export function buildClusterState(spec: ClusterStateSpec, fields: Partial<ClusterState> = {}): ClusterState {
+  const { nodes = [], pools = [buildPool('a', '10.0.0.0/8', '2001:db8::/64')], l2 = [], bgp = [], peers = [] } = spec
+  const model: ConfigModel = {
     pools,
     poolIndex: new PoolIndex(pools),
     heldPools: [],

@@ -6,21 +6,28 @@
  */
 import { planBgp } from '../../src/plan/bgp.ts'
 import { electL2 } from '../../src/plan/l2.ts'
-import { type ForwardingHistory, planSearch } from '../../src/plan/search.ts'
-import { NodeSegment } from '../../src/plan/segment.ts'
-import { randomOf } from '../fuzz/mutations.ts'
-import { bgpAd, l2Ad, node, peer, service, world } from './sample-world.ts'
+import { type ForwardingHistory, planConnectionForwarding } from '../../src/plan/search.ts'
+import { OnLinkNodeSet } from '../../src/plan/segment.ts'
+import { createSeededRandom } from '../fuzz/mutations.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildService,
+} from './sample-world.ts'
 
 /**
  * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the forwarding agent. `routed`
  * selects BGP, with a router that hashes flows as Linux does (RFC 2992).
  */
-export type SearchTrial = Readonly<{
+export type ForwardingSimulationOptions = Readonly<{
   nodes: number
   pods: number
   policy: 'Cluster' | 'Local'
   routed: boolean
-  bare: number
+  nodesWithoutAgent: number
   seeds: number
 }>
 
@@ -28,163 +35,176 @@ export type SearchTrial = Readonly<{
  * Packet counts of a connection forwarding simulation. `elsewhere` counts packets that arrived at a node that does not
  * hold the connection.
  */
-export type SearchTally = { asked: number; elsewhere: number; lost: number }
+export type ForwardingSimulationStats = { packets: number; elsewhere: number; lost: number }
 
-type Trouble = 'drained' | 'speakerDead' | 'off'
-type Machine = {
+type NodeFailure = 'drained' | 'speakerDead' | 'off'
+type SimNode = {
   name: string
-  isBare: boolean
-  trouble: Trouble | null
+  lacksAgent: boolean
+  failure: NodeFailure | null
   hasStarted: boolean
   history: ForwardingHistory
-  ask: string[]
+  forwardTo: string[]
 }
-type Pod = { on: Machine; isEnding: boolean }
-type Connection = Readonly<{ flow: number; holder: Machine; pod: Pod }>
+type Pod = { on: SimNode; isTerminating: boolean }
+type Connection = Readonly<{ flow: number; holder: SimNode; pod: Pod }>
 
 const EVENTS = 30
 const CONNECTIONS = 200
 /** Fraction of the connections that clients close and reopen between two events. */
 const TURNOVER = 0.1
-const MOST_TROUBLED = 2
+const MAX_FAILED_NODES = 2
 
-const namesOf = (some: readonly Machine[]) => new Set(some.map(({ name }) => name))
+const toNameSet = (items: readonly SimNode[]) => new Set(items.map(({ name }) => name))
 
-export function trySearch(trial: SearchTrial): SearchTally {
-  const tally = { asked: 0, elsewhere: 0, lost: 0 }
-  for (let seed = 1; seed <= trial.seeds; seed++) new Run(trial, seed, tally).play()
-  return tally
+export function simulateConnectionForwarding(options: ForwardingSimulationOptions): ForwardingSimulationStats {
+  const stats = { packets: 0, elsewhere: 0, lost: 0 }
+  for (let seed = 1; seed <= options.seeds; seed++) new SimulationRun(options, seed, stats).run()
+  return stats
 }
 
-class Run {
-  readonly #trial: SearchTrial
-  readonly #tally: SearchTally
+class SimulationRun {
+  readonly #options: ForwardingSimulationOptions
+  readonly #stats: ForwardingSimulationStats
   readonly #random: () => number
   readonly #service
-  readonly #machines: ReadonlyMap<string, Machine>
+  readonly #nodes: ReadonlyMap<string, SimNode>
   #pods: Pod[]
   #connections: Connection[] = []
   /** Nodes to which the clients or the router send traffic. */
-  #entries: Machine[] = []
+  #entries: SimNode[] = []
 
-  constructor(trial: SearchTrial, seed: number, tally: SearchTally) {
-    this.#trial = trial
-    this.#tally = tally
-    this.#random = randomOf(seed)
-    this.#service = service({ ips: [`10.0.${seed >> 8}.${seed & 255}`], externalTrafficPolicy: trial.policy })
-    const machines = Array.from({ length: trial.nodes }, (_, at): Machine => {
+  constructor(options: ForwardingSimulationOptions, seed: number, stats: ForwardingSimulationStats) {
+    this.#options = options
+    this.#stats = stats
+    this.#random = createSeededRandom(seed)
+    this.#service = buildService({ ips: [`10.0.${seed >> 8}.${seed & 255}`], externalTrafficPolicy: options.policy })
+    const simNodes = Array.from({ length: options.nodes }, (_, at): SimNode => {
       return {
         name: `node-${at}`,
-        isBare: at < trial.bare,
-        trouble: null,
+        lacksAgent: at < options.nodesWithoutAgent,
+        failure: null,
         hasStarted: false,
         history: { owners: [] },
-        ask: [],
+        forwardTo: [],
       }
     })
-    this.#machines = new Map(machines.map((machine) => [machine.name, machine]))
-    this.#pods = Array.from({ length: trial.pods }, () => ({ on: this.#pick(machines), isEnding: false }))
+    this.#nodes = new Map(simNodes.map((simNode) => [simNode.name, simNode]))
+    this.#pods = Array.from({ length: options.pods }, () => ({ on: this.#pick(simNodes), isTerminating: false }))
   }
 
-  play(): void {
+  run(): void {
     for (let event = 0; event <= EVENTS; event++) {
-      this.#spread()
-      this.#ask({ isSettled: true })
+      this.#propagateState()
+      this.#sendPackets({ isSettled: true })
       this.#connections = this.#connections.filter(() => this.#random() > TURNOVER)
-      this.#fill()
+      this.#openConnections()
       if (this.#random() < 0.5) this.#changeNode()
       else this.#changePod()
-      this.#pods = this.#pods.filter(({ on }) => on.trouble !== 'off')
-      if (this.#pods.every(({ isEnding }) => isEnding)) this.#addPod()
+      this.#pods = this.#pods.filter(({ on }) => on.failure !== 'off')
+      if (this.#pods.every(({ isTerminating }) => isTerminating)) this.#addPod()
     }
   }
 
   /** Fails or recovers a random node. Half of the failures hit a node that receives traffic. */
   #changeNode(): void {
-    const all = [...this.#machines.values()]
-    const troubled = all.filter(({ trouble }) => trouble !== null)
-    if (this.#random() * MOST_TROUBLED < troubled.length) {
-      this.#pick(troubled).trouble = null
+    const all = [...this.#nodes.values()]
+    const failed = all.filter(({ failure }) => failure !== null)
+    if (this.#random() * MAX_FAILED_NODES < failed.length) {
+      this.#pick(failed).failure = null
       return
     }
-    const machine = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
-    machine.trouble = this.#pick(['drained', 'speakerDead', 'off'] as const)
-    if (machine.trouble !== 'drained') Object.assign(machine, { hasStarted: false, history: { owners: [] } })
-    if (machine.trouble !== 'off') return
-    machine.ask = []
-    this.#connections = this.#connections.filter(({ holder }) => holder !== machine)
+    const simNode = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
+    simNode.failure = this.#pick(['drained', 'speakerDead', 'off'] as const)
+    if (simNode.failure !== 'drained') Object.assign(simNode, { hasStarted: false, history: { owners: [] } })
+    if (simNode.failure !== 'off') return
+    simNode.forwardTo = []
+    this.#connections = this.#connections.filter(({ holder }) => holder !== simNode)
   }
 
   /** Advances a rolling update by one step: adds a Pod, marks one as terminating, or removes it. */
   #changePod(): void {
-    const ending = this.#pods.find(({ isEnding }) => isEnding)
-    if (ending) this.#pods = this.#pods.filter((pod) => pod !== ending)
-    else if (this.#pods.length > this.#trial.pods) this.#pick(this.#pods).isEnding = true
+    const terminating = this.#pods.find(({ isTerminating }) => isTerminating)
+    if (terminating) this.#pods = this.#pods.filter((pod) => pod !== terminating)
+    else if (this.#pods.length > this.#options.pods) this.#pick(this.#pods).isTerminating = true
     else this.#addPod()
   }
 
   #addPod(): void {
-    this.#pods.push({ on: this.#pick([...this.#machines.values()].filter(({ trouble }) => !trouble)), isEnding: false })
+    this.#pods.push({
+      on: this.#pick([...this.#nodes.values()].filter(({ failure }) => !failure)),
+      isTerminating: false,
+    })
   }
 
   /** Lets the nodes observe the current state in random order. Traffic shifts as each node reacts. */
-  #spread(): void {
-    const { world: now, endpoints, segment } = this.#present()
+  #propagateState(): void {
+    const { world: now, endpoints, segment } = this.#buildCurrentState()
     const { owner } = electL2(this.#service, endpoints, now)
-    const running = [...this.#machines.values()].filter(({ name }) => now.speakers.has(name))
+    const running = [...this.#nodes.values()].filter(({ name }) => now.speakers.has(name))
     // A starting speaker installs its rules before the other nodes learn of it.
     const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))
     const shuffled = timed.toSorted((a, b) => a.at - b.at)
-    if (this.#trial.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
+    if (this.#options.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
     for (const { one } of shuffled) {
-      const site = { world: now, node: one.name }
+      const context = { clusterState: now, node: one.name }
       one.hasStarted = true
       const segments = { ipv4: segment, ipv6: segment }
-      const plan = planSearch(this.#service, endpoints, {
-        ...site,
+      const plan = planConnectionForwarding(this.#service, endpoints, {
+        ...context,
         segments,
         ...one.history,
-        answers: one.name === owner,
+        isL2Owner: one.name === owner,
       })
       one.history = { owners: plan.owners, announcers: plan.announcers }
-      one.ask = one.isBare ? [] : (plan.searches[0]?.ask.map(({ name }) => name) ?? [])
+      one.forwardTo = one.lacksAgent ? [] : (plan.forwardings[0]?.targets.map(({ name }) => name) ?? [])
       if (one.name === owner) this.#entries = [one]
-      if (this.#trial.routed) {
-        const { announce } = planBgp(this.#service, endpoints, site)
+      if (this.#options.routed) {
+        const { announce } = planBgp(this.#service, endpoints, context)
         this.#entries = running.filter((each) => (each === one ? announce : this.#entries.includes(each)))
       }
-      if (one.name === owner || this.#random() * running.length < 2) this.#ask({ isSettled: false })
+      if (one.name === owner || this.#random() * running.length < 2) this.#sendPackets({ isSettled: false })
     }
   }
 
-  #present() {
-    const all = [...this.#machines.values()]
-    const names = [...this.#machines.keys()]
-    const who = (...troubles: readonly (Trouble | null)[]) => all.filter(({ trouble }) => troubles.includes(trouble))
-    const ads = this.#trial.routed ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
-    const ring = { speakers: namesOf(who(null, 'drained')), drained: namesOf(who('drained')) }
-    const alive = who(null, 'drained', 'speakerDead').map(({ name, isBare }, at) => {
-      return { name, address: { family: 'ipv4', bits: BigInt(at) } as const, asksOn: !isBare }
+  #buildCurrentState() {
+    const all = [...this.#nodes.values()]
+    const names = [...this.#nodes.keys()]
+    const filterByFailure = (...failures: readonly (NodeFailure | null)[]) =>
+      all.filter(({ failure }) => failures.includes(failure))
+    const ads = this.#options.routed
+      ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('router', names)] }
+      : { l2: [buildL2Advertisement(names)] }
+    const membership = {
+      speakers: toNameSet(filterByFailure(null, 'drained')),
+      drained: toNameSet(filterByFailure('drained')),
+    }
+    const alive = filterByFailure(null, 'drained', 'speakerDead').map(({ name, lacksAgent }, at) => {
+      return { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !lacksAgent }
     })
     return {
-      world: world({ nodes: names.map((name) => node(name)), ...ads }, ring),
-      endpoints: this.#pods.map(({ on, isEnding }) => ({ nodeName: on.name, canServe: !isEnding, addresses: 1 })),
-      segment: new NodeSegment(alive, (name) => this.#machines.get(name)?.trouble !== null),
+      world: buildClusterState({ nodes: names.map((name) => buildNode(name)), ...ads }, membership),
+      endpoints: this.#pods.map(({ on, isTerminating }) => ({
+        nodeName: on.name,
+        canServe: !isTerminating,
+        addresses: 1,
+      })),
+      segment: new OnLinkNodeSet(alive, (name) => this.#nodes.get(name)?.failure !== null),
     }
   }
 
-  #entryOf(flow: number): Machine | undefined {
+  #findIngressNode(flow: number): SimNode | undefined {
     return this.#entries[Math.floor(flow * this.#entries.length)]
   }
 
-  #fill(): void {
+  #openConnections(): void {
     for (let count = this.#connections.length; count < CONNECTIONS; count++) {
       const flow = this.#random()
-      const holder = this.#entryOf(flow)
+      const holder = this.#findIngressNode(flow)
       const pods = this.#pods.filter(
-        ({ on, isEnding }) => !isEnding && (this.#trial.policy === 'Cluster' || on === holder),
+        ({ on, isTerminating }) => !isTerminating && (this.#options.policy === 'Cluster' || on === holder),
       )
-      if (holder && holder.trouble !== 'off' && pods.length > 0)
+      if (holder && holder.failure !== 'off' && pods.length > 0)
         this.#connections.push({ flow, holder, pod: this.#pick(pods) })
     }
   }
@@ -193,26 +213,26 @@ class Run {
    * Sends one packet per connection. A packet to a powered-off node is retransmitted, so it is not lost until the nodes
    * have converged.
    */
-  #ask({ isSettled }: Readonly<{ isSettled: boolean }>): void {
-    const living = new Set(this.#pods)
+  #sendPackets({ isSettled }: Readonly<{ isSettled: boolean }>): void {
+    const livePods = new Set(this.#pods)
     this.#connections = this.#connections.filter(({ flow, holder, pod }) => {
-      const entry = this.#entryOf(flow)
-      if (!living.has(pod)) return false
+      const entry = this.#findIngressNode(flow)
+      if (!livePods.has(pod)) return false
       // A node without the agent breaks every unknown connection that it receives, regardless of what other nodes do.
-      if (entry?.isBare && entry !== holder) return false
-      if (!entry || entry.trouble === 'off') return true
+      if (entry?.lacksAgent && entry !== holder) return false
+      if (!entry || entry.failure === 'off') return true
       let at = entry
-      for (let pass = 0; pass < 3 && at !== holder; pass++) at = this.#machines.get(at.ask[pass] ?? '') ?? at
-      const isLost = at !== holder && (isSettled || at.trouble !== 'off')
-      this.#tally.asked++
-      if (entry !== holder) this.#tally.elsewhere++
-      if (isLost) this.#tally.lost++
+      for (let hop = 0; hop < 3 && at !== holder; hop++) at = this.#nodes.get(at.forwardTo[hop] ?? '') ?? at
+      const isLost = at !== holder && (isSettled || at.failure !== 'off')
+      this.#stats.packets++
+      if (entry !== holder) this.#stats.elsewhere++
+      if (isLost) this.#stats.lost++
       return !isLost
     })
   }
 
-  #pick<One>(some: readonly One[]): One {
-    const one = some[Math.floor(this.#random() * some.length)]
+  #pick<One>(items: readonly One[]): One {
+    const one = items[Math.floor(this.#random() * items.length)]
     if (one === undefined) throw new RangeError('cannot pick from an empty list')
     return one
   }

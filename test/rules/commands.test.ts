@@ -4,56 +4,56 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { commandProblems, commandsOf, type Known } from './commands.ts'
-import { files, ROOT, read } from './tree.ts'
+import { type CommandCatalog, checkCommandLine, extractCommands } from './commands.ts'
+import { listRepoFiles, ROOT, readRepoFile } from './tree.ts'
 
-const pages = files().filter((path) => path.endsWith('.md'))
+const docPaths = listRepoFiles().filter((path) => path.endsWith('.md'))
 const exists = (path: string) => existsSync(join(ROOT, path))
 
-function metallb(...args: readonly string[]): { status: number | null; stdout: string } {
+function runMetallb(...args: readonly string[]): { status: number | null; stdout: string } {
   return spawnSync(join(ROOT, 'bin/metallb'), args, { encoding: 'utf8' })
 }
 
-const texts = new Map<string, string>()
-function help(program: string): string {
-  const known = texts.get(program)
-  if (known !== undefined) return known
-  const { status, stdout } = metallb(...(program === '' ? [] : [program]), '--help')
+const helpCache = new Map<string, string>()
+function getHelp(subcommand: string): string {
+  const cached = helpCache.get(subcommand)
+  if (cached !== undefined) return cached
+  const { status, stdout } = runMetallb(...(subcommand === '' ? [] : [subcommand]), '--help')
   const text = status === 0 ? stdout : ''
-  texts.set(program, text)
+  helpCache.set(subcommand, text)
   return text
 }
 
 test('every command in the documentation exists, including its flags and file arguments', () => {
-  const targets = new Set([...read('Makefile').matchAll(/^([a-z-]+):.*##/gm)].map((match) => match[1] ?? ''))
-  const problems = pages.flatMap((page) =>
-    commandsOf(read(page)).flatMap((line) =>
-      commandProblems(line, { targets, exists, help }).map((problem) => `${page}: ${problem}`),
+  const targets = new Set([...readRepoFile('Makefile').matchAll(/^([a-z-]+):.*##/gm)].map((match) => match[1] ?? ''))
+  const problems = docPaths.flatMap((page) =>
+    extractCommands(readRepoFile(page)).flatMap((line) =>
+      checkCommandLine(line, { targets, exists, help: getHelp }).map((problem) => `${page}: ${problem}`),
     ),
   )
   assert.deepEqual(problems, [])
 })
 
 test('README.md shows make demo and make test', () => {
-  const commands = commandsOf(read('README.md'))
+  const commands = extractCommands(readRepoFile('README.md'))
   for (const command of ['make demo', 'make test'])
     assert.ok(commands.includes(command), `README.md does not show ${command}`)
 })
 
 test('metallb and its subcommands support --help, and --version prints the package version', () => {
-  for (const program of ['', 'controller', 'speaker', 'check']) assert.match(help(program), /^Usage: metallb/)
-  const { version }: { version: string } = JSON.parse(read('package.json'))
-  assert.deepEqual(metallb('--version').stdout, `${version}\n`)
+  for (const subcommand of ['', 'controller', 'speaker', 'check']) assert.match(getHelp(subcommand), /^Usage: metallb/)
+  const { version }: { version: string } = JSON.parse(readRepoFile('package.json'))
+  assert.deepEqual(runMetallb('--version').stdout, `${version}\n`)
   assert.ok(
-    read('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`),
+    readRepoFile('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`),
     'bin/kubectl-metallb must have the version of package.json',
   )
 })
 
-const KNOWN: Known = {
+const CATALOG: CommandCatalog = {
   targets: new Set(['demo', 'test']),
   exists: (path) => path === 'examples/basics' || path === 'lab/demo.ts',
-  help: (program) => (program === 'fly' ? '' : 'Usage: metallb\n  --help\n  --manifests <dir>'),
+  help: (subcommand) => (subcommand === 'fly' ? '' : 'Usage: metallb\n  --help\n  --manifests <dir>'),
 }
 const CASES: [string, string, RegExp | null][] = [
   ['an existing make target', 'make demo', null],
@@ -75,7 +75,7 @@ const CASES: [string, string, RegExp | null][] = [
 ]
 for (const [name, line, expected] of CASES) {
   test(`checkCommandLine ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = commandProblems(line, KNOWN)
+    const problems = checkCommandLine(line, CATALOG)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })
@@ -83,5 +83,5 @@ for (const [name, line, expected] of CASES) {
 
 test('extractCommands returns the lines of sh blocks and the prompt lines of console blocks', () => {
   const page = '```sh\n# a remark\nmake \\\n  demo\n```\n```console\n$ make test\noutput\n```\n```yaml\nmake: no\n```\n'
-  assert.deepEqual(commandsOf(page), ['make demo', 'make test'])
+  assert.deepEqual(extractCommands(page), ['make demo', 'make test'])
 })

@@ -2,25 +2,25 @@
 /** Checks the chart's Grafana dashboards: they query only metrics that exist, and their panels do not overlap. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { labelQueries, type Panel, readDashboard } from '../../lab/dashboard.ts'
-import { files, read } from './tree.ts'
+import { type GrafanaPanel, listLabelQueries, parseDashboard } from '../../lab/dashboard.ts'
+import { listRepoFiles, readRepoFile } from './tree.ts'
 
-const FOLDER = 'deploy/helm/metallb/files/dashboards/'
-const dashboards = files()
-  .filter((path) => path.startsWith(FOLDER))
-  .map((path) => readDashboard(read(path)))
+const DASHBOARD_DIR = 'deploy/helm/metallb/files/dashboards/'
+const dashboards = listRepoFiles()
+  .filter((path) => path.startsWith(DASHBOARD_DIR))
+  .map((path) => parseDashboard(readRepoFile(path)))
 
 const ROW = /^\| `(\w+)` \| (\w+) \|/gm
-const metrics = [...read('docs/metrics.md').matchAll(ROW)].flatMap(([, name = '', type]) => {
+const metrics = [...readRepoFile('docs/metrics.md').matchAll(ROW)].flatMap(([, name = '', type]) => {
   return type === 'histogram' ? [`${name}_bucket`, `${name}_sum`, `${name}_count`] : [name]
 })
 const listed = new Set(metrics)
 
 /** Returns the coordinates ("x y") of the grid cells that a Grafana panel covers. */
-function cells({ gridPos }: Panel): string[] {
+function listGridCells({ gridPos }: GrafanaPanel): string[] {
   assert.ok(gridPos)
   const { x, y, w, h } = gridPos
-  return Array.from({ length: w * h }, (_, at) => `${x + (at % w)} ${y + Math.floor(at / w)}`)
+  return Array.from({ length: w * h }, (_, index) => `${x + (index % w)} ${y + Math.floor(index / w)}`)
 }
 
 test('the chart has an overview and a routers dashboard that link to each other', () => {
@@ -39,16 +39,16 @@ for (const dashboard of dashboards) {
       for (const name of selectors) assert.ok(listed.has(name), `docs/metrics.md does not list ${name}`)
       assert.deepEqual(expr.match(/\b(?:metallb|process)_\w+(?!\w|\{cluster=~"\$cluster")/g), null, expr)
     }
-    for (const { series } of labelQueries(dashboard)) assert.ok(listed.has(series), series)
+    for (const { series } of listLabelQueries(dashboard)) assert.ok(listed.has(series), series)
   })
 
   test(`dashboard ${title}: every panel has a sequential id and a description, and overlaps no other panel`, () => {
     assert.deepEqual(
       panels.map(({ id }) => id),
-      panels.map((_, at) => at + 1),
+      panels.map((_, index) => index + 1),
     )
     for (const panel of panels) assert.match(panel.description ?? '', /\.$/, panel.title)
-    const covered = panels.flatMap(cells)
+    const covered = panels.flatMap(listGridCells)
     assert.equal(new Set(covered).size, covered.length)
   })
 }

@@ -11,17 +11,17 @@ type Sources = ReadonlyMap<string, string>
  * Returns `<file> <name>` for each function or class that another directory imports and that has no docstring. For a
  * class, a file header comment is sufficient.
  */
-export function undocumented(sources: Sources): string[] {
-  const wanted = publicNames(sources)
+export function findUndocumentedExports(sources: Sources): string[] {
+  const required = findPublicNames(sources)
   return [...sources].flatMap(([path, source]) =>
-    bareExports(source)
-      .filter((name) => wanted.has(`${path} ${name}`))
+    listExportsWithoutDocstring(source)
+      .filter((name) => required.has(`${path} ${name}`))
       .map((name) => `${path} ${name}`),
   )
 }
 
 /** Returns `<file> <name>` for each name that is imported from another directory. */
-function publicNames(sources: Sources): Set<string> {
+function findPublicNames(sources: Sources): Set<string> {
   const names = new Set<string>()
   for (const [path, source] of sources) {
     for (const [, list = '', specifier = ''] of source.matchAll(NAMED_IMPORT)) {
@@ -33,12 +33,12 @@ function publicNames(sources: Sources): Set<string> {
   return names
 }
 
-function bareExports(source: string): string[] {
+function listExportsWithoutDocstring(source: string): string[] {
   const lines = source.split('\n')
-  const headed = lines[1]?.startsWith('/**') ?? false
+  const hasFileHeader = lines[1]?.startsWith('/**') ?? false
   return lines.flatMap((line, index) => {
     const name = DECLARATION.exec(line)?.[1]
-    const spoken = lines[index - 1]?.trimEnd().endsWith('*/') || (headed && line.includes(' class '))
-    return name === undefined || spoken ? [] : [name]
+    const isDocumented = lines[index - 1]?.trimEnd().endsWith('*/') || (hasFileHeader && line.includes(' class '))
+    return name === undefined || isDocumented ? [] : [name]
   })
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { importProblems, importsOf } from './imports.ts'
-import { isTest, isTypeScript, violations } from './tree.ts'
+import { checkImports, parseImports } from './imports.ts'
+import { findViolations, isTest, isTypeScript } from './tree.ts'
 
-const asked = (path: string) => isTypeScript(path) && !isTest(path) && !path.startsWith('test/')
+const isChecked = (path: string) => isTypeScript(path) && !isTest(path) && !path.startsWith('test/')
 
 test('all imports follow the layering in ARCHITECTURE.md', () => {
-  assert.deepEqual(violations(importProblems, asked), [])
+  assert.deepEqual(findViolations(checkImports, isChecked), [])
 })
 
 const CASES: [string, string, string, RegExp | null][] = [
@@ -122,7 +122,7 @@ const CASES: [string, string, string, RegExp | null][] = [
 ]
 for (const [name, path, source, expected] of CASES) {
   test(`checkImports ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = importProblems(path, source)
+    const problems = checkImports(path, source)
     if (expected === null) assert.deepEqual(problems, [])
     else {
       assert.equal(problems.length, 1)
@@ -133,5 +133,5 @@ for (const [name, path, source, expected] of CASES) {
 
 test('parseImports ignores strings and comments that resemble imports', () => {
   const source = "export const a = 'from'\n * import x from './y.ts'\nexport type B = 'c'\n"
-  assert.deepEqual(importsOf(source), [])
+  assert.deepEqual(parseImports(source), [])
 })

@@ -5,38 +5,40 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
-import { TORN_CODES } from '../../src/advice/node-codes.ts'
-import { files, read } from './tree.ts'
+import { GOSSIP_BLOCKED_CODES } from '../../src/advice/node-codes.ts'
+import { listRepoFiles, readRepoFile } from './tree.ts'
 
-type Rule = Readonly<{
+type PolicyRule = Readonly<{
   apiGroups: readonly string[]
   resources: readonly string[]
   verbs: readonly string[]
   resourceNames?: readonly string[]
 }>
-type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules: readonly Rule[] }>
+type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules: readonly PolicyRule[] }>
 
 /**
  * Subject column for roles whose name does not identify the component. `reader` is the ServiceAccount that remote
  * clusters use.
  */
-const WHO: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
+const SUBJECT_BY_ROLE: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
 
 /** Formats a policy rule as a row of the RBAC table, without the hand-written column that gives the reason. */
-function lineOf({ kind, metadata }: Role, { apiGroups, resources, verbs, resourceNames }: Rule): string {
-  const who = WHO[metadata.name] ?? metadata.name.replace('metallb-system:', '')
-  const what = apiGroups.flatMap((group) => resources.map((one) => `\`${group === '' ? one : `${one}.${group}`}\``))
+function formatRbacRow({ kind, metadata }: Role, { apiGroups, resources, verbs, resourceNames }: PolicyRule): string {
+  const subject = SUBJECT_BY_ROLE[metadata.name] ?? metadata.name.replace('metallb-system:', '')
+  const resourceNamesWithGroup = apiGroups.flatMap((group) =>
+    resources.map((one) => `\`${group === '' ? one : `${one}.${group}`}\``),
+  )
   const named = resourceNames ? ` named \`${resourceNames.join('`, `')}\`` : ''
-  return `| ${who} | ${kind === 'Role' ? 'own namespace' : 'cluster'} | ${what.join(', ')}${named} | ${verbs.join(', ')} |`
+  return `| ${subject} | ${kind === 'Role' ? 'own namespace' : 'cluster'} | ${resourceNamesWithGroup.join(', ')}${named} | ${verbs.join(', ')} |`
 }
 
 test('the RBAC table in docs/components.md matches the permissions that the manifests grant', () => {
-  const manifests = ['metallb-native.yaml', 'fleet/fleet.yaml'].map((file) => read(`deploy/manifests/${file}`))
+  const manifests = ['metallb-native.yaml', 'fleet/fleet.yaml'].map((file) => readRepoFile(`deploy/manifests/${file}`))
   const documents = manifests.flatMap((text) => parseAllDocuments(text)).map((one): Role => one.toJS())
   const roles = documents.filter(({ kind }) => kind === 'Role' || kind === 'ClusterRole')
-  const granted = roles.flatMap((role) => role.rules.map((rule) => lineOf(role, rule)))
+  const granted = roles.flatMap((role) => role.rules.map((rule) => formatRbacRow(role, rule)))
   const listed = [
-    ...read('docs/components.md').matchAll(/^(\| \w+ \| (?:cluster|own namespace) \| .+? \| .+? \|) \S/gm),
+    ...readRepoFile('docs/components.md').matchAll(/^(\| \w+ \| (?:cluster|own namespace) \| .+? \| .+? \|) \S/gm),
   ]
   assert.deepEqual(
     listed.map(([, line = '']) => line),
@@ -44,18 +46,23 @@ test('the RBAC table in docs/components.md matches the permissions that the mani
   )
 })
 
-const SAID = /(?:normal|warning)\('([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
+const EVENT_REASON = /(?:normal|warning)\('([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
 
 test('docs/events.md lists exactly the Event reasons that the sources emit', () => {
-  const sources = files().filter((path) => /^src\/(?:ipam|programs)\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'))
-  const said = sources.flatMap((path) => [...read(path).matchAll(SAID)].map(([, one = '', other = '']) => one || other))
-  const [, table = ''] = /^\| event \| of \| means \|\n(?:.*\n)((?:\|.*\n)+)/m.exec(read('docs/events.md')) ?? []
+  const sources = listRepoFiles().filter(
+    (path) => /^src\/(?:ipam|programs)\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'),
+  )
+  const emitted = sources.flatMap((path) =>
+    [...readRepoFile(path).matchAll(EVENT_REASON)].map(([, one = '', other = '']) => one || other),
+  )
+  const [, table = ''] =
+    /^\| event \| of \| means \|\n(?:.*\n)((?:\|.*\n)+)/m.exec(readRepoFile('docs/events.md')) ?? []
   const listed = table.split('\n').flatMap((line) => {
     const [, first = ''] = line.split('|')
     return [...first.matchAll(/`([^`]+)`/g)].map(([, reason = '']) => reason)
   })
   assert.deepEqual(
     listed.toSorted((a, b) => a.localeCompare(b)),
-    [...new Set([...said, ...TORN_CODES])].toSorted((a, b) => a.localeCompare(b)),
+    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES])].toSorted((a, b) => a.localeCompare(b)),
   )
 })

@@ -5,21 +5,24 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { read } from './tree.ts'
+import { readRepoFile } from './tree.ts'
 
-const SHELL = read('bin/metallb')
-const C = read('deploy/image/launcher.c')
+const SHELL_LAUNCHER = readRepoFile('bin/metallb')
+const C_LAUNCHER = readRepoFile('deploy/image/launcher.c')
 
 test('the shell launcher and the C launcher set the same V8 young generation size', () => {
-  const [, megabytes] = /^ {2}\*\) young=(\d+) ;;$/m.exec(SHELL) ?? []
-  const given = [...C.matchAll(/"(--[a-z0-9=-]+)"/g)].map(([, flag]) => flag)
+  const [, megabytes] = /^ {2}\*\) young=(\d+) ;;$/m.exec(SHELL_LAUNCHER) ?? []
+  const flags = [...C_LAUNCHER.matchAll(/"(--[a-z0-9=-]+)"/g)].map(([, flag]) => flag)
   assert.ok(megabytes)
-  assert.deepEqual(given, [`--max-semi-space-size=${megabytes}`])
+  assert.deepEqual(flags, [`--max-semi-space-size=${megabytes}`])
 })
 
 test('the shell launcher and the C launcher set the same glibc malloc variables', () => {
-  const exported = [...SHELL.matchAll(/(MALLOC_\w+)="\$\{\1:-(\d+)\}"/g)].map(([, name, value]) => [name, value])
-  const set = [...C.matchAll(/setenv\("(MALLOC_\w+)", "(\d+)", 0\)/g)].map(([, name, value]) => [name, value])
+  const exported = [...SHELL_LAUNCHER.matchAll(/(MALLOC_\w+)="\$\{\1:-(\d+)\}"/g)].map(([, name, value]) => [
+    name,
+    value,
+  ])
+  const set = [...C_LAUNCHER.matchAll(/setenv\("(MALLOC_\w+)", "(\d+)", 0\)/g)].map(([, name, value]) => [name, value])
   assert.ok(set.length > 0)
   assert.deepEqual(set, exported)
 })

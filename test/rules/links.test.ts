@@ -3,24 +3,24 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { anchorsOf, linkProblems } from './links.ts'
-import { ROOT, read, violations } from './tree.ts'
+import { checkLinks, extractHeadingAnchors } from './links.ts'
+import { findViolations, ROOT, readRepoFile } from './tree.ts'
 
 test('every relative link in the documentation points to an existing file and heading', () => {
-  const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read }
-  const rule = (path: string, text: string) => linkProblems(path, text, checkout)
+  const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read: readRepoFile }
+  const rule = (path: string, text: string) => checkLinks(path, text, checkout)
   assert.deepEqual(
-    violations(rule, (path) => path.endsWith('.md')),
+    findViolations(rule, (path) => path.endsWith('.md')),
     [],
   )
 })
 
-const PAGES: Readonly<Record<string, string>> = {
+const FILES: Readonly<Record<string, string>> = {
   'docs/a.md': '# One\n',
   'docs/b/c.md': '## `two`: a *thing*\n',
   'x.ts': '',
 }
-const CHECKOUT = { exists: (path: string) => Object.hasOwn(PAGES, path), read: (path: string) => PAGES[path] ?? '' }
+const FAKE_REPO = { exists: (path: string) => Object.hasOwn(FILES, path), read: (path: string) => FILES[path] ?? '' }
 const CASES: [name: string, text: string, expected: string[]][] = [
   ['links to existing files', '[c](b/c.md) ![x](../x.ts#L1)', []],
   ['a link to a heading in another file', '[c](b/c.md#two-a-thing)', []],
@@ -32,10 +32,10 @@ const CASES: [name: string, text: string, expected: string[]][] = [
 ]
 for (const [name, text, expected] of CASES) {
   test(`checkLinks ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
-    assert.deepEqual(linkProblems('docs/a.md', text, CHECKOUT), expected)
+    assert.deepEqual(checkLinks('docs/a.md', text, FAKE_REPO), expected)
   })
 }
 
 test('extractHeadingAnchors numbers duplicate headings and ignores code blocks', () => {
-  assert.deepEqual([...anchorsOf('# A b\n## A b\n```sh\n# c\n```\n')], ['a-b', 'a-b-1'])
+  assert.deepEqual([...extractHeadingAnchors('# A b\n## A b\n```sh\n# c\n```\n')], ['a-b', 'a-b-1'])
 })

@@ -2,28 +2,28 @@
 /** Checks that every relative link in a Markdown file points to an existing file and heading. */
 import { posix } from 'node:path'
 
-const BLOCK = /^[ \t]*```[\s\S]*?^[ \t]*```/gm
+const CODE_BLOCK = /^[ \t]*```[\s\S]*?^[ \t]*```/gm
 const HEADING = /^#{1,6} (.+)$/gm
 const LINK = /\]\(([^)\s]+)\)/g
 
 /** Read access to the repository files that Markdown links may point to. */
-export type Checkout = Readonly<{ exists(path: string): boolean; read(path: string): string }>
+export type RepoReader = Readonly<{ exists(path: string): boolean; read(path: string): string }>
 
 /** Returns a message for each relative link in a Markdown file whose target file or heading does not exist. */
-export function linkProblems(page: string, text: string, checkout: Checkout): string[] {
-  return linksOf(text).flatMap((link) => {
+export function checkLinks(docPath: string, text: string, repo: RepoReader): string[] {
+  return extractRelativeLinks(text).flatMap((link) => {
     const [file = '', anchor] = link.split('#')
-    const path = file === '' ? page : posix.join(posix.dirname(page), file)
-    if (!checkout.exists(path)) return [`links to ${link}, which does not exist`]
+    const path = file === '' ? docPath : posix.join(posix.dirname(docPath), file)
+    if (!repo.exists(path)) return [`links to ${link}, which does not exist`]
     if (anchor === undefined || !path.endsWith('.md')) return []
-    const headings = anchorsOf(path === page ? text : checkout.read(path))
+    const headings = extractHeadingAnchors(path === docPath ? text : repo.read(path))
     return headings.has(anchor) ? [] : [`links to ${link}, but ${path} has no such heading`]
   })
 }
 
 /** Returns the targets of the relative links in Markdown text, ignoring code blocks. */
-function linksOf(markdown: string): string[] {
-  const links = [...markdown.replaceAll(BLOCK, '').matchAll(LINK)].map(([, link = '']) => link)
+function extractRelativeLinks(markdown: string): string[] {
+  const links = [...markdown.replaceAll(CODE_BLOCK, '').matchAll(LINK)].map(([, link = '']) => link)
   return links.filter((link) => !/^[a-z]+:/.test(link))
 }
 
@@ -31,9 +31,9 @@ function linksOf(markdown: string): string[] {
  * Returns the anchors that GitHub and GitLab generate for the headings of a Markdown file. Duplicate headings get a
  * numeric suffix.
  */
-export function anchorsOf(markdown: string): ReadonlySet<string> {
+export function extractHeadingAnchors(markdown: string): ReadonlySet<string> {
   const anchors = new Set<string>()
-  for (const [, heading = ''] of markdown.replaceAll(BLOCK, '').matchAll(HEADING)) {
+  for (const [, heading = ''] of markdown.replaceAll(CODE_BLOCK, '').matchAll(HEADING)) {
     const name = heading
       .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
       .toLowerCase()

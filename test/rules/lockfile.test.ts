@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Lockfile, lockfileProblems, type Manifest } from './lockfile.ts'
-import { read } from './tree.ts'
+import { checkLockfile, type Lockfile, type PackageJson } from './lockfile.ts'
+import { readRepoFile } from './tree.ts'
 
 test('package-lock.json pins every package by hash and contains no registry URLs', () => {
-  const manifest: Manifest = JSON.parse(read('package.json'))
-  const lockfile: Lockfile = JSON.parse(read('package-lock.json'))
+  const manifest: PackageJson = JSON.parse(readRepoFile('package.json'))
+  const lockfile: Lockfile = JSON.parse(readRepoFile('package-lock.json'))
   assert.ok(Object.keys(lockfile.packages).length > 20)
-  assert.deepEqual(lockfileProblems(manifest, lockfile), [])
+  assert.deepEqual(checkLockfile(manifest, lockfile), [])
 })
 
 test('.npmrc omits registry URLs from the lockfile and sets no registry', () => {
-  assert.match(read('.npmrc'), /^omit-lockfile-registry-resolved=true$/m)
-  assert.doesNotMatch(read('.npmrc'), /registry=/)
+  assert.match(readRepoFile('.npmrc'), /^omit-lockfile-registry-resolved=true$/m)
+  assert.doesNotMatch(readRepoFile('.npmrc'), /registry=/)
 })
 
 const yaml = { version: '2.0.0', integrity: 'sha512-abc' }
-const CASES: [string, Manifest, Lockfile['packages'], RegExp | null][] = [
+const CASES: [string, PackageJson, Lockfile['packages'], RegExp | null][] = [
   [
     'pinned',
     { dependencies: { yaml: '2.0.0' } },
@@ -64,7 +64,7 @@ const CASES: [string, Manifest, Lockfile['packages'], RegExp | null][] = [
 ]
 for (const [name, manifest, packages, expected] of CASES) {
   test(`checkLockfile ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = lockfileProblems(manifest, { packages })
+    const problems = checkLockfile(manifest, { packages })
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })

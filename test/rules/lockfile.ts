@@ -3,22 +3,22 @@
 import { isDeepStrictEqual } from 'node:util'
 
 type Versions = Readonly<Record<string, string>>
-export type Manifest = Readonly<{
+export type PackageJson = Readonly<{
   dependencies?: Versions
   devDependencies?: Versions
   optionalDependencies?: Versions
 }>
-export type LockedPackage = Manifest & Readonly<{ version?: string; integrity?: string; resolved?: string }>
+export type LockedPackage = PackageJson & Readonly<{ version?: string; integrity?: string; resolved?: string }>
 export type Lockfile = Readonly<{ packages: Readonly<Record<string, LockedPackage>> }>
 
-const KINDS = ['dependencies', 'devDependencies', 'optionalDependencies'] as const
-const EXACT = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/
+const DEPENDENCY_KINDS = ['dependencies', 'devDependencies', 'optionalDependencies'] as const
+const EXACT_VERSION = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/
 
 /**
  * Returns a message for each package in the lockfile that lacks a SHA-512 hash, has a registry URL, or disagrees with
  * package.json.
  */
-export function lockfileProblems(manifest: Manifest, { packages }: Lockfile): string[] {
+export function checkLockfile(manifest: PackageJson, { packages }: Lockfile): string[] {
   const locked = Object.entries(packages).filter(([path]) => path !== '')
   return [
     ...locked
@@ -27,8 +27,8 @@ export function lockfileProblems(manifest: Manifest, { packages }: Lockfile): st
     ...locked
       .filter(([, { resolved }]) => resolved !== undefined)
       .map(([path]) => `${path}: has a resolved registry URL; remove it`),
-    ...KINDS.flatMap((kind) => pinProblems(manifest[kind] ?? {}, packages)),
-    ...KINDS.filter((kind) => !isDeepStrictEqual(manifest[kind] ?? {}, packages['']?.[kind] ?? {})).map(
+    ...DEPENDENCY_KINDS.flatMap((kind) => checkPinnedVersions(manifest[kind] ?? {}, packages)),
+    ...DEPENDENCY_KINDS.filter((kind) => !isDeepStrictEqual(manifest[kind] ?? {}, packages['']?.[kind] ?? {})).map(
       (kind) => `${kind} differ from package.json; run npm install --package-lock-only`,
     ),
   ]
@@ -38,9 +38,9 @@ export function lockfileProblems(manifest: Manifest, { packages }: Lockfile): st
  * Checks that each dependency has an exact version that matches the lockfile. With a range, two machines could install
  * different versions, and only `npm ci` would detect it.
  */
-function pinProblems(versions: Versions, packages: Lockfile['packages']): string[] {
+function checkPinnedVersions(versions: Versions, packages: Lockfile['packages']): string[] {
   return Object.entries(versions).flatMap(([name, version]) => {
-    if (!EXACT.test(version)) return [`${name}: ${version} is not an exact version`]
+    if (!EXACT_VERSION.test(version)) return [`${name}: ${version} is not an exact version`]
     const locked = packages[`node_modules/${name}`]?.version
     return locked === version ? [] : [`${name}: ${version} in package.json, ${locked ?? 'nothing'} in the lockfile`]
   })

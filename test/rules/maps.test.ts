@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { mapProblems, unmapped } from './maps.ts'
-import { files, violations } from './tree.ts'
+import { checkReadmeReferences, findDirsWithoutReadme } from './maps.ts'
+import { findViolations, listRepoFiles } from './tree.ts'
 
-const isMap = (path: string) => /^src\/(?:.*\/)?README\.md$/.test(path)
+const isReadme = (path: string) => /^src\/(?:.*\/)?README\.md$/.test(path)
 
 test('every directory of src/ with three or more source files has a README.md', () => {
-  assert.deepEqual(unmapped(files()), [])
+  assert.deepEqual(findDirsWithoutReadme(listRepoFiles()), [])
 })
 
 test('the README of a source directory names only files that exist', () => {
-  const paths = new Set(files())
-  const rule = (path: string, text: string) => mapProblems(path, text, (named) => paths.has(named))
-  assert.deepEqual(violations(rule, isMap), [])
+  const paths = new Set(listRepoFiles())
+  const rule = (path: string, text: string) => checkReadmeReferences(path, text, (named) => paths.has(named))
+  assert.deepEqual(findViolations(rule, isReadme), [])
 })
 
-const FOLDERS: [string, string[], string[]][] = [
+const DIRECTORY_CASES: [string, string[], string[]][] = [
   ['three source files without a README', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d.c'], ['src/a']],
   ['three source files with a README', ['src/a/README.md', 'src/a/b.ts', 'src/a/c.ts', 'src/a/d.ts'], []],
   [
@@ -27,23 +27,23 @@ const FOLDERS: [string, string[], string[]][] = [
   ['two source files without a README', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d/e.ts'], []],
   ['a directory outside src/ without a README', ['lab/b.ts', 'lab/c.ts', 'lab/d.ts'], []],
 ]
-for (const [name, paths, expected] of FOLDERS) {
+for (const [name, paths, expected] of DIRECTORY_CASES) {
   test(`findDirsWithoutReadme ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
-    assert.deepEqual(unmapped(paths), expected)
+    assert.deepEqual(findDirsWithoutReadme(paths), expected)
   })
 }
 
-const MAPS: [string, string, RegExp | null][] = [
+const README_CASES: [string, string, RegExp | null][] = [
   ['a file in the same directory', 'See `b.ts` (`step`).', null],
   ['a file in a subdirectory', 'See `c/d.h`.', null],
   ['a file in a sibling directory', 'See `../e/f.c`.', null],
   ['a deleted file', 'See `b.ts` and `gone.ts`.', /^names gone\.ts/],
   ['a path relative to the repository root', 'See `src/a/b.ts`.', /^names src\/a\/b\.ts/],
 ]
-const KNOWN = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
-for (const [name, text, expected] of MAPS) {
+const EXISTING_FILES = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
+for (const [name, text, expected] of README_CASES) {
   test(`checkReadmeReferences ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = mapProblems('src/a/README.md', text, (path) => KNOWN.has(path))
+    const problems = checkReadmeReferences('src/a/README.md', text, (path) => EXISTING_FILES.has(path))
     assert.equal(problems.length, expected === null ? 0 : 1)
     if (expected) assert.match(problems[0] ?? '', expected)
   })

@@ -4,14 +4,14 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { RULES } from '../worlds/rules.ts'
+import { BEHAVIOR_RULES } from '../worlds/rules.ts'
 
-const sourceOf = (file: string) => readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
+const readSource = (file: string) => readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
 
 test('the search text of every mutant of the golden tests occurs exactly once in its source file', () => {
-  const lost = RULES.filter(({ mutant }) => sourceOf(mutant.file).split(mutant.find).length !== 2)
+  const stale = BEHAVIOR_RULES.filter(({ mutant }) => readSource(mutant.file).split(mutant.find).length !== 2)
   assert.deepEqual(
-    lost.map(({ id, mutant }) => `${id}: ${mutant.file}: ${mutant.find}`),
+    stale.map(({ id, mutant }) => `${id}: ${mutant.file}: ${mutant.find}`),
     [],
   )
 })

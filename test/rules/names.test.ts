@@ -1,32 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { leftoverProblems, pathProblems, wordProblems } from './names.ts'
-import { files, isTypeScript, violations } from './tree.ts'
+import { checkForbiddenSyntax, checkPathNames, checkTodoMarkers } from './names.ts'
+import { findViolations, isTypeScript, listRepoFiles } from './tree.ts'
 
 const isCode = (path: string) => /^(?:src|lab|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
 /** Excludes the naming check and its test, which contain the forbidden patterns as data. */
-const isAsked = (path: string) => !path.startsWith('test/rules/names.')
-const isSource = (path: string) => isTypeScript(path) && isAsked(path)
-const isText = (path: string) => !/(?:package-lock\.json|LICENSE|\.png)$/.test(path) && isAsked(path)
+const isChecked = (path: string) => !path.startsWith('test/rules/names.')
+const isSource = (path: string) => isTypeScript(path) && isChecked(path)
+const isText = (path: string) => !/(?:package-lock\.json|LICENSE|\.png)$/.test(path) && isChecked(path)
 
 test('all source files and directories have descriptive kebab-case names', () => {
-  const paths = files().filter(isCode)
+  const paths = listRepoFiles().filter(isCode)
   assert.deepEqual(
-    paths.flatMap((path) => pathProblems(path).map((problem) => `${path}: ${problem}`)),
+    paths.flatMap((path) => checkPathNames(path).map((problem) => `${path}: ${problem}`)),
     [],
   )
 })
 
 test('no TypeScript source uses a default export, an enum, any, an I prefix or an underscore prefix', () => {
-  assert.deepEqual(violations(wordProblems, isSource), [])
+  assert.deepEqual(findViolations(checkForbiddenSyntax, isSource), [])
 })
 
 test('no file contains a to-do marker', () => {
-  assert.deepEqual(violations(leftoverProblems, isText), [])
+  assert.deepEqual(findViolations(checkTodoMarkers, isText), [])
 })
 
-const PATHS: [string, boolean][] = [
+const PATH_CASES: [string, boolean][] = [
   ['src/ipam/ledger.ts', true],
   ['src/ipam/converge-all.test.ts', true],
   ['src/model/resources.generated.ts', true],
@@ -44,12 +44,12 @@ const PATHS: [string, boolean][] = [
   ['src/bgp/manager.ts', false],
   ['src/Plan/l2.ts', false],
 ]
-for (const [path, right] of PATHS) {
-  test(`checkPathNames ${right ? 'right' : 'wrong'} ${path}`, () =>
-    assert.equal(pathProblems(path).length === 0, right))
+for (const [path, isValid] of PATH_CASES) {
+  test(`checkPathNames ${isValid ? 'right' : 'wrong'} ${path}`, () =>
+    assert.equal(checkPathNames(path).length === 0, isValid))
 }
 
-const WORDS: [string, string, RegExp | null][] = [
+const SYNTAX_CASES: [string, string, RegExp | null][] = [
   ['a named export', 'export function lease() {}', null],
   ['a default export', 'export default function lease() {}', /default export/],
   ['an enum', 'export enum State {}', /an enum/],
@@ -70,9 +70,9 @@ const WORDS: [string, string, RegExp | null][] = [
   ['a TODO comment', '// TODO: tomorrow', /says TODO/],
   ['a FIXME comment', '# FIXME', /says FIXME/],
 ]
-for (const [name, source, expected] of WORDS) {
+for (const [name, source, expected] of SYNTAX_CASES) {
   test(`checkForbiddenSyntax ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = wordProblems('src/l2/a.ts', source)
+    const problems = checkForbiddenSyntax('src/l2/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-import { withoutComments } from './text.ts'
+import { stripComments } from './text.ts'
 
-const FILE = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.[a-z0-9]+(?:-[a-z0-9]+)*)*\.(?:ts|c|h)$/
-const FOLDER = /^\.?[a-z0-9]+(?:-[a-z0-9]+)*$/
+const FILE_NAME = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.[a-z0-9]+(?:-[a-z0-9]+)*)*\.(?:ts|c|h)$/
+const DIRECTORY_NAME = /^\.?[a-z0-9]+(?:-[a-z0-9]+)*$/
 /** Words that do not describe a file's contents, either alone or as part of a name. */
-const EMPTY_WORDS = new Set(['utils', 'util', 'helpers', 'helper', 'misc'])
+const VAGUE_WORDS = new Set(['utils', 'util', 'helpers', 'helper', 'misc'])
 /** Names that are descriptive only with a qualifier, as in `pool-index`. */
-const EMPTY_NAMES = new Set(['common', 'manager', 'index'])
+const VAGUE_NAMES = new Set(['common', 'manager', 'index'])
 
 /** Returns a message for each file or directory name in a source path that is vague or not in kebab-case. */
-export function pathProblems(path: string): string[] {
+export function checkPathNames(path: string): string[] {
   const parts = path.split('/')
   const file = parts.pop() ?? ''
   const names = [...parts, file.replace(/\..*/, '')]
-  const empty = names.filter((name) => EMPTY_NAMES.has(name) || name.split('-').some((word) => EMPTY_WORDS.has(word)))
+  const vague = names.filter((name) => VAGUE_NAMES.has(name) || name.split('-').some((word) => VAGUE_WORDS.has(word)))
   return [
-    ...empty.map((name) => `'${name}' is too vague: name the file or directory after what it implements`),
-    ...(FILE.test(file) ? [] : ['the file name is not in kebab-case']),
-    ...parts.filter((part) => !FOLDER.test(part)).map((part) => `directory '${part}' is not in kebab-case`),
+    ...vague.map((name) => `'${name}' is too vague: name the file or directory after what it implements`),
+    ...(FILE_NAME.test(file) ? [] : ['the file name is not in kebab-case']),
+    ...parts.filter((part) => !DIRECTORY_NAME.test(part)).map((part) => `directory '${part}' is not in kebab-case`),
   ]
 }
 
@@ -33,21 +33,21 @@ const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   [/\bthis\._\w|^\s*(?:private|protected)\s/m, 'an underscore, private or protected member: use #name'],
   [/@ts-(?:ignore|nocheck|expect-error)\b/, 'a suppressed type error: fix the type'],
 ]
-const LEFTOVER = /\b(?:TODO|FIXME|XXX|HACK)\b/
+const TODO_MARKER = /\b(?:TODO|FIXME|XXX|HACK)\b/
 
 /** Returns a message for each forbidden construct or to-do marker in a TypeScript source. */
-export function wordProblems(path: string, source: string): string[] {
-  const code = withoutComments(source)
-  const found = FORBIDDEN.filter(([pattern]) => pattern.test(code) || pattern.test(commentDirectives(source)))
-  return [...found.map(([, words]) => `has ${words}`), ...leftoverProblems(path, source)]
+export function checkForbiddenSyntax(path: string, source: string): string[] {
+  const code = stripComments(source)
+  const found = FORBIDDEN.filter(([pattern]) => pattern.test(code) || pattern.test(extractTsDirectives(source)))
+  return [...found.map(([, message]) => `has ${message}`), ...checkTodoMarkers(path, source)]
 }
 
 /** Checks that a text file has no to-do marker. Open work is tracked in issues, not on the main branch. */
-export function leftoverProblems(_path: string, source: string): string[] {
-  const word = LEFTOVER.exec(source)
+export function checkTodoMarkers(_path: string, source: string): string[] {
+  const word = TODO_MARKER.exec(source)
   return word ? [`contains ${word[0]}: finish the work or open an issue`] : []
 }
 
-function commentDirectives(source: string): string {
+function extractTsDirectives(source: string): string {
   return [...source.matchAll(/@ts-[a-z-]+/g)].join('\n')
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isPure, purityProblems } from './purity.ts'
-import { violations } from './tree.ts'
+import { checkPurity, isPure } from './purity.ts'
+import { findViolations } from './tree.ts'
 
 test('the pure modules use no clocks, timers, sockets or randomness', () => {
-  assert.deepEqual(violations(purityProblems, isPure), [])
+  assert.deepEqual(findViolations(checkPurity, isPure), [])
 })
 
 const CASES: [string, string, RegExp | null][] = [
@@ -23,14 +23,14 @@ const CASES: [string, string, RegExp | null][] = [
 ]
 for (const [name, source, expected] of CASES) {
   test(`checkPurity ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
-    const problems = purityProblems('src/plan/a.ts', source)
+    const problems = checkPurity('src/plan/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })
 }
 
 test('isPure excludes tests, I/O modules, Markdown and files outside src/', () => {
-  const others = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'lab/arp.ts']
-  const asked = ['src/plan/l2.ts', 'src/l2/arp.ts', ...others]
-  assert.deepEqual(asked.filter(isPure), ['src/plan/l2.ts', 'src/l2/arp.ts'])
+  const exempt = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'lab/arp.ts']
+  const paths = ['src/plan/l2.ts', 'src/l2/arp.ts', ...exempt]
+  assert.deepEqual(paths.filter(isPure), ['src/plan/l2.ts', 'src/l2/arp.ts'])
 })

@@ -3,13 +3,13 @@
  * Directories of pure decision logic. It receives time and randomness as input, so that the same input always gives the
  * same result.
  */
-import { importsOf } from './imports.ts'
-import { withoutComments } from './text.ts'
+import { parseImports } from './imports.ts'
+import { stripComments } from './text.ts'
 
-const PURE_FOLDERS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/fleet/', 'src/advice/']
+const PURE_DIRS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/fleet/', 'src/advice/']
 /** Protocol directories, which are pure except for their I/O modules. */
-const PURE_BUT_SHELLS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
-const SHELL = /\/(?:session[^/]*|exchange|crypto)\.ts$/
+const PROTOCOL_DIRS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
+const IO_MODULE = /\/(?:session[^/]*|exchange|crypto)\.ts$/
 const PURE_FILES = [
   'codec.ts',
   'fsm.ts',
@@ -32,17 +32,17 @@ const IMPURE =
 /** Reports whether a source file must be free of sockets, timers, clocks and randomness. */
 export function isPure(path: string): boolean {
   if (!/^src\/.*\.ts$/.test(path) || path.endsWith('.test.ts')) return false
-  if (PURE_BUT_SHELLS.some((folder) => path.startsWith(folder))) return !SHELL.test(path)
-  return PURE_FOLDERS.some((folder) => path.startsWith(folder)) || PURE_FILES.some((name) => path.endsWith(`/${name}`))
+  if (PROTOCOL_DIRS.some((folder) => path.startsWith(folder))) return !IO_MODULE.test(path)
+  return PURE_DIRS.some((folder) => path.startsWith(folder)) || PURE_FILES.some((name) => path.endsWith(`/${name}`))
 }
 
 /** Returns a message for each impure import or call in a file that `isPure` selects. */
-export function purityProblems(_path: string, source: string): string[] {
-  const packages = importsOf(source).filter(({ specifier }) => !specifier.startsWith('.'))
+export function checkPurity(_path: string, source: string): string[] {
+  const packages = parseImports(source).filter(({ specifier }) => !specifier.startsWith('.'))
   const modules = packages.filter(({ specifier, typeOnly }) => !typeOnly && !PURE_MODULES.has(specifier))
   return [
     ...modules.map(({ specifier }) => `imports ${specifier}: pure code must not perform I/O`),
-    ...[...withoutComments(source).matchAll(IMPURE)].map(
+    ...[...stripComments(source).matchAll(IMPURE)].map(
       ([found]) => `uses ${found}: pure code must receive time and randomness as input`,
     ),
   ]

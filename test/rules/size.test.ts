@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { countCodeLines, sizeProblems } from './size.ts'
-import { isGenerated, isTest, violations } from './tree.ts'
+import { checkFileLength, countCodeLines } from './size.ts'
+import { findViolations, isGenerated, isTest } from './tree.ts'
 
-const asked = (path: string) => /\.(?:ts|c|h)$/.test(path) && !isTest(path) && !isGenerated(path)
+const isChecked = (path: string) => /\.(?:ts|c|h)$/.test(path) && !isTest(path) && !isGenerated(path)
 
 test('no hand-written source file exceeds the line limit', () => {
-  assert.deepEqual(violations(sizeProblems, asked), [])
+  assert.deepEqual(findViolations(checkFileLength, isChecked), [])
 })
 
 const CASES: [string, string, number, boolean][] = [
@@ -17,14 +17,14 @@ const CASES: [string, string, number, boolean][] = [
   ['a file of 151 lines in src/lib/', 'src/lib/a.ts', 151, false],
   ['a C file of 401 lines', 'src/os/native/a.c', 401, false],
 ]
-for (const [name, path, lines, right] of CASES) {
-  test(`checkFileLength ${right ? 'right' : 'wrong'} ${name}`, () => {
-    assert.equal(sizeProblems(path, 'x\n'.repeat(lines)).length, right ? 0 : 1)
+for (const [name, path, lines, isValid] of CASES) {
+  test(`checkFileLength ${isValid ? 'right' : 'wrong'} ${name}`, () => {
+    assert.equal(checkFileLength(path, 'x\n'.repeat(lines)).length, isValid ? 0 : 1)
   })
 }
 
 test('sizeProblems accepts a file that exceeds the limit only with its comments and blank lines', () => {
-  assert.deepEqual(sizeProblems('src/l2/a.ts', '// A comment.\nx\n\n'.repeat(400)), [])
+  assert.deepEqual(checkFileLength('src/l2/a.ts', '// A comment.\nx\n\n'.repeat(400)), [])
 })
 
 const LINE_COUNTS = [

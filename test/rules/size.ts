@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-const LIMIT = 400
-const LIB_LIMIT = 150
+const MAX_LINES = 400
+const MAX_LIB_LINES = 150
 
 /** Matches a block comment that starts a line. The same characters later in a line may be part of a string, such as a glob. */
 const LEADING_BLOCK_COMMENT = /^[ \t]*\/\*[\s\S]*?\*\//gm
@@ -9,8 +9,8 @@ const LEADING_BLOCK_COMMENT = /^[ \t]*\/\*[\s\S]*?\*\//gm
  * Checks that a hand-written TypeScript or C file does not have too many lines of code, and returns one message if it does.
  * Comments and blank lines are not counted (docs/dev/decisions/0026-file-size-limit.md).
  */
-export function sizeProblems(path: string, source: string): string[] {
-  const limit = path.startsWith('src/lib/') ? LIB_LIMIT : LIMIT
+export function checkFileLength(path: string, source: string): string[] {
+  const limit = path.startsWith('src/lib/') ? MAX_LIB_LINES : MAX_LINES
   const lines = countCodeLines(source)
   return lines <= limit
     ? []

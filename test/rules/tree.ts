@@ -12,13 +12,13 @@ export const ROOT = join(import.meta.dirname, '../..')
  * A convention check. Returns one message per problem in a file, or none if the file conforms. `path` is relative to
  * the repository root.
  */
-export type Rule = (path: string, source: string) => readonly string[]
+export type ConventionCheck = (path: string, source: string) => readonly string[]
 
 /**
  * Returns the sorted paths of all tracked and untracked, non-ignored files. Omits files that git lists but that were
  * deleted from disk.
  */
-export function files(): string[] {
+export function listRepoFiles(): string[] {
   // CI may run as a user who does not own the checkout.
   const git = [
     '-c',
@@ -35,17 +35,17 @@ export function files(): string[] {
   return paths.toSorted()
 }
 
-export function read(path: string): string {
+export function readRepoFile(path: string): string {
   return readFileSync(join(ROOT, path), 'utf8')
 }
 
 /**
  * Runs a convention check on every file that `applies` selects, and returns the messages prefixed with the file path.
  */
-export function violations(rule: Rule, applies: (path: string) => boolean): string[] {
-  return files()
+export function findViolations(check: ConventionCheck, applies: (path: string) => boolean): string[] {
+  return listRepoFiles()
     .filter(applies)
-    .flatMap((path) => rule(path, read(path)).map((sentence) => `${path}: ${sentence}`))
+    .flatMap((path) => check(path, readRepoFile(path)).map((message) => `${path}: ${message}`))
 }
 
 export const isTypeScript = (path: string): boolean => path.endsWith('.ts')

@@ -3,19 +3,24 @@
  * Fixture of two simulated hosts that run BFD with each other. It records their session reports and every packet that
  * they send.
  */
-import { type ControlPacket, decode } from '../../src/bfd/codec.ts'
-import { type BfdNeed, type BfdProfileTimers, BfdSessions, type BfdView } from '../../src/bfd/sessions.ts'
+import { type BfdControlPacket, decodeControlPacket } from '../../src/bfd/codec.ts'
+import {
+  type BfdProfileTimers,
+  type BfdSessionConfig,
+  BfdSessionManager,
+  type BfdSessionStatus,
+} from '../../src/bfd/sessions.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { Datagrams, Network, SocketAddress } from '../../src/lib/sockets.ts'
-import { SimBfdReflex } from '../sim/bfd-reflex.ts'
+import type { DatagramSocket, SocketAddress, SocketFactory } from '../../src/lib/sockets.ts'
+import { SimBfdFastPath } from '../sim/bfd-reflex.ts'
 import { SimClock } from '../sim/clock.ts'
-import { PausingClock } from '../sim/clock-pausing.ts'
+import { SuspendableClock } from '../sim/clock-pausing.ts'
 import { SimNetwork } from '../sim/network.ts'
 
-export const A = '192.0.2.1'
-export const B = '192.0.2.2'
+export const ADDRESS_A = '192.0.2.1'
+export const ADDRESS_B = '192.0.2.2'
 /** Default BFD profile of the tests: an interval of 100 ms and a detect multiplier of 3. */
-export const PROFILE: BfdProfileTimers = {
+export const DEFAULT_BFD_PROFILE: BfdProfileTimers = {
   transmitMs: 100,
   receiveMs: 100,
   detectMult: 3,
@@ -26,9 +31,9 @@ export const PROFILE: BfdProfileTimers = {
 const CONTROL_PORTS = new Set([3784, 4784])
 const ECHO_PORT = 3785
 
-export type World = Readonly<{ clock: SimClock; network: SimNetwork }>
+export type BfdSimulation = Readonly<{ clock: SimClock; network: SimNetwork }>
 
-export function newWorld(): World {
+export function createBfdSimulation(): BfdSimulation {
   const clock = new SimClock()
   return { clock, network: new SimNetwork(clock) }
 }
@@ -37,12 +42,12 @@ export function newWorld(): World {
  * Builds the BFD session configuration that a BGPPeer named `peer` requests: by default a single-hop session with
  * `address`.
  */
-export function need(
+export function buildBfdConfig(
   address: string,
   timers: Partial<BfdProfileTimers> = {},
-  fields: Partial<Omit<BfdNeed, 'timers'>> = {},
-): BfdNeed {
-  const local = address === A ? B : A
+  fields: Partial<Omit<BfdSessionConfig, 'timers'>> = {},
+): BfdSessionConfig {
+  const local = address === ADDRESS_A ? ADDRESS_B : ADDRESS_A
   const profile = 'fast'
   return {
     name: 'peer',
@@ -52,13 +57,13 @@ export function need(
     device: null,
     profile,
     ...fields,
-    timers: { ...PROFILE, ...timers },
+    timers: { ...DEFAULT_BFD_PROFILE, ...timers },
   }
 }
 
 /** Counter that gives each router instance its own seed, so that discriminators differ between routers and restarts. */
-let seeds = 0
-function randomFrom(seed: number): () => number {
+let lastSeed = 0
+function createSeededRandom(seed: number): () => number {
   let state = seed
   return () => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
@@ -66,54 +71,59 @@ function randomFrom(seed: number): () => number {
   }
 }
 
-export type Said = Readonly<{ atMs: number; to: SocketAddress; packet: ControlPacket; datagram: Uint8Array }>
+export type SentBfdPacket = Readonly<{
+  atMs: number
+  to: SocketAddress
+  packet: BfdControlPacket
+  datagram: Uint8Array
+}>
 
-export class Router {
+export class SimBfdRouter {
   /** Session transitions reported so far, as `up <peer>` or `down <peer>: <reason>`. */
   readonly reports: string[] = []
   readonly lines: string[] = []
-  readonly said: Said[] = []
-  readonly clock: PausingClock
-  readonly reflex: SimBfdReflex
-  readonly sessions: BfdSessions
+  readonly sent: SentBfdPacket[] = []
+  readonly clock: SuspendableClock
+  readonly fastPath: SimBfdFastPath
+  readonly sessions: BfdSessionManager
   readonly address: string
   /** The router's UDP sockets by port, used to spoof packets from its address. */
-  readonly sockets = new Map<number, Datagrams>()
+  readonly sockets = new Map<number, DatagramSocket>()
   /** Number of intermediate routers between this router and every other host. */
   hops = 0
   /**
    * Whether to drop everything that this router sends to the Echo port 3785, both originated and looped-back packets.
    */
-  losesEchoes = false
+  dropsEchoes = false
   /** Number of datagrams that this router sent to the Echo port. */
   echoes = 0
   /** For each session failure, the peer's Control Plane Independent (C) bit. */
-  readonly independent: boolean[] = []
+  readonly peerIndependentFlags: boolean[] = []
 
-  constructor({ clock, network }: World, address: string, others: readonly string[] = []) {
+  constructor({ clock, network }: BfdSimulation, address: string, extraAddresses: readonly string[] = []) {
     this.address = address
-    this.clock = new PausingClock(clock)
-    const random = randomFrom(++seeds)
-    this.reflex = new SimBfdReflex({
+    this.clock = new SuspendableClock(clock)
+    const random = createSeededRandom(++lastSeed)
+    this.fastPath = new SimBfdFastPath({
       clock: this.clock,
-      network: this.#tapped(network.host([address, ...others])),
+      network: this.#tapNetwork(network.addHost([address, ...extraAddresses])),
       random,
     })
-    this.sessions = new BfdSessions({
-      reflex: this.reflex,
+    this.sessions = new BfdSessionManager({
+      fastPath: this.fastPath,
       clock: this.clock,
       random,
       log: createLog('all', (line) => this.lines.push(line)),
       onUp: (names) => this.reports.push(`up ${names.join(' ')}`),
-      onDown: (names, why, { peerIndependent }) => {
-        this.reports.push(`down ${names.join(' ')}: ${why}`)
-        this.independent.push(peerIndependent)
+      onDown: (names, reason, { peerIndependent }) => {
+        this.reports.push(`down ${names.join(' ')}: ${reason}`)
+        this.peerIndependentFlags.push(peerIndependent)
       },
     })
   }
 
-  configure(...needs: readonly BfdNeed[]): void {
-    this.sessions.configure(needs)
+  configure(...configs: readonly BfdSessionConfig[]): void {
+    this.sessions.configure(configs)
   }
 
   get isUp(): boolean | null {
@@ -121,9 +131,9 @@ export class Router {
   }
 
   /** Status of the router's only BFD session. Throws unless there is exactly one. */
-  get view(): BfdView {
-    const [view, ...others] = [...this.sessions.views()]
-    if (!view || others.length > 0) throw new Error('this router does not have exactly one session')
+  get view(): BfdSessionStatus {
+    const [view, ...extraAddresses] = [...this.sessions.listStatuses()]
+    if (!view || extraAddresses.length > 0) throw new Error('this router does not have exactly one session')
     return view
   }
 
@@ -141,15 +151,15 @@ export class Router {
    * Wraps the network to record sent packets and apply the hop count. The simulated wire format prefixes each packet
    * with a TTL byte.
    */
-  #tapped(network: Network): Pick<Network, 'bindDatagrams'> {
-    const bindDatagrams: Network['bindDatagrams'] = async (binding) => {
+  #tapNetwork(network: SocketFactory): Pick<SocketFactory, 'bindDatagrams'> {
+    const bindDatagrams: SocketFactory['bindDatagrams'] = async (binding) => {
       const socket = await network.bindDatagrams(binding)
       const send = (to: SocketAddress, datagram: Uint8Array) => {
-        const packet = decode(datagram.subarray(1))
+        const packet = decodeControlPacket(datagram.subarray(1))
         const isControl = CONTROL_PORTS.has(to.port) && !('malformed' in packet)
-        if (isControl) this.said.push({ atMs: this.clock.monotonicMs(), to, packet, datagram })
+        if (isControl) this.sent.push({ atMs: this.clock.monotonicMs(), to, packet, datagram })
         if (to.port === ECHO_PORT) this.echoes++
-        if (to.port === ECHO_PORT && this.losesEchoes) return
+        if (to.port === ECHO_PORT && this.dropsEchoes) return
         socket.send(to, Uint8Array.of((datagram[0] ?? 0) - this.hops, ...datagram.subarray(1)))
       }
       this.sockets.set(socket.local.port, socket)
@@ -159,23 +169,26 @@ export class Router {
   }
 }
 
-export type Pair = World & Readonly<{ a: Router; b: Router }>
+export type BfdRouterPair = BfdSimulation & Readonly<{ a: SimBfdRouter; b: SimBfdRouter }>
 
 /**
  * Starts two BFD routers with the given session configurations and advances the clock by 500 ms, so that the session
  * can come Up.
  */
-export async function pair(ofA: BfdNeed = need(B), ofB: BfdNeed = need(A)): Promise<Pair> {
-  const world = newWorld()
-  const [a, b] = [new Router(world, A), new Router(world, B)]
-  a.configure(ofA)
-  b.configure(ofB)
-  await world.clock.advance(500)
-  return { ...world, a, b }
+export async function startBfdPair(
+  configA: BfdSessionConfig = buildBfdConfig(ADDRESS_B),
+  configB: BfdSessionConfig = buildBfdConfig(ADDRESS_A),
+): Promise<BfdRouterPair> {
+  const sim = createBfdSimulation()
+  const [a, b] = [new SimBfdRouter(sim, ADDRESS_A), new SimBfdRouter(sim, ADDRESS_B)]
+  a.configure(configA)
+  b.configure(configB)
+  await sim.clock.advance(500)
+  return { ...sim, a, b }
 }
 
 /** Kills a router's process and host abruptly, without a final packet. */
-export function kill({ network }: World, router: Router): void {
+export function killRouter({ network }: BfdSimulation, router: SimBfdRouter): void {
   network.kill(router.address)
   router.clock.kill()
 }

@@ -5,72 +5,74 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BgpSpeaker } from '../../src/bgp/speaker.ts'
+import { BgpServer } from '../../src/bgp/speaker.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { Metrics } from '../../src/lib/metrics.ts'
+import { MetricRegistry } from '../../src/lib/metrics.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
-import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
-import { jsonPieces } from '../../src/programs/listeners/documents.ts'
-import { BgpDebug } from '../../src/programs/speaker/routers/bgp-debug.ts'
+import { getNestedField, getNestedList } from '../../src/lib/unchecked.ts'
+import { streamJsonObject } from '../../src/programs/listeners/documents.ts'
+import { BgpDebugLog } from '../../src/programs/speaker/routers/bgp-debug.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
-import { peersDocument } from '../../src/programs/speaker/routers/peers-document.ts'
-import type { PeerReadings } from '../../src/programs/speaker/routers/peers-readings.ts'
-import { Router, SpeakerWorld, setupOf } from './bgp-speaker-world.ts'
+import { buildPeersResponse } from '../../src/programs/speaker/routers/peers-document.ts'
+import type { BgpPeerStats } from '../../src/programs/speaker/routers/peers-readings.ts'
+import { BgpSpeakerSimulation, buildPeerConfig, SimBgpRouter } from './bgp-speaker-world.ts'
 
 const NODE = '10.0.0.11'
 const TOR = '10.0.0.1'
 const PREFIX = parseCidr('192.0.2.1/32') ?? assert.fail()
 
-async function looking() {
-  const world = new SpeakerWorld()
-  const router = await Router.at(world, TOR, [NODE])
+async function createFixture() {
+  const sim = new BgpSpeakerSimulation()
+  const router = await SimBgpRouter.start(sim, TOR, [NODE])
   const lines: string[] = []
-  const readings: PeerReadings = {
+  const stats: BgpPeerStats = {
     node: 'iris1',
     peers: () => speaker.peers(),
     configured: () => undefined,
     sent: (name) => speaker.sent(name),
-    held: (name) => speaker.held(name),
+    suppressed: (name) => speaker.listSuppressed(name),
     bfd: () => [],
   }
-  const debug = new BgpDebug(
+  const debug = new BgpDebugLog(
     createLog('info', (line) => lines.push(line)),
-    readings,
+    stats,
   )
-  const speaker = new BgpSpeaker({
-    sockets: world.peers.host([NODE]),
-    clock: world.clock,
-    random: world.random,
+  const speaker = new BgpServer({
+    sockets: sim.peers.addHost([NODE]),
+    clock: sim.clock,
+    random: sim.random,
     restarting: false,
-    ownAddresses: () => ({ ipv4: parseIp(NODE) ?? null, ipv6: null, linkLocal: null }),
+    resolveNextHops: () => ({ ipv4: parseIp(NODE) ?? null, ipv6: null, linkLocal: null }),
     onEvent: () => {},
     onFault: assert.fail,
     onMessage: (...message) => debug.message(...message),
   })
-  const told = (): unknown => JSON.parse([...jsonPieces(peersDocument(readings))].join(''))
-  const metrics = new Metrics()
-  registerPeerMetrics(metrics, readings)
-  return { world, router, lines, debug, speaker, told, metrics }
+  const getResponse = (): unknown => JSON.parse([...streamJsonObject(buildPeersResponse(stats))].join(''))
+  const metrics = new MetricRegistry()
+  registerPeerMetrics(metrics, stats)
+  return { sim, router, lines, debug, speaker, getResponse, metrics }
 }
 
 test("the looking glass shows a peer's state, routes, metrics and messages from the first dial until its removal", async () => {
-  const { world, debug, lines, speaker, told, metrics } = await looking()
+  const { sim, debug, lines, speaker, getResponse, metrics } = await createFixture()
   const path = { localPref: null, communities: [0xffff_ff01], largeCommunities: [], med: 7, prepend: [] }
   speaker.set('default/web', [{ peer: 'tor', route: { prefix: PREFIX, ...path } }])
-  speaker.planned()
-  speaker.configure([setupOf('tor', TOR)])
-  assert.deepEqual(fieldAt(told(), 'held'), [{ peer: 'tor', prefix: '192.0.2.1/32', why: 'notEstablished' }])
+  speaker.markPlanned()
+  speaker.configure([buildPeerConfig('tor', TOR)])
+  assert.deepEqual(getNestedField(getResponse(), 'held'), [
+    { peer: 'tor', prefix: '192.0.2.1/32', why: 'notEstablished' },
+  ])
   assert.deepEqual(debug.debugBgp(TOR, true), ['tor'])
-  await world.until(() => listAt(told(), 'routes').length > 0, 60_000, 'the route is advertised')
+  await sim.waitUntil(() => getNestedList(getResponse(), 'routes').length > 0, 60_000, 'the route is advertised')
 
-  const document = told()
-  assert.equal(fieldAt(listAt(document, 'peers')[0], 'state'), 'Established')
-  assert.deepEqual(fieldAt(document, 'held'), [])
-  const [route] = listAt(document, 'routes')
+  const response = getResponse()
+  assert.equal(getNestedField(getNestedList(response, 'peers')[0], 'state'), 'Established')
+  assert.deepEqual(getNestedField(response, 'held'), [])
+  const [route] = getNestedList(response, 'routes')
   const fields = ['peer', 'prefix', 'nextHops', 'asPath', 'med', 'communities']
   assert.deepEqual(
-    fields.map((field) => fieldAt(route, field)),
+    fields.map((field) => getNestedField(route, field)),
     ['tor', '192.0.2.1/32', [NODE], '64500', 7, ['no-export']],
   )
   assert.match(metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 1$/m)
@@ -81,22 +83,22 @@ test("the looking glass shows a peer's state, routes, metrics and messages from 
   assert.match(log, /"type":"update","announced":\["192\.0\.2\.1\/32"\]/)
 
   speaker.configure([])
-  assert.deepEqual([fieldAt(told(), 'peers'), fieldAt(told(), 'routes')], [[], []])
+  assert.deepEqual([getNestedField(getResponse(), 'peers'), getNestedField(getResponse(), 'routes')], [[], []])
   assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
 })
 
 test('the looking glass shows why a BGP session closed and reports it as down in the metrics', async () => {
-  const { world, router, lines, debug, speaker, told, metrics } = await looking()
-  speaker.planned()
-  speaker.configure([setupOf('tor', TOR)])
-  const state = () => fieldAt(listAt(told(), 'peers')[0], 'state')
-  await world.until(() => state() === 'Established', 60_000, 'the session is up')
+  const { sim, router, lines, debug, speaker, getResponse, metrics } = await createFixture()
+  speaker.markPlanned()
+  speaker.configure([buildPeerConfig('tor', TOR)])
+  const state = () => getNestedField(getNestedList(getResponse(), 'peers')[0], 'state')
+  await sim.waitUntil(() => state() === 'Established', 60_000, 'the session is up')
   assert.deepEqual(lines, [], 'messages must not be logged until debugging is enabled')
   debug.debugBgp('tor', true)
-  router.of(NODE).session.stop({ kind: 'drain', text: 'moved to rack 4' })
-  await world.until(() => state() !== 'Established', 10_000, 'the session is down')
-  const [peer] = listAt(told(), 'peers')
-  assert.match(String(fieldAt(peer, 'lastError', 'why')), /moved to rack 4/)
+  router.getSession(NODE).session.stop({ kind: 'drain', text: 'moved to rack 4' })
+  await sim.waitUntil(() => state() !== 'Established', 10_000, 'the session is down')
+  const [peer] = getNestedList(getResponse(), 'peers')
+  assert.match(String(getNestedField(peer, 'lastError', 'why')), /moved to rack 4/)
   assert.match(
     lines.join(''),
     /"type":"notification","says":"Cease: administrative shutdown \(\\"moved to rack 4\\"\)"/,

@@ -4,106 +4,114 @@
  * they receive.
  */
 import assert from 'node:assert/strict'
-import type { OwnAddresses } from '../../src/bgp/attributes.ts'
-import { encode } from '../../src/bgp/codec/codec.ts'
+import type { NextHopAddresses } from '../../src/bgp/attributes.ts'
+import { encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import {
   type AddressFamily,
-  type Attributes,
-  type Dialect,
-  INITIAL_DIALECT,
-  type Message,
-  type Update,
+  type BgpMessage,
+  type CodecOptions,
+  INITIAL_CODEC_OPTIONS,
+  type PathAttributes,
+  type UpdateMessage,
 } from '../../src/bgp/codec/message.ts'
-import type { Config } from '../../src/bgp/negotiate.ts'
-import type { PeerEvent, PeerSetup, PeerView } from '../../src/bgp/peer-setup.ts'
+import type { BgpSessionConfig } from '../../src/bgp/negotiate.ts'
+import type { BgpPeerConfig, BgpPeerEvent, BgpPeerStatus } from '../../src/bgp/peer-setup.ts'
 import type { PeerRoute } from '../../src/bgp/rib-offers.ts'
-import type { Path } from '../../src/bgp/route.ts'
-import { BgpSession, type Send } from '../../src/bgp/session.ts'
-import { BgpSpeaker } from '../../src/bgp/speaker.ts'
+import type { BgpPath } from '../../src/bgp/route.ts'
+import { BgpSession, type SendMessageFn } from '../../src/bgp/session.ts'
+import { BgpServer } from '../../src/bgp/speaker.ts'
 import { formatIp, parseIp } from '../../src/lib/ip.ts'
 import { formatCidr, parseCidr } from '../../src/lib/prefix.ts'
-import { randomOf } from '../fuzz/mutations.ts'
+import { createSeededRandom } from '../fuzz/mutations.ts'
 import { SimClock } from '../sim/clock.ts'
-import { PausingClock } from '../sim/clock-pausing.ts'
+import { SuspendableClock } from '../sim/clock-pausing.ts'
 import { SimNetwork } from '../sim/network.ts'
-import { PeerNetwork, type SimPeerSockets } from '../sim/peer-sockets.ts'
+import { SimBgpNetwork, type SimPeerSockets } from '../sim/peer-sockets.ts'
 
-export const PORT = 179
-const OUR_ASN = 64_500
+export const BGP_PORT = 179
+const NODE_ASN = 64_500
 const STEP_MS = 10
 
 /** Simulated clock, network and seeded random source shared by the nodes and routers of a BgpSpeaker test. */
-export class SpeakerWorld {
+export class BgpSpeakerSimulation {
   readonly clock = new SimClock()
   readonly network: SimNetwork
-  readonly peers: PeerNetwork
+  readonly peers: SimBgpNetwork
   readonly random: () => number
 
   constructor(seed = 1) {
     this.network = new SimNetwork(this.clock, { seed })
-    this.peers = new PeerNetwork(this.clock, this.network)
-    this.random = randomOf(seed)
+    this.peers = new SimBgpNetwork(this.clock, this.network)
+    this.random = createSeededRandom(seed)
   }
 
   /**
    * Advances simulated time until the condition holds, and fails after `limitMs`. It advances in steps so that the
    * speaker can send UPDATEs on the real event loop in between.
    */
-  async until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
+  async waitUntil(condition: () => boolean, limitMs: number, description: string): Promise<void> {
     const untilMs = this.clock.monotonicMs() + limitMs
     while (!(await this.clock.runUntil(condition, STEP_MS))) {
-      assert.ok(this.clock.monotonicMs() < untilMs, `timed out after ${limitMs / 1000} s waiting until ${what}`)
+      assert.ok(this.clock.monotonicMs() < untilMs, `timed out after ${limitMs / 1000} s waiting until ${description}`)
     }
   }
 }
 
 /** A simulated node that runs a BgpSpeaker and records its peer events and errors. */
-export class NodeUnderTest {
+export class SimBgpNode {
   readonly address: string
   readonly sockets: SimPeerSockets
-  readonly speaker: BgpSpeaker
-  readonly process: PausingClock
-  readonly events: PeerEvent[] = []
-  readonly faults: Error[] = []
-  own: OwnAddresses
+  readonly speaker: BgpServer
+  readonly process: SuspendableClock
+  readonly events: BgpPeerEvent[] = []
+  readonly errors: Error[] = []
+  localAddresses: NextHopAddresses
 
-  constructor(world: SpeakerWorld, address: string, { restarting = false }: Readonly<{ restarting?: boolean }> = {}) {
+  constructor(
+    sim: BgpSpeakerSimulation,
+    address: string,
+    { restarting = false }: Readonly<{ restarting?: boolean }> = {},
+  ) {
     this.address = address
-    this.sockets = world.peers.host([address])
-    this.process = new PausingClock(world.clock)
+    this.sockets = sim.peers.addHost([address])
+    this.process = new SuspendableClock(sim.clock)
     const ip = parseIp(address) ?? null
-    this.own = { ipv4: ip?.family === 'ipv4' ? ip : null, ipv6: ip?.family === 'ipv6' ? ip : null, linkLocal: null }
-    this.speaker = new BgpSpeaker({
+    this.localAddresses = {
+      ipv4: ip?.family === 'ipv4' ? ip : null,
+      ipv6: ip?.family === 'ipv6' ? ip : null,
+      linkLocal: null,
+    }
+    this.speaker = new BgpServer({
       sockets: this.sockets,
       clock: this.process,
-      random: world.random,
+      random: sim.random,
       restarting,
-      ownAddresses: () => this.own,
+      resolveNextHops: () => this.localAddresses,
       onEvent: (event) => this.events.push(event),
-      onFault: (fault) => this.faults.push(fault),
+      onFault: (error) => this.errors.push(error),
     })
   }
 
-  view(name: string): PeerView {
+  getPeerStatus(name: string): BgpPeerStatus {
     const view = [...this.speaker.peers()].find((one) => one.name === name)
     assert.ok(view, `peer ${name} does not exist`)
     return view
   }
 
   isUp(name: string): boolean {
-    return this.view(name).session.state === 'Established'
+    return this.getPeerStatus(name).session.state === 'Established'
   }
 
   /** Returns the session events of one peer as text, such as `up` or `down: <reason>`. */
-  story(name: string): string[] {
+  listPeerEvents(name: string): string[] {
     return this.events
       .filter(({ peer }) => peer === name)
       .map((one) => ('why' in one ? `${one.type}: ${one.why}` : one.type))
   }
 }
 
-export const NODE_CONFIG: Config = {
-  localAsn: OUR_ASN,
+export const NODE_SESSION_CONFIG: BgpSessionConfig = {
+  localAsn: NODE_ASN,
   remoteAs: 'external',
   routerId: 1,
   holdMs: 90_000,
@@ -117,46 +125,46 @@ export const NODE_CONFIG: Config = {
 }
 
 /** Builds the configuration of a BGP peer that the node dials at the given address. */
-export function setupOf(name: string, address: string, config: Partial<Config> = {}): PeerSetup {
-  const dial = { to: { address, port: PORT } }
-  return { name, config: { ...NODE_CONFIG, ...config }, reach: { dial, withheld: null } }
+export function buildPeerConfig(name: string, address: string, config: Partial<BgpSessionConfig> = {}): BgpPeerConfig {
+  const dial = { to: { address, port: BGP_PORT } }
+  return { name, config: { ...NODE_SESSION_CONFIG, ...config }, transport: { dial, withheld: null } }
 }
 
 /** Returns a copy of a BGP peer configuration in which dialing is blocked because BFD is not up. */
-export function withheldOf(setup: PeerSetup): PeerSetup {
+export function withDialBlocked(peerConfig: BgpPeerConfig): BgpPeerConfig {
   const withheld = { reason: 'waitsForBfd', message: 'BFD is not up' } as const
-  return { ...setup, reach: { dial: null, withheld } }
+  return { ...peerConfig, transport: { dial: null, withheld } }
 }
 
 /** A simulated BGP router with one passive session per node, each with its table of received routes. */
-export class Router {
+export class SimBgpRouter {
   readonly address: string
-  readonly sessions = new Map<string, RouterSession>()
+  readonly sessions = new Map<string, SimRouterSession>()
 
   constructor(address: string) {
     this.address = address
   }
 
   /** Creates a router that listens at `address` and accepts BGP connections from the given nodes. */
-  static async at(
-    world: SpeakerWorld,
+  static async start(
+    sim: BgpSpeakerSimulation,
     address: string,
     nodes: readonly string[],
-    config: Partial<Config> = {},
-  ): Promise<Router> {
-    const router = new Router(address)
-    const sockets = world.peers.host([address])
-    for (const node of nodes) router.sessions.set(node, new RouterSession(world, config))
+    config: Partial<BgpSessionConfig> = {},
+  ): Promise<SimBgpRouter> {
+    const router = new SimBgpRouter(address)
+    const sockets = sim.peers.addHost([address])
+    for (const node of nodes) router.sessions.set(node, new SimRouterSession(sim, config))
     await sockets.listen({
-      local: { address, port: PORT },
+      local: { address, port: BGP_PORT },
       peers: new Map(nodes.map((node) => [node, {}])),
-      onStream: (stream) => router.of(stream.remote.address).session.accept(stream),
-      onFault: assert.fail,
+      onStream: (stream) => router.getSession(stream.remote.address).session.accept(stream),
+      onError: assert.fail,
     })
     return router
   }
 
-  of(node: string): RouterSession {
+  getSession(node: string): SimRouterSession {
     const session = this.sessions.get(node)
     assert.ok(session, `router ${this.address} has no session for ${node}`)
     return session
@@ -164,42 +172,42 @@ export class Router {
 }
 
 /** The router's side of one BGP session. Records the received UPDATEs and the resulting routes. */
-export class RouterSession {
+export class SimRouterSession {
   readonly session: BgpSession
-  readonly process: PausingClock
+  readonly process: SuspendableClock
   /** All UPDATEs received on the current connection. */
-  updates: Update[] = []
+  updates: UpdateMessage[] = []
   readonly log: string[] = []
   /** The routes that the node currently advertises, by prefix. */
-  readonly routes = new Map<string, Readonly<{ attributes: Attributes; nextHops: readonly string[] }>>()
-  #dialect: Dialect = INITIAL_DIALECT
-  #send: Send = () => assert.fail('cannot send: the session was never established')
+  readonly routes = new Map<string, Readonly<{ attributes: PathAttributes; nextHops: readonly string[] }>>()
+  #codecOptions: CodecOptions = INITIAL_CODEC_OPTIONS
+  #send: SendMessageFn = () => assert.fail('cannot send: the session was never established')
 
-  constructor(world: SpeakerWorld, config: Partial<Config>) {
-    this.process = new PausingClock(world.clock)
+  constructor(sim: BgpSpeakerSimulation, config: Partial<BgpSessionConfig>) {
+    this.process = new SuspendableClock(sim.clock)
     this.session = new BgpSession({
-      config: { ...NODE_CONFIG, localAsn: 64_600, remoteAs: OUR_ASN, routerId: 99, passive: true, ...config },
+      config: { ...NODE_SESSION_CONFIG, localAsn: 64_600, remoteAs: NODE_ASN, routerId: 99, passive: true, ...config },
       restarting: false,
       clock: this.process,
-      random: world.random,
+      random: sim.random,
       connect: () => assert.fail('simulated routers must not dial'),
-      onEstablished: ({ dialect }, send) => {
+      onEstablished: ({ codecOptions }, send) => {
         this.log.push('up')
-        this.#dialect = dialect
+        this.#codecOptions = codecOptions
         this.#send = send
         this.updates = []
         this.routes.clear()
       },
-      onDown: (why) => this.log.push(`down: ${why}`),
-      onFailed: (why) => this.log.push(`failed: ${why}`),
-      onUpdate: (update) => this.#take(update),
+      onDown: (reason) => this.log.push(`down: ${reason}`),
+      onFailed: (reason) => this.log.push(`failed: ${reason}`),
+      onUpdate: (update) => this.#applyUpdate(update),
       onRefresh: () => undefined,
     })
     this.session.start()
   }
 
-  say(message: Message): void {
-    this.#send(encode(message, this.#dialect))
+  sendMessage(message: BgpMessage): void {
+    this.#send(encodeBgpMessage(message, this.#codecOptions))
   }
 
   get prefixes(): string[] {
@@ -211,12 +219,12 @@ export class RouterSession {
   }
 
   /** Number of BGP messages received so far, excluding KEEPALIVEs. */
-  get heard(): number {
-    const { open, update, notification, routeRefresh } = this.session.view().counters.received
+  get receivedMessageCount(): number {
+    const { open, update, notification, routeRefresh } = this.session.getStatus().counters.received
     return open + update + notification + routeRefresh
   }
 
-  #take(update: Update): void {
+  #applyUpdate(update: UpdateMessage): void {
     this.updates.push(update)
     for (const { prefixes } of update.unreach) for (const prefix of prefixes) this.routes.delete(formatCidr(prefix))
     for (const { prefixes, nextHops } of update.reach) {
@@ -226,16 +234,16 @@ export class RouterSession {
   }
 }
 
-const PLAIN: Path = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
+const DEFAULT_PATH: BgpPath = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
 
 /** Builds routes that advertise one prefix to each of the given BGP peers. */
-export function routesTo(peers: readonly string[], prefix: string, path: Partial<Path> = {}): PeerRoute[] {
+export function buildPeerRoutes(peers: readonly string[], prefix: string, path: Partial<BgpPath> = {}): PeerRoute[] {
   const cidr = parseCidr(prefix)
   assert.ok(cidr, `${prefix} is not a valid prefix`)
-  return peers.map((peer) => ({ peer, route: { prefix: cidr, ...PLAIN, ...path } }))
+  return peers.map((peer) => ({ peer, route: { prefix: cidr, ...DEFAULT_PATH, ...path } }))
 }
 
 /** Returns the n-th /32 prefix in 203.0.0.0/8, for tests that need many distinct routes. */
-export function hostPrefix(n: number): string {
+export function getHostPrefix(n: number): string {
   return `203.${(n >> 16) & 255}.${(n >> 8) & 255}.${n & 255}/32`
 }

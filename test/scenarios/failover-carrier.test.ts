@@ -5,17 +5,17 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BROADCAST_MAC, encode } from '../../src/l2/arp.ts'
-import { ROUND_INTERVAL_MS } from '../../src/l2/burst.ts'
+import { BROADCAST_MAC, encodeArpFrame } from '../../src/l2/arp.ts'
+import { ANNOUNCE_INTERVAL_MS } from '../../src/l2/burst.ts'
 import { parseIp } from '../../src/lib/ip.ts'
-import { supervise } from '../../src/lib/supervise.ts'
-import type { SpeakerNode } from '../sim/speaker-node.ts'
+import { runInBackground } from '../../src/lib/supervise.ts'
+import type { SimSpeakerNode } from '../sim/speaker-node.ts'
 import {
-  type LinkSketch,
+  buildServiceObjects,
+  type LinkSpec,
   linkOf,
-  type NodeSettings,
-  SpeakerCluster,
-  serviceObjects,
+  SimSpeakerCluster,
+  type SpeakerNodeSettings,
 } from '../sim/speaker-node-cluster.ts'
 
 const THREE_NODES = { nodes: 3, services: 12 }
@@ -24,22 +24,22 @@ const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefix
 const TWO_NICS = ['eth0', CLIENT_LINK]
 const UNPLUGGED = { name: 'eth0', carrier: false }
 
-function unplug(cluster: SpeakerCluster, node: SpeakerNode, links: readonly LinkSketch[] = [UNPLUGGED]): void {
-  cluster.cutOff(node)
-  cluster.plug(node, links)
+function unplug(cluster: SimSpeakerCluster, node: SimSpeakerNode, links: readonly LinkSpec[] = [UNPLUGGED]): void {
+  cluster.isolate(node)
+  cluster.setLinks(node, links)
 }
 
-function replug(cluster: SpeakerCluster, node: SpeakerNode, links: readonly LinkSketch[] = ['eth0']): void {
+function replug(cluster: SimSpeakerCluster, node: SimSpeakerNode, links: readonly LinkSpec[] = ['eth0']): void {
   cluster.network.heal()
-  cluster.plug(node, links)
+  cluster.setLinks(node, links)
 }
 
 /** Returns the addresses that the node announces on Layer 2, whether it has a carrier or not. */
-function listClaims(node: SpeakerNode): string[] {
+function listClaims(node: SimSpeakerNode): string[] {
   return [...node.speaker.view.decisions('layer2')].flatMap(([, { ips }]) => ips)
 }
 
-function countEvents({ log }: SpeakerNode, event: string): number {
+function countEvents({ log }: SimSpeakerNode, event: string): number {
   return log.filter((line) => line.event === event).length
 }
 
@@ -47,18 +47,18 @@ function countEvents({ log }: SpeakerNode, event: string): number {
  * Advances simulated time in steps and waits for planning in between. Planning takes real time, which a few simulated
  * timers do not provide on a busy machine.
  */
-async function advanceAndPlan(cluster: SpeakerCluster, byMs: number): Promise<void> {
+async function advanceAndPlan(cluster: SimSpeakerCluster, byMs: number): Promise<void> {
   for (let elapsedMs = 0; elapsedMs < byMs; elapsedMs += 10) {
-    await Promise.all(cluster.nodes.map(({ speaker }) => speaker.settled()))
+    await Promise.all(cluster.nodes.map(({ speaker }) => speaker.waitUntilIdle()))
     await cluster.advance(10)
   }
 }
 
 /** Delivers a gratuitous ARP packet for `ip` to the node's client link. */
-function receiveGratuitousArp(node: SpeakerNode, address: string, mac: string): void {
+function receiveGratuitousArp(node: SimSpeakerNode, address: string, mac: string): void {
   const ip = Number(parseIp(address)?.bits)
   const frame = { source: mac, senderMac: mac, senderIp: ip, targetMac: BROADCAST_MAC, targetIp: ip }
-  node.receive('eth1', encode({ operation: 'request', destination: BROADCAST_MAC, ...frame }))
+  node.receive('eth1', encodeArpFrame({ operation: 'request', destination: BROADCAST_MAC, ...frame }))
 }
 
 const OUTAGES = [
@@ -68,52 +68,52 @@ const OUTAGES = [
   { title: 'for 100 s', outageMs: 100_000, down: UNPLUGGED },
   { title: 'and loses its address for 10 s', outageMs: 10_000, down: { ...UNPLUGGED, addresses: [] } },
 ]
-for (const { title, outageMs, down } of OUTAGES) {
+for (const { title, outageMs, down: downLink } of OUTAGES) {
   test(`a node that has no carrier ${title} keeps its peers alive and reclaims only its previous addresses`, async () => {
-    const cluster = await SpeakerCluster.of(THREE_NODES)
-    const node = cluster.node(0)
-    const own = cluster.ownedBy(node)
-    unplug(cluster, node, [down])
+    const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+    const node = cluster.getNode(0)
+    const own = cluster.listOwnedAddresses(node)
+    unplug(cluster, node, [downLink])
     await cluster.advance(outageMs)
     assert.deepEqual(
-      [listClaims(node), node.membership.ring.others().map(({ state }) => state)],
+      [listClaims(node), node.membership.speakerList.listLivePeers().map(({ state }) => state)],
       [[], ['alive', 'alive']],
     )
     replug(cluster, node)
     const claimsForeign = () => listClaims(node).some((ip) => !own.includes(ip))
-    assert.equal(await cluster.until(claimsForeign, 500), false)
-    assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
-    assert.equal(await cluster.until(claimsForeign, 15_000), false)
-    assert.deepEqual([countEvents(node, 'speakerLost'), cluster.notOwnedOnce()], [0, []])
+    assert.equal(await cluster.runUntil(claimsForeign, 500), false)
+    assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
+    assert.equal(await cluster.runUntil(claimsForeign, 15_000), false)
+    assert.deepEqual([countEvents(node, 'speakerLost'), cluster.findOwnershipViolations()], [0, []])
   })
 }
 
 test('a node whose kernel reports the carrier loss late revives the peers that it declared dead', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES)
-  const node = cluster.node(0)
-  const own = cluster.ownedBy(node)
-  cluster.cutOff(node)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
+  cluster.isolate(node)
   await cluster.advance(900)
-  assert.ok(node.membership.ring.isAlone)
-  cluster.plug(node, [UNPLUGGED])
+  assert.ok(node.membership.speakerList.isAlone)
+  cluster.setLinks(node, [UNPLUGGED])
   await cluster.advance(100)
-  assert.deepEqual([listClaims(node), node.membership.ring.others().length], [[], 2])
+  assert.deepEqual([listClaims(node), node.membership.speakerList.listLivePeers().length], [[], 2])
   replug(cluster, node)
-  assert.equal(await cluster.until(() => listClaims(node).some((ip) => !own.includes(ip)), 15_000), false)
-  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+  assert.equal(await cluster.runUntil(() => listClaims(node).some((ip) => !own.includes(ip)), 15_000), false)
+  assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
 test('a node announces nothing while its switch port has a carrier but does not forward yet', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES)
-  const node = cluster.node(0)
-  const own = cluster.ownedBy(node)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
   unplug(cluster, node)
   await cluster.advance(2000)
-  cluster.plug(node, ['eth0'])
-  assert.equal(await cluster.until(() => listClaims(node).length > 0, 8000), false)
+  cluster.setLinks(node, ['eth0'])
+  assert.equal(await cluster.runUntil(() => listClaims(node).length > 0, 8000), false)
   cluster.network.heal()
   await cluster.advance(500)
-  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+  assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
 const DRAINS = [
@@ -123,43 +123,43 @@ const DRAINS = [
 ]
 for (const { title, isDrainedBefore, blockedMs } of DRAINS) {
   test(`a node ${title} stays drained`, async () => {
-    const cluster = await SpeakerCluster.of(THREE_NODES)
-    const node = cluster.node(0)
-    cluster.drain(0, isDrainedBefore)
+    const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+    const node = cluster.getNode(0)
+    cluster.setDrained(0, isDrainedBefore)
     await cluster.advance(4000)
     unplug(cluster, node)
     await cluster.advance(10)
     const announces = () => listClaims(node).length > 0
-    assert.equal(await cluster.until(announces, 5000), false)
-    cluster.drain(0)
-    cluster.plug(node, ['eth0'])
-    assert.equal(await cluster.until(announces, blockedMs), false)
+    assert.equal(await cluster.runUntil(announces, 5000), false)
+    cluster.setDrained(0)
+    cluster.setLinks(node, ['eth0'])
+    assert.equal(await cluster.runUntil(announces, blockedMs), false)
     cluster.network.heal()
-    assert.equal(await cluster.until(announces, 10_000), false)
-    assert.deepEqual(cluster.notOwnedOnce(), [])
+    assert.equal(await cluster.runUntil(announces, 10_000), false)
+    assert.deepEqual(cluster.findOwnershipViolations(), [])
   })
 }
 
 test('a speaker that starts without carrier announces only after it has joined', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES)
-  const own = cluster.ownedBy(cluster.node(0))
-  cluster.crash(cluster.node(0))
-  const node = await cluster.add(0, { links: [UNPLUGGED] })
-  cluster.cutOff(node)
-  supervise('a start', node.speaker.start())
-  assert.equal(await cluster.until(() => listClaims(node).length > 0, 30_000), false)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+  const own = cluster.listOwnedAddresses(cluster.getNode(0))
+  cluster.crash(cluster.getNode(0))
+  const node = await cluster.addSpeaker(0, { links: [UNPLUGGED] })
+  cluster.isolate(node)
+  runInBackground('a start', node.speaker.start())
+  assert.equal(await cluster.runUntil(() => listClaims(node).length > 0, 30_000), false)
   replug(cluster, node)
-  assert.equal(await cluster.until(() => listClaims(node).some((ip) => !own.includes(ip)), 1000), false)
-  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+  assert.equal(await cluster.runUntil(() => listClaims(node).some((ip) => !own.includes(ip)), 1000), false)
+  assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
 test('the node of a single-node cluster announces as soon as its carrier returns', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 1 })
-  cluster.plug(cluster.node(0), [UNPLUGGED])
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 1 })
+  cluster.setLinks(cluster.getNode(0), [UNPLUGGED])
   await cluster.advance(5000)
-  cluster.plug(cluster.node(0), ['eth0'])
+  cluster.setLinks(cluster.getNode(0), ['eth0'])
   await cluster.advance(1)
-  assert.deepEqual(cluster.ownedBy(cluster.node(0)), cluster.ips)
+  assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(0)), cluster.ips)
 })
 
 const SURVIVORS = [
@@ -169,9 +169,9 @@ const SURVIVORS = [
 ]
 for (const { title, diesBefore, isDrained } of SURVIVORS) {
   test(`the last survivor announces everything 10 s after its carrier returns if its peers died ${title}`, async () => {
-    const cluster = await SpeakerCluster.of(THREE_NODES)
-    const node = cluster.node(0)
-    cluster.drain(0, isDrained)
+    const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+    const node = cluster.getNode(0)
+    cluster.setDrained(0, isDrained)
     if (!diesBefore) unplug(cluster, node)
     for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)
     await cluster.advance(5000)
@@ -179,155 +179,167 @@ for (const { title, diesBefore, isDrained } of SURVIVORS) {
     await cluster.advance(5000)
     replug(cluster, node)
     await cluster.advance(10_050)
-    assert.deepEqual(cluster.ownedBy(node), cluster.ips)
+    assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
   })
 }
 
 test('a node that rejoins notices within 1.5 s that a peer died during its outage', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES)
-  unplug(cluster, cluster.node(0))
-  cluster.crash(cluster.node(1))
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+  unplug(cluster, cluster.getNode(0))
+  cluster.crash(cluster.getNode(1))
   await cluster.advance(5000)
-  replug(cluster, cluster.node(0))
+  replug(cluster, cluster.getNode(0))
   await cluster.advance(1500)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 test('with --l2-failback=manual, a node does not reclaim addresses after a link outage', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { calm: { failback: 'manual' } })
-  const node = cluster.ownerOf(cluster.ips[0] ?? '')
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { electionOptions: { failback: 'manual' } })
+  const node = cluster.getOwner(cluster.ips[0] ?? '')
   unplug(cluster, node)
   await cluster.advance(1000)
   replug(cluster, node)
-  assert.equal(await cluster.until(() => listClaims(node).length > 0, 5000), false)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.equal(await cluster.runUntil(() => listClaims(node).length > 0, 5000), false)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 test('no address moves when the switch that carries memberlist traffic restarts and clients use another NIC', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
-  const record = cluster.record(cluster.ips, 50)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+  const record = cluster.startRecording(cluster.ips, 50)
   for (const node of cluster.nodes) unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(20_000)
   for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
   await cluster.advance(5000)
-  assert.deepEqual([record.end().changes, cluster.said('speakerLost')], [0, 0])
+  assert.deepEqual([record.stop().changeCount, cluster.countLogEvents('speakerLost')], [0, 0])
 })
 
 test('with two NICs, a node without its memberlist link yields to the peers that take over', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
-  const node = cluster.node(0)
-  const own = cluster.ownedBy(node)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
   const localIp = '10.20.9.9'
-  for (const object of serviceObjects(localIp, {}, { node: 0, isLocal: true })) cluster.api.put(object)
+  for (const object of buildServiceObjects(localIp, {}, { node: 0, isLocal: true })) cluster.api.put(object)
   unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(500)
   const sendGratuitousArp = async (mac: string) => {
     for (let round = 0; round < 3; round++) {
       receiveGratuitousArp(node, own[0] ?? '', mac)
-      await cluster.advance(ROUND_INTERVAL_MS)
+      await cluster.advance(ANNOUNCE_INTERVAL_MS)
     }
   }
   await sendGratuitousArp('02:00:00:00:ff:01')
-  assert.deepEqual(cluster.ownedBy(node), own, 'a gratuitous ARP from an external host must not move an address')
+  assert.deepEqual(
+    cluster.listOwnedAddresses(node),
+    own,
+    'a gratuitous ARP from an external host must not move an address',
+  )
   await sendGratuitousArp(linkOf(1, 'eth1', 1).mac ?? '')
-  assert.deepEqual([listClaims(node), cluster.notOwnedOnce()], [[localIp], []])
+  assert.deepEqual([listClaims(node), cluster.findOwnershipViolations()], [[localIp], []])
   replug(cluster, node, TWO_NICS)
   await cluster.advance(500)
-  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+  assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
 test('with two NICs, a node without its client link still detects a dead peer', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
-  cluster.plug(cluster.node(0), ['eth0', { ...CLIENT_LINK, carrier: false }])
-  cluster.crash(cluster.node(1))
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+  cluster.setLinks(cluster.getNode(0), ['eth0', { ...CLIENT_LINK, carrier: false }])
+  cluster.crash(cluster.getNode(1))
   await cluster.advance(500)
-  assert.deepEqual([countEvents(cluster.node(0), 'speakerLost'), cluster.ownedBy(cluster.node(2))], [1, cluster.ips])
+  assert.deepEqual(
+    [countEvents(cluster.getNode(0), 'speakerLost'), cluster.listOwnedAddresses(cluster.getNode(2))],
+    [1, cluster.ips],
+  )
 })
 
 test('a VLAN that loses its carrier together with the memberlist link waits for the rejoin, too', async () => {
-  const cluster = await SpeakerCluster.of({ ...THREE_NODES, interfaces: ['eth1'] }, { links: TWO_NICS })
-  const node = cluster.node(0)
+  const cluster = await SimSpeakerCluster.startAll({ ...THREE_NODES, interfaces: ['eth1'] }, { links: TWO_NICS })
+  const node = cluster.getNode(0)
   unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
   await cluster.advance(2000)
-  cluster.plug(node, TWO_NICS)
-  assert.equal(await cluster.until(() => listClaims(node).length > 0, 5000), false)
+  cluster.setLinks(node, TWO_NICS)
+  assert.equal(await cluster.runUntil(() => listClaims(node).length > 0, 5000), false)
 })
 
 test("with a direct cable for memberlist traffic, the survivor takes over once its peer's Node is out of service", async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 2 }, { links: TWO_NICS })
-  cluster.crash(cluster.node(1))
-  cluster.plug(cluster.node(0), [UNPLUGGED, CLIENT_LINK])
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { links: TWO_NICS })
+  cluster.crash(cluster.getNode(1))
+  cluster.setLinks(cluster.getNode(0), [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(5000)
   cluster.putOutOfService(1)
   await advanceAndPlan(cluster, 100)
-  assert.deepEqual([cluster.node(0).membership.ring.isAlone, cluster.ownedBy(cluster.node(0))], [true, cluster.ips])
+  assert.deepEqual(
+    [cluster.getNode(0).membership.speakerList.isAlone, cluster.listOwnedAddresses(cluster.getNode(0))],
+    [true, cluster.ips],
+  )
 })
 
 /** Starts three nodes with two NICs each, and powers off the switch that carries their memberlist traffic. */
-async function startWithoutSwitch(calm: NodeSettings['calm'] = {}): Promise<SpeakerCluster> {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS, calm })
-  for (const node of cluster.nodes) cluster.cutOff(node)
-  for (const node of cluster.nodes) cluster.plug(node, [UNPLUGGED, CLIENT_LINK])
+async function startWithoutSwitch(
+  failbackSettings: SpeakerNodeSettings['electionOptions'] = {},
+): Promise<SimSpeakerCluster> {
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS, electionOptions: failbackSettings })
+  for (const node of cluster.nodes) cluster.isolate(node)
+  for (const node of cluster.nodes) cluster.setLinks(node, [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(500)
   return cluster
 }
 
 test('while the memberlist switch is down, a node keeps an address that a peer announced only briefly', async () => {
   const cluster = await startWithoutSwitch()
-  const [address = ''] = cluster.ownedBy(cluster.node(0))
+  const [address = ''] = cluster.listOwnedAddresses(cluster.getNode(0))
   for (let round = 0; round < 2; round++) {
-    receiveGratuitousArp(cluster.node(0), address, linkOf(1, 'eth1', 1).mac ?? '')
-    await cluster.advance(ROUND_INTERVAL_MS)
+    receiveGratuitousArp(cluster.getNode(0), address, linkOf(1, 'eth1', 1).mac ?? '')
+    await cluster.advance(ANNOUNCE_INTERVAL_MS)
   }
   await cluster.advance(5000)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 test('while the memberlist switch is down, Local addresses follow their Pods to a peer and no other address moves', async () => {
   const cluster = await startWithoutSwitch()
   const addresses = ['10.20.9.1', '10.20.9.2', '10.20.9.3']
   const putPod = (ip: string, node: number) => {
-    for (const object of serviceObjects(ip, {}, { node, isLocal: true })) cluster.api.put(object)
+    for (const object of buildServiceObjects(ip, {}, { node, isLocal: true })) cluster.api.put(object)
   }
   for (const ip of addresses) putPod(ip, 0)
   for (const ip of addresses) {
     await cluster.advance(1500)
     // The peer learns of the new endpoint first.
-    receiveGratuitousArp(cluster.node(0), ip, linkOf(1, 'eth1', 1).mac ?? '')
+    receiveGratuitousArp(cluster.getNode(0), ip, linkOf(1, 'eth1', 1).mac ?? '')
     putPod(ip, 1)
   }
   await cluster.advance(5000)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 test('a drain that no peer can hear of waits for the memberlist switch', async () => {
   const cluster = await startWithoutSwitch()
-  cluster.drain(0)
+  cluster.setDrained(0)
   await cluster.advance(5000)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
   for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
   await cluster.advance(2000)
-  assert.deepEqual([cluster.ownedBy(cluster.node(0)), cluster.notOwnedOnce()], [[], []])
+  assert.deepEqual([cluster.listOwnedAddresses(cluster.getNode(0)), cluster.findOwnershipViolations()], [[], []])
 })
 
 test('with --l2-failback, every address keeps its node while the restarted memberlist switch does not forward yet', async () => {
   const cluster = await startWithoutSwitch({ failback: 'manual' })
-  for (const node of cluster.nodes) cluster.plug(node, TWO_NICS)
-  assert.equal(await cluster.until(() => !cluster.isOwnedOnce(), 3000), false)
+  for (const node of cluster.nodes) cluster.setLinks(node, TWO_NICS)
+  assert.equal(await cluster.runUntil(() => !cluster.hasUniqueOwners(), 3000), false)
   cluster.network.heal()
   await cluster.advance(2000)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 test('a node that is undrained without its memberlist link leaves its addresses to the peers', async () => {
-  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
-  cluster.drain(0)
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+  cluster.setDrained(0)
   await cluster.advance(4000)
-  unplug(cluster, cluster.node(0), [UNPLUGGED, CLIENT_LINK])
+  unplug(cluster, cluster.getNode(0), [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(1000)
-  cluster.drain(0, false)
+  cluster.setDrained(0, false)
   await cluster.advance(5000)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 for (const { title, isPeerLost } of [
@@ -335,16 +347,19 @@ for (const { title, isPeerLost } of [
   { title: 'leaves its addresses to a live peer', isPeerLost: false },
 ]) {
   test(`a node whose client link flaps while its memberlist link is down ${title}`, async () => {
-    const cluster = await SpeakerCluster.of({ nodes: 2 }, { links: TWO_NICS })
-    const node = cluster.node(0)
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { links: TWO_NICS })
+    const node = cluster.getNode(0)
     unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
     if (isPeerLost) {
-      cluster.crash(cluster.node(1))
+      cluster.crash(cluster.getNode(1))
       cluster.putOutOfService(1)
     }
     await cluster.advance(10_000)
-    cluster.plug(node, [UNPLUGGED, CLIENT_LINK])
+    cluster.setLinks(node, [UNPLUGGED, CLIENT_LINK])
     await advanceAndPlan(cluster, 500)
-    assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [isPeerLost ? cluster.ips : [], []])
+    assert.deepEqual(
+      [cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()],
+      [isPeerLost ? cluster.ips : [], []],
+    )
   })
 }

@@ -2,11 +2,11 @@
 /** Tests the failure detector in simulated time against latency spikes between nodes, as on VPN and Wi-Fi links. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { SimSpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
 /** Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. */
 async function runDelaySpikes(heartbeatIntervalMs: number) {
-  const cluster = await SpeakerCluster.of({ nodes: 3, services: 12 }, { heartbeatIntervalMs })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, { heartbeatIntervalMs })
   await cluster.advance(5000)
   for (let spike = 0; spike < 10; spike++) {
     cluster.network.setDelayMs('*', '*', [600, 900])
@@ -20,7 +20,7 @@ async function runDelaySpikes(heartbeatIntervalMs: number) {
 
 test('failure detector: with an interval of 1 s, delay spikes declare no speaker dead', async () => {
   const { cluster, lostSpeakers } = await runDelaySpikes(1000)
-  assert.deepEqual([lostSpeakers, cluster.notOwnedOnce()], [0, []])
+  assert.deepEqual([lostSpeakers, cluster.findOwnershipViolations()], [0, []])
 })
 
 // This is the control: it shows that the spikes are long enough to matter.

@@ -5,90 +5,93 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { supervise } from '../../src/lib/supervise.ts'
-import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { runInBackground } from '../../src/lib/supervise.ts'
+import { SimSpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
-const COPY = 3
+const CLONE_INDEX = 3
 
 test('a cloned node logs the name conflict and announces nothing until the original dies', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 3 })
-  const original = cluster.ownerOf(cluster.ips[0] ?? '')
-  const ips = cluster.ownedBy(original)
-  const record = cluster.record()
-  const copy = await cluster.add(COPY, { name: original.name })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const original = cluster.getOwner(cluster.ips[0] ?? '')
+  const ips = cluster.listOwnedAddresses(original)
+  const record = cluster.startRecording()
+  const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
   let hasStarted = false
-  const started = copy.speaker.start().then(() => (hasStarted = true))
+  const started = clone.speaker.start().then(() => (hasStarted = true))
   await cluster.advance(60_000)
-  assert.deepEqual([cluster.ownedBy(copy), hasStarted], [[], false])
-  assert.deepEqual([record.end().changes, cluster.said('accused'), cluster.said('speakerLost')], [0, 0, 0])
-  const said = copy.log.find(({ event }) => event === 'nameInUse')
-  assert.ok(said?.level === 'error')
-  for (const address of [original.address, copy.address]) assert.ok(said.msg.includes(address), said.msg)
+  assert.deepEqual([cluster.listOwnedAddresses(clone), hasStarted], [[], false])
+  assert.deepEqual(
+    [record.stop().changeCount, cluster.countLogEvents('accused'), cluster.countLogEvents('speakerLost')],
+    [0, 0, 0],
+  )
+  const logEntry = clone.log.find(({ event }) => event === 'nameInUse')
+  assert.ok(logEntry?.level === 'error')
+  for (const address of [original.address, clone.address]) assert.ok(logEntry.msg.includes(address), logEntry.msg)
   cluster.crash(original)
   await cluster.advance(500)
-  assert.deepEqual(cluster.notOwnedOnce(), [])
-  await cluster.awaited(started, 10_000)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
+  await cluster.runUntilSettled(started, 10_000)
   await cluster.advance(1000)
-  assert.deepEqual([cluster.ownedBy(copy), cluster.notOwnedOnce()], [ips, []])
+  assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [ips, []])
 })
 
 test('a cloned node that starts isolated gives up the name when it reaches the other members', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 3 })
-  const original = cluster.node(1)
-  const copy = await cluster.add(COPY, { name: original.name })
-  cluster.cutOff(copy)
-  await cluster.awaited(copy.speaker.start())
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const original = cluster.getNode(1)
+  const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
+  cluster.isolate(clone)
+  await cluster.runUntilSettled(clone.speaker.start())
   await cluster.advance(20_000)
-  assert.deepEqual(cluster.ownedBy(copy), cluster.ips)
+  assert.deepEqual(cluster.listOwnedAddresses(clone), cluster.ips)
   cluster.network.heal()
-  assert.ok(await cluster.ownedOnceWithin(20_000))
+  assert.ok(await cluster.waitForUniqueOwners(20_000))
   await cluster.advance(30_000)
-  assert.deepEqual([cluster.ownedBy(copy), cluster.notOwnedOnce()], [[], []])
+  assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [[], []])
 })
 
 test('a partitioned node reclaims its name and addresses from its clone when the partition heals', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 3 })
-  const original = cluster.node(1)
-  const ips = cluster.ownedBy(original)
-  const copy = await cluster.add(COPY, { name: original.name })
-  const started = copy.speaker.start()
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const original = cluster.getNode(1)
+  const ips = cluster.listOwnedAddresses(original)
+  const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
+  const started = clone.speaker.start()
   await cluster.advance(2000)
-  cluster.cutOff(original)
-  await cluster.awaited(started)
+  cluster.isolate(original)
+  await cluster.runUntilSettled(started)
   await cluster.advance(5000)
-  assert.deepEqual(cluster.ownedBy(copy), ips)
+  assert.deepEqual(cluster.listOwnedAddresses(clone), ips)
   cluster.network.heal()
-  assert.ok(await cluster.ownedOnceWithin(15_000))
+  assert.ok(await cluster.waitForUniqueOwners(15_000))
   await cluster.advance(30_000)
-  assert.deepEqual([cluster.ownedBy(original), cluster.notOwnedOnce()], [ips, []])
+  assert.deepEqual([cluster.listOwnedAddresses(original), cluster.findOwnershipViolations()], [ips, []])
 })
 
 for (let seed = 1; seed <= 10; seed++) {
   test(`every address has one stable owner when a node and its clone start together with the cluster (seed ${seed})`, async () => {
-    const cluster = new SpeakerCluster({ nodes: 3, seed })
-    for (const number of [0, 1, 2]) await cluster.add(number)
-    await cluster.add(COPY, { name: cluster.node(0).name })
+    const cluster = new SimSpeakerCluster({ nodes: 3, seed })
+    for (const number of [0, 1, 2]) await cluster.addSpeaker(number)
+    await cluster.addSpeaker(CLONE_INDEX, { name: cluster.getNode(0).name })
     for (const { speaker } of cluster.nodes.toSorted(() => cluster.random() - 0.5)) {
-      supervise('a start', speaker.start())
+      runInBackground('a start', speaker.start())
       await cluster.advance(Math.floor(cluster.random() * 300))
     }
     await cluster.advance(3000)
-    const record = cluster.record(cluster.ips, 50)
+    const record = cluster.startRecording(cluster.ips, 50)
     await cluster.advance(60_000)
-    assert.deepEqual([record.end().changes, cluster.notOwnedOnce()], [0, []])
+    assert.deepEqual([record.stop().changeCount, cluster.findOwnershipViolations()], [0, []])
   })
 }
 
-for (const awayMs of [200, 1000, 20_000]) {
-  test(`a node that returns with a new IP address ${awayMs} ms after a crash reclaims its addresses within 3 s`, async () => {
-    const cluster = await SpeakerCluster.of({ nodes: 3 })
-    const before = cluster.ownerOf(cluster.ips[0] ?? '')
-    const ips = cluster.ownedBy(before)
+for (const downtimeMs of [200, 1000, 20_000]) {
+  test(`a node that returns with a new IP address ${downtimeMs} ms after a crash reclaims its addresses within 3 s`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+    const before = cluster.getOwner(cluster.ips[0] ?? '')
+    const ips = cluster.listOwnedAddresses(before)
     cluster.crash(before)
-    await cluster.advance(awayMs)
-    const again = await cluster.restart(COPY, { name: before.name })
+    await cluster.advance(downtimeMs)
+    const restarted = await cluster.restart(CLONE_INDEX, { name: before.name })
     await cluster.advance(3000)
-    assert.deepEqual([cluster.ownedBy(again), cluster.notOwnedOnce()], [ips, []])
-    assert.equal(cluster.said('nameInUse'), 0)
+    assert.deepEqual([cluster.listOwnedAddresses(restarted), cluster.findOwnershipViolations()], [ips, []])
+    assert.equal(cluster.countLogEvents('nameInUse'), 0)
   })
 }

@@ -6,26 +6,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex } from '../../src/lib/bytes.ts'
-import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
-import { PlainMember } from '../sim/speaker-node-plain.ts'
+import { SimSpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { SimUpstreamSpeaker } from '../sim/speaker-node-plain.ts'
 
-const ANNOUNCES = '4d6201 01 0001 01'
-const STARTS = '4d6201 01 0001 00'
+const ANNOUNCING_META = '4d6201 01 0001 01'
+const STARTING_META = '4d6201 01 0001 00'
 const VERSIONS: [string, string, boolean][] = [
-  ['version 0.1.0', `${ANNOUNCES} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`, true],
-  ['version 0.1.0 that is still starting', `${STARTS} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`, false],
+  ['version 0.1.0', `${ANNOUNCING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`, true],
+  [
+    'version 0.1.0 that is still starting',
+    `${STARTING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
+    false,
+  ],
   ['a later version with an unknown field and flag', '4d6201 01 0001 81 02 0005 302e322e30 63 0003 616263', true],
-  ['a later version without BFD, instance ID or health check fields', ANNOUNCES, true],
+  ['a later version without BFD, instance ID or health check fields', ANNOUNCING_META, true],
 ]
 for (const [name, meta, announces] of VERSIONS) {
   test(`a speaker of ${name} is ${announces ? 'also' : 'not yet'} a candidate in the Layer 2 election`, async () => {
-    const cluster = new SpeakerCluster({ nodes: 3, services: 12 })
+    const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
     await cluster.start([{}, {}])
-    const other = await PlainMember.join(cluster, 2, fromHex(meta))
+    const other = await SimUpstreamSpeaker.join(cluster, 2, fromHex(meta))
     await cluster.advance(3_000)
-    const answering = cluster.ips.map((ip) => cluster.nodes.filter((node) => node.answers(ip)).length)
-    const expected = cluster.ips.map((ip) => (announces && other.winnerOf(ip) === other.name ? 0 : 1))
+    const answering = cluster.ips.map((ip) => cluster.nodes.filter((node) => node.repliesToArp(ip)).length)
+    const expected = cluster.ips.map((ip) => (announces && other.electOwner(ip) === other.name ? 0 : 1))
     assert.deepEqual(answering, expected)
-    assert.ok(cluster.ips.some((ip) => other.winnerOf(ip) === other.name))
+    assert.ok(cluster.ips.some((ip) => other.electOwner(ip) === other.name))
   })
 }

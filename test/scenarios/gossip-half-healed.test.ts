@@ -5,24 +5,27 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Ring } from './gossip-ring.ts'
+import { SimMemberlistCluster } from './gossip-ring.ts'
 
 for (const seed of [1, 2, 3, 4]) {
   test(`a member considered dead learns of it from the ack to its ping and refutes (seed ${seed})`, async () => {
-    const ring = await Ring.of(2, { seed })
-    await ring.clock.advance(5_000)
-    const [ours, theirs] = [ring.node(0), ring.node(1)]
-    ring.network.partition([ours.address], [theirs.address])
-    ours.gossip.declareDead(theirs.name)
+    const cluster = await SimMemberlistCluster.start(2, { seed })
+    await cluster.clock.advance(5_000)
+    const [observer, victim] = [cluster.node(0), cluster.node(1)]
+    cluster.network.partition([observer.address], [victim.address])
+    observer.gossip.declareDead(victim.name)
     // This is less than the suspicion timeout of 4 s, so the victim has not declared the observer dead.
-    await ring.clock.advance(3_000)
-    ring.network.heal()
-    assert.equal(ring.stateAt(ours, theirs), 'dead')
-    assert.notEqual(ring.stateAt(theirs, ours), 'dead')
+    await cluster.clock.advance(3_000)
+    cluster.network.heal()
+    assert.equal(cluster.getMemberState(observer, victim), 'dead')
+    assert.notEqual(cluster.getMemberState(victim, observer), 'dead')
     // Probes are sent every second, or every two after missed acks, whereas push/pull runs only every 30 s.
-    assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 4_000), 'both members must see each other as alive again')
-    await ring.clock.advance(10_000)
-    assert.ok(ring.isWhole())
-    ring.close()
+    assert.ok(
+      await cluster.clock.runUntil(() => cluster.isConverged(), 4_000),
+      'both members must see each other as alive again',
+    )
+    await cluster.clock.advance(10_000)
+    assert.ok(cluster.isConverged())
+    cluster.close()
   })
 }

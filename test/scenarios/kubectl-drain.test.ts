@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
@@ -31,22 +31,22 @@ next=$(($(cat turn) + 1))
 [ ! -e "turn-$next" ] || echo "$next" >turn
 `
 
-type Turn = readonly string[]
+type StatusSnapshot = readonly string[]
 
-const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
+const formatSnapshot = (snapshot: StatusSnapshot) => snapshot.map((each) => `layer2 ${each}\n`).join('')
 
 /** `counts`: the successive answers about open connections, each as `forwardedConnections/openConnections`. */
 type DrainSetup = Readonly<{
   says: string
   /** `status.drain.id`, if it is not the value of the annotation. */
   id?: string
-  turns: readonly Turn[]
+  snapshots: readonly StatusSnapshot[]
   counts?: readonly string[]
   flags?: readonly string[]
 }>
 
-function drain({ says, id, turns, counts = ['/'], flags = [] }: DrainSetup) {
-  const directory = scratchDirectory('kubectl-drain')
+function runDrain({ says, id, snapshots, counts = ['/'], flags = [] }: DrainSetup) {
+  const directory = createScratchDirectory('kubectl-drain')
   for (const [name, script] of Object.entries({ kubectl: KUBECTL, sleep: SLEEP }))
     writeFileSync(join(directory, name), script, { mode: 0o755 })
   const files = {
@@ -54,7 +54,7 @@ function drain({ says, id, turns, counts = ['/'], flags = [] }: DrainSetup) {
     says,
     ...(id !== undefined && { id }),
     counts: `${counts.join('\n')}\n`,
-    ...Object.fromEntries(turns.map((turn, at) => [`turn-${at}`, lines(turn)])),
+    ...Object.fromEntries(snapshots.map((snapshot, at) => [`turn-${at}`, formatSnapshot(snapshot)])),
   }
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text)
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
@@ -62,41 +62,47 @@ function drain({ says, id, turns, counts = ['/'], flags = [] }: DrainSetup) {
     env,
     encoding: 'utf8',
   })
-  return { status, stderr, said: `${stdout}${stderr}`.split('\n').slice(2, -1) }
+  return { status, stderr, printed: `${stdout}${stderr}`.split('\n').slice(2, -1) }
 }
 
 /** The condition, and then `remaining`, `memberlistDisabled`, `layer2Services` and `bgpServices` of `status.drain`. */
 const NOTHING = 'True|0|false||'
-const HERE: Turn = ['d/a n1', 'd/b n1', 'd/other n2']
-const MANY: Turn = ['d/a n1', 'd/b n1', 'd/c n1', 'd/d n1', 'd/e n1']
+const INITIAL_STATUSES: StatusSnapshot = ['d/a n1', 'd/b n1', 'd/other n2']
+const FIVE_STATUSES: StatusSnapshot = ['d/a n1', 'd/b n1', 'd/c n1', 'd/d n1', 'd/e n1']
 
 /** Case name, the speaker's drain message, successive status objects, the exit status, and the expected output. */
-const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
+const CASES: [string, string, readonly StatusSnapshot[], number, readonly string[]][] = [
   [
     'waits for successors that report one after the other',
     NOTHING,
-    [HERE, HERE, ['d/a n2', 'd/b n1', 'd/other n2'], ['d/other n2', 'd/a n2'], ['d/a n2', 'd/b n3']],
+    [
+      INITIAL_STATUSES,
+      INITIAL_STATUSES,
+      ['d/a n2', 'd/b n1', 'd/other n2'],
+      ['d/other n2', 'd/a n2'],
+      ['d/a n2', 'd/b n3'],
+    ],
     0,
     ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): announced by n3'],
   ],
   [
     'reports a Service whose successor does not report in time',
     NOTHING,
-    [HERE, ['d/a n2', 'd/b n1']],
+    [INITIAL_STATUSES, ['d/a n2', 'd/b n1']],
     0,
     ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): no other node has reported it yet'],
   ],
   [
     'distinguishes a Service that stays from a stale status that is not deleted yet',
     'True|1|false|d/b|',
-    [HERE, HERE, ['d/a n1', 'd/a n2', 'd/b n1']],
+    [INITIAL_STATUSES, INITIAL_STATUSES, ['d/a n1', 'd/a n2', 'd/b n1']],
     1,
     ['moved  d/a (layer2): announced by n2', 'stays  d/b (layer2): no other node can announce it'],
   ],
   [
     "lists all Services that stay, even if the speaker's message omits some",
     'True|4|false|d/a d/b d/c|',
-    [MANY, MANY, [...MANY, 'd/e n2']],
+    [FIVE_STATUSES, FIVE_STATUSES, [...FIVE_STATUSES, 'd/e n2']],
     1,
     [
       ...['a', 'b', 'c', 'd'].map((name) => `stays  d/${name} (layer2): no other node can announce it`),
@@ -106,25 +112,25 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
   [
     'reports that Layer 2 is not drained without a memberlist',
     'True|2|true|d/a d/b|',
-    [HERE, HERE],
+    [INITIAL_STATUSES, INITIAL_STATUSES],
     1,
     ['a', 'b'].map((name) => `stays  d/${name} (layer2): Layer 2 is not drained without a member list`),
   ],
 ]
-for (const [name, says, turns, status, said] of CASES) {
+for (const [name, says, snapshots, status, printed] of CASES) {
   test(`kubectl metallb drain ${name}`, () => {
-    assert.deepEqual(drain({ says, turns }), { status, said, stderr: '' })
+    assert.deepEqual(runDrain({ says, snapshots }), { status, printed, stderr: '' })
   })
 }
 
 test('drain ignores the result of an earlier drain', () => {
-  const { status, stderr } = drain({ says: NOTHING, id: 'earlier', turns: [[], []], flags: ['--timeout', '2'] })
+  const { status, stderr } = runDrain({ says: NOTHING, id: 'earlier', snapshots: [[], []], flags: ['--timeout', '2'] })
   assert.match(stderr, /does not say that it is done/)
   assert.equal(status, 2)
 })
 
 test('drain fails and asks for a CRD update if status.drain is pruned', () => {
-  const { status, stderr } = drain({ says: 'True||||', id: '', turns: [[], []] })
+  const { status, stderr } = runDrain({ says: 'True||||', id: '', snapshots: [[], []] })
   assert.match(stderr, /Update the CRDs/)
   assert.equal(status, 2)
 })
@@ -174,49 +180,54 @@ const CONNECTION_CASES = [
 ]
 for (const { name, status, output, ...setup } of CONNECTION_CASES) {
   test(`kubectl metallb drain ${name}`, () => {
-    const result = drain({ says: NOTHING, turns: [[], []], ...setup })
-    assert.match(result.said.join('\n'), output)
+    const result = runDrain({ says: NOTHING, snapshots: [[], []], ...setup })
+    assert.match(result.printed.join('\n'), output)
     assert.equal(result.status, status)
   })
 }
 
-const TEXT = readFileSync(SCRIPT, 'utf8')
+const SCRIPT_SOURCE = readFileSync(SCRIPT, 'utf8')
 /** The shell functions and variables of the plugin with which `failover-test` evaluates its clients' results. */
-const JUDGE = [
+const VERDICT_FUNCTIONS = [
   ...['clean', 'say', 'fail', 'judge'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms')),
   ...['UTF8', 'HIDDEN', 'UNTOLD'].map((name) => new RegExp(`^${name}=.*?[')]$`, 'ms')),
-].map((part) => part.exec(TEXT)?.[0] ?? '')
-const FINE = '900 connections, 0 failed, longest gap 40 ms'
+].map((part) => part.exec(SCRIPT_SOURCE)?.[0] ?? '')
+const CLEAN_RESULT = '900 connections, 0 failed, longest gap 40 ms'
 
 /**
  * Case name, each client's last output line by node, the exit status, and the expected output. The Service moved to n2.
  */
-const VERDICTS: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] = [
+const FAILOVER_TEST_CASES: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] = [
   [
     'uses the result of a client on a node that did not take over',
-    { n2: 'no route', n3: FINE },
+    { n2: 'no route', n3: CLEAN_RESULT },
     0,
     /^n3: 900 connections/,
   ],
   [
     "is inconclusive if the only client's node took over",
-    { n2: FINE },
+    { n2: CLEAN_RESULT },
     2,
     /moved to the only node that could be the client; use --client/,
   ],
-  ['fails if the longest gap exceeds the limit', { n3: FINE.replace('40', '1001') }, 1, /that is more than 1000 ms/],
+  [
+    'fails if the longest gap exceeds the limit',
+    { n3: CLEAN_RESULT.replace('40', '1001') },
+    1,
+    /that is more than 1000 ms/,
+  ],
   ['is inconclusive if the client produced no result', { n3: 'no such program' }, 2, /the client could not measure/],
 ]
-for (const [name, clients, status, said] of VERDICTS) {
+for (const [name, clients, status, printed] of FAILOVER_TEST_CASES) {
   test(`kubectl metallb failover-test ${name}`, () => {
-    const files = scratchDirectory('kubectl-judge')
+    const files = createScratchDirectory('kubectl-judge')
     for (const [node, last] of Object.entries({ ...clients, '.drain': 'moved  d/a (layer2): announced by n2' })) {
       writeFileSync(join(files, node), `${last}\n`)
     }
-    const script = [...JUDGE, 'judge'].join('\n')
+    const script = [...VERDICT_FUNCTIONS, 'judge'].join('\n')
     const env = { ...process.env, files, after: 'n2', client: '', service: 'd/a', tested: 'n1', limit: '1000' }
     const ended = spawnSync('sh', ['-uc', script], { env, encoding: 'utf8' })
-    assert.match(`${ended.stdout}${ended.stderr}`, said)
+    assert.match(`${ended.stdout}${ended.stderr}`, printed)
     assert.equal(ended.status, status)
   })
 }

@@ -11,11 +11,13 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const SCRIPT = readFileSync(PLUGIN, 'utf8')
-const MEASURE = ['measure', 'measured'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms').exec(SCRIPT)?.[0] ?? '')
+const MEASURE_FUNCTIONS = ['measure', 'measured'].map(
+  (name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms').exec(SCRIPT)?.[0] ?? '',
+)
 
 /**
  * Case name, requests as `<start in ms> <HTTP status>`, and the expected summary for the window from second 1 to second
@@ -57,7 +59,7 @@ const CASES: readonly (readonly [string, readonly string[], string])[] = [
 
 for (const [name, requests, expected] of CASES) {
   test(name, () => {
-    const script = [...MEASURE, 'measure 1000 9000 | measured now'].join('\n')
+    const script = [...MEASURE_FUNCTIONS, 'measure 1000 9000 | measured now'].join('\n')
     const input = requests.map((line) => `${line}\n`).join('')
     const { stdout, stderr } = spawnSync('sh', ['-euc', script], { input, encoding: 'utf8' })
     assert.deepEqual([stdout, stderr], [`${'now'.padEnd(11)} ${expected}\n`, ''])
@@ -79,18 +81,18 @@ case "$*" in
 esac
 `
 
-function begin(files: Readonly<Record<string, string>> = {}) {
-  const directory = scratchDirectory('kubectl-failover')
+function startFailoverTest(files: Readonly<Record<string, string>> = {}) {
+  const directory = createScratchDirectory('kubectl-failover')
   const scripts = { kubectl: KUBECTL, curl: '#!/bin/sh\nprintf 200\n' }
   for (const [name, script] of Object.entries(scripts)) writeFileSync(join(directory, name), script, { mode: 0o755 })
-  const all = { now: 'a|2|a serves; b stands by\n', scaled: '', ...files }
-  for (const [name, content] of Object.entries(all)) writeFileSync(join(directory, name), content)
+  const contents = { now: 'a|2|a serves; b stands by\n', scaled: '', ...files }
+  for (const [name, content] of Object.entries(contents)) writeFileSync(join(directory, name), content)
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   const child = spawn(PLUGIN, ['fleet', 'failover-test', 'shop'], { env, stdio: ['ignore', 'pipe', 'pipe'] })
   return { child, scaled: () => readFileSync(join(directory, 'scaled'), 'utf8').trim().split('\n').join() }
 }
 
-const REFUSALS: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
+const PRECONDITION_FAILURES: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
   [
     'no other cluster can serve',
     { now: 'a|2|a serves; b has no endpoints\n' },
@@ -102,16 +104,16 @@ const REFUSALS: readonly (readonly [string, Readonly<Record<string, string>>, Re
     /do not reach cluster a, .*: b serves; a stands by/,
   ],
 ]
-for (const [name, files, expected] of REFUSALS) {
+for (const [name, files, expected] of PRECONDITION_FAILURES) {
   test(`fleet failover-test refuses to start if ${name}`, async () => {
-    const { child, scaled } = begin(files)
+    const { child, scaled } = startFailoverTest(files)
     assert.match(await text(child.stderr), expected)
     assert.deepEqual([child.exitCode ?? (await once(child, 'exit'))[0], scaled()], [2, ''])
   })
 }
 
 test('fleet failover-test restores the Pods when interrupted with Ctrl-C', async () => {
-  const { child, scaled } = begin()
+  const { child, scaled } = startFailoverTest()
   const ended = once(child, 'close')
   while (scaled() !== '0') await sleep(50)
   child.kill('SIGINT')

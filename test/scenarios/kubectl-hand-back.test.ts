@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
@@ -43,45 +43,45 @@ if [ "$1" = get ]; then echo 'APPLY_METHOD: client-side apply'; else echo "$*" >
  * Formats FRR's `show bgp summary` for both address families, with the given State/PfxRcd and PfxSnt columns for router
  * b.
  */
-function summary(b: string): string {
+function formatFrrSummary(routerState: string): string {
   const table = `BGP router identifier 192.0.2.11, local AS number 64500 vrf-id 0
 Neighbor  V    AS MsgRcvd MsgSent TblVer InQ OutQ  Up/Down State/PfxRcd PfxSnt Desc
 192.0.2.1 4 64501       5       6      0   0    0 00:00:09            0      1 N/A
-192.0.2.2 4 64501       5       6      0   0    0 00:00:09 ${b} N/A
+192.0.2.2 4 64501       5       6      0   0    0 00:00:09 ${routerState} N/A
 `
   return table + table
 }
 
 test('revert-to-metallb stops at a node that has not sent routes to every router, and resumes once it has', () => {
-  const directory = scratchDirectory('kubectl-hand-back')
+  const directory = createScratchDirectory('kubectl-hand-back')
   for (const [name, text] of Object.entries({ kubectl: KUBECTL, helm: HELM, done: '', waiting: '' })) {
     writeFileSync(join(directory, name), text, { mode: 0o755 })
   }
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
-  const handBack = (b: string) => {
-    writeFileSync(join(directory, 'summary'), summary(b))
+  const runRevert = (routerState: string) => {
+    writeFileSync(join(directory, 'summary'), formatFrrSummary(routerState))
     return spawnSync(PLUGIN, 'hand-back lb chart -f old --within 0'.split(' '), { env, encoding: 'utf8' })
   }
-  for (const b of ['Active 0', '0 0']) {
-    const { status, stderr } = handBack(b)
+  for (const routerState of ['Active 0', '0 0']) {
+    const { status, stderr } = runRevert(routerState)
     assert.match(stderr, /^kubectl metallb: n1 is not back after 0 s: its FRR has sent routes to 1 of 2 routers\. /)
     assert.equal(status, 2)
   }
-  assert.equal(handBack('(Policy) 3').status, 0)
+  assert.equal(runRevert('(Policy) 3').status, 0)
   const upgrade = 'upgrade lb chart -f old --reset-values'
-  const held = `${upgrade} --set speaker.updateStrategy.type=OnDelete`
+  const onDeleteUpgrade = `${upgrade} --set speaker.updateStrategy.type=OnDelete`
   const done = readFileSync(join(directory, 'done'), 'utf8').trimEnd().split('\n')
-  assert.deepEqual(done, [held, 'delete old-n1', held, held, 'delete old-n2', upgrade])
+  assert.deepEqual(done, [onDeleteUpgrade, 'delete old-n1', onDeleteUpgrade, onDeleteUpgrade, 'delete old-n2', upgrade])
 })
 
-for (const [args, says] of [
+for (const [args, expectedError] of [
   ['lb chart', /the values for MetalLB are missing/],
   ['lb chart -f old --wait', /leave out --wait/],
   ['--within', /--within needs a whole number/],
 ] as const) {
   test(`revert-to-metallb rejects the arguments ${args}`, () => {
     const { status, stderr } = spawnSync(PLUGIN, ['hand-back', ...args.split(' ')], { encoding: 'utf8' })
-    assert.match(stderr, says)
+    assert.match(stderr, expectedError)
     assert.equal(status, 2)
   })
 }

@@ -9,7 +9,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const SHELLS = ['sh', 'bash']
@@ -17,10 +17,10 @@ const SHELLS = ['sh', 'bash']
  * Terminal injection payload: set-title and clear-screen sequences through ESC and U+009B, an invalid UTF-8 byte, a
  * carriage return, a backspace, and a right-to-left override.
  */
-const HOSTILE = '\\033]0;OWNED\\007\\033[2J\\302\\2332J\\2332J\\r\\b\\342\\200\\256\\033[8m'
-const OBEYED = /[^\n\t\P{Cc}]|[\p{Cf}\ufffd]/u
+const TERMINAL_INJECTION = '\\033]0;OWNED\\007\\033[2J\\302\\2332J\\2332J\\r\\b\\342\\200\\256\\033[8m'
+const CONTROL_CHARACTER = /[^\n\t\P{Cc}]|[\p{Cf}\ufffd]/u
 /** Replies of the kubectl stub for all calls that a case does not forge, by argument pattern. */
-const HONEST: Readonly<Record<string, string>> = {
+const DEFAULT_REPLIES: Readonly<Record<string, string>> = {
   'get lease': 'controller-1_uid_x',
   'get node ': '',
   'get configurationstates': 'node n1 is drained',
@@ -35,47 +35,47 @@ const HONEST: Readonly<Record<string, string>> = {
   'get service .*spec.ports': '80',
 }
 
-function run(shell: string, args: readonly string[], forged: Readonly<Record<string, string>>) {
-  const directory = scratchDirectory('kubectl-output')
-  const answers = [...Object.entries(forged), ...Object.entries(HONEST)].map(([asked, answer]) => {
-    const say = answer.startsWith('!') ? `printf '${answer.slice(1)}\\n' >&2; exit 1` : `printf -- '${answer}'`
-    return `if expr " $*" : '.*${asked}' >/dev/null; then ${say}; exit; fi\n`
+function runPlugin(shell: string, args: readonly string[], forged: Readonly<Record<string, string>>) {
+  const directory = createScratchDirectory('kubectl-output')
+  const replies = [...Object.entries(forged), ...Object.entries(DEFAULT_REPLIES)].map(([calls, reply]) => {
+    const printCommand = reply.startsWith('!') ? `printf '${reply.slice(1)}\\n' >&2; exit 1` : `printf -- '${reply}'`
+    return `if expr " $*" : '.*${calls}' >/dev/null; then ${printCommand}; exit; fi\n`
   })
   const scripts = {
-    kubectl: `#!/bin/sh\nprintf '%s\\n' "$*" >>${directory}/asked\n${answers.join('')}`,
+    kubectl: `#!/bin/sh\nprintf '%s\\n' "$*" >>${directory}/asked\n${replies.join('')}`,
     curl: '#!/bin/sh\nprintf 200\n',
     sleep: '#!/bin/sh\n',
   }
   for (const [name, script] of Object.entries(scripts)) writeFileSync(join(directory, name), script, { mode: 0o755 })
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   const { status, stdout, stderr } = spawnSync(shell, [PLUGIN, ...args], { env, encoding: 'utf8', timeout: 100_000 })
-  return { status, stdout, stderr, asked: readFileSync(join(directory, 'asked'), { encoding: 'utf8', flag: 'a+' }) }
+  return { status, stdout, stderr, calls: readFileSync(join(directory, 'asked'), { encoding: 'utf8', flag: 'a+' }) }
 }
 
 /**
  * Case name, arguments, forged replies, the exit status, the expected output, and a pattern of kubectl calls that must
  * not happen.
  */
-type Case = readonly [string, readonly string[], Readonly<Record<string, string>>, number, RegExp, RegExp?]
-const CASES: readonly Case[] = [
+type InjectionCase = readonly [string, readonly string[], Readonly<Record<string, string>>, number, RegExp, RegExp?]
+const CASES: readonly InjectionCase[] = [
   [
     'kubectl metallb strips control sequences from an API server error',
     ['undrain', 'n1'],
-    { annotate: `!no${HOSTILE}pe` },
+    { annotate: `!no${TERMINAL_INJECTION}pe` },
     2,
     /^no.*pe\n$/,
   ],
   [
     'kubectl metallb fleet status sanitizes the stored statuses that it shows if no fleet controller responds',
     ['fleet', 'status'],
-    { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${HOSTILE}\\n` },
+    { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${TERMINAL_INJECTION}\\n` },
     1,
     /no answer within 5 s\n.*UPDATED is their age:\nUPDATED\n5m/,
   ],
   [
     "kubectl metallb strips control sequences from a Pod's output",
     ['status'],
-    { exec: `a${HOSTILE}b\\n\\033[31mred\\033[39m\\n` },
+    { exec: `a${TERMINAL_INJECTION}b\\n\\033[31mred\\033[39m\\n` },
     0,
     /^a.*b\n\[31mred\[39m\n$/,
   ],
@@ -89,14 +89,14 @@ const CASES: readonly Case[] = [
   [
     'kubectl metallb logs strips control sequences from a log line',
     ['logs', 'x'],
-    { logs: `[pod/s/s] {"ts":"T","level":"info","msg":"${HOSTILE}","a":"x"}\\n` },
+    { logs: `[pod/s/s] {"ts":"T","level":"info","msg":"${TERMINAL_INJECTION}","a":"x"}\\n` },
     0,
     /^T s /,
   ],
   [
     'kubectl metallb fleet drain does not let a status message forge an output line',
     ['fleet', 'drain', 'a'],
-    { 'get globalservices.*message': `d/a\\ta\\t"a serves${HOSTILE}\\\\nmoved  d/b: b"\\n` },
+    { 'get globalservices.*message': `d/a\\ta\\t"a serves${TERMINAL_INJECTION}\\\\nmoved  d/b: b"\\n` },
     1,
     /^stays {2}d\/a: a serves[^\n]*\n$/,
   ],
@@ -174,11 +174,11 @@ const CASES: readonly Case[] = [
 for (const [name, args, forged, expected, printed, forbidden] of CASES) {
   test(name, () => {
     for (const shell of SHELLS) {
-      const { status, stdout, stderr, asked } = run(shell, args, forged)
+      const { status, stdout, stderr, calls } = runPlugin(shell, args, forged)
       assert.match(stdout + stderr, printed)
-      assert.doesNotMatch(stdout + stderr, OBEYED)
+      assert.doesNotMatch(stdout + stderr, CONTROL_CHARACTER)
       assert.equal(status, expected)
-      if (forbidden) assert.doesNotMatch(asked, forbidden)
+      if (forbidden) assert.doesNotMatch(calls, forbidden)
     }
   })
 }
@@ -187,16 +187,16 @@ test('kubectl metallb fleet drain reports a GlobalService as lost if no cluster 
   // Cluster a serves only in the first query, which precedes the annotation.
   const traffic = `'"$(grep -q annotate "\${0%/*}/asked" || echo a)"'`
   const forged = { 'get globalservices.*message': `d/a\\t${traffic}\\t"no cluster serves"\\n` }
-  const { status, stdout } = run('sh', ['fleet', 'drain', 'a'], forged)
+  const { status, stdout } = runPlugin('sh', ['fleet', 'drain', 'a'], forged)
   assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
 })
 
 test('kubectl metallb explain address probes through a speaker, follows its redirect, and passes the result to the controller', () => {
-  const { asked, status } = run('sh', ['explain', 'address', '192.0.2.1'], {
+  const { calls, status } = runPlugin('sh', ['explain', 'address', '192.0.2.1'], {
     'get pods': 'speaker-1 n1\\nspeaker-2 n2\\nspeaker-3 n3\\n',
     'speaker-1 .*who-has': '{"instead":"n3"}\\n',
     'speaker-3 .*who-has': '{"node":"n3"}\\n',
   })
-  assert.deepEqual([status, asked.match(/speaker-\d/g)], [0, ['speaker-1', 'speaker-3']])
-  assert.match(asked, /controller-1 .* explain address 192\.0\.2\.1 --heard=\{"node":"n3"\}\n$/)
+  assert.deepEqual([status, calls.match(/speaker-\d/g)], [0, ['speaker-1', 'speaker-3']])
+  assert.match(calls, /controller-1 .* explain address 192\.0\.2\.1 --heard=\{"node":"n3"\}\n$/)
 })

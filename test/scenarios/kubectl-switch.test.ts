@@ -8,11 +8,11 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { createScratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 /** Default values for the columns that the plugin's `rows` function returns after the cluster name. */
-const ROW = {
+const DEFAULT_ROW = {
   key: 'd/shop',
   order: '',
   switched: '',
@@ -26,12 +26,12 @@ const ROW = {
   ttl: '',
   members: 'a=Up=,b=Up=,c=Up=,',
 }
-type Row = Partial<typeof ROW>
+type Row = Partial<typeof DEFAULT_ROW>
 /**
  * A GlobalService with per-cluster overrides in `in`. An override of null means that the cluster does not have the
  * object.
  */
-type Global = Row & Readonly<{ in?: Readonly<Record<string, Row | null>> }>
+type GlobalServiceStub = Row & Readonly<{ in?: Readonly<Record<string, Row | null>> }>
 
 /**
  * Stub of kubectl. A cluster without a file is unreachable. Once the serving cluster a is annotated, all clusters
@@ -58,43 +58,55 @@ case $* in
 esac
 `
 
-function run(words: string, globals: readonly Global[], lost = '') {
-  const directory = scratchDirectory('kubectl-switch')
-  for (const cluster of ['a', 'b', 'c'].filter((name) => name !== lost)) {
+function runSwitch(commandLine: string, globals: readonly GlobalServiceStub[], unreachable = '') {
+  const directory = createScratchDirectory('kubectl-switch')
+  for (const cluster of ['a', 'b', 'c'].filter((name) => name !== unreachable)) {
     const lines = globals.flatMap(({ in: differences = {}, ...common }) => {
-      const own = differences[cluster]
-      return own === null ? [] : `${[cluster, ...Object.values({ ...ROW, ...common, ...own })].join('|')}\n`
+      const overrides = differences[cluster]
+      return overrides === null
+        ? []
+        : `${[cluster, ...Object.values({ ...DEFAULT_ROW, ...common, ...overrides })].join('|')}\n`
     })
     writeFileSync(join(directory, cluster), lines.join(''))
   }
   writeFileSync(join(directory, 'kubectl'), KUBECTL, { mode: 0o755 })
   writeFileSync(join(directory, 'sleep'), '#!/bin/sh\necho "slept $1" >>"${0%/*}/written"\n', { mode: 0o755 })
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
-  const args = [PLUGIN, 'fleet', 'switch', ...words.split(' ')]
+  const args = [PLUGIN, 'fleet', 'switch', ...commandLine.split(' ')]
   const { status, stdout, stderr } = spawnSync('sh', args, { env, encoding: 'utf8' })
   const written = readFileSync(join(directory, 'written'), { encoding: 'utf8', flag: 'a+' })
-  return { status, said: stdout + stderr, written: written.trim().replaceAll('\n', ', ') }
+  return { status, output: stdout + stderr, written: written.trim().replaceAll('\n', ', ') }
 }
 
-const AT_B: Global = { traffic: 'b', switched: 'b', drained: 'true', in: { b: { switched: '', drained: '' } } }
-const seen = (b: string): Global => ({ in: { c: { members: `a=Up=,b=${b},c=Up=,` } } })
+const SWITCHED_TO_B: GlobalServiceStub = {
+  traffic: 'b',
+  switched: 'b',
+  drained: 'true',
+  in: { b: { switched: '', drained: '' } },
+}
+const withMemberState = (b: string): GlobalServiceStub => ({ in: { c: { members: `a=Up=,b=${b},c=Up=,` } } })
 
 /** Case name, arguments, the GlobalService, the expected start of the output, and an optional unreachable cluster. */
-const PREVIEWS: readonly (readonly [string, string, Global, string, string?])[] = [
+const PREVIEWS: readonly (readonly [string, string, GlobalServiceStub, string, string?])[] = [
   ['shows a move to the target cluster', '--to b', {}, 'move   d/shop: from a to b\n'],
   ['strict', '--to b', { strict: 'true' }, 'move   d/shop: from a to b; no cluster serves in between'],
-  ['skips a GlobalService that is already switched to the target', '--to b', AT_B, 'stays  d/shop: b serves already'],
+  [
+    'skips a GlobalService that is already switched to the target',
+    '--to b',
+    SWITCHED_TO_B,
+    'stays  d/shop: b serves already',
+  ],
   [
     'pins a GlobalService that has already failed over to the target',
     '--to b',
     { traffic: 'b' },
     'move   d/shop: b serves already, and goes on',
   ],
-  ['moves back to the first cluster with --back', '--back', AT_B, 'move   d/shop: from b to a'],
+  ['moves back to the first cluster with --back', '--back', SWITCHED_TO_B, 'move   d/shop: from b to a'],
   [
     'moves a weighted GlobalService back to all clusters with --back',
     '--back',
-    { ...AT_B, policy: 'weighted' },
+    { ...SWITCHED_TO_B, policy: 'weighted' },
     'move   d/shop: from b to all its clusters',
   ],
   ['skips a GlobalService that is not switched with --back', '--back', {}, 'stays  d/shop: it is not switched'],
@@ -128,24 +140,29 @@ const PREVIEWS: readonly (readonly [string, string, Global, string, string?])[] 
   [
     'rejects a target whose health check fails from one cluster',
     '--to b',
-    seen('Down='),
+    withMemberState('Down='),
     'cannot d/shop: c sees b fail the health check',
   ],
   [
     'rejects a target whose state is unknown to one cluster',
     '--to b',
-    seen('Unknown='),
+    withMemberState('Unknown='),
     'cannot d/shop: c sees b not at all',
   ],
   [
     'rejects a target that has the address in no pool',
     '--to b',
-    seen('Up=addressInNoPool'),
+    withMemberState('Up=addressInNoPool'),
     'cannot d/shop: c reports addressInNoPool',
   ],
-  ['accepts a target that cannot reach one of three Leases', '--to b', seen('Up=quorumAtRisk'), 'move   d/shop'],
-  ['rejects a target without quorum', '--to b', seen('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
-  ['accepts a target with clock skew', '--to b', seen('Up=clocksDiffer'), 'move   d/shop'],
+  [
+    'accepts a target that cannot reach one of three Leases',
+    '--to b',
+    withMemberState('Up=quorumAtRisk'),
+    'move   d/shop',
+  ],
+  ['rejects a target without quorum', '--to b', withMemberState('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
+  ['accepts a target with clock skew', '--to b', withMemberState('Up=clocksDiffer'), 'move   d/shop'],
   [
     'accepts a GlobalService that is not applied in a third cluster',
     '--to b',
@@ -164,33 +181,42 @@ const PREVIEWS: readonly (readonly [string, string, Global, string, string?])[] 
   ['fails without a target', '--yes', {}, 'kubectl metallb: fleet switch: where to?'],
 ]
 
-for (const [name, words, global, expected, lost] of PREVIEWS) {
+for (const [name, commandLine, global, expected, unreachable] of PREVIEWS) {
   test(`fleet switch --dry-run ${name}`, () => {
-    const { status, said, written } = run(`${words} --dry-run`, [global], lost)
-    assert.equal(said.slice(0, expected.length), expected, said)
-    assert.deepEqual([status, written], [said.startsWith('kubectl') ? 2 : Number(said.startsWith('cannot')), ''])
+    const { status, output, written } = runSwitch(`${commandLine} --dry-run`, [global], unreachable)
+    assert.equal(output.slice(0, expected.length), expected, output)
+    assert.deepEqual([status, written], [output.startsWith('kubectl') ? 2 : Number(output.startsWith('cannot')), ''])
   })
 }
 
-const THREE = [{ key: 'd/app', order: '10' }, { key: 'd/db', order: '-1', ttl: '7s' }, { order: '9' }]
-const moves = (name: string) => `${name} c=, ${name} b=c, ${name} a=c`
+const THREE_SERVICES = [{ key: 'd/app', order: '10' }, { key: 'd/db', order: '-1', ttl: '7s' }, { order: '9' }]
+const formatExpectedWrites = (name: string) => `${name} c=, ${name} b=c, ${name} a=c`
 
 test('fleet switch follows switch-order, annotates the serving cluster last, and waits for the DNS TTL', () => {
-  const { status, written } = run('--to c --yes', THREE)
-  assert.deepEqual([status, written], [0, [moves('db'), 'slept 7', moves('shop'), moves('app')].join(', ')])
+  const { status, written } = runSwitch('--to c --yes', THREE_SERVICES)
+  assert.deepEqual(
+    [status, written],
+    [0, [formatExpectedWrites('db'), 'slept 7', formatExpectedWrites('shop'), formatExpectedWrites('app')].join(', ')],
+  )
 })
 
 test('fleet switch moves only the named GlobalServices, in the given order', () => {
-  assert.equal(run('--to c d/app d/shop --yes', THREE).written, `${moves('app')}, ${moves('shop')}`)
+  assert.equal(
+    runSwitch('--to c d/app d/shop --yes', THREE_SERVICES).written,
+    `${formatExpectedWrites('app')}, ${formatExpectedWrites('shop')}`,
+  )
 })
 
 test('fleet switch moves nothing if one GlobalService cannot move', () => {
-  const { status, written } = run('--to c --yes', [...THREE, { key: 'd/last', order: '99', endpoints: '' }])
+  const { status, written } = runSwitch('--to c --yes', [
+    ...THREE_SERVICES,
+    { key: 'd/last', order: '99', endpoints: '' },
+  ])
   assert.deepEqual([status, written], [1, ''])
 })
 
 test('fleet switch rejects a GlobalService name that looks like a flag', () => {
-  const { status, said, written } = run('--to c --yes', [{ key: 'd/--all' }])
-  assert.match(said, /the name of a GlobalService is refused/)
+  const { status, output, written } = runSwitch('--to c --yes', [{ key: 'd/--all' }])
+  assert.match(output, /the name of a GlobalService is refused/)
   assert.deepEqual([status, written], [2, ''])
 })

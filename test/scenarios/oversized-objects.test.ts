@@ -6,31 +6,31 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
-import { Clashes } from '../../src/ipam/clashes.ts'
-import { converge } from '../../src/ipam/converge.ts'
-import { Ledger } from '../../src/ipam/ledger.ts'
+import { AddressConflictChecker } from '../../src/ipam/clashes.ts'
+import { convergeService } from '../../src/ipam/converge.ts'
+import { AllocationTable } from '../../src/ipam/ledger.ts'
 import { GLOBAL_SERVICES, NAMESPACES, SERVICES } from '../../src/kube/resource.ts'
-import { openSink } from '../../src/kube/sink.ts'
-import { Trimmer } from '../../src/kube/trim.ts'
+import { createStatusWriter } from '../../src/kube/sink.ts'
+import { ObjectTrimmer } from '../../src/kube/trim.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
-import { keptBySpeaker, parseService } from '../../src/model/service.ts'
-import { holdingOf } from '../../src/plan/eligibility.ts'
-import { writeOf } from '../../src/programs/controller/holding.ts'
-import { l2, load, namespace, pool } from '../model/objects.ts'
-import { ScriptedApi } from '../sim/scripted-api.ts'
+import { parseService, trimServiceForSpeaker } from '../../src/model/service.ts'
+import { resolveAssignedAddresses } from '../../src/plan/eligibility.ts'
+import { buildStatusWrite } from '../../src/programs/controller/holding.ts'
+import { buildL2Advertisement, buildNamespaceObject, buildPoolObject, loadTestConfig } from '../model/objects.ts'
+import { ScriptedKubeApi } from '../sim/scripted-api.ts'
 
 const ADDRESS = '192.0.2.1'
-const HELD = { loadBalancer: { ingress: [{ ip: ADDRESS }] } }
+const ASSIGNED_STATUS = { loadBalancer: { ingress: [{ ip: ADDRESS }] } }
 const createMap = (prefix = '') => Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`${prefix}k${at}`, 'v']))
 /** Port 443 comes after the limit of 1,000 ports, so it is truncated. */
 const MANY_PORTS = [...Array.from({ length: 1000 }, (_, at) => ({ port: 1000 + at })), { port: 443 }]
-const SHARES = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/loadBalancerIPs': ADDRESS }
+const SHARING_ANNOTATIONS = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/loadBalancerIPs': ADDRESS }
 
 type Parts = Readonly<{ metadata?: object; spec?: object; status?: object }>
 
 function createService({ metadata, spec, status }: Parts): KubeObject {
-  const trimmed = new Trimmer(SERVICES).trim({
+  const trimmed = new ObjectTrimmer(SERVICES).trim({
     metadata: { name: 'web', namespace: 'shop', ...metadata },
     spec: { type: 'LoadBalancer', clusterIP: '10.96.0.1', ports: [{ port: 443 }], ...spec },
     status,
@@ -44,33 +44,33 @@ function parse(object: KubeObject) {
 }
 
 function loadModel(...objects: readonly KubeObject[]) {
-  return load(...objects).model ?? assert.fail('the configuration is invalid')
+  return loadTestConfig(...objects).model ?? assert.fail('the configuration is invalid')
 }
 
 /** Allocates the Services in the given order, and returns the addresses and the error code of each. */
 function allocate(configuration: readonly KubeObject[], ...services: readonly Parts[]): readonly string[] {
-  const ledger = new Ledger(loadModel(...configuration).pools)
+  const table = new AllocationTable(loadModel(...configuration).pools)
   return services.map((parts) => {
-    const { lease, refusal } = converge(ledger, parse(createService(parts)))
-    return [lease?.ips, refusal?.code].filter(Boolean).join(' ')
+    const { allocation, error } = convergeService(table, parse(createService(parts)))
+    return [allocation?.ips, error?.code].filter(Boolean).join(' ')
   })
 }
 
-const createPool = (spec: object = {}) => pool('a', [`${ADDRESS}/32`], spec)
-const NOT_BARRED = [{ matchExpressions: [{ key: 'k199', operator: 'DoesNotExist' }] }]
+const createPool = (spec: object = {}) => buildPoolObject('a', [`${ADDRESS}/32`], spec)
+const WITHOUT_LAST_LABEL = [{ matchExpressions: [{ key: 'k199', operator: 'DoesNotExist' }] }]
 
 for (const [name, parts] of [
   ['labels', { metadata: { labels: createMap() } }],
   ['MetalLB annotations', { metadata: { annotations: createMap('metallb.io/') } }],
-  ['ports and a sharing key', { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS } }],
+  ['ports and a sharing key', { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { ports: MANY_PORTS } }],
   [
     'selector entries and a sharing key',
-    { metadata: { annotations: SHARES }, spec: { selector: createMap(), externalTrafficPolicy: 'Local' } },
+    { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { selector: createMap(), externalTrafficPolicy: 'Local' } },
   ],
 ] as const) {
   test(`a Service with too many ${name} gets no new address, but keeps an assigned one`, () => {
     assert.deepEqual(allocate([createPool()], parts), ['objectTooLarge'])
-    assert.deepEqual(allocate([createPool()], { ...parts, status: HELD }), [`${ADDRESS} objectTooLarge`])
+    assert.deepEqual(allocate([createPool()], { ...parts, status: ASSIGNED_STATUS }), [`${ADDRESS} objectTooLarge`])
   })
 }
 
@@ -80,26 +80,31 @@ test('a Service without a sharing key gets an address with any number of ports a
 })
 
 test('two Services never share an address on a port that was truncated from one of them', () => {
-  const small = { metadata: { name: 'small', annotations: SHARES } }
-  const large = { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS }, status: HELD }
+  const small = { metadata: { name: 'small', annotations: SHARING_ANNOTATIONS } }
+  const large = { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { ports: MANY_PORTS }, status: ASSIGNED_STATUS }
   assert.deepEqual(allocate([createPool()], small, large), [ADDRESS, 'objectTooLarge'])
   assert.deepEqual(allocate([createPool()], large, small), [`${ADDRESS} objectTooLarge`, 'addressInUse'])
 })
 
 test('a Service with too many labels keeps its address in a pool that selects by labels', () => {
   const selecting = createPool({ serviceAllocation: { serviceSelectors: [{ matchLabels: { k199: 'v' } }] } })
-  const parts = { metadata: { labels: createMap() }, status: HELD }
+  const parts = { metadata: { labels: createMap() }, status: ASSIGNED_STATUS }
   assert.deepEqual(allocate([selecting], parts), [`${ADDRESS} objectTooLarge`])
 })
 
 test("a Namespace with too many labels neither matches a pool's selector nor falls back to another pool", () => {
-  const large = new Trimmer(NAMESPACES).trim({ metadata: { name: 'shop', labels: createMap() } })
+  const large = new ObjectTrimmer(NAMESPACES).trim({ metadata: { name: 'shop', labels: createMap() } })
   assert.ok(large)
-  const selecting = createPool({ serviceAllocation: { namespaceSelectors: NOT_BARRED } })
-  const objects = [large, namespace('bank', { k199: 'v' }), selecting, pool('public', ['203.0.113.1/32'])]
-  const stranger = { metadata: { namespace: 'bank', annotations: { 'metallb.io/address-pool': 'a' } } }
-  assert.deepEqual(allocate(objects, {}, stranger), ['objectTooLarge', 'poolNotForService'])
-  assert.deepEqual(allocate(objects, { status: HELD }), [ADDRESS])
+  const selecting = createPool({ serviceAllocation: { namespaceSelectors: WITHOUT_LAST_LABEL } })
+  const objects = [
+    large,
+    buildNamespaceObject('bank', { k199: 'v' }),
+    selecting,
+    buildPoolObject('public', ['203.0.113.1/32']),
+  ]
+  const otherTenant = { metadata: { namespace: 'bank', annotations: { 'metallb.io/address-pool': 'a' } } }
+  assert.deepEqual(allocate(objects, {}, otherTenant), ['objectTooLarge', 'poolNotForService'])
+  assert.deepEqual(allocate(objects, { status: ASSIGNED_STATUS }), [ADDRESS])
 })
 
 const MANY_ADDRESSES = { loadBalancer: { ingress: Array.from({ length: 300 }, () => ({ ip: ADDRESS })) } }
@@ -109,7 +114,7 @@ for (const [name, parts, advertisement, expected] of [
   [
     "labels for an advertisement's selector",
     { metadata: { labels: createMap() } },
-    { serviceSelectors: NOT_BARRED },
+    { serviceSelectors: WITHOUT_LAST_LABEL },
     'objectTooLarge',
   ],
   ['MetalLB annotations', { metadata: { annotations: createMap('fleet.metallb.io/') } }, {}, 'objectTooLarge'],
@@ -117,15 +122,20 @@ for (const [name, parts, advertisement, expected] of [
   ['ports', { spec: { ports: MANY_PORTS } }, {}, 'announced'],
 ] as const) {
   test(`the speaker's plan for a checkpointed Service with too many ${name} is ${expected}`, () => {
-    const stored = JSON.parse(JSON.stringify(keptBySpeaker(createService({ status: HELD, ...parts }))))
-    const holding = holdingOf(parse(stored), loadModel(createPool(), l2('a', advertisement)))
-    assert.equal(holding.ok ? 'announced' : holding.silence.reason, expected)
+    const stored = JSON.parse(
+      JSON.stringify(trimServiceForSpeaker(createService({ status: ASSIGNED_STATUS, ...parts }))),
+    )
+    const assigned = resolveAssignedAddresses(
+      parse(stored),
+      loadModel(createPool(), buildL2Advertisement('a', advertisement)),
+    )
+    assert.equal(assigned.ok ? 'announced' : assigned.skipped.reason, expected)
   })
 }
 
 test('a Service of another class with too many addresses gets an objectTooLarge Warning event', () => {
   const service = parse(createService({ status: MANY_ADDRESSES }))
-  const [event] = new Clashes(new Ledger([])).warningsOf({ service, isForeign: true })
+  const [event] = new AddressConflictChecker(new AllocationTable([])).getWarnings({ service, isForeign: true })
   assert.equal(event?.reason, 'objectTooLarge')
 })
 
@@ -133,11 +143,21 @@ test('the controller patches the status without writing truncated fields back', 
   const conditions = Array.from({ length: 40 }, (_, at) => ({ type: `example.com/c${at}`, status: 'True' }))
   const object = createService({ status: { ...MANY_ADDRESSES, conditions } })
   const condition = { status: 'False', reason: 'otherLoadBalancer', message: 'a' } as const
-  const api = new ScriptedApi()
-  const options = { api, versions: { wrote() {} }, mayWrite: () => true, clock: systemClock, owner: () => null }
-  const write = writeOf(object, { ips: [], pool: null, condition, announced: null, isTheirs: true }, 'now')
-  api.answers.push({})
-  await openSink({ ...options, component: 'controller' }).writeStatus(write)
+  const api = new ScriptedKubeApi()
+  const options = {
+    api,
+    versions: { recordWrite() {} },
+    mayWrite: () => true,
+    clock: systemClock,
+    getOwner: () => null,
+  }
+  const write = buildStatusWrite(
+    object,
+    { ips: [], pool: null, condition, announced: null, isExternallyManaged: true },
+    'now',
+  )
+  api.responses.push({})
+  await createStatusWriter({ ...options, component: 'controller' }).writeStatus(write)
   const [request] = api.requests
   assert.equal(request?.contentType, 'application/strategic-merge-patch+json')
   assert.deepEqual(request.body, {
@@ -153,7 +173,7 @@ test('the controller patches the status without writing truncated fields back', 
 
 test('a GlobalService with an oversized spec is invalid instead of falling back to defaults', () => {
   const spec = { strict: true, address: 'x'.repeat(50_000) }
-  const object = new Trimmer(GLOBAL_SERVICES).trim({ metadata: { name: 'web' }, spec })
+  const object = new ObjectTrimmer(GLOBAL_SERVICES).trim({ metadata: { name: 'web' }, spec })
   const parsed = object && parseGlobalService(object)
   assert.deepEqual(parsed?.ok === false && parsed.problems.map(({ code }) => code), ['objectTooLarge'])
 })

@@ -5,32 +5,41 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NODE, PeeringNode, PeeringWorld, PREFIX, SPINE, spinePeer, TOR, torPeer } from './peering-world.ts'
+import {
+  buildSpinePeer,
+  buildTorPeer,
+  NODE_IPV4,
+  PeeringNode,
+  PeeringSimulation,
+  SERVICE_PREFIX,
+  SPINE_ADDRESS,
+  TOR_ADDRESS,
+} from './peering-world.ts'
 
 test('a speaker becomes ready when every BGP session is established and has its routes', async () => {
-  const world = new PeeringWorld(torPeer(), spinePeer())
-  const node = new PeeringNode(world)
-  assert.equal(node.peering.lack, null)
-  const tor = (await world.router(TOR)).of(NODE)
+  const sim = new PeeringSimulation(buildTorPeer(), buildSpinePeer())
+  const node = new PeeringNode(sim)
+  assert.equal(node.peering.notReadyReason, null)
+  const tor = (await sim.startRouter(TOR_ADDRESS)).getSession(NODE_IPV4)
   await node.start()
-  await world.until(() => node.isUp(), 1000, 'the first session is up')
-  assert.equal(node.peering.lack, 'waits for the first session with spine')
-  await world.router(SPINE)
-  await world.until(() => node.peering.lack === null, 5000, 'both sessions are up')
+  await sim.waitUntil(() => node.isUp(), 1000, 'the first session is up')
+  assert.equal(node.peering.notReadyReason, 'waits for the first session with spine')
+  await sim.startRouter(SPINE_ADDRESS)
+  await sim.waitUntil(() => node.peering.notReadyReason === null, 5000, 'both sessions are up')
   assert.ok(node.isUp('spine'))
-  assert.ok(tor.prefixes.includes(PREFIX))
+  assert.ok(tor.prefixes.includes(SERVICE_PREFIX))
 })
 
 test("an unreachable router delays the speaker's readiness by only 10 s", async () => {
-  const world = new PeeringWorld(torPeer())
-  const node = await new PeeringNode(world).start()
-  await world.pass(9900)
-  assert.equal(node.peering.lack, 'waits for the first session with tor')
-  await world.pass(200)
-  assert.equal(node.peering.lack, null)
+  const sim = new PeeringSimulation(buildTorPeer())
+  const node = await new PeeringNode(sim).start()
+  await sim.advance(9900)
+  assert.equal(node.peering.notReadyReason, 'waits for the first session with tor')
+  await sim.advance(200)
+  assert.equal(node.peering.notReadyReason, null)
 })
 
 test('a speaker without BGPPeers is ready immediately', async () => {
-  const node = await new PeeringNode(new PeeringWorld()).start()
-  assert.equal(node.peering.lack, null)
+  const node = await new PeeringNode(new PeeringSimulation()).start()
+  assert.equal(node.peering.notReadyReason, null)
 })

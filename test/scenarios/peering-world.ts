@@ -4,76 +4,77 @@
  * on an in-memory API server, with simulated TCP, BFD, links and router advertisements.
  */
 import assert from 'node:assert/strict'
-import type { Config } from '../../src/bgp/negotiate.ts'
-import { Responder } from '../../src/l2/responder.ts'
+import type { BgpSessionConfig } from '../../src/bgp/negotiate.ts'
+import { L2Responder } from '../../src/l2/responder.ts'
 import { createLog, type Log } from '../../src/lib/log.ts'
-import { Metrics } from '../../src/lib/metrics.ts'
+import { MetricRegistry } from '../../src/lib/metrics.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import type { ForeignConnection } from '../../src/lib/peer-sockets.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
-import { Peering } from '../../src/programs/speaker/routers/peering.ts'
-import type { PeeringOptions } from '../../src/programs/speaker/routers/peering-options.ts'
+import { BgpSessionReconciler } from '../../src/programs/speaker/routers/peering.ts'
+import type { BgpSessionReconcilerOptions } from '../../src/programs/speaker/routers/peering-options.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
-import { type BgpAnswer, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
+import { type BgpStatusContent, buildBgpStatusContent } from '../../src/programs/speaker/status/status-forms.ts'
 import * as objects from '../model/objects.ts'
-import { SimBfdReflex } from '../sim/bfd-reflex.ts'
+import { SimBfdFastPath } from '../sim/bfd-reflex.ts'
 import { buildLink } from '../sim/link-builder.ts'
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { SimReflex } from '../sim/neighbor-reflex.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { SimNeighborFastPath } from '../sim/neighbor-reflex.ts'
 import { SimNetwork } from '../sim/network.ts'
 import type { SimPeerSockets } from '../sim/peer-sockets.ts'
-import { SimRouters } from '../sim/routers.ts'
+import { SimRouterDiscovery } from '../sim/routers.ts'
 import { SimLinks } from '../sim/wire.ts'
 import * as bfd from './bfd-routers.ts'
-import { Router, type RouterSession, SpeakerWorld } from './bgp-speaker-world.ts'
+import { BgpSpeakerSimulation, SimBgpRouter, type SimRouterSession } from './bgp-speaker-world.ts'
 
-export const NODE = '10.0.0.11'
-export const NODE_SIX = 'fd00::11'
-export const NODE_LOCAL = 'fe80::11'
-export const TOR = '10.0.0.1'
-export const SPINE = '10.0.0.2'
-export const PREFIX = '192.0.2.1/32'
-export const OUR_ASN = 64_500
-export const THEIR_ASN = 64_600
+export const NODE_IPV4 = '10.0.0.11'
+export const NODE_IPV6 = 'fd00::11'
+export const NODE_LINK_LOCAL = 'fe80::11'
+export const TOR_ADDRESS = '10.0.0.1'
+export const SPINE_ADDRESS = '10.0.0.2'
+export const SERVICE_PREFIX = '192.0.2.1/32'
+export const LOCAL_ASN = 64_500
+export const ROUTER_ASN = 64_600
 /** The well-known GRACEFUL_SHUTDOWN community 65535:0 (RFC 8326). */
-export const GSHUT = 0xffff_0000
+export const GRACEFUL_SHUTDOWN_COMMUNITY = 0xffff_0000
 export const DRAIN_MS = 3000
 
 export const ETH0 = buildLink({
   mac: '02:00:00:00:00:11',
-  linkLocal: NODE_LOCAL,
+  linkLocal: NODE_LINK_LOCAL,
   addresses: [
-    { address: NODE, prefixBits: 24 },
-    { address: NODE_SIX, prefixBits: 64 },
+    { address: NODE_IPV4, prefixBits: 24 },
+    { address: NODE_IPV6, prefixBits: 64 },
   ],
 })
 
 /** Builds a BGPPeer for the top-of-rack router, with optional overrides of its spec. */
-export const torPeer = (spec: object = {}, name = 'tor'): KubeObject =>
-  objects.peer(name, { myASN: OUR_ASN, peerASN: THEIR_ASN, peerAddress: TOR, ...spec })
+export const buildTorPeer = (spec: object = {}, name = 'tor'): KubeObject =>
+  objects.buildPeerObject(name, { myASN: LOCAL_ASN, peerASN: ROUTER_ASN, peerAddress: TOR_ADDRESS, ...spec })
 
-export const spinePeer = (spec: object = {}): KubeObject => torPeer({ peerAddress: SPINE, ...spec }, 'spine')
+export const buildSpinePeer = (spec: object = {}): KubeObject =>
+  buildTorPeer({ peerAddress: SPINE_ADDRESS, ...spec }, 'spine')
 
 /**
  * Builds the Node `iris1`, on which the speaker under test runs. The second Node, `iris2`, has no speaker in this
  * fixture.
  */
-export const iris1 = (labels: Record<string, string> = {}, status: object = {}): KubeObject =>
-  objects.node('iris1', labels, { addresses: [{ type: 'InternalIP', address: NODE }], ...status })
+export const buildLocalNode = (labels: Record<string, string> = {}, status: object = {}): KubeObject =>
+  objects.buildNodeObject('iris1', labels, { addresses: [{ type: 'InternalIP', address: NODE_IPV4 }], ...status })
 
 /** Builds a LoadBalancer Service with the given addresses, and an EndpointSlice with one ready endpoint on `iris1`. */
-export function service(name: string, ips: readonly string[], spec: object = {}): readonly KubeObject[] {
+export function buildServiceObjects(name: string, ips: readonly string[], spec: object = {}): readonly KubeObject[] {
   const meta = { namespace: 'default' }
   const sections = {
     spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
     status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } },
   }
   const endpoints = [{ addresses: ['10.244.0.9'], nodeName: 'iris1', conditions: { ready: true } }]
-  const slice = objects.core('EndpointSlice', name, { endpoints, addressType: 'IPv4' }, meta)
+  const slice = objects.buildCoreObject('EndpointSlice', name, { endpoints, addressType: 'IPv4' }, meta)
   const labels = { 'kubernetes.io/service-name': name }
   return [
-    objects.core('Service', name, sections, meta),
+    objects.buildCoreObject('Service', name, sections, meta),
     { ...slice, apiVersion: 'discovery.k8s.io/v1', metadata: { ...slice.metadata, labels } },
   ]
 }
@@ -81,62 +82,69 @@ export function service(name: string, ips: readonly string[], spec: object = {})
 /**
  * Objects that every test starts with: two Nodes, a pool, and one Service at 192.0.2.1 that is advertised to all peers.
  */
-export const BASE: readonly KubeObject[] = [
-  objects.namespace('default'),
-  objects.node('iris2'),
-  iris1(),
-  objects.pool('v4', ['192.0.2.0/24']),
-  objects.bgp('all'),
-  ...service('web', ['192.0.2.1']),
+export const BASE_OBJECTS: readonly KubeObject[] = [
+  objects.buildNamespaceObject('default'),
+  objects.buildNodeObject('iris2'),
+  buildLocalNode(),
+  objects.buildPoolObject('v4', ['192.0.2.0/24']),
+  objects.buildBgpAdvertisement('all'),
+  ...buildServiceObjects('web', ['192.0.2.1']),
 ]
 
-const QUIET = createLog('none')
+const NOOP_LOG = createLog('none')
 
 /** The simulated network, clock and API server of a BGP peering test. */
-export class PeeringWorld {
-  readonly bgp = new SpeakerWorld()
+export class PeeringSimulation {
+  readonly bgp = new BgpSpeakerSimulation()
   readonly clock = this.bgp.clock
   readonly datagrams = new SimNetwork(this.clock)
-  readonly api = new MemoryObjects()
+  readonly api = new MemoryApiServer()
   /** Lists the TCP connections of other processes on the node. Tests replace this function. */
   listForeignConnections: () => readonly ForeignConnection[] = () => []
 
-  constructor(...all: readonly KubeObject[]) {
-    this.api.apply(...BASE, ...all)
+  constructor(...extraObjects: readonly KubeObject[]) {
+    this.api.apply(...BASE_OBJECTS, ...extraObjects)
   }
 
-  until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
-    return this.bgp.until(condition, limitMs, what)
+  waitUntil(condition: () => boolean, limitMs: number, description: string): Promise<void> {
+    return this.bgp.waitUntil(condition, limitMs, description)
   }
 
   /** Advances simulated time by `ms`, in steps of 50 ms so that the real event loop runs in between. */
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= 50) await this.clock.advance(Math.min(50, left))
   }
 
   /** Starts a BGP router that accepts connections from the node. `nodes` lists the source addresses that it accepts. */
-  router(address: string, config: Partial<Config> = {}, nodes: readonly string[] = [NODE]): Promise<Router> {
-    return Router.at(this.bgp, address, nodes, { localAsn: THEIR_ASN, remoteAs: OUR_ASN, ...config })
+  startRouter(
+    address: string,
+    config: Partial<BgpSessionConfig> = {},
+    nodes: readonly string[] = [NODE_IPV4],
+  ): Promise<SimBgpRouter> {
+    return SimBgpRouter.start(this.bgp, address, nodes, { localAsn: ROUTER_ASN, remoteAs: LOCAL_ASN, ...config })
   }
 
   /** Creates a simulated router for the remote end of a BFD session. */
-  bfdRouter(address: string, ...others: readonly string[]): bfd.Router {
-    return new bfd.Router({ clock: this.clock, network: this.datagrams }, address, others)
+  createBfdRouter(address: string, ...extraAddresses: readonly string[]): bfd.SimBfdRouter {
+    return new bfd.SimBfdRouter({ clock: this.clock, network: this.datagrams }, address, extraAddresses)
   }
 }
 
-export type Fields = Partial<
-  Pick<PeeringOptions, 'drainMs' | 'ignoreExcludeLabel' | 'isRemoved' | 'listen' | 'tookBareOpen'>
+export type PeeringNodeOptions = Partial<
+  Pick<
+    BgpSessionReconcilerOptions,
+    'drainMs' | 'ignoreExcludeLabel' | 'isRemoved' | 'listen' | 'acceptedOpenWithoutCapabilities'
+  >
 > &
   Readonly<{ links?: readonly Link[]; addresses?: readonly string[] }>
 
 /** The speaker under test on node `iris1`, with a record of its log, session events and status. */
 export class PeeringNode {
-  readonly world: PeeringWorld
+  readonly sim: PeeringSimulation
   readonly links: SimLinks
-  readonly routers = new SimRouters()
+  readonly routers = new SimRouterDiscovery()
   readonly sockets: SimPeerSockets
-  readonly peering: Peering
+  readonly peering: BgpSessionReconciler
   readonly speaker: Speaker
   readonly lines: string[] = []
   readonly log: Log = createLog('all', (line) => this.lines.push(line))
@@ -144,49 +152,49 @@ export class PeeringNode {
    * Session events as text: `up <peer>`, `down <peer>: <reason>`, `failed ...`, or `impossible <peer>: <reason>` if no
    * session can exist.
    */
-  readonly story: string[] = []
-  readonly metrics = new Metrics()
+  readonly sessionEvents: string[] = []
+  readonly metrics = new MetricRegistry()
   /** The desired ServiceBGPStatus of each Service, or null if it must have none. */
-  readonly answers = new Map<string, BgpAnswer | null>()
+  readonly bgpStatuses = new Map<string, BgpStatusContent | null>()
   /** The drain status messages that the speaker has reported. */
   readonly drained: string[] = []
   /** Whether the speaker has created the BFD fast path. */
-  hasReflex = false
+  hasBfdFastPath = false
 
   constructor(
-    world: PeeringWorld,
-    { links = [ETH0], addresses = [NODE, NODE_SIX, NODE_LOCAL], ...fields }: Fields = {},
+    sim: PeeringSimulation,
+    { links = [ETH0], addresses = [NODE_IPV4, NODE_IPV6, NODE_LINK_LOCAL], ...options }: PeeringNodeOptions = {},
   ) {
-    this.world = world
+    this.sim = sim
     this.links = new SimLinks(links)
-    this.sockets = world.bgp.peers.host(addresses)
-    const network = world.datagrams.host(addresses)
-    const { clock } = world
-    this.peering = new Peering({
+    this.sockets = sim.bgp.peers.addHost(addresses)
+    const network = sim.datagrams.addHost(addresses)
+    const { clock } = sim
+    this.peering = new BgpSessionReconciler({
       node: 'iris1',
       links: this.links,
       sockets: this.sockets,
-      listForeignConnections: () => world.listForeignConnections(),
+      listForeignConnections: () => sim.listForeignConnections(),
       openRouters: () => this.routers,
-      openReflex: () => {
-        this.hasReflex = true
-        return new SimBfdReflex({ clock, network, random: world.bgp.random })
+      openFastPath: () => {
+        this.hasBfdFastPath = true
+        return new SimBfdFastPath({ clock, network, random: sim.bgp.random })
       },
       clock,
-      random: world.bgp.random,
+      random: sim.bgp.random,
       log: this.log,
       listen: null,
       drainMs: DRAIN_MS,
-      ignoreExcludeLabel: fields.ignoreExcludeLabel ?? false,
+      ignoreExcludeLabel: options.ignoreExcludeLabel ?? false,
       drainOnCordon: false,
-      ...fields,
+      ...options,
     })
-    this.peering.onSession((news) => {
-      if (news.type !== 'conflictsChanged')
-        this.story.push(`${news.type} ${news.peer}${'why' in news ? `: ${news.why}` : ''}`)
+    this.peering.onSession((event) => {
+      if (event.type !== 'conflictsChanged')
+        this.sessionEvents.push(`${event.type} ${event.peer}${'why' in event ? `: ${event.why}` : ''}`)
     })
-    this.speaker = this.#speaker(fields.ignoreExcludeLabel ?? false)
-    registerPeerMetrics(this.metrics, this.peering.readings)
+    this.speaker = this.#createSpeaker(options.ignoreExcludeLabel ?? false)
+    registerPeerMetrics(this.metrics, this.peering.stats)
   }
 
   /** Starts the BGP sessions and the speaker. */
@@ -198,55 +206,55 @@ export class PeeringNode {
 
   /** Stops the speaker as on SIGTERM, and returns the simulated milliseconds that the shutdown took. */
   async stop(limitMs = 30_000): Promise<number> {
-    const beganMs = this.world.clock.monotonicMs()
+    const startMs = this.sim.clock.monotonicMs()
     let isStopped = false
     const stop = async () => {
       await this.speaker.stop()
       isStopped = true
     }
     const stopped = stop()
-    await this.world.until(() => isStopped, limitMs, 'the speaker has stopped')
+    await this.sim.waitUntil(() => isStopped, limitMs, 'the speaker has stopped')
     await stopped
-    return this.world.clock.monotonicMs() - beganMs
+    return this.sim.clock.monotonicMs() - startMs
   }
 
-  state(name = 'tor'): string {
-    const view = [...this.peering.readings.peers()].find((one) => one.name === name)
+  getPeerState(name = 'tor'): string {
+    const view = [...this.peering.stats.peers()].find((one) => one.name === name)
     return view ? (view.withheld?.reason ?? view.session.state) : 'none'
   }
 
   isUp(name = 'tor'): boolean {
-    return [...this.peering.readings.peers()].some((one) => one.name === name && one.session.state === 'Established')
+    return [...this.peering.stats.peers()].some((one) => one.name === name && one.session.state === 'Established')
   }
 
   /** Returns how many times the session with the BGPPeer was established. */
-  ups(name = 'tor'): number {
-    return this.story.filter((line) => line === `up ${name}`).length
+  countEstablished(name = 'tor'): number {
+    return this.sessionEvents.filter((line) => line === `up ${name}`).length
   }
 
-  bfdStates(): string[] {
-    return [...this.peering.readings.bfd()].map(({ state }) => state)
+  listBfdStates(): string[] {
+    return [...this.peering.stats.bfd()].map(({ state }) => state)
   }
 
   /** Returns the names of the logged events, in order. */
-  events(): string[] {
+  listLogEvents(): string[] {
     return this.lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')
   }
 
-  #speaker(ignoreExcludeLabel: boolean): Speaker {
-    const { clock, api } = this.world
-    const responder = new Responder({
-      reflex: new SimReflex(),
+  #createSpeaker(ignoreExcludeLabel: boolean): Speaker {
+    const { clock, api } = this.sim
+    const responder = new L2Responder({
+      fastPath: new SimNeighborFastPath(),
       links: this.links,
       clock,
-      log: QUIET,
+      log: NOOP_LOG,
       excludeInterfaces: [],
     })
     const speaker = new Speaker({
-      source: api.open(),
+      source: api.createClient(),
       responder,
       log: this.log,
-      routing: this.peering,
+      bgpAnnouncer: this.peering,
       namespace: objects.NAMESPACE,
       node: 'iris1',
       classes: [],
@@ -254,35 +262,35 @@ export class PeeringNode {
       drainOnCordon: false,
     })
     speaker.observe({
-      planned: ({ key, bgp }) => this.answers.set(key, bgpAnswerOf(bgp)),
-      problems: () => {},
-      drained: (result) => this.drained.push(result?.message ?? ''),
+      onPlanned: ({ key, bgp }) => this.bgpStatuses.set(key, buildBgpStatusContent(bgp)),
+      onConfigProblems: () => {},
+      onDrainChanged: (result) => this.drained.push(result?.message ?? ''),
     })
     return speaker
   }
 }
 
 /** Starts a node and the top-of-rack router, and waits until the router has received the route to 192.0.2.1. */
-export async function connected(
+export async function startConnectedNode(
   spec: object = {},
-  config: Partial<Config> = {},
-  fields: Fields & Readonly<{ objects?: readonly KubeObject[] }> = {},
-): Promise<Readonly<{ world: PeeringWorld; node: PeeringNode; tor: RouterSession; router: Router }>> {
-  const { objects: more = [], ...rest } = fields
-  const world = new PeeringWorld(torPeer(spec), ...more)
-  const router = await world.router(TOR, config)
-  const tor = router.of(NODE)
-  const node = await new PeeringNode(world, rest).start()
-  await world.until(() => tor.prefixes.includes(PREFIX), 60_000, 'the router has the route')
-  return { world, node, tor, router }
+  config: Partial<BgpSessionConfig> = {},
+  options: PeeringNodeOptions & Readonly<{ objects?: readonly KubeObject[] }> = {},
+): Promise<Readonly<{ sim: PeeringSimulation; node: PeeringNode; tor: SimRouterSession; router: SimBgpRouter }>> {
+  const { objects: more = [], ...rest } = options
+  const sim = new PeeringSimulation(buildTorPeer(spec), ...more)
+  const router = await sim.startRouter(TOR_ADDRESS, config)
+  const tor = router.getSession(NODE_IPV4)
+  const node = await new PeeringNode(sim, rest).start()
+  await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 60_000, 'the router has the route')
+  return { sim, node, tor, router }
 }
 
 /** Returns the BGP communities of a route that the router has received, by default the route to 192.0.2.1. */
-export function communitiesOf(session: RouterSession, prefix = PREFIX): readonly number[] {
+export function getRouteCommunities(session: SimRouterSession, prefix = SERVICE_PREFIX): readonly number[] {
   return session.routes.get(prefix)?.attributes.communities ?? []
 }
 
 /** Returns the latest event of the router's BGP session, such as `up` or `down: <reason>`. Fails if there is none. */
-export function lastOf(session: RouterSession): string {
+export function getLastSessionEvent(session: SimRouterSession): string {
   return session.log.at(-1) ?? assert.fail("the router's session has no events")
 }

@@ -9,245 +9,286 @@ import { createLog } from '../../src/lib/log.ts'
 import type { Service } from '../../src/model/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
 import { planL2 } from '../../src/plan/l2.ts'
-import { reportsBgp } from '../../src/plan/reporter.ts'
-import type { World } from '../../src/plan/world.ts'
-import { WRITES_PER_SECOND } from '../../src/programs/daemon/status-budget.ts'
-import { Reports } from '../../src/programs/speaker/status/reports.ts'
-import { Sampling } from '../../src/programs/speaker/status/sampling.ts'
-import { BGP_STATUS, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
-import { bgpAd, l2Ad, node, peer, ready, service, world } from '../plan/sample-world.ts'
+import { isBgpStatusReporter } from '../../src/plan/reporter.ts'
+import type { ClusterState } from '../../src/plan/world.ts'
+import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../src/programs/daemon/status-budget.ts'
+import { SpeakerStatusReporter } from '../../src/programs/speaker/status/reports.ts'
+import { ServiceStatusSampler } from '../../src/programs/speaker/status/sampling.ts'
+import { BGP_STATUS_KIND, buildBgpStatusContent } from '../../src/programs/speaker/status/status-forms.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+} from '../plan/sample-world.ts'
 import { SimClock } from '../sim/clock.ts'
-import { StatusStore } from '../sim/status-store.ts'
+import { StatusWriteRecorder } from '../sim/status-store.ts'
 import { SimLinks } from '../sim/wire.ts'
-import { READINGS } from '../speaker/peers-sample.ts'
+import { SAMPLE_PEER_STATS } from '../speaker/peers-sample.ts'
 
-const MINUTES_MS = 60_000
+const MINUTE_MS = 60_000
 
 /**
  * Builds the planner input of a cluster. Every fourth Service has the policy Local, and each has endpoints on three
  * nodes.
  */
-function clusterOf(nodes: number, services: number) {
+function buildClusterInput(nodes: number, services: number) {
   const names = Array.from({ length: nodes }, (_, at) => `node-${at}`)
   const all = Array.from({ length: services }, (_, at) => {
     const ips = [`10.0.${at >> 8}.${at & 255}`]
     const externalTrafficPolicy = at % 4 === 0 ? ('Local' as const) : ('Cluster' as const)
-    const asked = service({ key: `default/web-${at}`, name: `web-${at}`, ips, externalTrafficPolicy })
-    return { asked, endpoints: [0, 1, 2].map((next) => ready(names[(at + next) % nodes] ?? '')) }
+    const parsedService = buildService({ key: `default/web-${at}`, name: `web-${at}`, ips, externalTrafficPolicy })
+    return { parsedService, endpoints: [0, 1, 2].map((next) => buildReadyEndpoint(names[(at + next) % nodes] ?? '')) }
   })
-  const sketch = { nodes: names.map((name) => node(name)), bgp: [bgpAd(names)] }
-  const peers = [peer('tor-1', names), peer('tor-2', names)]
-  return { names, all, there: world({ ...sketch, peers }), silent: world({ ...sketch, bgp: [], peers }) }
+  const sketch = { nodes: names.map((name) => buildNode(name)), bgp: [buildBgpAdvertisement(names)] }
+  const peers = [buildPeer('tor-1', names), buildPeer('tor-2', names)]
+  return {
+    names,
+    all,
+    advertised: buildClusterState({ ...sketch, peers }),
+    unadvertised: buildClusterState({ ...sketch, bgp: [], peers }),
+  }
 }
 
-class Cluster {
+class StatusWriterCluster {
   readonly clock = new SimClock()
-  readonly store = new StatusStore(this.clock)
-  readonly #services: ReturnType<typeof clusterOf>['all']
-  readonly #speakers = new Map<string, Reports>()
-  world: World
+  readonly store = new StatusWriteRecorder(this.clock)
+  readonly #services: ReturnType<typeof buildClusterInput>['all']
+  readonly #speakers = new Map<string, SpeakerStatusReporter>()
+  cluster: ClusterState
 
-  constructor({ all, silent }: ReturnType<typeof clusterOf>) {
+  constructor({ all, unadvertised }: ReturnType<typeof buildClusterInput>) {
     this.#services = all
-    this.world = silent
+    this.cluster = unadvertised
   }
 
   async start(...names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const speaker = new Reports({
+      const speaker = new SpeakerStatusReporter({
         api: this.store,
         namespace: 'metallb-system',
         node: name,
         links: new SimLinks([]),
         excludeInterfaces: [],
-        ring: () => this.world.speakers,
-        reportsBgp: (key) => this.#reports(name, key),
-        whySilent: () => null,
+        liveSpeakers: () => this.cluster.speakers,
+        reportsBgp: (key) => this.#isReporter(name, key),
+        explainNotAnnounced: () => null,
         otherSender: () => null,
-        reachable: async () => {},
-        decided: async () => {},
-        peers: { ...READINGS, node: name },
+        waitUntilReachable: async () => {},
+        waitUntilPlanned: async () => {},
+        peers: { ...SAMPLE_PEER_STATS, node: name },
         clock: this.clock,
         log: createLog('none'),
       })
       this.#speakers.set(name, speaker)
-      for (const each of this.world.model.peers) speaker.session({ type: 'up', peer: each.name, local: null })
-      speaker.observer.problems([])
+      for (const each of this.cluster.model.peers) speaker.onSessionEvent({ type: 'up', peer: each.name, local: null })
+      speaker.observer.onConfigProblems([])
       this.#plan(name, speaker)
-      await speaker.begin(null)
+      await speaker.start(null)
     }
   }
 
   /** Applies a new cluster state to all speakers at once, and replans all Services. */
-  changes(there: World): void {
-    this.world = there
+  replan(advertised: ClusterState): void {
+    this.cluster = advertised
     for (const [name, speaker] of this.#speakers) this.#plan(name, speaker)
   }
 
   /** Simulates the death of a node and the deletion of its speaker Pod. */
-  async loses(name: string): Promise<void> {
+  async removeNode(name: string): Promise<void> {
     await this.#speakers.get(name)?.stop()
     this.#speakers.delete(name)
-    this.store.collect(name)
-    this.changes({ ...this.world, speakers: new Set(this.#speakers.keys()) })
+    this.store.garbageCollect(name)
+    this.replan({ ...this.cluster, speakers: new Set(this.#speakers.keys()) })
   }
 
   /** Reports that a node has handed over everything that other nodes can announce. */
-  drained(name: string): void {
+  markDrained(name: string): void {
     const status = { id: '', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
-    this.#speakers.get(name)?.observer.drained({ status, message: `node ${name} is drained and announces nothing` })
+    this.#speakers
+      .get(name)
+      ?.observer.onDrainChanged({ status, message: `node ${name} is drained and announces nothing` })
   }
 
   /** Advances simulated time by `ms` and returns the number of API writes during that time. */
-  async pass(ms: number): Promise<number> {
-    const before = this.store.writesMs.length
+  async advanceAndCountWrites(ms: number): Promise<number> {
+    const before = this.store.writeTimesMs.length
     await this.clock.advance(ms)
-    return this.store.writesMs.length - before
+    return this.store.writeTimesMs.length - before
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#speakers.values().map((speaker) => speaker.stop()))
   }
 
-  #plan(name: string, { observer }: Reports): void {
-    for (const { asked, endpoints } of this.#services) {
-      const bgp = planBgp(asked, endpoints, { world: this.world, node: name })
-      const l2 = this.world.model.l2ByPool.get('a')?.length
-        ? planL2(asked, endpoints, { world: this.world, node: name })
+  #plan(name: string, { observer }: SpeakerStatusReporter): void {
+    for (const { parsedService, endpoints } of this.#services) {
+      const bgp = planBgp(parsedService, endpoints, { clusterState: this.cluster, node: name })
+      const l2 = this.cluster.model.l2ByPool.get('a')?.length
+        ? planL2(parsedService, endpoints, { clusterState: this.cluster, node: name })
         : null
-      observer.planned({ key: asked.key, uid: '', l2, bgp, gate: null })
+      observer.onPlanned({ key: parsedService.key, uid: '', l2, bgp, healthCheck: null })
     }
   }
 
-  #reports(name: string, key: string): boolean {
+  #isReporter(name: string, key: string): boolean {
     const found = this.#services[Number(key.split('-')[1])]
-    return found !== undefined && reportsBgp(found.asked, found.endpoints, { world: this.world, node: name })
+    return (
+      found !== undefined &&
+      isBgpStatusReporter(found.parsedService, found.endpoints, { clusterState: this.cluster, node: name })
+    )
   }
 }
 
 test('100 nodes write one ServiceBGPStatus for each of 1,000 Services, within the cluster-wide rate limit', async () => {
-  const plan = clusterOf(100, 1000)
-  const cluster = new Cluster(plan)
+  const plan = buildClusterInput(100, 1000)
+  const cluster = new StatusWriterCluster(plan)
   const { store } = cluster
   await cluster.start(...plan.names)
-  await cluster.pass(MINUTES_MS)
-  assert.equal(store.of('ConfigurationState').length, 100)
+  await cluster.advanceAndCountWrites(MINUTE_MS)
+  assert.equal(store.listByKind('ConfigurationState').length, 100)
   const before = store.events
 
-  cluster.changes(plan.there)
-  const written = await cluster.pass(5 * MINUTES_MS)
-  const statuses = store.of('ServiceBGPStatus')
+  cluster.replan(plan.advertised)
+  const written = await cluster.advanceAndCountWrites(5 * MINUTE_MS)
+  const statuses = store.listByKind('ServiceBGPStatus')
   assert.deepEqual([statuses.length, new Set(statuses.map((each) => each.service)).size], [1000, 1000])
   assert.ok(statuses.every(({ hasStatus }) => hasStatus))
   assert.equal(store.events - before, 1000)
   assert.equal(written, 3000, 'each Service needs three writes: the object, its status and one Event')
 
-  cluster.changes(plan.there)
-  assert.equal(await cluster.pass(MINUTES_MS), 0, 'replanning without a change must write nothing')
+  cluster.replan(plan.advertised)
+  assert.equal(await cluster.advanceAndCountWrites(MINUTE_MS), 0, 'replanning without a change must write nothing')
 
   const [gone = ''] = plan.names
-  const own = statuses.filter((each) => each.node === gone).length
-  await cluster.loses(gone)
-  assert.equal(await cluster.pass(MINUTES_MS), 3 * own, 'other nodes must take over the statuses of the lost node')
-  assert.equal(new Set(store.of('ServiceBGPStatus').map((each) => each.service)).size, 1000)
+  const reportedByGone = statuses.filter((each) => each.node === gone).length
+  await cluster.removeNode(gone)
+  assert.equal(
+    await cluster.advanceAndCountWrites(MINUTE_MS),
+    3 * reportedByGone,
+    'other nodes must take over the statuses of the lost node',
+  )
+  assert.equal(new Set(store.listByKind('ServiceBGPStatus').map((each) => each.service)).size, 1000)
 
-  cluster.changes(plan.there)
+  cluster.replan(plan.advertised)
   await cluster.start(gone)
-  await cluster.pass(20 * MINUTES_MS)
-  assert.equal(store.of('ServiceBGPStatus').length, 1000)
-  assert.ok(store.mostInSecond <= WRITES_PER_SECOND, `${store.mostInSecond} writes in one second`)
+  await cluster.advanceAndCountWrites(20 * MINUTE_MS)
+  assert.equal(store.listByKind('ServiceBGPStatus').length, 1000)
+  assert.ok(
+    store.maxWritesPerSecond <= MAX_SPEAKER_WRITES_PER_SECOND,
+    `${store.maxWritesPerSecond} writes in one second`,
+  )
   await cluster.stop()
 })
 
 test('a small cluster writes one ServiceBGPStatus per Service and node, as MetalLB does', async () => {
-  const plan = clusterOf(3, 100)
-  const cluster = new Cluster(plan)
+  const plan = buildClusterInput(3, 100)
+  const cluster = new StatusWriterCluster(plan)
   await cluster.start(...plan.names)
-  await cluster.pass(MINUTES_MS)
+  await cluster.advanceAndCountWrites(MINUTE_MS)
   const before = cluster.store.events
-  cluster.changes(plan.there)
-  await cluster.pass(MINUTES_MS)
-  assert.equal(cluster.store.of('ServiceBGPStatus').length, 300)
+  cluster.replan(plan.advertised)
+  await cluster.advanceAndCountWrites(MINUTE_MS)
+  assert.equal(cluster.store.listByKind('ServiceBGPStatus').length, 300)
   assert.equal(cluster.store.events - before, 100)
   await cluster.stop()
 })
 
 for (const nodes of [3, 10]) {
   test(`${nodes} nodes write the statuses and Events of 2,000 new Services within 90 s and within the rate limit`, async () => {
-    const plan = clusterOf(nodes, 2000)
-    const cluster = new Cluster(plan)
+    const plan = buildClusterInput(nodes, 2000)
+    const cluster = new StatusWriterCluster(plan)
     await cluster.start(...plan.names)
-    await cluster.pass(MINUTES_MS)
-    cluster.changes(world({ nodes: plan.names.map((name) => node(name)), l2: [l2Ad(plan.names)] }))
-    await cluster.pass(90_000)
-    assert.equal(cluster.store.of('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
-    assert.equal(await cluster.pass(MINUTES_MS), 0)
-    assert.ok(cluster.store.mostInSecond <= WRITES_PER_SECOND, `${cluster.store.mostInSecond} writes in one second`)
+    await cluster.advanceAndCountWrites(MINUTE_MS)
+    cluster.replan(
+      buildClusterState({ nodes: plan.names.map((name) => buildNode(name)), l2: [buildL2Advertisement(plan.names)] }),
+    )
+    await cluster.advanceAndCountWrites(90_000)
+    assert.equal(cluster.store.listByKind('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
+    assert.equal(await cluster.advanceAndCountWrites(MINUTE_MS), 0)
+    assert.ok(
+      cluster.store.maxWritesPerSecond <= MAX_SPEAKER_WRITES_PER_SECOND,
+      `${cluster.store.maxWritesPerSecond} writes in one second`,
+    )
     await cluster.stop()
   })
 }
 
 test('the speakers write no status in the first second after announcing 2,000 Services', async () => {
-  const plan = clusterOf(3, 2000)
-  const cluster = new Cluster(plan)
+  const plan = buildClusterInput(3, 2000)
+  const cluster = new StatusWriterCluster(plan)
   await cluster.start(...plan.names)
-  await cluster.pass(MINUTES_MS)
-  cluster.changes(plan.there)
-  assert.equal(await cluster.pass(999), 0)
-  assert.ok((await cluster.pass(3000)) > WRITES_PER_SECOND)
+  await cluster.advanceAndCountWrites(MINUTE_MS)
+  cluster.replan(plan.advertised)
+  assert.equal(await cluster.advanceAndCountWrites(999), 0)
+  assert.ok((await cluster.advanceAndCountWrites(3000)) > MAX_SPEAKER_WRITES_PER_SECOND)
   await cluster.stop()
 })
 
 test('one of 300 nodes reports its drain immediately, although its rate limit allows only one write every 4 s', async () => {
-  const plan = clusterOf(300, 3000)
-  const cluster = new Cluster(plan)
+  const plan = buildClusterInput(300, 3000)
+  const cluster = new StatusWriterCluster(plan)
   const [name = ''] = plan.names
   await cluster.start(name)
-  await cluster.pass(MINUTES_MS)
-  cluster.changes(plan.there)
+  await cluster.advanceAndCountWrites(MINUTE_MS)
+  cluster.replan(plan.advertised)
   const before = cluster.store.events
-  cluster.drained(name)
-  await cluster.pass(100)
+  cluster.markDrained(name)
+  await cluster.advanceAndCountWrites(100)
   assert.equal(cluster.store.events - before, 1)
   await cluster.stop()
 })
 
 test('1,000 nodes with 10,000 Services need about 13,000 status objects in total', () => {
-  const { names, all, there } = clusterOf(1000, 10_000)
-  const reporters = (asked: Service, endpoints: (typeof all)[number]['endpoints']) =>
+  const { names, all, advertised } = buildClusterInput(1000, 10_000)
+  const listReporters = (parsedService: Service, endpoints: (typeof all)[number]['endpoints']) =>
     names.filter((name) => {
-      const site = { world: there, node: name }
-      return planBgp(asked, endpoints, site).announce && reportsBgp(asked, endpoints, site)
+      const context = { clusterState: advertised, node: name }
+      return (
+        planBgp(parsedService, endpoints, context).announce && isBgpStatusReporter(parsedService, endpoints, context)
+      )
     })
-  for (const { asked, endpoints } of all.filter((_, at) => at % 501 === 0)) {
-    assert.equal(reporters(asked, endpoints).length, 1, asked.key)
+  for (const { parsedService, endpoints } of all.filter((_, at) => at % 501 === 0)) {
+    assert.equal(listReporters(parsedService, endpoints).length, 1, parsedService.key)
   }
-  const told = names.slice(0, 10).map((name) => toldBy(name, { all, there }))
-  const mean = told.reduce((sum, count) => sum + count, 0) / told.length
+  const statusCounts = names.slice(0, 10).map((name) => countReportedServices(name, { all, advertised }))
+  const mean = statusCounts.reduce((sum, count) => sum + count, 0) / statusCounts.length
   // The expected mean is ten: 10,000 Services on 1,000 nodes.
   assert.ok(mean > 5 && mean < 15, `each node writes ${mean} statuses on average`)
-  const [states, sessions] = [names.length, names.length * there.model.peers.length]
+  const [states, sessions] = [names.length, names.length * advertised.model.peers.length]
   assert.ok(all.length + states + sessions <= 20_000)
 })
 
 /** Returns the number of Services for which a node of a large cluster writes the ServiceBGPStatus. */
-function toldBy(name: string, { all, there }: Pick<ReturnType<typeof clusterOf>, 'all' | 'there'>): number {
-  const told = new Set<string>()
+function countReportedServices(
+  name: string,
+  { all, advertised }: Pick<ReturnType<typeof buildClusterInput>, 'all' | 'advertised'>,
+): number {
+  const reported = new Set<string>()
   const clock = new SimClock()
-  const sampling = new Sampling({
-    form: BGP_STATUS,
+  const sampling = new ServiceStatusSampler({
+    statusKind: BGP_STATUS_KIND,
     clock,
-    ring: () => there.speakers,
-    reports(key) {
+    liveSpeakers: () => advertised.speakers,
+    isReporter(key) {
       const found = all[Number(key.split('-')[1])]
-      return found !== undefined && reportsBgp(found.asked, found.endpoints, { world: there, node: name })
+      return (
+        found !== undefined &&
+        isBgpStatusReporter(found.parsedService, found.endpoints, { clusterState: advertised, node: name })
+      )
     },
     isWritten: () => false,
-    tell: (key, answer) => (answer ? told.add(key) : told.delete(key)),
+    publish: (key, status) => (status ? reported.add(key) : reported.delete(key)),
   })
-  for (const { asked, endpoints } of all) {
-    sampling.set(asked.key, bgpAnswerOf(planBgp(asked, endpoints, { world: there, node: name })))
+  for (const { parsedService, endpoints } of all) {
+    sampling.set(
+      parsedService.key,
+      buildBgpStatusContent(planBgp(parsedService, endpoints, { clusterState: advertised, node: name })),
+    )
   }
   sampling.close()
-  return told.size
+  return reported.size
 }

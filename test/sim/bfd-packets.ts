@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Matches received packets to sessions in the simulated BFD fast path, as the native implementation does. */
-import type { BfdArrival, BfdPeer, ReflexId } from '../../src/lib/bfd-reflex.ts'
+import type { BfdFastPathPeer, BfdReceivedPacket, FastPathId } from '../../src/lib/bfd-reflex.ts'
 
-type Place = Readonly<{ socket: ReflexId; peer: BfdPeer }>
+type SessionKey = Readonly<{ socket: FastPathId; peer: BfdFastPathPeer }>
 
-export function isFor({ socket, peer }: Place, arrival: Omit<BfdArrival, 'session'>): boolean {
+export function matchesBfdSession({ socket, peer }: SessionKey, arrival: Omit<BfdReceivedPacket, 'session'>): boolean {
   const { from, bytes } = arrival
   if (arrival.socket !== socket || from.address !== peer.to.address || bytes.length < 12) return false
   if (peer.remotePort !== null && from.port !== peer.remotePort) return false
-  const discriminator = discriminatorIn(bytes)
+  const discriminator = readYourDiscriminator(bytes)
   return discriminator === 0 || discriminator === peer.discriminator
 }
 
 /** Returns the Your Discriminator field of a BFD control packet, or 0 if the sender does not know it yet. */
-export function discriminatorIn(bytes: Uint8Array): number {
+export function readYourDiscriminator(bytes: Uint8Array): number {
   return bytes.length < 12 ? 0 : new DataView(bytes.buffer, bytes.byteOffset).getUint32(8)
 }

@@ -4,35 +4,35 @@
  * both ends are simulated.
  */
 import { hash } from 'node:crypto'
-import type { BfdSeal } from '../../src/lib/bfd-reflex.ts'
+import type { BfdAuthKeys } from '../../src/lib/bfd-reflex.ts'
 
-const NUMBER_BYTES = 8
-const SEAL_BYTES = 16
+const SEQUENCE_BYTES = 8
+const AUTH_TRAILER_BYTES = 16
 
-export class SimSeal {
-  readonly #seal: BfdSeal
-  #newest = 0n
+export class SimBfdAuth {
+  readonly #keys: BfdAuthKeys
+  #lastSequence = 0n
 
-  constructor(seal: BfdSeal) {
-    this.#seal = seal
+  constructor(keys: BfdAuthKeys) {
+    this.#keys = keys
   }
 
-  put(packet: Uint8Array, number: number): Uint8Array {
-    const numbered = Buffer.alloc(packet.length + NUMBER_BYTES)
+  sign(packet: Uint8Array, sequence: number): Uint8Array {
+    const numbered = Buffer.alloc(packet.length + SEQUENCE_BYTES)
     numbered.set(packet)
-    numbered.writeBigUInt64BE(BigInt(number), packet.length)
-    return Buffer.concat([numbered, proofOf(this.#seal.sendKey, numbered)])
+    numbered.writeBigUInt64BE(BigInt(sequence), packet.length)
+    return Buffer.concat([numbered, computeAuthTag(this.#keys.sendKey, numbered)])
   }
 
   /** Returns the packet without its authentication trailer, or null if the tag is invalid or the packet is replayed. */
-  take(bytes: Uint8Array): Uint8Array | null {
-    const length = bytes.length - SEAL_BYTES
+  verify(bytes: Uint8Array): Uint8Array | null {
+    const length = bytes.length - AUTH_TRAILER_BYTES
     if (length <= 0) return null
-    const numbered = Buffer.from(bytes.subarray(0, length + NUMBER_BYTES))
-    const number = numbered.readBigUInt64BE(length)
-    const isProven = proofOf(this.#seal.receiveKey, numbered).equals(bytes.subarray(length + NUMBER_BYTES))
-    if (!isProven || number <= this.#newest) return null
-    this.#newest = number
+    const numbered = Buffer.from(bytes.subarray(0, length + SEQUENCE_BYTES))
+    const sequence = numbered.readBigUInt64BE(length)
+    const isAuthentic = computeAuthTag(this.#keys.receiveKey, numbered).equals(bytes.subarray(length + SEQUENCE_BYTES))
+    if (!isAuthentic || sequence <= this.#lastSequence) return null
+    this.#lastSequence = sequence
     return bytes.subarray(0, length)
   }
 }
@@ -40,6 +40,6 @@ export class SimSeal {
 /**
  * Hashes the key and data in one call. Node's HMAC is five times slower, and simulations process millions of packets.
  */
-function proofOf(key: Uint8Array, bytes: Uint8Array): Buffer {
-  return hash('sha256', Buffer.concat([key, bytes]), 'buffer').subarray(0, NUMBER_BYTES)
+function computeAuthTag(key: Uint8Array, bytes: Uint8Array): Buffer {
+  return hash('sha256', Buffer.concat([key, bytes]), 'buffer').subarray(0, SEQUENCE_BYTES)
 }

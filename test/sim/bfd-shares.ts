@@ -3,29 +3,34 @@
  * Rate limits for packets that the simulated BFD fast path passes to JavaScript: one per session, and one shared by all
  * unknown sources.
  */
-import { type Window, within } from './bfd-echo.ts'
+import { type RateLimitWindow, tryAcquireRateLimit } from './bfd-echo.ts'
 
-const TOLD_PER_SECOND = 100
-const STRANGERS_PER_SECOND = 1000
-const WAITING_OF_SESSION = 8
-const WAITING_OF_STRANGERS = 64
+const MAX_PACKETS_PER_SECOND = 100
+const MAX_UNKNOWN_PACKETS_PER_SECOND = 1000
+const MAX_QUEUED_PER_SESSION = 8
+const MAX_QUEUED_UNKNOWN = 64
 
-export type SessionShare = { told: Window; waiting: number }
-export type StrangersShare = { all: Window; bySource: Map<string, Window>; waiting: number }
+export type SessionRateLimit = { delivered: RateLimitWindow; queued: number }
+export type UnknownSourceRateLimit = { all: RateLimitWindow; bySource: Map<string, RateLimitWindow>; queued: number }
 
-export function fresh(): Window {
+export function createRateLimitWindow(): RateLimitWindow {
   return { sinceMs: 0, count: 0 }
 }
 
-export function newShare(): SessionShare {
-  return { told: fresh(), waiting: 0 }
+export function createSessionRateLimit(): SessionRateLimit {
+  return { delivered: createRateLimitWindow(), queued: 0 }
 }
 
 /** Returns whether one more packet from the address may be passed to JavaScript, and counts it if so. */
-export function mayTell(from: string, share: SessionShare | StrangersShare, nowMs: number): boolean {
-  if ('told' in share) return share.waiting < WAITING_OF_SESSION && within(share.told, TOLD_PER_SECOND, nowMs)
-  const window = share.bySource.get(from) ?? fresh()
-  share.bySource.set(from, window)
-  const hasRoom = share.waiting < WAITING_OF_STRANGERS
-  return hasRoom && within(window, TOLD_PER_SECOND, nowMs) && within(share.all, STRANGERS_PER_SECOND, nowMs)
+export function tryAdmitPacket(from: string, limit: SessionRateLimit | UnknownSourceRateLimit, nowMs: number): boolean {
+  if ('delivered' in limit)
+    return limit.queued < MAX_QUEUED_PER_SESSION && tryAcquireRateLimit(limit.delivered, MAX_PACKETS_PER_SECOND, nowMs)
+  const window = limit.bySource.get(from) ?? createRateLimitWindow()
+  limit.bySource.set(from, window)
+  const hasCapacity = limit.queued < MAX_QUEUED_UNKNOWN
+  return (
+    hasCapacity &&
+    tryAcquireRateLimit(window, MAX_PACKETS_PER_SECOND, nowMs) &&
+    tryAcquireRateLimit(limit.all, MAX_UNKNOWN_PACKETS_PER_SECOND, nowMs)
+  )
 }

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../src/lib/clock.ts'
  * The clock of one simulated process. While the process is stopped (SIGSTOP), time advances but its timers do not fire;
  * overdue timers fire as soon as it continues. A killed process has no timers.
  */
-export class PausingClock implements Clock {
+export class SuspendableClock implements Clock {
   readonly #clock: Clock
   #state: 'running' | 'stopped' | 'killed' = 'running'
   /** Timers that expired while the process was stopped, in order. */
@@ -26,7 +26,7 @@ export class PausingClock implements Clock {
 
   after(delayMs: number, fire: () => void): Timer {
     const overdue: Overdue = { fire }
-    const timer = this.#clock.after(delayMs, () => this.#due(overdue))
+    const timer = this.#clock.after(delayMs, () => this.#fireOrDefer(overdue))
     return {
       cancel: () => {
         overdue.fire = null
@@ -39,8 +39,8 @@ export class PausingClock implements Clock {
    * Runs an action immediately if the process is running, defers it while the process is stopped, and drops it if the
    * process was killed.
    */
-  run(act: () => void): void {
-    this.#due({ fire: act })
+  run(action: () => void): void {
+    this.#fireOrDefer({ fire: action })
   }
 
   stop(): void {
@@ -50,7 +50,7 @@ export class PausingClock implements Clock {
   continue(): void {
     assert.notEqual(this.#state, 'killed', 'a killed process cannot continue')
     this.#state = 'running'
-    for (const overdue of this.#overdue.splice(0)) this.#clock.after(0, () => this.#due(overdue))
+    for (const overdue of this.#overdue.splice(0)) this.#clock.after(0, () => this.#fireOrDefer(overdue))
   }
 
   kill(): void {
@@ -58,7 +58,7 @@ export class PausingClock implements Clock {
     this.#overdue.length = 0
   }
 
-  #due(overdue: Overdue): void {
+  #fireOrDefer(overdue: Overdue): void {
     if (this.#state === 'running') overdue.fire?.()
     else if (this.#state === 'stopped') this.#overdue.push(overdue)
   }

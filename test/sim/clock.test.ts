@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Loop } from '../../src/lib/loop.ts'
+import { SyncLoop } from '../../src/lib/loop.ts'
 import { SimClock } from './clock.ts'
 
 test('SimClock fires timers in deadline order, and in creation order for equal deadlines', async () => {
   const clock = new SimClock()
   const fired: string[] = []
-  const note = (name: string) => () => fired.push(`${name} ${clock.monotonicMs()}`)
+  const recordFiring = (name: string) => () => fired.push(`${name} ${clock.monotonicMs()}`)
   for (const [name, delayMs] of [
     ['c', 30],
     ['a', 10],
@@ -15,12 +15,12 @@ test('SimClock fires timers in deadline order, and in creation order for equal d
     ['b2', 20],
     ['late', 51],
   ] as const) {
-    clock.after(delayMs, note(name))
+    clock.after(delayMs, recordFiring(name))
   }
   await clock.advance(50)
   assert.deepEqual(fired, ['a 10', 'b1 20', 'b2 20', 'c 30'])
   assert.equal(clock.monotonicMs(), 50)
-  assert.equal(clock.waiting, 1)
+  assert.equal(clock.pendingTimerCount, 1)
 })
 
 test('SimClock orders 1,000 shuffled timers and skips those cancelled beforehand or by another timer', async () => {
@@ -30,13 +30,13 @@ test('SimClock orders 1,000 shuffled timers and skips those cancelled beforehand
   const timers = delays.map((delayMs) => clock.after(delayMs, () => fired.push(delayMs)))
   timers.forEach((timer, i) => (delays[i] ?? 0) % 2 === 1 && timer.cancel())
   clock.after(499, () => timers.forEach((timer, i) => (delays[i] ?? 0) > 800 && timer.cancel()))
-  assert.equal(clock.waiting, 501)
+  assert.equal(clock.pendingTimerCount, 501)
   await clock.advance(2000)
   assert.deepEqual(
     fired,
     Array.from({ length: 401 }, (_, i) => 2 * i),
   )
-  assert.equal(clock.waiting, 0)
+  assert.equal(clock.pendingTimerCount, 0)
 })
 
 test('SimClock settles a long promise chain before firing the next timer', async () => {
@@ -72,13 +72,13 @@ test('SimClock.runUntil stops when the condition becomes true or the limit is re
 test('SimClock tolerates cancelling a timer twice or after it has fired', async () => {
   const clock = new SimClock()
   let fired = 0
-  const gone = clock.after(5, () => fired++)
+  const cancelled = clock.after(5, () => fired++)
   const done = clock.after(1, () => fired++)
   await clock.advance(2)
-  gone.cancel()
-  gone.cancel()
+  cancelled.cancel()
+  cancelled.cancel()
   done.cancel()
-  assert.equal(clock.waiting, 0)
+  assert.equal(clock.pendingTimerCount, 0)
   await clock.advance(10)
   assert.equal(fired, 1)
 })
@@ -90,7 +90,7 @@ test('SimClock steps the wall clock without affecting timers', async () => {
   clock.after(100, () => {
     atMs = clock.wallMs()
   })
-  clock.stepWall(-3_600_000)
+  clock.stepWallClock(-3_600_000)
   await clock.advance(100)
   assert.equal(atMs, startMs - 3_600_000 + 100)
   assert.equal(clock.monotonicMs(), 100)
@@ -99,7 +99,7 @@ test('SimClock steps the wall clock without affecting timers', async () => {
 test('SimClock finishes work that spans several event loop iterations before advancing time', async () => {
   const clock = new SimClock()
   const seenMs: number[] = []
-  const loop = new Loop(function* () {
+  const loop = new SyncLoop(function* () {
     for (let step = 0; step < 4; step++) {
       // Each step exhausts its time slice, as on a busy machine.
       for (const end = performance.now() + 10; performance.now() < end; );
@@ -107,7 +107,7 @@ test('SimClock finishes work that spans several event loop iterations before adv
       yield
     }
   })
-  clock.after(1000, () => loop.poke())
+  clock.after(1000, () => loop.trigger())
   await clock.advance(5000)
   assert.deepEqual(seenMs, [1000, 1000, 1000, 1000])
 })

@@ -5,19 +5,19 @@
  */
 import type { Clock, Timer } from '../../src/lib/clock.ts'
 
-type Pending = { atMs: number; order: number; fire: (() => void) | null }
+type PendingTimer = { atMs: number; order: number; fire: (() => void) | null }
 
 /** 2026-01-01T00:00:00Z, so that timestamps in failure messages look realistic. */
-const START_OF_WALL_MS = 1_767_225_600_000
+const INITIAL_WALL_MS = 1_767_225_600_000
 /** Compacting the heap is not worthwhile with fewer cancelled timers than this. */
-const FEW = 64
+const MIN_CANCELLED_TO_COMPACT = 64
 
 export class SimClock implements Clock {
   #nowMs = 0
-  #wallStartMs = START_OF_WALL_MS
+  #wallStartMs = INITIAL_WALL_MS
   #order = 0
   /** Binary min-heap ordered by deadline. */
-  #heap: Pending[] = []
+  #heap: PendingTimer[] = []
   #cancelled = 0
 
   monotonicMs(): number {
@@ -29,19 +29,19 @@ export class SimClock implements Clock {
   }
 
   /** Steps the wall clock without affecting timers. */
-  stepWall(byMs: number): void {
+  stepWallClock(byMs: number): void {
     this.#wallStartMs += byMs
   }
 
   /** Number of timers that have neither fired nor been cancelled. */
-  get waiting(): number {
+  get pendingTimerCount(): number {
     return this.#heap.length - this.#cancelled
   }
 
   after(delayMs: number, fire: () => void): Timer {
     // Like Node's setTimeout, treat any delay that is not a positive number as the minimum delay.
     const atMs = this.#nowMs + (delayMs > 0 ? delayMs : 0)
-    const pending: Pending = { atMs, order: this.#order++, fire }
+    const pending: PendingTimer = { atMs, order: this.#order++, fire }
     this.#push(pending)
     return { cancel: () => this.#cancel(pending) }
   }
@@ -49,8 +49,8 @@ export class SimClock implements Clock {
   /** Advances time by `byMs` and fires the due timers in order. */
   async advance(byMs: number): Promise<void> {
     const untilMs = this.#nowMs + byMs
-    await settle()
-    while (this.#fireNext(untilMs)) await settle()
+    await flushEventLoop()
+    while (this.#fireNext(untilMs)) await flushEventLoop()
     this.#nowMs = untilMs
   }
 
@@ -60,13 +60,13 @@ export class SimClock implements Clock {
    */
   async runUntil(condition: () => boolean, limitMs: number): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
-    await settle()
+    await flushEventLoop()
     while (!condition()) {
       if (!this.#fireNext(untilMs)) {
         this.#nowMs = untilMs
         return false
       }
-      await settle()
+      await flushEventLoop()
     }
     return true
   }
@@ -79,7 +79,7 @@ export class SimClock implements Clock {
     const untilMs = this.#nowMs + limitMs
     const fired = this.#fireNext(untilMs)
     if (!fired) this.#nowMs = untilMs
-    await settle()
+    await flushEventLoop()
     return fired
   }
 
@@ -100,23 +100,23 @@ export class SimClock implements Clock {
     }
   }
 
-  #cancel(pending: Pending): void {
+  #cancel(pending: PendingTimer): void {
     if (pending.fire === null) return
     pending.fire = null
     this.#cancelled++
     // Without compaction, a timer that is reset on every message would fill the heap until its first deadline.
-    if (this.#cancelled < FEW || this.#cancelled * 2 < this.#heap.length) return
-    this.#heap = this.#heap.filter(({ fire }) => fire !== null).toSorted((a, b) => (before(a, b) ? -1 : 1))
+    if (this.#cancelled < MIN_CANCELLED_TO_COMPACT || this.#cancelled * 2 < this.#heap.length) return
+    this.#heap = this.#heap.filter(({ fire }) => fire !== null).toSorted((a, b) => (firesBefore(a, b) ? -1 : 1))
     this.#cancelled = 0
   }
 
-  #push(pending: Pending): void {
+  #push(pending: PendingTimer): void {
     const heap = this.#heap
     let at = heap.push(pending) - 1
     while (at > 0) {
       const parent = (at - 1) >> 1
       const above = heap[parent]
-      if (above === undefined || before(above, pending)) break
+      if (above === undefined || firesBefore(above, pending)) break
       heap[at] = above
       at = parent
     }
@@ -131,9 +131,9 @@ export class SimClock implements Clock {
     for (;;) {
       const [left, right] = [heap[2 * at + 1], heap[2 * at + 2]]
       if (left === undefined) break
-      const rightIsNext = right !== undefined && before(right, left)
+      const rightIsNext = right !== undefined && firesBefore(right, left)
       const child = rightIsNext ? right : left
-      if (before(last, child)) break
+      if (firesBefore(last, child)) break
       heap[at] = child
       at = 2 * at + (rightIsNext ? 2 : 1)
     }
@@ -142,23 +142,23 @@ export class SimClock implements Clock {
 }
 
 /** Orders timers by deadline, and then by creation. */
-function before(a: Pending, b: Pending): boolean {
+function firesBefore(a: PendingTimer, b: PendingTimer): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order)
 }
 
-let settling: Promise<void> | null = null
+let pendingFlush: Promise<void> | null = null
 
 /**
  * Runs the real event loop until no promise or immediate is pending. Long-running work yields until the next iteration,
  * and on a busy machine any work can be long-running. Concurrent callers share one flush, because each would otherwise
  * wait for the immediates of the others.
  */
-function settle(): Promise<void> {
-  settling ??= turn().finally(() => (settling = null))
-  return settling
+function flushEventLoop(): Promise<void> {
+  pendingFlush ??= drainImmediates().finally(() => (pendingFlush = null))
+  return pendingFlush
 }
 
-async function turn(): Promise<void> {
+async function drainImmediates(): Promise<void> {
   do await new Promise((resolve) => setImmediate(resolve))
   while (process.getActiveResourcesInfo().includes('Immediate'))
 }

@@ -2,10 +2,10 @@
 /** Property test with random histories of fleet failures: after each history, clients must reach a healthy cluster. */
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
-import type { FleetScene } from '../../src/fleet/decide.ts'
+import type { RouteRankInput } from '../../src/fleet/decide.ts'
 import { FleetModel } from './fleet-model.ts'
 
-const SERVICES: readonly FleetScene['service'][] = [
+const SERVICES: readonly RouteRankInput['service'][] = [
   { policy: 'all', failbackMs: 0 },
   { policy: 'failover', failbackMs: 0 },
   { policy: 'failover', failbackMs: 60_000 },
@@ -13,7 +13,7 @@ const SERVICES: readonly FleetScene['service'][] = [
 ]
 const HOUR_MS = 3_600_000
 /** Time after which the address, DNS and balancer must all point to a healthy cluster. */
-const PATIENCE_SECONDS = 20
+const CONVERGENCE_SECONDS = 20
 
 /**
  * Applies one event to the fleet model. The notation for a member `a` is:
@@ -28,26 +28,26 @@ const PATIENCE_SECONDS = 20
  * - `a/b` / `a|b`: it is partitioned from / reconnected to `b`. The witness is `*`.
  * - `60`: 60 seconds pass.
  */
-export function happen(fleet: FleetModel, word: string): void {
-  const [what = '', ...rest] = word
+export function applyFleetEvent(fleet: FleetModel, event: string): void {
+  const [operator = '', ...rest] = event
   const name = rest.join('')
   const member = fleet.members.get(name)
-  if (/^\d\d/.test(word)) return void (fleet.nowMs += Number(word) * 1000)
-  if (rest[0] === '/') return void fleet.cuts.add(word.replace('/', ''))
-  if (rest[0] === '|') return void fleet.cuts.delete(word.replace('|', ''))
-  assert.ok(member, `unknown event: ${word}`)
-  if (what === '-' || what === '+') member.isUp = what === '+'
-  else if (what === '0' || what === '1') member.endpoints = Number(what)
-  else if (what === '~' || what === '=') member.isDrained = what === '~'
-  else if (what === 'f') member.isFrozen = true
-  else if (what === 't') fleet.thaw(name)
-  else if (what === 'c') member.aheadMs += HOUR_MS
-  else if (what === 'x') member.isLost = true
-  else if (member.isLost === (what === 'o')) fleet.restore(name)
+  if (/^\d\d/.test(event)) return void (fleet.nowMs += Number(event) * 1000)
+  if (rest[0] === '/') return void fleet.partitions.add(event.replace('/', ''))
+  if (rest[0] === '|') return void fleet.partitions.delete(event.replace('|', ''))
+  assert.ok(member, `unknown event: ${event}`)
+  if (operator === '-' || operator === '+') member.isUp = operator === '+'
+  else if (operator === '0' || operator === '1') member.endpoints = Number(operator)
+  else if (operator === '~' || operator === '=') member.isDrained = operator === '~'
+  else if (operator === 'f') member.isApiServerDown = true
+  else if (operator === 't') fleet.recoverApiServer(name)
+  else if (operator === 'c') member.clockSkewMs += HOUR_MS
+  else if (operator === 'x') member.isLost = true
+  else if (member.isLost === (operator === 'o')) fleet.restore(name)
 }
 
 type History = Readonly<{
-  service: FleetScene['service']
+  service: RouteRankInput['service']
   hasWitness: boolean
   names: readonly string[]
   /** Events, each with the number of rounds to run after it. */
@@ -62,7 +62,7 @@ const history = fc
     const names = 'abcde'.slice(0, count).split('')
     const name = fc.constantFrom(...names)
     const pairs = names.flatMap((one, at) => [...names.slice(at + 1), '*'].map((other) => [one, other] as const))
-    const word = fc.oneof(
+    const event = fc.oneof(
       {
         weight: 6,
         arbitrary: fc.tuple(fc.constantFrom(...'-+01~=xoftrc'.split('')), name).map((parts) => parts.join('')),
@@ -79,7 +79,7 @@ const history = fc
       service: fc.constant(service),
       hasWitness: fc.constant(hasWitness),
       names: fc.constant(names),
-      events: fc.array(fc.tuple(word, fc.nat(10)), { maxLength: 10 }),
+      events: fc.array(fc.tuple(event, fc.nat(10)), { maxLength: 10 }),
       delays: fc.array(fc.nat(3), { minLength: 1, maxLength: 7 }),
     })
   })
@@ -88,37 +88,37 @@ const history = fc
  * Checks `count` random failure histories. Throws with the shortest one after which traffic goes to an unhealthy
  * cluster although a healthy one exists. The same `seed` gives the same histories.
  */
-export function checkHistories(count: number, seed?: number): void {
+export function checkFleetFailoverHistories(count: number, seed?: number): void {
   const property = fc.property(history, ({ events, delays, ...options }) => {
-    let asked = 0
-    const fleet = new FleetModel({ ...options, delay: () => delays[asked++ % delays.length] ?? 0 })
-    for (let round = 0; round < 10; round++) fleet.round()
-    for (const [word, rounds] of events) {
-      happen(fleet, word)
-      for (let round = 0; round < rounds; round++) fleet.round()
+    let delayIndex = 0
+    const fleet = new FleetModel({ ...options, delay: () => delays[delayIndex++ % delays.length] ?? 0 })
+    for (let round = 0; round < 10; round++) fleet.runRound()
+    for (const [event, rounds] of events) {
+      applyFleetEvent(fleet, event)
+      for (let round = 0; round < rounds; round++) fleet.runRound()
     }
-    for (let second = 0; second < PATIENCE_SECONDS; second++) fleet.round(1000)
-    const { fine, serving, targets } = fleet
-    if (fine === '' || fleet.isBeyondHelp) return
+    for (let second = 0; second < CONVERGENCE_SECONDS; second++) fleet.runRound(1000)
+    const { healthy, serving, targets } = fleet
+    if (healthy === '' || fleet.isUnrecoverable) return
     // With the policy `all`, no cluster can have a better route than a failing cluster that is unable to change its
     // route.
-    const isShared = options.service.policy === 'all' && serving.split('').some((name) => fine.includes(name))
+    const isShared = options.service.policy === 'all' && serving.split('').some((name) => healthy.includes(name))
     assert.ok(
-      serving !== '' && (isShared || isWithin(serving, fine)),
-      `the address is routed to '${serving}', expected only healthy clusters (${fine})`,
+      serving !== '' && (isShared || isSubset(serving, healthy)),
+      `the address is routed to '${serving}', expected only healthy clusters (${healthy})`,
     )
     for (const [name, { to, isKnown }] of targets) {
       // A failing cluster that cannot reach any other cluster sends clients to all of them.
-      if (!isKnown && to.split('').some((each) => fine.includes(each))) continue
+      if (!isKnown && to.split('').some((each) => healthy.includes(each))) continue
       assert.ok(
-        to !== '' && isWithin(to, fine),
-        `DNS and the balancer of ${name} point to '${to}', expected only healthy clusters (${fine})`,
+        to !== '' && isSubset(to, healthy),
+        `DNS and the balancer of ${name} point to '${to}', expected only healthy clusters (${healthy})`,
       )
     }
   })
   fc.assert(property, { numRuns: count, ...(seed !== undefined && { seed }) })
 }
 
-function isWithin(some: string, all: string): boolean {
+function isSubset(some: string, all: string): boolean {
   return some.split('').every((name) => all.includes(name))
 }

@@ -3,14 +3,14 @@
  * Round-based model of a fleet. Each cluster probes, reports and decides in every round, and the model shows where
  * clients arrive by address, DNS and balancer.
  */
-import { decide, type FleetDecision, type FleetScene } from '../../src/fleet/decide.ts'
+import { decideRouteRank, type RouteRankDecision, type RouteRankInput } from '../../src/fleet/decide.ts'
 import type { ClusterReport } from '../../src/fleet/report.ts'
-import { seenNow, unseen } from '../../src/fleet/sighting.ts'
-import { targetsOf } from '../../src/fleet/targets.ts'
+import { createProbeHistory, observeMemberHealth } from '../../src/fleet/sighting.ts'
+import { selectTrafficTargets } from '../../src/fleet/targets.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import type { FleetRoute } from '../../src/model/fleet.ts'
 
-export type ModelMember = {
+export type FleetModelMember = {
   isUp: boolean
   endpoints: number
   isDrained: boolean
@@ -19,12 +19,12 @@ export type ModelMember = {
    * Whether the cluster's API server is unavailable. Other clusters cannot read it and its routes stay unchanged, but
    * its fleet controller still updates its DNS server.
    */
-  isFrozen: boolean
+  isApiServerDown: boolean
   /** How far the cluster's clock is ahead of the others, in milliseconds. */
-  aheadMs: number
+  clockSkewMs: number
 }
 
-export type FleetOptions = Pick<FleetScene, 'service'> &
+export type FleetModelOptions = Pick<RouteRankInput, 'service'> &
   Readonly<{
     names: readonly string[]
     hasWitness?: boolean
@@ -35,24 +35,24 @@ export type FleetOptions = Pick<FleetScene, 'service'> &
 /** Time between two decisions of a cluster. */
 const ROUND_MS = 200
 /** Number of past rounds whose reports can still be read. */
-const MOST_ROUNDS = 15
+const MAX_RETAINED_ROUNDS = 15
 const IPS = [parseIp('192.0.2.1')].flatMap((ip) => ip ?? [])
 
 export class FleetModel {
-  readonly members: ReadonlyMap<string, ModelMember>
+  readonly members: ReadonlyMap<string, FleetModelMember>
   /** Pairs such as `ab` of clusters that cannot reach each other. `a*` means that a cannot reach the witness. */
-  readonly cuts = new Set<string>()
-  readonly decisions = new Map<string, FleetDecision>()
+  readonly partitions = new Set<string>()
+  readonly decisions = new Map<string, RouteRankDecision>()
   /** Route that each cluster's speakers announce. */
   readonly #routes = new Map<string, FleetRoute>()
   /** Reports written by all clusters, most recent round first. */
-  #written: ReadonlyMap<string, ClusterReport>[] = []
+  #reportHistory: ReadonlyMap<string, ClusterReport>[] = []
   nowMs = 0
-  readonly #options: FleetOptions
+  readonly #options: FleetModelOptions
 
-  constructor(options: FleetOptions) {
+  constructor(options: FleetModelOptions) {
     this.#options = options
-    const member = { isUp: true, endpoints: 1, isDrained: false, isLost: false, isFrozen: false, aheadMs: 0 }
+    const member = { isUp: true, endpoints: 1, isDrained: false, isLost: false, isApiServerDown: false, clockSkewMs: 0 }
     this.members = new Map(options.names.map((name) => [name, { ...member }]))
   }
 
@@ -60,49 +60,49 @@ export class FleetModel {
   settle(): void {
     let unchanged = 0
     for (let round = 0; round < 40; round++) {
-      const before = this.#announced()
-      this.round()
-      unchanged = before === this.#announced() ? unchanged + 1 : 0
+      const before = this.#serializeRoutes()
+      this.runRound()
+      unchanged = before === this.#serializeRoutes() ? unchanged + 1 : 0
       if (unchanged > 3) return
     }
-    throw new Error(`the clusters did not converge: ${this.#announced()}`)
+    throw new Error(`the clusters did not converge: ${this.#serializeRoutes()}`)
   }
 
   /** Runs one round, in which all clusters decide simultaneously based on the others' recent reports. */
-  round(afterMs = ROUND_MS): void {
+  runRound(afterMs = ROUND_MS): void {
     this.nowMs += afterMs
-    const living = this.#living()
-    const readable = living.filter((name) => !this.members.get(name)?.isFrozen)
-    this.#written = [new Map(readable.map((name) => [name, this.#reportOf(name)])), ...this.#written].slice(
-      0,
-      MOST_ROUNDS,
-    )
-    for (const name of living) this.#decide(name, readable)
+    const alive = this.#listAlive()
+    const readable = alive.filter((name) => !this.members.get(name)?.isApiServerDown)
+    this.#reportHistory = [
+      new Map(readable.map((name) => [name, this.#buildReport(name)])),
+      ...this.#reportHistory,
+    ].slice(0, MAX_RETAINED_ROUNDS)
+    for (const name of alive) this.#decide(name, readable)
   }
 
   #decide(self: string, readable: readonly string[]): void {
     const { names, hasWitness = false, service, delay = () => 0 } = this.#options
-    const heard = readable.flatMap((name) => {
-      const report = this.#written[Math.min(delay(), this.#written.length - 1)]?.get(name)
-      return report && name !== self && this.#reaches(self, name) ? [[name, report] as const] : []
+    const received = readable.flatMap((name) => {
+      const report = this.#reportHistory[Math.min(delay(), this.#reportHistory.length - 1)]?.get(name)
+      return report && name !== self && this.#canReach(self, name) ? [[name, report] as const] : []
     })
-    const reports = new Map([...heard, [self, this.#reportOf(self)] as const])
+    const reports = new Map([...received, [self, this.#buildReport(self)] as const])
     const last = this.decisions.get(self)
     const before = last ? { ...last, route: this.#routes.get(self) ?? last.route } : null
-    const nowMs = this.nowMs + (this.members.get(self)?.aheadMs ?? 0)
-    const decision = decide({ self, members: names, reports, hasWitness, service, before, nowMs })
+    const nowMs = this.nowMs + (this.members.get(self)?.clockSkewMs ?? 0)
+    const decision = decideRouteRank({ self, members: names, reports, hasWitness, service, previous: before, nowMs })
     this.decisions.set(self, decision)
-    if (!this.members.get(self)?.isFrozen) this.#routes.set(self, decision.route)
+    if (!this.members.get(self)?.isApiServerDown) this.#routes.set(self, decision.route)
   }
 
   /**
    * Makes a cluster's API server available again. Its fleet controller regains leadership and starts from the existing
    * routes.
    */
-  thaw(name: string): void {
+  recoverApiServer(name: string): void {
     const member = this.members.get(name)
-    if (!member?.isFrozen) return
-    member.isFrozen = false
+    if (!member?.isApiServerDown) return
+    member.isApiServerDown = false
     if (!member.isLost) this.restore(name)
   }
 
@@ -113,8 +113,8 @@ export class FleetModel {
     if (member) member.isLost = false
     const before = this.decisions.get(name)
     if (before && route) {
-      const { choices } = before
-      this.decisions.set(name, { route, choices, fineSinceMs: new Map(), isRestored: true })
+      const { candidates } = before
+      this.decisions.set(name, { route, candidates, healthySinceMs: new Map(), isRestored: true })
     }
   }
 
@@ -123,7 +123,7 @@ export class FleetModel {
    * announces.
    */
   get serving(): string {
-    const ranks = this.#living().flatMap((name) => {
+    const ranks = this.#listAlive().flatMap((name) => {
       const route = this.#routes.get(name)
       return route?.announces && this.members.get(name)?.endpoints !== 0 ? { name, rank: route.rank ?? 0 } : []
     })
@@ -135,19 +135,26 @@ export class FleetModel {
   get targets(): ReadonlyMap<string, Readonly<{ to: string; isKnown: boolean }>> {
     const { names, service } = this.#options
     const addresses = new Map(names.map((name) => [name, IPS]))
-    const living = this.#living().map((name) => {
-      const choices = this.decisions.get(name)?.choices ?? []
-      const targets = targetsOf({ service: { ...service, weights: new Map() }, choices, addresses })
+    const alive = this.#listAlive().map((name) => {
+      const choices = this.decisions.get(name)?.candidates ?? []
+      const targets = selectTrafficTargets({
+        service: { ...service, weights: new Map() },
+        candidates: choices,
+        addresses,
+      })
       const to = targets.flatMap(({ cluster, isServing }) => (isServing ? cluster : [])).join('')
-      return [name, { to, isKnown: choices.some(({ flaw }) => flaw === null || flaw === 'drained') }] as const
+      return [
+        name,
+        { to, isKnown: choices.some(({ impairment }) => impairment === null || impairment === 'drained') },
+      ] as const
     })
-    return new Map(living)
+    return new Map(alive)
   }
 
   /** Clusters that can serve clients successfully. */
-  get fine(): string {
-    return this.#living()
-      .filter((name) => this.#answers(name))
+  get healthy(): string {
+    return this.#listAlive()
+      .filter((name) => this.#isHealthy(name))
       .join('')
   }
 
@@ -156,52 +163,59 @@ export class FleetModel {
    * clusters are partitioned from it or cannot change their routes either, or if it holds the first rank after taking
    * over from another failing cluster.
    */
-  get isBeyondHelp(): boolean {
-    const fine = this.fine.split('')
-    return this.#living().some((name) => {
-      const isStuck = this.members.get(name)?.isFrozen === true && !this.#answers(name)
+  get isUnrecoverable(): boolean {
+    const healthy = this.healthy.split('')
+    return this.#listAlive().some((name) => {
+      const isStuck = this.members.get(name)?.isApiServerDown === true && !this.#isHealthy(name)
       const route = this.#routes.get(name)
       const isFirst = route?.announces === true && route.rank === 0
       return (
         isStuck &&
-        (isFirst || fine.every((other) => this.members.get(other)?.isFrozen === true || !this.#reaches(name, other)))
+        (isFirst ||
+          healthy.every((other) => this.members.get(other)?.isApiServerDown === true || !this.#canReach(name, other)))
       )
     })
   }
 
-  #living(): string[] {
+  #listAlive(): string[] {
     return [...this.members].flatMap(([name, { isLost }]) => (isLost ? [] : name))
   }
 
-  #answers(name: string): boolean {
+  #isHealthy(name: string): boolean {
     const { isUp = false, endpoints = 0, isLost = true } = this.members.get(name) ?? {}
     return isUp && endpoints > 0 && !isLost
   }
 
-  #reaches(a: string, b: string): boolean {
-    return !this.cuts.has(a + b) && !this.cuts.has(b + a)
+  #canReach(a: string, b: string): boolean {
+    return !this.partitions.has(a + b) && !this.partitions.has(b + a)
   }
 
-  #reportOf(cluster: string): ClusterReport {
+  #buildReport(cluster: string): ClusterReport {
     const { names, hasWitness = false } = this.#options
     const { endpoints = 0, isDrained = false } = this.members.get(cluster) ?? {}
     const route = this.#routes.get(cluster)
-    const seen = names.map((name) => {
-      const isReached = name === cluster || (this.#reaches(cluster, name) && this.members.get(name)?.isLost === false)
-      const health = this.#answers(name) && isReached ? ('up' as const) : ('down' as const)
-      const probed = { ...unseen(0), health, isSilent: !isReached }
+    const observations = names.map((name) => {
+      const isReached = name === cluster || (this.#canReach(cluster, name) && this.members.get(name)?.isLost === false)
+      const health = this.#isHealthy(name) && isReached ? ('up' as const) : ('down' as const)
+      const probed = { ...createProbeHistory(0), health, isUnresponsive: !isReached }
       return [
         name,
-        seenNow({ isOwn: name === cluster, probed, report: undefined, before: undefined, nowMs: 0 }),
+        observeMemberHealth({
+          isLocal: name === cluster,
+          probeHistory: probed,
+          report: undefined,
+          previous: undefined,
+          nowMs: 0,
+        }),
       ] as const
     })
-    const seesOthers = this.#living().some((name) => name !== cluster && this.#reaches(cluster, name))
-    const isConnected = seesOthers || (hasWitness && !this.cuts.has(`${cluster}*`))
+    const seesOthers = this.#listAlive().some((name) => name !== cluster && this.#canReach(cluster, name))
+    const isConnected = seesOthers || (hasWitness && !this.partitions.has(`${cluster}*`))
     const rank = route && !route.announces ? null : (route?.rank ?? 0)
-    return { cluster, endpoints, isDrained, rank, isConnected, sightings: new Map(seen) }
+    return { cluster, endpoints, isDrained, rank, isConnected, observedHealth: new Map(observations) }
   }
 
-  #announced(): string {
+  #serializeRoutes(): string {
     return [...this.decisions].map(([name, { route }]) => `${name}${JSON.stringify(route)}`).join(' ')
   }
 }

@@ -10,7 +10,7 @@ import { Agent, request } from 'node:https'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-export type Flood = Readonly<{
+export type HttpFloodOptions = Readonly<{
   secure: boolean
   port: number
   path: string
@@ -22,27 +22,27 @@ export type Flood = Readonly<{
 }>
 
 /** Result of an HTTP flood: the number of responses, and how often the server closed the connection. */
-export type Flooded = Readonly<{ answers: number; cut: number }>
+export type HttpFloodStats = Readonly<{ responses: number; disconnects: number }>
 
 /** Starts an HTTP flood. Resolves to a function that stops it and returns its statistics. */
-export async function beginFlood(flood: Flood): Promise<() => Promise<Flooded>> {
+export async function startHttpFlood(flood: HttpFloodOptions): Promise<() => Promise<HttpFloodStats>> {
   const child = fork(join(import.meta.dirname, 'flood.ts'), ['begin'])
   child.send(flood)
   await once(child, 'message')
   return async () => {
     child.send('end')
-    const [flooded] = await once(child, 'message')
+    const [stats] = await once(child, 'message')
     child.disconnect()
     await once(child, 'exit')
-    return flooded
+    return stats
   }
 }
 
-async function run({ secure, body, connections, ...place }: Flood): Promise<void> {
+async function run({ secure, body, connections, ...target }: HttpFloodOptions): Promise<void> {
   const text = body && Buffer.from(body.start + body.repeated.repeat(body.times) + body.end)
   const agent = secure ? new Agent({ keepAlive: true }) : new PlainAgent({ keepAlive: true })
-  const options = { host: '127.0.0.1', method: text ? 'POST' : 'GET', agent, rejectUnauthorized: false, ...place }
-  const flooded = { answers: 0, cut: 0 }
+  const options = { host: '127.0.0.1', method: text ? 'POST' : 'GET', agent, rejectUnauthorized: false, ...target }
+  const stats = { responses: 0, disconnects: 0 }
   const send = async () => {
     const sent = (secure ? request : plainRequest)(options).end(text)
     sent.on('error', () => undefined) // Errors can also occur after the response.
@@ -50,23 +50,23 @@ async function run({ secure, body, connections, ...place }: Flood): Promise<void
       const [response] = await once(sent, 'response')
       response.resume()
       await once(response, 'end')
-      flooded.answers++
+      stats.responses++
     } catch {
-      flooded.cut++
+      stats.disconnects++
       await sleep(20)
     }
   }
-  const sendOn = async () => {
+  const sendForever = async () => {
     for (;;) await send()
   }
-  for (let connection = 0; connection < connections; connection++) void sendOn()
+  for (let connection = 0; connection < connections; connection++) void sendForever()
   process.send?.('begun')
   await once(process, 'message')
-  process.send?.(flooded)
+  process.send?.(stats)
 }
 
 if (process.argv[2] === 'begin') {
   process.once('disconnect', () => process.exit())
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- from beginFlood above
-  process.once('message', (flood) => void run(flood as Flood))
+  process.once('message', (flood) => void run(flood as HttpFloodOptions))
 }

@@ -5,12 +5,12 @@
  */
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
-import { type SimController, SimFleet, ZONE } from './fleet-controllers.ts'
+import { SIM_DNS_ZONE, SimFleet, type SimFleetController } from './fleet-controllers.ts'
 
 const CLUSTERS = ['a', 'b', 'c']
-const qualify = (name: string) => (name === '@' ? ZONE : `${name}.${ZONE}`)
+const qualify = (name: string) => (name === '@' ? SIM_DNS_ZONE : `${name}.${SIM_DNS_ZONE}`)
 const HOSTNAMES = ['@', 'x', 'y', 'x.y', 'x.x.y', '*', '*.y', '*.x.y'].map(qualify)
-const QUESTIONS = ['@', 'x', 'y', 'z', 'x.y', 'z.y', 'z.x', 'x.x.y', 'z.x.y', 'z.x.x.y'].map(qualify)
+const QUERY_NAMES = ['@', 'x', 'y', 'z', 'x.y', 'z.y', 'z.x', 'x.x.y', 'z.x.y', 'z.x.x.y'].map(qualify)
 
 const cluster = fc.constantFrom(...CLUSTERS)
 const spec = fc.record({
@@ -26,8 +26,8 @@ const history = fc.array(fc.oneof({ weight: 4, arbitrary: change }, { weight: 1,
   maxLength: 8,
 })
 
-function covers(hostname: string, question: string): boolean {
-  return hostname.startsWith('*.') ? question.endsWith(hostname.slice(1)) : question === hostname
+function matchesHostname(hostname: string, queryName: string): boolean {
+  return hostname.startsWith('*.') ? queryName.endsWith(hostname.slice(1)) : queryName === hostname
 }
 
 /**
@@ -36,16 +36,16 @@ function covers(hostname: string, question: string): boolean {
  */
 export async function checkHostnameHistories(count: number, seed?: number): Promise<void> {
   const property = fc.asyncProperty(history, async (events) => {
-    const world = new SimFleet(CLUSTERS)
+    const fleet = new SimFleet(CLUSTERS)
     const applied = new Map<string, readonly string[]>()
     for (const event of events) {
-      if ('pair' in event) world.setCut(event.pair[0] ?? '', event.pair[1] ?? '', event.isCut)
+      if ('pair' in event) fleet.setPartitioned(event.pair[0] ?? '', event.pair[1] ?? '', event.isCut)
       else {
-        world.get(event.cluster).apply(event.key, event.spec)
+        fleet.get(event.cluster).apply(event.key, event.spec)
         applied.set(`${event.cluster} ${event.key}`, event.spec?.hostnames ?? [])
       }
-      await world.settle()
-      checkAnswers(world, applied)
+      await fleet.settle()
+      checkAnswers(fleet, applied)
     }
   })
   await fc.assert(property, { numRuns: count, ...(seed !== undefined && { seed }) })
@@ -55,24 +55,27 @@ export async function checkHostnameHistories(count: number, seed?: number): Prom
  * Checks the DNS answers of all clusters. `applied` maps `cluster namespace/name` to the hostnames of that copy of a
  * GlobalService.
  */
-function checkAnswers(world: SimFleet, applied: ReadonlyMap<string, readonly string[]>): void {
-  for (const question of QUESTIONS) {
-    const answers = CLUSTERS.map((name) => world.get(name).resolve(question))
-    const context = `${question}: ${answers.join(', ')}`
-    const copies = [...applied].filter(([, hostnames]) => hostnames.some((hostname) => covers(hostname, question)))
+function checkAnswers(fleet: SimFleet, applied: ReadonlyMap<string, readonly string[]>): void {
+  for (const queryName of QUERY_NAMES) {
+    const answers = CLUSTERS.map((name) => fleet.get(name).resolve(queryName))
+    const context = `${queryName}: ${answers.join(', ')}`
+    const copies = [...applied].filter(([, hostnames]) =>
+      hostnames.some((hostname) => matchesHostname(hostname, queryName)),
+    )
     const keys = copies.map(([copy]) => copy.slice(copy.indexOf(' ') + 1))
     // Once the last cluster has removed a name, no DNS server may serve it.
-    if (keys.length === 0 && world.cuts.size === 0) assert.ok(answers.every(isDenial), context)
+    if (keys.length === 0 && fleet.partitions.size === 0) assert.ok(answers.every(isNegativeAnswer), context)
     if (keys.length === 0 || !answers.some((answer) => /^\d/.test(answer))) continue
-    for (const controller of world.controllers.values()) {
-      const knowsAddress = world.cuts.size === 0 && keys.every((key) => controller.published.get(key)?.targets.length)
-      const isExcused = !knowsAddress && isEmptyParent(controller, question)
-      assert.ok(!isDenial(controller.resolve(question)) || isExcused, context)
+    for (const controller of fleet.controllers.values()) {
+      const knowsAddress =
+        fleet.partitions.size === 0 && keys.every((key) => controller.published.get(key)?.targets.length)
+      const isExcused = !knowsAddress && isEmptyParent(controller, queryName)
+      assert.ok(!isNegativeAnswer(controller.resolve(queryName)) || isExcused, context)
     }
   }
 }
 
-function isDenial(answer: string): boolean {
+function isNegativeAnswer(answer: string): boolean {
   return answer === 'NXDOMAIN' || answer === 'NODATA'
 }
 
@@ -80,7 +83,7 @@ function isDenial(answer: string): boolean {
  * Returns whether a documented limitation applies: a server that knows no address for the zone apex, or for the parent
  * of another name, returns NODATA.
  */
-function isEmptyParent(controller: SimController, question: string): boolean {
-  const isParent = question === ZONE || controller.records.some((set) => set.name.endsWith(`.${question}.`))
-  return isParent && controller.resolve(question) === 'NODATA'
+function isEmptyParent(controller: SimFleetController, queryName: string): boolean {
+  const isParent = queryName === SIM_DNS_ZONE || controller.records.some((set) => set.name.endsWith(`.${queryName}.`))
+  return isParent && controller.resolve(queryName) === 'NODATA'
 }

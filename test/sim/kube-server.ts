@@ -6,14 +6,21 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { pathOf, type Resource } from '../../src/kube/resource.ts'
+import { type ApiResource, buildResourcePath } from '../../src/kube/resource.ts'
 
-type Stored = Readonly<{ metadata: Readonly<{ name: string; resourceVersion: string }>; [section: string]: unknown }>
-type Change = Readonly<{ version: number; type: 'ADDED' | 'MODIFIED' | 'DELETED'; object: Stored }>
+type StoredObject = Readonly<{
+  metadata: Readonly<{ name: string; resourceVersion: string }>
+  [section: string]: unknown
+}>
+type Change = Readonly<{ version: number; type: 'ADDED' | 'MODIFIED' | 'DELETED'; object: StoredObject }>
 type Watcher = { readonly response: ServerResponse; readonly from: number; written: number }
-export type Refusal = Readonly<{ status: number; headers?: Readonly<Record<string, string>>; message?: string }>
+export type InjectedApiError = Readonly<{
+  status: number
+  headers?: Readonly<Record<string, string>>
+  message?: string
+}>
 
-export class KubeServer {
+export class FakeKubeServer {
   /**
    * Every request, including rejected ones, as `list`, `list+` (a continuation), `version` (a minimal list that only
    * fetches the resourceVersion) or `watch VERSION`.
@@ -23,28 +30,28 @@ export class KubeServer {
   /** Maximum number of objects per list page, regardless of the client's limit. */
   pageSize = 500
   /** Hook that is called before each request is served. A non-null result is sent as an error response. */
-  refuse: (what: string, query: URLSearchParams) => Refusal | null = () => null
+  injectError: (requestKind: string, query: URLSearchParams) => InjectedApiError | null = () => null
   /** Number of bytes after which each watch connection is closed, or null for no limit. */
   cutAfterBytes: number | null = null
   readonly #server: Server
   readonly #path: string
-  readonly #objects = new Map<string, Stored>()
+  readonly #objects = new Map<string, StoredObject>()
   #changes: Change[] = []
   #watches = new Set<Watcher>()
   #version = 100
   #compacted = 0
 
-  static async start(resource: Resource): Promise<KubeServer> {
+  static async start(resource: ApiResource): Promise<FakeKubeServer> {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const address = server.address()
     assert(address !== null && typeof address === 'object')
-    return new KubeServer(resource, server, `http://127.0.0.1:${address.port}`)
+    return new FakeKubeServer(resource, server, `http://127.0.0.1:${address.port}`)
   }
 
-  constructor(resource: Resource, server: Server, url: string) {
+  constructor(resource: ApiResource, server: Server, url: string) {
     this.url = url
-    this.#path = pathOf(resource)
+    this.#path = buildResourcePath(resource)
     this.#server = server.on('request', (request, response) => this.#serve(request, response))
   }
 
@@ -57,16 +64,16 @@ export class KubeServer {
     return this.#version
   }
 
-  get watches(): number {
+  get watchCount(): number {
     return this.#watches.size
   }
 
   apply(name: string, sections: object = {}): void {
     const type = this.#objects.has(name) ? 'MODIFIED' : 'ADDED'
     const metadata = { name, namespace: 'default', resourceVersion: String(++this.#version) }
-    const object: Stored = { metadata, ...sections }
+    const object: StoredObject = { metadata, ...sections }
     this.#objects.set(name, object)
-    this.#change({ version: this.#version, type, object })
+    this.#recordChange({ version: this.#version, type, object })
   }
 
   delete(name: string): void {
@@ -74,7 +81,7 @@ export class KubeServer {
     assert(object)
     this.#objects.delete(name)
     const metadata = { ...object.metadata, resourceVersion: String(++this.#version) }
-    this.#change({ version: this.#version, type: 'DELETED', object: { ...object, metadata } })
+    this.#recordChange({ version: this.#version, type: 'DELETED', object: { ...object, metadata } })
   }
 
   /** Drops the history, so that watches can start only from the current version or later. */
@@ -97,7 +104,7 @@ export class KubeServer {
   }
 
   /** Ends all watches, either by destroying the connection (`cut`) or cleanly. */
-  end({ cut }: { cut: boolean }): void {
+  endWatches({ cut }: { cut: boolean }): void {
     for (const { response } of this.#watches) {
       if (cut) response.destroy()
       else response.end()
@@ -106,23 +113,23 @@ export class KubeServer {
   }
 
   /** Stops sending events but leaves all watch connections open, as if they had died undetected. */
-  strand(): void {
+  silenceWatches(): void {
     this.#watches.clear()
   }
 
-  #change(change: Change): void {
+  #recordChange(change: Change): void {
     this.#changes.push(change)
-    for (const watch of this.#watches) if (change.version > watch.from) this.#writeTo(watch, lineOf(change))
+    for (const watch of this.#watches) if (change.version > watch.from) this.#writeTo(watch, formatWatchEvent(change))
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
     const url = new URL(request.url ?? '', this.url)
     const query = url.searchParams
-    const what = whatOf(query)
-    this.requests.push(what)
-    const refusal = url.pathname === this.#path ? this.refuse(what, query) : { status: 404 }
-    if (refusal) {
-      const { status, headers, message = `refused with ${status}` } = refusal
+    const requestKind = classifyRequest(query)
+    this.requests.push(requestKind)
+    const injected = url.pathname === this.#path ? this.injectError(requestKind, query) : { status: 404 }
+    if (injected) {
+      const { status, headers, message = `refused with ${status}` } = injected
       response.writeHead(status, headers).end(JSON.stringify({ kind: 'Status', code: status, message }))
     } else if (query.has('watch')) this.#watch(response, Number(query.get('resourceVersion')))
     else this.#list(response, query)
@@ -153,7 +160,7 @@ export class KubeServer {
     const watch = { response, from, written: 0 }
     this.#watches.add(watch)
     response.on('close', () => this.#watches.delete(watch))
-    for (const change of this.#changes) if (change.version > from) this.#writeTo(watch, lineOf(change))
+    for (const change of this.#changes) if (change.version > from) this.#writeTo(watch, formatWatchEvent(change))
   }
 
   #writeTo(watch: Watcher, text: string): void {
@@ -167,12 +174,12 @@ export class KubeServer {
   }
 }
 
-function whatOf(query: URLSearchParams): string {
+function classifyRequest(query: URLSearchParams): string {
   if (query.has('watch')) return `watch ${query.get('resourceVersion')}`
   if (query.get('limit') === '1' || query.get('fieldSelector') === 'metadata.name=-') return 'version'
   return query.has('continue') ? 'list+' : 'list'
 }
 
-function lineOf({ type, object }: Change): string {
+function formatWatchEvent({ type, object }: Change): string {
   return `${JSON.stringify({ type, object })}\n`
 }

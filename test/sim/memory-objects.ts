@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
-import { Fault } from '../../src/lib/fault.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
 import {
+  buildObjectKey,
   type EventWrite,
-  isNote,
+  getObjectKey,
+  isRetentionRecord,
   type KubeObject,
-  keyOf,
-  keyOfObject,
   type ObjectEvent,
   type ObjectListener,
   type ObjectSink,
@@ -18,18 +18,18 @@ import {
 import { validateStructure } from '../../src/manifests/schema.ts'
 
 /** In-memory API server. The contract tests run it against the same suite as the real object sources. */
-export class MemoryObjects {
+export class MemoryApiServer {
   readonly objects = new Map<string, KubeObject>()
   readonly statusWrites: StatusWrite[] = []
   readonly eventWrites: EventWrite[] = []
   /** Status writes that were rejected because of a resourceVersion conflict. */
   readonly outdatedWrites: StatusWrite[] = []
   /** Number of upcoming writes that fail. */
-  faults = 0
+  writesToFail = 0
   /** Writes block until this promise resolves. */
-  gate: Promise<void> = Promise.resolve()
+  writeBarrier: Promise<void> = Promise.resolve()
   /** Status writes for which this returns true fail, and the writer retries them. */
-  failsWrite: (write: StatusWrite) => boolean = () => false
+  shouldFailWrite: (write: StatusWrite) => boolean = () => false
   readonly #listeners = new Set<ObjectListener>()
   /** Next resourceVersion, or null if objects are unversioned, as in manifest files. */
   #version: number | null
@@ -39,7 +39,7 @@ export class MemoryObjects {
   }
 
   /** Returns a client that watches the objects and writes their status and events. */
-  open(): ObjectSource & ObjectSink {
+  createClient(): ObjectSource & ObjectSink {
     let listening: ObjectListener | null = null
     return {
       start: async (listener) => {
@@ -65,49 +65,55 @@ export class MemoryObjects {
     const events = objects.flatMap((object): ObjectEvent[] => {
       const checked = validateStructure(object)
       assert(checked.ok, checked.ok ? '' : checked.problems[0]?.message)
-      const before = this.objects.get(keyOfObject(checked.object))
-      const merged = before ? overlay(checked.object, before) : checked.object
-      if (isDeepStrictEqual(merged, before)) return []
+      const existing = this.objects.get(getObjectKey(checked.object))
+      const merged = existing ? mergeWithExisting(checked.object, existing) : checked.object
+      if (isDeepStrictEqual(merged, existing)) return []
       return [{ type: 'applied', object: this.#store(merged) }]
     })
-    this.#tell(events)
+    this.#notify(events)
   }
 
   /** Stores an object without validation, as if it predated the schema. */
   put(object: KubeObject): void {
-    this.#tell([{ type: 'applied', object: this.#store(object) }])
+    this.#notify([{ type: 'applied', object: this.#store(object) }])
   }
 
   delete(kind: string, namespace: string, name: string): void {
-    const object = this.objects.get(keyOf(kind, namespace, name))
+    const object = this.objects.get(buildObjectKey(kind, namespace, name))
     if (!object) return
-    this.objects.delete(keyOfObject(object))
-    this.#tell([{ type: 'deleted', object }])
+    this.objects.delete(getObjectKey(object))
+    this.#notify([{ type: 'deleted', object }])
   }
 
   async #writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     await this.#admitWrite()
-    if (this.failsWrite(write)) throw new Fault({ code: 'unavailable' }, 'the API server rejected this write')
+    if (this.shouldFailWrite(write))
+      throw new OperationalError({ code: 'unavailable' }, 'the API server rejected this write')
     const { kind, namespace, name } = write.object
-    const before =
-      this.objects.get(keyOf(kind, namespace, name)) ?? (this.#version === null ? undefined : madeByWriting(write))
-    if (write.resourceVersion !== undefined && before && before.metadata.resourceVersion !== write.resourceVersion) {
+    const existing =
+      this.objects.get(buildObjectKey(kind, namespace, name)) ??
+      (this.#version === null ? undefined : buildImplicitObject(write))
+    if (
+      write.resourceVersion !== undefined &&
+      existing &&
+      existing.metadata.resourceVersion !== write.resourceVersion
+    ) {
       this.outdatedWrites.push(write)
       return { type: 'outdated' }
     }
     this.statusWrites.push(write)
-    if (!before) return { type: 'gone' }
-    if (isNote(write.object) && Object.keys(write.status).length === 0) {
+    if (!existing) return { type: 'gone' }
+    if (isRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.delete(kind, namespace, name)
       return { type: 'written' }
     }
-    const annotations: Record<string, string> = { ...before.metadata.annotations }
+    const annotations: Record<string, string> = { ...existing.metadata.annotations }
     for (const [key, value] of Object.entries(write.annotations)) {
       if (value === null) delete annotations[key]
       else annotations[key] = value
     }
-    const object = this.#store({ ...before, metadata: { ...before.metadata, annotations }, status: write.status })
-    this.#tell([{ type: 'applied', object }])
+    const object = this.#store({ ...existing, metadata: { ...existing.metadata, annotations }, status: write.status })
+    this.#notify([{ type: 'applied', object }])
     const { resourceVersion } = object.metadata
     return { type: 'written', ...(resourceVersion === undefined ? {} : { resourceVersion }) }
   }
@@ -116,7 +122,7 @@ export class MemoryObjects {
     const metadata =
       this.#version === null ? object.metadata : { ...object.metadata, resourceVersion: String(this.#version++) }
     const stored = { ...object, metadata }
-    this.objects.set(keyOfObject(stored), stored)
+    this.objects.set(getObjectKey(stored), stored)
     return stored
   }
 
@@ -126,13 +132,13 @@ export class MemoryObjects {
   }
 
   async #admitWrite(): Promise<void> {
-    await this.gate
-    if (this.faults === 0) return
-    this.faults--
-    throw new Fault({ code: 'unavailable' }, 'the API server is unavailable')
+    await this.writeBarrier
+    if (this.writesToFail === 0) return
+    this.writesToFail--
+    throw new OperationalError({ code: 'unavailable' }, 'the API server is unavailable')
   }
 
-  #tell(events: readonly ObjectEvent[]): void {
+  #notify(events: readonly ObjectEvent[]): void {
     if (events.length > 0) for (const listener of this.#listeners) listener.onEvents(events)
   }
 }
@@ -141,8 +147,8 @@ export class MemoryObjects {
  * Returns the object that a status write creates if it is missing (a ConfigurationState or retention record), or
  * undefined for other kinds.
  */
-function madeByWriting({ object: { kind, namespace, name } }: StatusWrite): KubeObject | undefined {
-  if (kind !== 'ConfigurationState' && !isNote({ kind, name })) return undefined
+function buildImplicitObject({ object: { kind, namespace, name } }: StatusWrite): KubeObject | undefined {
+  if (kind !== 'ConfigurationState' && !isRetentionRecord({ kind, name })) return undefined
   return {
     apiVersion: kind === 'ConfigurationState' ? 'metallb.io/v1beta1' : 'ipam.metallb.io/v1alpha1',
     kind,
@@ -150,11 +156,13 @@ function madeByWriting({ object: { kind, namespace, name } }: StatusWrite): Kube
   }
 }
 
-function overlay(object: KubeObject, before: KubeObject): KubeObject {
-  const ours = Object.entries(before.metadata.annotations).filter(([key]) => key.endsWith('/ip-allocated-from-pool'))
-  const annotations = { ...object.metadata.annotations, ...Object.fromEntries(ours) }
-  const status = object['status'] ?? before['status']
-  const { resourceVersion } = before.metadata
+function mergeWithExisting(object: KubeObject, existing: KubeObject): KubeObject {
+  const managed = Object.entries(existing.metadata.annotations).filter(([key]) =>
+    key.endsWith('/ip-allocated-from-pool'),
+  )
+  const annotations = { ...object.metadata.annotations, ...Object.fromEntries(managed) }
+  const status = object['status'] ?? existing['status']
+  const { resourceVersion } = existing.metadata
   const metadata = { ...object.metadata, annotations, ...(resourceVersion === undefined ? {} : { resourceVersion }) }
   return { ...object, metadata, ...(status === undefined ? {} : { status }) }
 }

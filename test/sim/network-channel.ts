@@ -8,27 +8,27 @@ export type StreamHost = Readonly<{
   clock: Clock
   isDead: boolean
   isReplaced: boolean
-  delayTo(other: Readonly<{ id: number }>): number | null
-  isCutFrom(other: Readonly<{ id: number }>): boolean
+  sampleDelayTo(other: Readonly<{ id: number }>): number | null
+  isPartitionedFrom(other: Readonly<{ id: number }>): boolean
   run(act: () => void): void
 }>
 
-export type Segment = Uint8Array | 'fin' | 'reset'
+export type TcpSegment = Uint8Array | 'fin' | 'reset'
 
 /** The sending and receiving hosts of a simulated TCP channel, and the callbacks into both stream ends. */
-export type ChannelEnds = Readonly<{
+export type TcpChannelEndpoints = Readonly<{
   from: StreamHost
   to: StreamHost
   /** Returns the number of bytes that have arrived but have not been read. */
-  unheardBytes(): number
+  getUnreadBytes(): number
   /** Delivers a segment to the receiver. Returns false if the receiver is closed. */
-  deliver(segment: Segment): boolean
+  deliver(segment: TcpSegment): boolean
   /** Called when the receiver does not know the connection and resets it. */
   onReset(): void
   /** Called when retransmission has timed out. */
-  onGivenUp(): void
+  onTimeout(): void
   /** Called when the send queue has shrunk. */
-  onRoom(): void
+  onDrain(): void
 }>
 
 /**
@@ -39,103 +39,103 @@ const WINDOW_BYTES = 256 * 1024
  * Linux's minimum retransmission timeout. The next two constants are its maximum and the time after which it gives up
  * (tcp_retries2 = 15).
  */
-const RETRY_MS = 200
-const MOST_RETRY_MS = 120_000
+const MIN_RTO_MS = 200
+const MAX_RTO_MS = 120_000
 const GIVE_UP_MS = 924_600
 
-export class Channel {
-  readonly #ends: ChannelEnds
-  readonly #waiting: Segment[] = []
-  readonly #flying: Segment[] = []
-  #waitingBytes = 0
-  #flyingBytes = 0
+export class SimTcpChannel {
+  readonly #ends: TcpChannelEndpoints
+  readonly #queued: TcpSegment[] = []
+  readonly #inFlight: TcpSegment[] = []
+  #queuedBytes = 0
+  #inFlightBytes = 0
   /** Time of the first attempt to send the oldest in-flight segment. */
-  #triedSinceMs = 0
-  #retryMs = RETRY_MS
-  #moving = false
+  #firstAttemptMs = 0
+  #retryMs = MIN_RTO_MS
+  #isTransmitting = false
 
-  constructor(ends: ChannelEnds) {
+  constructor(ends: TcpChannelEndpoints) {
     this.#ends = ends
   }
 
-  get waitingBytes(): number {
-    return this.#waitingBytes
+  get queuedBytes(): number {
+    return this.#queuedBytes
   }
 
   get isUnanswered(): boolean {
-    return this.#moving && this.#retryMs > 2 * RETRY_MS
+    return this.#isTransmitting && this.#retryMs > 2 * MIN_RTO_MS
   }
 
-  put(segment: Segment): void {
-    this.#waiting.push(segment)
-    this.#waitingBytes += sizeOf(segment)
+  enqueue(segment: TcpSegment): void {
+    this.#queued.push(segment)
+    this.#queuedBytes += getSegmentSize(segment)
     this.pump()
   }
 
   /** Discards queued data and sends a reset, which arrives after the data in flight. */
   reset(): void {
-    this.#waiting.length = 0
-    this.#waitingBytes = 0
-    this.#flying.push('reset')
-    this.#move()
+    this.#queued.length = 0
+    this.#queuedBytes = 0
+    this.#inFlight.push('reset')
+    this.#startTransmission()
   }
 
   /** Sends as much queued data as the window allows. */
   pump(): void {
-    while (this.#waiting.length > 0 && this.#flyingBytes + this.#ends.unheardBytes() < WINDOW_BYTES) {
-      const segment = this.#waiting.shift()
+    while (this.#queued.length > 0 && this.#inFlightBytes + this.#ends.getUnreadBytes() < WINDOW_BYTES) {
+      const segment = this.#queued.shift()
       if (segment === undefined) break
-      this.#waitingBytes -= sizeOf(segment)
-      this.#flyingBytes += sizeOf(segment)
-      this.#flying.push(segment)
+      this.#queuedBytes -= getSegmentSize(segment)
+      this.#inFlightBytes += getSegmentSize(segment)
+      this.#inFlight.push(segment)
     }
-    this.#move()
+    this.#startTransmission()
   }
 
-  #move(): void {
-    if (this.#moving || this.#flying.length === 0) return
-    this.#moving = true
-    this.#triedSinceMs = this.#ends.from.clock.monotonicMs()
-    this.#retryMs = RETRY_MS
-    this.#try()
+  #startTransmission(): void {
+    if (this.#isTransmitting || this.#inFlight.length === 0) return
+    this.#isTransmitting = true
+    this.#firstAttemptMs = this.#ends.from.clock.monotonicMs()
+    this.#retryMs = MIN_RTO_MS
+    this.#transmit()
   }
 
-  #try(): void {
+  #transmit(): void {
     const { from, to } = this.#ends
     if (from.isDead) return
-    const delayMs = from.delayTo(to)
+    const delayMs = from.sampleDelayTo(to)
     if (delayMs !== null) from.clock.after(delayMs, () => this.#arrive())
-    else this.#retry()
+    else this.#retransmit()
   }
 
-  #retry(): void {
+  #retransmit(): void {
     const { clock } = this.#ends.from
-    if (this.#flying[0] === 'reset')
+    if (this.#inFlight[0] === 'reset')
       this.#giveUp() // The kernel does not retransmit a reset.
-    else if (clock.monotonicMs() - this.#triedSinceMs >= GIVE_UP_MS) {
+    else if (clock.monotonicMs() - this.#firstAttemptMs >= GIVE_UP_MS) {
       this.#giveUp()
-      this.#ends.onGivenUp()
+      this.#ends.onTimeout()
     } else {
-      clock.after(this.#retryMs, () => this.#try())
-      this.#retryMs = Math.min(2 * this.#retryMs, MOST_RETRY_MS)
+      clock.after(this.#retryMs, () => this.#transmit())
+      this.#retryMs = Math.min(2 * this.#retryMs, MAX_RTO_MS)
     }
   }
 
   #giveUp(): void {
-    this.#moving = false
-    this.#flying.length = 0
+    this.#isTransmitting = false
+    this.#inFlight.length = 0
   }
 
   /** Delivers all in-flight segments together, as a kernel hands over everything that it has buffered. */
   #arrive(): void {
     const { from, to } = this.#ends
-    if (from.isCutFrom(to) || (to.isDead && !to.isReplaced)) {
-      this.#retry()
+    if (from.isPartitionedFrom(to) || (to.isDead && !to.isReplaced)) {
+      this.#retransmit()
       return
     }
-    this.#moving = false
-    this.#flyingBytes = 0
-    for (const segment of this.#flying.splice(0)) {
+    this.#isTransmitting = false
+    this.#inFlightBytes = 0
+    for (const segment of this.#inFlight.splice(0)) {
       // Copy only on arrival, so that tests catch a sender that modifies a buffer after writing it. On Linux the copy
       // is not immediate either.
       const bytes = typeof segment === 'string' ? segment : new Uint8Array(segment)
@@ -145,10 +145,10 @@ export class Channel {
       }
     }
     this.pump()
-    this.#ends.onRoom()
+    this.#ends.onDrain()
   }
 }
 
-function sizeOf(segment: Segment): number {
+function getSegmentSize(segment: TcpSegment): number {
   return typeof segment === 'string' ? 0 : segment.length
 }

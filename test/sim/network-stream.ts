@@ -1,71 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A simulated TCP connection: two stream ends with one channel in each direction. */
-import { Fault } from '../../src/lib/fault.ts'
-import type { ByteStream, NetworkFault, SocketAddress, StreamListener } from '../../src/lib/sockets.ts'
-import { Channel, type Segment, type StreamHost } from './network-channel.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
+import type { ByteStream, NetworkErrorDetails, SocketAddress, StreamListener } from '../../src/lib/sockets.ts'
+import { SimTcpChannel, type StreamHost, type TcpSegment } from './network-channel.ts'
 
 /** As in the real stream, `write` returns false once this many bytes are buffered. */
-const GOOD_BYTES = 64 * 1024
+const HIGH_WATER_MARK_BYTES = 64 * 1024
 
 /** Creates an established connection between two hosts. The first stream belongs to the client. */
-export function connectEnds(
-  dialler: readonly [StreamHost, SocketAddress],
-  acceptor: readonly [StreamHost, SocketAddress],
-): readonly [StreamEnd, StreamEnd] {
-  const near = new StreamEnd(dialler[0], acceptor[1])
-  const far = new StreamEnd(acceptor[0], dialler[1])
-  near.join(far)
-  far.join(near)
-  return [near, far]
+export function createStreamPair(
+  client: readonly [StreamHost, SocketAddress],
+  server: readonly [StreamHost, SocketAddress],
+): readonly [SimTcpStream, SimTcpStream] {
+  const clientEnd = new SimTcpStream(client[0], server[1])
+  const serverEnd = new SimTcpStream(server[0], client[1])
+  clientEnd.join(serverEnd)
+  serverEnd.join(clientEnd)
+  return [clientEnd, serverEnd]
 }
 
-export class StreamEnd implements ByteStream {
+export class SimTcpStream implements ByteStream {
   readonly remote: SocketAddress
   readonly #host: StreamHost
-  #out: Channel | null = null
+  #out: SimTcpChannel | null = null
   #listener: StreamListener | null = null
-  readonly #unheard: (Segment | Error)[] = []
-  #unheardBytes = 0
+  readonly #unread: (TcpSegment | Error)[] = []
+  #unreadBytes = 0
   #hasEnded = false
-  #heardEnd = false
+  #receivedFin = false
   #closed = false
-  #onHeard: () => void = () => undefined
+  #onRead: () => void = () => undefined
 
   constructor(host: StreamHost, remote: SocketAddress) {
     this.#host = host
     this.remote = remote
   }
 
-  join(other: StreamEnd): void {
-    const out = new Channel({
+  join(other: SimTcpStream): void {
+    const out = new SimTcpChannel({
       from: this.#host,
       to: other.#host,
-      unheardBytes: () => other.#unheardBytes,
+      getUnreadBytes: () => other.#unreadBytes,
       deliver: (segment) => other.#arrive(segment),
       onReset: () => this.#arrive('reset'),
-      onGivenUp: () => this.#arrive(gaveUp(this.remote)),
-      onRoom: () => this.#settle(),
+      onTimeout: () => this.#arrive(createTimeoutError(this.remote)),
+      onDrain: () => this.#closeIfFinished(),
     })
     this.#out = out
-    other.#onHeard = () => {
+    other.#onRead = () => {
       out.pump()
-      this.#settle()
+      this.#closeIfFinished()
     }
   }
 
   listen(listener: StreamListener): void {
     this.#listener = listener
-    this.#soon(() => this.#hear())
+    this.#defer(() => this.#flushUnread())
   }
 
   write(bytes: Uint8Array): boolean {
     if (this.#hasEnded || this.#closed) return false
-    if (bytes.length > 0) this.#out?.put(bytes)
-    return this.bufferedBytes < GOOD_BYTES
+    if (bytes.length > 0) this.#out?.enqueue(bytes)
+    return this.bufferedBytes < HIGH_WATER_MARK_BYTES
   }
 
   get bufferedBytes(): number {
-    return this.#closed ? 0 : (this.#out?.waitingBytes ?? 0)
+    return this.#closed ? 0 : (this.#out?.queuedBytes ?? 0)
   }
 
   isUnanswered(): boolean {
@@ -75,8 +75,8 @@ export class StreamEnd implements ByteStream {
   end(): void {
     if (this.#hasEnded || this.#closed) return
     this.#hasEnded = true
-    this.#out?.put('fin')
-    this.#settle()
+    this.#out?.enqueue('fin')
+    this.#closeIfFinished()
   }
 
   destroy(): void {
@@ -85,57 +85,60 @@ export class StreamEnd implements ByteStream {
     this.#close(null)
   }
 
-  #arrive(what: Segment | Error): boolean {
+  #arrive(item: TcpSegment | Error): boolean {
     if (this.#closed) return false
-    this.#unheard.push(what)
-    if (what instanceof Uint8Array) this.#unheardBytes += what.length
-    this.#host.run(() => this.#hear())
+    this.#unread.push(item)
+    if (item instanceof Uint8Array) this.#unreadBytes += item.length
+    this.#host.run(() => this.#flushUnread())
     return true
   }
 
-  #hear(): void {
+  #flushUnread(): void {
     while (this.#listener !== null && !this.#closed) {
-      const next = this.#unheard.shift()
+      const next = this.#unread.shift()
       if (next === undefined) return
       if (next instanceof Error) this.#close(next)
-      else if (next === 'reset') this.#close(broken(this.remote))
-      else this.#hand(next, this.#listener)
+      else if (next === 'reset') this.#close(createResetError(this.remote))
+      else this.#dispatch(next, this.#listener)
     }
   }
 
-  #hand(next: Uint8Array | 'fin', listener: StreamListener): void {
+  #dispatch(next: Uint8Array | 'fin', listener: StreamListener): void {
     if (next === 'fin') {
-      this.#heardEnd = true
+      this.#receivedFin = true
       listener.onEnd()
-      this.#settle()
+      this.#closeIfFinished()
     } else {
-      this.#unheardBytes -= next.length
+      this.#unreadBytes -= next.length
       listener.onData(next)
-      this.#onHeard()
+      this.#onRead()
     }
   }
 
   /** Closes the stream cleanly once both sides have ended and all outgoing data is in flight. */
-  #settle(): void {
-    if (!this.#closed && this.#hasEnded && this.#heardEnd && this.bufferedBytes === 0) this.#close(null)
+  #closeIfFinished(): void {
+    if (!this.#closed && this.#hasEnded && this.#receivedFin && this.bufferedBytes === 0) this.#close(null)
   }
 
-  #close(fault: Error | null): void {
+  #close(error: Error | null): void {
     this.#closed = true
-    this.#unheard.length = 0
-    this.#unheardBytes = 0
-    this.#soon(() => this.#listener?.onClose(fault))
+    this.#unread.length = 0
+    this.#unreadBytes = 0
+    this.#defer(() => this.#listener?.onClose(error))
   }
 
-  #soon(act: () => void): void {
-    this.#host.clock.after(0, () => this.#host.run(act))
+  #defer(action: () => void): void {
+    this.#host.clock.after(0, () => this.#host.run(action))
   }
 }
 
-function broken({ address, port }: SocketAddress): Fault<NetworkFault> {
-  return new Fault({ code: 'system' }, `the connection with ${address} port ${port} was broken by the other side`)
+function createResetError({ address, port }: SocketAddress): OperationalError<NetworkErrorDetails> {
+  return new OperationalError(
+    { code: 'system' },
+    `the connection with ${address} port ${port} was broken by the other side`,
+  )
 }
 
-function gaveUp({ address, port }: SocketAddress): Fault<NetworkFault> {
-  return new Fault({ code: 'timeout' }, `the connection with ${address} port ${port} is lost: no answer`)
+function createTimeoutError({ address, port }: SocketAddress): OperationalError<NetworkErrorDetails> {
+  return new OperationalError({ code: 'timeout' }, `the connection with ${address} port ${port} is lost: no answer`)
 }

@@ -6,82 +6,83 @@
  */
 import assert from 'node:assert/strict'
 import type { Clock } from '../../src/lib/clock.ts'
-import type { Network } from '../../src/lib/sockets.ts'
-import { Host, type Traffic, type WireDatagram } from './network-host.ts'
-import { ANY, type DelayMs, Paths } from './network-paths.ts'
+import type { SocketFactory } from '../../src/lib/sockets.ts'
+import { type DatagramCounters, SimHost, type WireDatagram } from './network-host.ts'
+import { ANY_HOST, type DelayRangeMs, NetworkConditions } from './network-paths.ts'
 
 export class SimNetwork {
   readonly #clock: Clock
-  readonly #paths: Paths
-  readonly #closed = new Set<string>()
-  readonly #hosts = new Map<string, Host>()
+  readonly #conditions: NetworkConditions
+  readonly #blockedPorts = new Set<string>()
+  readonly #hosts = new Map<string, SimHost>()
   readonly #ids = new Map<string, number>()
   /** Packet tap that sees every datagram that is not lost. Returning true drops the datagram. */
   onDatagram: (datagram: WireDatagram) => boolean = () => false
 
   constructor(clock: Clock, { seed = 1 }: Readonly<{ seed?: number }> = {}) {
     this.#clock = clock
-    this.#paths = new Paths(seed)
+    this.#conditions = new NetworkConditions(seed)
   }
 
   /**
    * Adds a host with the given addresses, which must be in canonical form. Reusing the addresses of a killed host
    * simulates a reboot and keeps its loss, delay and partition settings.
    */
-  host(address: string | readonly string[]): Network {
+  addHost(address: string | readonly string[]): SocketFactory {
     const addresses = typeof address === 'string' ? [address] : address
-    for (const one of addresses) {
-      assert.ok(this.#hosts.get(one)?.isDead ?? true, `${one} is the address of a host that is still alive`)
+    for (const ip of addresses) {
+      assert.ok(this.#hosts.get(ip)?.isDead ?? true, `${ip} is the address of a host that is still alive`)
     }
-    const id = addresses.map((one) => this.#ids.get(one)).find((known) => known !== undefined) ?? this.#ids.size + 1
-    const host = new Host(id, addresses, {
+    const id = addresses.map((ip) => this.#ids.get(ip)).find((known) => known !== undefined) ?? this.#ids.size + 1
+    const host = new SimHost(id, addresses, {
       clock: this.#clock,
-      hostAt: (at) => this.#hosts.get(at),
-      delayMs: (from, to) => this.#paths.fate(from, to),
-      isCut: (from, to) => this.#paths.isCut(from, to),
-      isClosed: (from, to) => this.#closed.size > 0 && this.#closed.has(`${from} ${to.address} ${to.port}`),
-      overheard: (datagram) => this.onDatagram(datagram),
+      findHost: (at) => this.#hosts.get(at),
+      sampleDelayMs: (from, to) => this.#conditions.sampleDelayMs(from, to),
+      isPartitioned: (from, to) => this.#conditions.isPartitioned(from, to),
+      isFirewalled: (from, to) =>
+        this.#blockedPorts.size > 0 && this.#blockedPorts.has(`${from} ${to.address} ${to.port}`),
+      intercept: (datagram) => this.onDatagram(datagram),
     })
-    for (const one of addresses) {
-      this.#hosts.set(one, host)
-      this.#ids.set(one, id)
+    for (const ip of addresses) {
+      this.#hosts.set(ip, host)
+      this.#ids.set(ip, id)
     }
     return host
   }
 
   /** Sets the probability of packet loss in one direction between two hosts. `*` matches all hosts. */
   setLoss(from: string, to: string, probability: number): void {
-    this.#paths.setLoss(this.#idOf(from), this.#idOf(to), probability)
+    this.#conditions.setLoss(this.#getHostId(from), this.#getHostId(to), probability)
   }
 
   /** Sets the packet delay in one direction. With a range, each packet gets a random delay, which reorders packets. */
-  setDelayMs(from: string, to: string, delayMs: number | DelayMs): void {
-    const range: DelayMs = typeof delayMs === 'number' ? [delayMs, delayMs] : delayMs
-    this.#paths.setDelay(this.#idOf(from), this.#idOf(to), range)
+  setDelayMs(from: string, to: string, delayMs: number | DelayRangeMs): void {
+    const range: DelayRangeMs = typeof delayMs === 'number' ? [delayMs, delayMs] : delayMs
+    this.#conditions.setDelay(this.#getHostId(from), this.#getHostId(to), range)
   }
 
   /** Drops all traffic between two groups of hosts in both directions, including packets in flight. */
-  partition(these: readonly string[], those: readonly string[]): void {
-    this.#paths.cut(
-      these.map((address) => this.#idOf(address)),
-      those.map((address) => this.#idOf(address)),
+  partition(sideA: readonly string[], sideB: readonly string[]): void {
+    this.#conditions.partition(
+      sideA.map((address) => this.#getHostId(address)),
+      sideB.map((address) => this.#getHostId(address)),
     )
   }
 
   /** Drops datagrams and new connections to a port between two hosts, in both directions, as a firewall would. */
-  closePort(one: string, other: string, port: number): void {
-    this.#closed.add(`${one} ${other} ${port}`).add(`${other} ${one} ${port}`)
+  blockPort(addressA: string, addressB: string, port: number): void {
+    this.#blockedPorts.add(`${addressA} ${addressB} ${port}`).add(`${addressB} ${addressA} ${port}`)
   }
 
   /** Delivers a datagram with a spoofed source address. */
-  forge(datagram: WireDatagram): void {
+  injectDatagram(datagram: WireDatagram): void {
     this.#hosts.get(datagram.to.address)?.receiveDatagram(datagram)
   }
 
   /** Removes all partitions and port blocks. Loss and delay settings are kept. */
   heal(): void {
-    this.#paths.heal()
-    this.#closed.clear()
+    this.#conditions.heal()
+    this.#blockedPorts.clear()
   }
 
   /**
@@ -89,7 +90,7 @@ export class SimNetwork {
    * timers.
    */
   kill(address: string): void {
-    this.#at(address).kill()
+    this.#getHost(address).kill()
   }
 
   /**
@@ -97,28 +98,28 @@ export class SimNetwork {
    * kernel still accepts connections and their data. Anything that the process sends is lost, and the test must stop
    * its timers. Threads that serve the UDP ports in `activePorts` keep running.
    */
-  suspend(address: string, awake: readonly number[] = []): void {
-    this.#at(address).suspend(awake)
+  suspend(address: string, activePorts: readonly number[] = []): void {
+    this.#getHost(address).suspend(activePorts)
   }
 
   /** Simulates SIGCONT: delivers everything that was queued, in order. */
   resume(address: string): void {
-    this.#at(address).resume()
+    this.#getHost(address).resume()
   }
 
   /** Returns a host's datagram and payload byte counts: sent (including lost ones) and received. */
-  statistics(address: string): Readonly<Traffic & { received: Readonly<Traffic> }> {
-    const { sent, received } = this.#at(address)
+  getStatistics(address: string): Readonly<DatagramCounters & { received: Readonly<DatagramCounters> }> {
+    const { sent, received } = this.#getHost(address)
     return { ...sent, received: { ...received } }
   }
 
-  #at(address: string): Host {
+  #getHost(address: string): SimHost {
     const host = this.#hosts.get(address)
     assert.ok(host, `no host has the address ${address}`)
     return host
   }
 
-  #idOf(address: string): number {
-    return address === '*' ? ANY : this.#at(address).id
+  #getHostId(address: string): number {
+    return address === '*' ? ANY_HOST : this.#getHost(address).id
   }
 }

@@ -4,38 +4,38 @@
  * be killed at any time.
  */
 import { systemClock } from '../../src/lib/clock.ts'
-import { Fault } from '../../src/lib/fault.ts'
+import { OperationalError } from '../../src/lib/fault.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { ObjectEvent, ObjectListener, ObjectSink, ObjectSource } from '../../src/lib/object.ts'
-import { supervise } from '../../src/lib/supervise.ts'
+import { runInBackground } from '../../src/lib/supervise.ts'
 import type { Controller } from '../../src/programs/controller/controller.ts'
 import type { ControllerOptions } from '../../src/programs/controller/options.ts'
-import type { MemoryObjects } from './memory-objects.ts'
+import type { MemoryApiServer } from './memory-objects.ts'
 
-export type ReplicaOptions = Readonly<{
+export type ControllerReplicaOptions = Readonly<{
   /** Creates the controller. It is injected because only tests may import the controller's entry point. */
   create(options: ControllerOptions): Controller
   /** Returns the number of event loop iterations by which to delay the next event batch or request. */
   delay(): number
 }>
 
-export class Replica {
+export class SimControllerReplica {
   readonly controller: Controller
   /** Requests that were sent stay in flight until this promise resolves. */
-  onTheWay: Promise<void> = Promise.resolve()
+  requestBarrier: Promise<void> = Promise.resolve()
   /** Whether the replica may write. It is checked immediately before each request is sent. */
   mayWrite = false
   #dead = false
-  #late: (readonly ObjectEvent[])[] = []
+  #pendingBatches: (readonly ObjectEvent[])[] = []
   #listener: ObjectListener | null = null
   readonly #delay: () => number
 
-  constructor(api: MemoryObjects, { create, delay }: ReplicaOptions) {
-    const client = api.open()
+  constructor(api: MemoryApiServer, { create, delay }: ControllerReplicaOptions) {
+    const client = api.createClient()
     this.#delay = delay
     this.controller = create({
-      source: this.#source(client),
-      sink: this.#sink(client),
+      source: this.#wrapSource(client),
+      sink: this.#wrapSink(client),
       log: createLog('none'),
       clock: { ...systemClock, after: (delayMs, fire) => systemClock.after(Math.min(delayMs, 1), fire) },
       namespace: 'metallb-system',
@@ -47,22 +47,22 @@ export class Replica {
 
   async lead(): Promise<void> {
     this.mayWrite = true
-    await this.controller.lead()
+    await this.controller.startLeading()
   }
 
   follow(): void {
     this.mayWrite = false
-    this.controller.follow()
+    this.controller.stopLeading()
   }
 
   /** Simulates SIGKILL. Requests in flight may still arrive, but no new ones are sent. */
   kill(): void {
     this.#dead = true
     this.mayWrite = false
-    this.controller.follow()
+    this.controller.stopLeading()
   }
 
-  #source(client: ObjectSource): ObjectSource {
+  #wrapSource(client: ObjectSource): ObjectSource {
     return {
       ...client,
       start: (listener) => {
@@ -74,14 +74,14 @@ export class Replica {
     }
   }
 
-  #sink(client: ObjectSink): ObjectSink {
+  #wrapSink(client: ObjectSink): ObjectSink {
     const send = async <T>(request: () => Promise<T>): Promise<T> => {
-      if (!this.mayWrite) throw new Fault({ code: 'notLeading' }, 'no longer the leader')
-      await this.#turns()
-      await this.onTheWay
-      const answer = await request()
-      await this.#turns()
-      return answer
+      if (!this.mayWrite) throw new OperationalError({ code: 'notLeading' }, 'no longer the leader')
+      await this.#waitTicks()
+      await this.requestBarrier
+      const result = await request()
+      await this.#waitTicks()
+      return result
     }
     return {
       writeStatus: (write) => send(() => client.writeStatus(write)),
@@ -89,22 +89,22 @@ export class Replica {
     }
   }
 
-  async #turns(): Promise<void> {
+  async #waitTicks(): Promise<void> {
     for (let left = this.#delay(); left > 0; left--) await new Promise(setImmediate)
   }
 
   #deliver(events: readonly ObjectEvent[]): void {
-    this.#late.push(events)
-    supervise('delayed watch events', this.#deliverNext())
+    this.#pendingBatches.push(events)
+    runInBackground('delayed watch events', this.#deliverNext())
   }
 
   async #deliverNext(): Promise<void> {
-    await this.#turns()
-    const batch = this.#late.shift()
+    await this.#waitTicks()
+    const batch = this.#pendingBatches.shift()
     if (batch && !this.#dead) this.#listener?.onEvents(batch)
   }
 
   #flush(): void {
-    for (const batch of this.#late.splice(0)) if (!this.#dead) this.#listener?.onEvents(batch)
+    for (const batch of this.#pendingBatches.splice(0)) if (!this.#dead) this.#listener?.onEvents(batch)
   }
 }

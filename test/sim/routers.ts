@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** In-memory IPv6 router discovery. Tests set which routers are present on each link. */
-import type { Routers } from '../../src/lib/routers.ts'
+import type { RouterDiscovery } from '../../src/lib/routers.ts'
 
-export class SimRouters implements Routers {
+export class SimRouterDiscovery implements RouterDiscovery {
   /** Interfaces that are being watched. */
   watched: readonly string[] = []
-  readonly #heard = new Map<string, readonly string[]>()
+  readonly #routersByLink = new Map<string, readonly string[]>()
   readonly #listeners: (() => void)[] = []
 
   watch(links: readonly string[]): void {
     this.watched = links
   }
 
-  neighbours(link: string): readonly string[] {
-    return this.watched.includes(link) ? (this.#heard.get(link) ?? []) : []
+  listRouters(link: string): readonly string[] {
+    return this.watched.includes(link) ? (this.#routersByLink.get(link) ?? []) : []
   }
 
   onChange(listener: () => void): void {
@@ -26,8 +26,8 @@ export class SimRouters implements Routers {
   }
 
   /** Sets the addresses of the routers that send advertisements on a link. */
-  hear(link: string, ...addresses: readonly string[]): void {
-    this.#heard.set(link, addresses)
+  setRouters(link: string, ...addresses: readonly string[]): void {
+    this.#routersByLink.set(link, addresses)
     for (const listener of this.#listeners) listener()
   }
 }

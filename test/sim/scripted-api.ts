@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fake Kubernetes API client with scripted responses, for testing how callers handle them. */
-import { type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest } from '../../src/kube/api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../../src/kube/api.ts'
 
-const STATUS: Readonly<Partial<Record<KubeFaultCode, number>>> = {
+const STATUS: Readonly<Partial<Record<KubeErrorCode, number>>> = {
   notFound: 404,
   alreadyExists: 409,
   conflict: 409,
@@ -12,15 +12,15 @@ const STATUS: Readonly<Partial<Record<KubeFaultCode, number>>> = {
   unavailable: 503,
 }
 
-export class ScriptedApi implements KubeApi {
+export class ScriptedKubeApi implements KubeApi {
   readonly requests: KubeRequest[] = []
   /** Responses to the next requests, in order. Once they run out, the response is `{}`. */
-  readonly answers: (KubeFault | object)[] = []
+  readonly responses: (KubeError | object)[] = []
 
   request(request: KubeRequest): Promise<unknown> {
     this.requests.push(request)
-    const answer = this.answers.shift() ?? {}
-    return answer instanceof KubeFault ? Promise.reject(answer) : Promise.resolve(answer)
+    const response = this.responses.shift() ?? {}
+    return response instanceof KubeError ? Promise.reject(response) : Promise.resolve(response)
   }
 
   async *stream(): AsyncGenerator<Buffer> {}
@@ -29,6 +29,6 @@ export class ScriptedApi implements KubeApi {
 }
 
 /** Creates an API error like those that the real client throws. */
-export function refused(code: KubeFaultCode, retryAfterMs: number | null = null): KubeFault {
-  return new KubeFault({ code, status: STATUS[code] ?? 0, retryAfterMs }, code)
+export function createApiError(code: KubeErrorCode, retryAfterMs: number | null = null): KubeError {
+  return new KubeError({ code, status: STATUS[code] ?? 0, retryAfterMs }, code)
 }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock, Timer } from '../../src/lib/clock.ts'
 
-type Waiting = { readonly dueMs: number; readonly fire: () => void; timer: Timer }
+type PendingTimer = { readonly dueMs: number; readonly fire: () => void; timer: Timer }
 
 /**
  * CLOCK_MONOTONIC of a machine that can be suspended, as Node sees it. The clock does not advance during system sleep,
  * so timers keep their remaining time.
  */
-export class SleepingClock implements Clock {
+export class SystemSleepClock implements Clock {
   readonly #clock: Clock
-  readonly #waiting = new Set<Waiting>()
+  readonly #pending = new Set<PendingTimer>()
   #sleptMs = 0
-  #sinceMs: number | null = null
+  #sleepStartMs: number | null = null
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
   monotonicMs(): number {
-    return (this.#sinceMs ?? this.#clock.monotonicMs()) - this.#sleptMs
+    return (this.#sleepStartMs ?? this.#clock.monotonicMs()) - this.#sleptMs
   }
 
   wallMs(): number {
@@ -26,33 +26,37 @@ export class SleepingClock implements Clock {
   }
 
   after(delayMs: number, fire: () => void): Timer {
-    const waiting: Waiting = { dueMs: this.monotonicMs() + Math.max(0, delayMs), fire, timer: { cancel: () => {} } }
-    this.#waiting.add(waiting)
-    if (this.#sinceMs === null) this.#arm(waiting)
+    const pending: PendingTimer = {
+      dueMs: this.monotonicMs() + Math.max(0, delayMs),
+      fire,
+      timer: { cancel: () => {} },
+    }
+    this.#pending.add(pending)
+    if (this.#sleepStartMs === null) this.#arm(pending)
     return {
       cancel: () => {
-        this.#waiting.delete(waiting)
-        waiting.timer.cancel()
+        this.#pending.delete(pending)
+        pending.timer.cancel()
       },
     }
   }
 
   sleep(): void {
-    this.#sinceMs ??= this.#clock.monotonicMs()
-    for (const { timer } of this.#waiting) timer.cancel()
+    this.#sleepStartMs ??= this.#clock.monotonicMs()
+    for (const { timer } of this.#pending) timer.cancel()
   }
 
   wake(): void {
-    if (this.#sinceMs === null) return
-    this.#sleptMs += this.#clock.monotonicMs() - this.#sinceMs
-    this.#sinceMs = null
-    for (const waiting of this.#waiting) this.#arm(waiting)
+    if (this.#sleepStartMs === null) return
+    this.#sleptMs += this.#clock.monotonicMs() - this.#sleepStartMs
+    this.#sleepStartMs = null
+    for (const pending of this.#pending) this.#arm(pending)
   }
 
-  #arm(waiting: Waiting): void {
-    waiting.timer = this.#clock.after(waiting.dueMs - this.monotonicMs(), () => {
-      this.#waiting.delete(waiting)
-      waiting.fire()
+  #arm(pending: PendingTimer): void {
+    pending.timer = this.#clock.after(pending.dueMs - this.monotonicMs(), () => {
+      this.#pending.delete(pending)
+      pending.fire()
     })
   }
 }

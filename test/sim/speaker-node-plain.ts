@@ -4,24 +4,29 @@
  * announces an address if it ranks first among the members by the SHA-256 of "<node>#<address>".
  */
 import { createHash } from 'node:crypto'
-import { LAN } from '../../src/gossip/config.ts'
-import { type Gossip, type MemberView, openGossip } from '../../src/gossip/session.ts'
+import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
+import { type Memberlist, type MemberView, startMemberlist } from '../../src/gossip/session.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { PausingClock } from './clock-pausing.ts'
-import { addressOf, nameOf, RING_PORT, type SpeakerCluster } from './speaker-node-cluster.ts'
+import { SuspendableClock } from './clock-pausing.ts'
+import {
+  formatSimNodeAddress,
+  formatSimNodeName,
+  MEMBERLIST_PORT,
+  type SimSpeakerCluster,
+} from './speaker-node-cluster.ts'
 
-export class PlainMember {
+export class SimUpstreamSpeaker {
   readonly name: string
   readonly address: string
-  readonly gossip: Gossip
-  readonly #process: PausingClock
+  readonly gossip: Memberlist
+  readonly #processClock: SuspendableClock
   #isAlive = true
 
-  constructor(number: number, gossip: Gossip, process: PausingClock) {
-    this.name = nameOf(number)
-    this.address = addressOf(number)
+  constructor(number: number, gossip: Memberlist, processClock: SuspendableClock) {
+    this.name = formatSimNodeName(number)
+    this.address = formatSimNodeAddress(number)
     this.gossip = gossip
-    this.#process = process
+    this.#processClock = processClock
   }
 
   /**
@@ -29,53 +34,53 @@ export class PlainMember {
    * another metallb-ts version.
    */
   static async join(
-    cluster: SpeakerCluster,
+    cluster: SimSpeakerCluster,
     number: number,
     meta: Uint8Array = new Uint8Array(0),
-  ): Promise<PlainMember> {
-    const bind = { address: addressOf(number), port: RING_PORT }
-    const process = new PausingClock(cluster.clock)
-    const gossip = await openGossip({
-      name: nameOf(number),
+  ): Promise<SimUpstreamSpeaker> {
+    const bind = { address: formatSimNodeAddress(number), port: MEMBERLIST_PORT }
+    const processClock = new SuspendableClock(cluster.clock)
+    const gossip = await startMemberlist({
+      name: formatSimNodeName(number),
       bind,
-      config: LAN,
+      config: LAN_GOSSIP_CONFIG,
       key: null,
       label: '',
       meta,
-      network: cluster.network.host(bind.address),
-      clock: process,
+      network: cluster.network.addHost(bind.address),
+      clock: processClock,
       random: cluster.random,
       log: createLog('none'),
     })
-    const member = new PlainMember(number, gossip, process)
-    cluster.strangers.push(member)
-    const peers = Object.values(cluster.nodes).map(({ address }) => ({ address, port: RING_PORT }))
-    await cluster.awaited(gossip.join(peers))
+    const member = new SimUpstreamSpeaker(number, gossip, processClock)
+    cluster.externalHosts.push(member)
+    const peers = Object.values(cluster.nodes).map(({ address }) => ({ address, port: MEMBERLIST_PORT }))
+    await cluster.runUntilSettled(gossip.join(peers))
     return member
   }
 
-  answers(ip: string): boolean {
-    return this.#isAlive && this.winnerOf(ip) === this.name
+  repliesToArp(ip: string): boolean {
+    return this.#isAlive && this.electOwner(ip) === this.name
   }
 
   /** Returns the owner of an address according to this member's view of the membership. */
-  winnerOf(ip: string): string | undefined {
-    const names = this.gossip.members().flatMap(({ name, state }) => (isThere(state) ? [name] : []))
-    return ranking(names, ip)[0]
+  electOwner(ip: string): string | undefined {
+    const names = this.gossip.members().flatMap(({ name, state }) => (isActiveMember(state) ? [name] : []))
+    return rankByHash(names, ip)[0]
   }
 
   halt(): void {
     this.#isAlive = false
-    this.#process.kill()
+    this.#processClock.kill()
   }
 }
 
 /** Returns the node names in MetalLB's election order for an address: the owner first, then its successors. */
-export function ranking(names: readonly string[], ip: string): string[] {
+export function rankByHash(names: readonly string[], ip: string): string[] {
   const digest = (name: string): Buffer => createHash('sha256').update(`${name}#${ip}`).digest()
   return names.toSorted((a, b) => Buffer.compare(digest(a), digest(b)))
 }
 
-function isThere(state: MemberView['state']): boolean {
+function isActiveMember(state: MemberView['state']): boolean {
   return state === 'alive' || state === 'suspect'
 }

@@ -3,155 +3,160 @@
  * One node of a simulated cluster: a real speaker with its memberlist, BFD mesh, health checks and responder, on a fake
  * clock and network. Address ownership is observed as a client would, through ARP.
  */
-import { Responder } from '../../src/l2/responder.ts'
+import { L2Responder } from '../../src/l2/responder.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { ObjectSource } from '../../src/lib/object.ts'
-import type { Network } from '../../src/lib/sockets.ts'
-import { ProbeSources } from '../../src/programs/speaker/layer2/probe-sources.ts'
-import { nodeDiscovery } from '../../src/programs/speaker/ring/discovery.ts'
+import type { SocketFactory } from '../../src/lib/sockets.ts'
+import { ProbeSourcePolicy } from '../../src/programs/speaker/layer2/probe-sources.ts'
+import { createNodeDiscovery } from '../../src/programs/speaker/ring/discovery.ts'
 import {
-  type MembershipOptions,
-  type OpenMembership,
-  openMembership,
-  pauseLimitMs,
+  createSpeakerMembership,
+  getPauseThresholdMs,
+  type MembershipComponents,
+  type SpeakerMembershipOptions,
 } from '../../src/programs/speaker/ring/open-membership.ts'
-import type { RingConfig } from '../../src/programs/speaker/ring/ring-config.ts'
+import type { MemberlistConfig } from '../../src/programs/speaker/ring/ring-config.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
-import { answerOf, SimAnswerPort } from './answer-port.ts'
-import { SimBfdReflex } from './bfd-reflex.ts'
+import { buildArpReply, SimArpProbeSocket } from './answer-port.ts'
+import { SimBfdFastPath } from './bfd-reflex.ts'
 import type { SimClock } from './clock.ts'
-import { PausingClock } from './clock-pausing.ts'
-import type { MemoryObjects } from './memory-objects.ts'
-import { SimReflex } from './neighbor-reflex.ts'
-import { requestFor } from './speaker-node-client.ts'
-import { SleepingClock } from './speaker-node-clock.ts'
+import { SuspendableClock } from './clock-pausing.ts'
+import type { MemoryApiServer } from './memory-objects.ts'
+import { SimNeighborFastPath } from './neighbor-reflex.ts'
+import { buildArpRequest } from './speaker-node-client.ts'
+import { SystemSleepClock } from './speaker-node-clock.ts'
 import { SimLinks } from './wire.ts'
 
 export type SpeakerNodeOptions = Readonly<{
   name: string
-  config: RingConfig
-  calm?: Pick<MembershipOptions, 'failback' | 'prefersReady'> | undefined
+  config: MemberlistConfig
+  electionOptions?: Pick<SpeakerMembershipOptions, 'failback' | 'prefersReady'> | undefined
   /** Value of `--l2-probes`. Defaults to true. */
   probes?: boolean | undefined
   links: readonly Link[]
-  api: MemoryObjects
+  api: MemoryApiServer
   clock: SimClock
-  network: Network
+  network: SocketFactory
   random: () => number
   /** Sends a frame to the other hosts on the clients' network and returns their replies. */
-  ask(frame: Uint8Array): readonly Uint8Array[]
+  sendProbe(frame: Uint8Array): readonly Uint8Array[]
 }>
 
-export type LogLine = Readonly<{ level: string; msg: string; event?: string }>
+export type SpeakerLogLine = Readonly<{ level: string; msg: string; event?: string }>
 
-export class SpeakerNode {
+export class SimSpeakerNode {
   readonly name: string
   readonly address: string
   readonly speaker: Speaker
-  readonly membership: OpenMembership
+  readonly membership: MembershipComponents
   readonly links: SimLinks
-  readonly probeSources: ProbeSources
+  readonly probeSources: ProbeSourcePolicy
   /** Ports on this node whose health checks pass. */
-  readonly healthy = new Set<number>()
+  readonly healthyPorts = new Set<number>()
   /** The speaker's log lines at level `info` and above. */
-  readonly log: readonly LogLine[]
+  readonly log: readonly SpeakerLogLine[]
   /** Clocks of the main thread (CLOCK_MONOTONIC) and of the fast path threads (CLOCK_BOOTTIME). */
   readonly #clocks: Clocks
-  readonly neighborReflex: SimReflex
-  readonly #watch: SimBfdReflex
+  readonly neighborFastPath: SimNeighborFastPath
+  readonly #bfdFastPath: SimBfdFastPath
   readonly #pauseLimitMs: number
   #state: 'running' | 'stopped' | 'dead' = 'running'
   /** Time at which the process was suspended, or null if it is not suspended. */
   #stoppedAtMs: number | null = null
 
-  constructor(options: SpeakerNodeOptions, clocks: Clocks, ring: OpenRing) {
+  constructor(options: SpeakerNodeOptions, clocks: Clocks, components: SpeakerComponents) {
     const { name, config } = options
-    const { membership, links, log, lines, responder, reflex, watch } = ring
-    this.neighborReflex = reflex
-    this.#watch = watch
+    const { membership, links, log, lines, responder, neighborFastPath, bfdFastPath } = components
+    this.neighborFastPath = neighborFastPath
+    this.#bfdFastPath = bfdFastPath
     this.name = name
     this.address = config.bind.address
     this.membership = membership
     this.links = links
-    this.healthy = ring.healthy
+    this.healthyPorts = components.healthyPorts
     this.log = lines
     this.#clocks = clocks
-    this.#pauseLimitMs = pauseLimitMs(config)
-    const meaning = {
+    this.#pauseLimitMs = getPauseThresholdMs(config)
+    const settings = {
       namespace: 'metallb-system',
       node: name,
       classes: [],
       ignoreExcludeLabel: false,
       drainOnCordon: false,
     }
-    const reads = {
-      source: ring.source,
-      clock: clocks.program,
+    const deps = {
+      source: components.source,
+      clock: clocks.processClock,
       responder,
       log,
       membership,
     }
-    this.speaker = new Speaker({ ...meaning, ...reads })
-    this.probeSources = ring.probeSources
-    this.probeSources.follow(this.speaker)
+    this.speaker = new Speaker({ ...settings, ...deps })
+    this.probeSources = components.probeSources
+    this.probeSources.setSpeaker(this.speaker)
   }
 
   /** Creates a node and binds its sockets, without starting the speaker. */
-  static async open(options: SpeakerNodeOptions): Promise<SpeakerNode> {
-    const machine = new SleepingClock(options.clock)
-    const clocks = { machine, program: new PausingClock(machine), threads: new PausingClock(options.clock) }
-    return new SpeakerNode(options, clocks, await openRing(options, clocks))
+  static async create(options: SpeakerNodeOptions): Promise<SimSpeakerNode> {
+    const machine = new SystemSleepClock(options.clock)
+    const clocks = {
+      machine,
+      processClock: new SuspendableClock(machine),
+      threads: new SuspendableClock(options.clock),
+    }
+    return new SimSpeakerNode(options, clocks, await createSpeakerComponents(options, clocks))
   }
 
   /** Returns whether the node would currently reply to a client's ARP request for the address. */
-  answers(ip: string): boolean {
+  repliesToArp(ip: string): boolean {
     if (this.#state !== 'running') return false
-    this.neighborReflex.sent.length = 0
-    for (const { index, carrier } of this.links.list()) if (carrier) this.neighborReflex.receive(index, requestFor(ip))
-    return this.neighborReflex.sent.length > 0
+    this.neighborFastPath.sent.length = 0
+    for (const { index, carrier } of this.links.list())
+      if (carrier) this.neighborFastPath.receive(index, buildArpRequest(ip))
+    return this.neighborFastPath.sent.length > 0
   }
 
   /**
    * Returns the node's replies to a frame: from its kernel for the node address, and from the speaker for Service
    * addresses.
    */
-  answersTo(frame: Uint8Array): Uint8Array[] {
+  handleFrame(frame: Uint8Array): Uint8Array[] {
     if (this.#state === 'dead') return []
-    const kernel = this.links.list().flatMap((link) => answerOf(link, this.address, frame) ?? [])
+    const kernel = this.links.list().flatMap((link) => buildArpReply(link, this.address, frame) ?? [])
     if (this.#state === 'stopped') return kernel
-    this.neighborReflex.sent.length = 0
-    for (const { index } of this.links.list()) this.neighborReflex.receive(index, frame)
-    return [...kernel, ...this.neighborReflex.sent.map((sent) => sent.frame)]
+    this.neighborFastPath.sent.length = 0
+    for (const { index } of this.links.list()) this.neighborFastPath.receive(index, frame)
+    return [...kernel, ...this.neighborFastPath.sent.map((sent) => sent.frame)]
   }
 
   /** Delivers a frame from another host on the link with this name. */
   receive(linkName: string, frame: Uint8Array): void {
-    for (const { index, name } of this.links.list()) if (name === linkName) this.neighborReflex.receive(index, frame)
+    for (const { index, name } of this.links.list()) if (name === linkName) this.neighborFastPath.receive(index, frame)
   }
 
   /** Returns the number of gratuitous ARPs sent for an address since this node claimed it. */
-  announced(ip: string): number {
+  countGratuitous(ip: string): number {
     return this.speaker.view.counters().addresses.find((each) => each.ip === ip)?.gratuitous ?? 0
   }
 
   /** Stops all timers of the node, as on power loss. The caller must also kill its host on the network. */
   halt(): void {
     this.#state = 'dead'
-    this.#clocks.program.kill()
+    this.#clocks.processClock.kill()
     this.#clocks.threads.kill()
   }
 
   /** Blocks only the speaker's main thread. */
   hang(): void {
-    this.#watch.setBusy(true)
-    this.#clocks.program.stop()
+    this.#bfdFastPath.setBusy(true)
+    this.#clocks.processClock.stop()
   }
 
   /** Suspends the process, as with SIGSTOP. */
   stop(nowMs: number): void {
     this.#pause(nowMs)
-    this.#clocks.program.stop()
+    this.#clocks.processClock.stop()
   }
 
   /** Simulates system sleep, during which the process's monotonic clock also stops. */
@@ -161,15 +166,15 @@ export class SpeakerNode {
   }
 
   /** Resumes after SIGSTOP or system sleep. The ARP fast path detects the suspension before it sends any reply. */
-  goOn(nowMs: number): void {
+  resume(nowMs: number): void {
     this.#state = 'running'
     this.#clocks.machine.wake()
-    this.#watch.setBusy(false) // Queued events are older than the overdue timers, so they are delivered first.
-    this.#clocks.program.continue()
+    this.#bfdFastPath.setBusy(false) // Queued events are older than the overdue timers, so they are delivered first.
+    this.#clocks.processClock.continue()
     this.#clocks.threads.continue()
     const pausedMs = nowMs - (this.#stoppedAtMs ?? nowMs)
     this.#stoppedAtMs = null
-    if (pausedMs > this.#pauseLimitMs) this.neighborReflex.wakeAfter(pausedMs)
+    if (pausedMs > this.#pauseLimitMs) this.neighborFastPath.wakeAfter(pausedMs)
   }
 
   #pause(nowMs: number): void {
@@ -179,67 +184,73 @@ export class SpeakerNode {
   }
 }
 
-type Clocks = Readonly<{ machine: SleepingClock; program: PausingClock; threads: PausingClock }>
-type OpenRing = Readonly<{
-  membership: OpenMembership
+type Clocks = Readonly<{ machine: SystemSleepClock; processClock: SuspendableClock; threads: SuspendableClock }>
+type SpeakerComponents = Readonly<{
+  membership: MembershipComponents
   source: ObjectSource
-  reflex: SimReflex
-  watch: SimBfdReflex
+  neighborFastPath: SimNeighborFastPath
+  bfdFastPath: SimBfdFastPath
   links: SimLinks
-  responder: Responder
-  probeSources: ProbeSources
-  healthy: Set<number>
+  responder: L2Responder
+  probeSources: ProbeSourcePolicy
+  healthyPorts: Set<number>
   log: ReturnType<typeof createLog>
-  lines: readonly LogLine[]
+  lines: readonly SpeakerLogLine[]
 }>
 
-async function openRing(
-  { name, config, network, random, ask, ...options }: SpeakerNodeOptions,
-  { machine, program, threads }: Clocks,
-): Promise<OpenRing> {
+async function createSpeakerComponents(
+  { name, config, network, random, sendProbe, ...options }: SpeakerNodeOptions,
+  { machine, processClock, threads }: Clocks,
+): Promise<SpeakerComponents> {
   const links = new SimLinks(options.links)
-  const reflex = new SimReflex(machine)
-  const watch = new SimBfdReflex({ clock: threads, program: machine, network, random })
-  const healthy = new Set<number>()
-  const lines: LogLine[] = []
+  const neighborFastPath = new SimNeighborFastPath(machine)
+  const bfdFastPath = new SimBfdFastPath({ clock: threads, processClock: machine, network, random })
+  const healthyPorts = new Set<number>()
+  const lines: SpeakerLogLine[] = []
   const log = createLog('info', (line) => lines.push(JSON.parse(line)))
-  const responder = new Responder({ reflex, links, clock: program, log, excludeInterfaces: [] })
-  const probeSources = new ProbeSources({ isEnabled: options.probes ?? true })
-  const source = heardBy(program, options.api.open())
-  const membership = await openMembership({
-    ...options.calm,
+  const responder = new L2Responder({
+    fastPath: neighborFastPath,
+    links,
+    clock: processClock,
+    log,
+    excludeInterfaces: [],
+  })
+  const probeSources = new ProbeSourcePolicy({ isEnabled: options.probes ?? true })
+  const source = deferWhileSuspended(processClock, options.api.createClient())
+  const membership = await createSpeakerMembership({
+    ...options.electionOptions,
     responder,
     config,
     node: name,
-    discover: nodeDiscovery,
+    discover: createNodeDiscovery,
     links,
-    mute: false,
+    l2Disabled: false,
     excludeInterfaces: [],
     probeSources,
-    probesAnyPort: true,
+    allowsAnyPort: true,
     drainOnCordon: false,
     refreshObjects: () => source.refresh(),
     log,
-    surroundings: {
-      clock: program,
+    deps: {
+      clock: processClock,
       network,
       random,
-      openReflex: () => watch,
-      openAnswerPort: () => new SimAnswerPort(ask),
-      openProbe:
+      openBfdFastPath: () => bfdFastPath,
+      openReplySocket: () => new SimArpProbeSocket(sendProbe),
+      createProbe:
         () =>
         async ({ port }) =>
-          healthy.has(port) ? { ok: true } : { ok: false, reason: 'refused' },
+          healthyPorts.has(port) ? { ok: true } : { ok: false, reason: 'refused' },
     },
   })
-  return { membership, source, reflex, responder, probeSources, watch, links, healthy, log, lines }
+  return { membership, source, neighborFastPath, responder, probeSources, bfdFastPath, links, healthyPorts, log, lines }
 }
 
 /** Wraps an object source so that its events are deferred while the process is suspended. */
-function heardBy(process: PausingClock, source: ObjectSource): ObjectSource {
+function deferWhileSuspended(processClock: SuspendableClock, source: ObjectSource): ObjectSource {
   return {
     ...source,
     start: (listener) =>
-      source.start({ ...listener, onEvents: (events) => process.run(() => listener.onEvents(events)) }),
+      source.start({ ...listener, onEvents: (events) => processClock.run(() => listener.onEvents(events)) }),
   }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** In-memory network interfaces, which tests can replace at any time. */
 import { formatIp } from '../../src/lib/ip.ts'
-import type { KernelRoute, Link, Links, RouteQuery } from '../../src/lib/net.ts'
-import { onLink } from '../../src/lib/on-link.ts'
-import { linksFor } from '../../src/programs/speaker/routers/own-side.ts'
+import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../../src/lib/net.ts'
+import { findOnLinkInterface } from '../../src/lib/on-link.ts'
+import { listPeerLinks } from '../../src/programs/speaker/routers/own-side.ts'
 
-export class SimLinks implements Links {
+export class SimLinks implements LinkMonitor {
   #links: readonly Link[]
   readonly #listeners: (() => void)[] = []
   #closed = false
@@ -20,8 +20,8 @@ export class SimLinks implements Links {
 
   /** The simulated routing table has on-link routes only. */
   lookUpRoute({ to, from, device }: RouteQuery): KernelRoute | null {
-    const found = onLink(to, linksFor({ vrf: device }, this.#links))
-    return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.own) }
+    const found = findOnLinkInterface(to, listPeerLinks({ vrf: device }, this.#links))
+    return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.localIp) }
   }
 
   onChange(listener: () => void): void {

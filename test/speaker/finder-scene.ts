@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture for a speaker with connection forwarding on in-memory objects. Node `node-N` has the address 192.168.1.N. */
-import { Responder } from '../../src/l2/responder.ts'
+import { L2Responder } from '../../src/l2/responder.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
-import { Finder, type FinderOptions } from '../../src/programs/speaker/connections/finder.ts'
+import { ForwardingRuleSync, type ForwardingRuleSyncOptions } from '../../src/programs/speaker/connections/finder.ts'
 import { createForwardingHooks } from '../../src/programs/speaker/connections/forwarding-hooks.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
-import { l2, NAMESPACE, node, pool } from '../model/objects.ts'
+import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../model/objects.ts'
 import { buildLink } from '../sim/link-builder.ts'
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { SimReflex } from '../sim/neighbor-reflex.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { SimNeighborFastPath } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
 
 export const UPLINK = buildLink({ addresses: [{ address: '192.168.1.1', prefixBits: 24 }] })
@@ -19,7 +19,7 @@ export const UPLINK = buildLink({ addresses: [{ address: '192.168.1.1', prefixBi
  * Builds the Service `default/web-N` with externalTrafficPolicy Local, and an EndpointSlice with one Pod on each given
  * node.
  */
-export function served(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {
+export function buildLocalService(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {
   const name = `web-${number}`
   const metadata = { name, namespace: 'default', labels: { 'kubernetes.io/service-name': name }, annotations: {} }
   const ports = [{ port: 80 }, { port: 443, protocol: 'UDP' }]
@@ -33,24 +33,30 @@ export function served(number: number, nodes: readonly number[]): readonly [Kube
 }
 
 /** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
-export function finderScene(nodes: number, rules: FinderOptions['rules'], clock: Clock = systemClock) {
-  const objects = new MemoryObjects()
-  objects.apply(pool('a', ['10.0.0.0/16']), l2('a'))
+export function createForwardingFixture(
+  nodes: number,
+  rules: ForwardingRuleSyncOptions['rules'],
+  clock: Clock = systemClock,
+) {
+  const objects = new MemoryApiServer()
+  objects.apply(buildPoolObject('a', ['10.0.0.0/16']), buildL2Advertisement('a'))
   for (let at = 1; at <= nodes; at++) {
-    objects.apply(node(`node-${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.168.1.${at}` }] }))
+    objects.apply(
+      buildNodeObject(`node-${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.168.1.${at}` }] }),
+    )
   }
   const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
-  const responder = new Responder({ reflex: new SimReflex(), links, clock, log, excludeInterfaces: [] })
+  const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
   const strictLinks = new Set<string>()
   const kernel = { isStrict: (link: string) => strictLinks.has(link), defaultLink: () => UPLINK.name }
-  const finder = new Finder({
+  const finder = new ForwardingRuleSync({
     node: 'node-1',
-    finds: true,
+    isForwardingEnabled: true,
     rules,
     links,
     excludeInterfaces: [],
     kernel,
-    presence: null,
+    reachability: null,
     clock,
   })
   const settings = {
@@ -60,6 +66,12 @@ export function finderScene(nodes: number, rules: FinderOptions['rules'], clock:
     ignoreExcludeLabel: false,
     drainOnCordon: false,
   }
-  const speaker = new Speaker({ ...settings, source: objects.open(), responder, log, ...createForwardingHooks(finder) })
+  const speaker = new Speaker({
+    ...settings,
+    source: objects.createClient(),
+    responder,
+    log,
+    ...createForwardingHooks(finder),
+  })
   return { objects, links, strictLinks, finder, speaker }
 }

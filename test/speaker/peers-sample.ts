@@ -3,19 +3,19 @@
  * Sample state of a speaker with three BGP peers: one established, one that refuses connections, and one unnumbered.
  */
 import assert from 'node:assert/strict'
-import type { BfdView } from '../../src/bfd/sessions.ts'
-import type { Attributes, Open } from '../../src/bgp/codec/message.ts'
-import type { PeerView } from '../../src/bgp/peer-setup.ts'
-import type { HeldRoute, SentRoute } from '../../src/bgp/rib.ts'
-import type { MessageCounts, SessionView } from '../../src/bgp/view.ts'
+import type { BfdSessionStatus } from '../../src/bfd/sessions.ts'
+import type { OpenMessage, PathAttributes } from '../../src/bgp/codec/message.ts'
+import type { BgpPeerStatus } from '../../src/bgp/peer-setup.ts'
+import type { AdvertisedRoute, SuppressedRoute } from '../../src/bgp/rib.ts'
+import type { BgpMessageCounts, BgpSessionStatus } from '../../src/bgp/view.ts'
 import { type Ip, parseIp } from '../../src/lib/ip.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
-import type { ConfiguredPeer, PeerReadings } from '../../src/programs/speaker/routers/peers-readings.ts'
+import type { BgpPeerDisplayConfig, BgpPeerStats } from '../../src/programs/speaker/routers/peers-readings.ts'
 
 /** Reference time of the sample data: 2026-01-02T00:00:00Z. */
 export const NOW_MS = Date.UTC(2026, 0, 2)
 
-const OPEN: Open = {
+const SENT_OPEN: OpenMessage = {
   type: 'open',
   asn: 23_456,
   holdSeconds: 90,
@@ -26,31 +26,31 @@ const OPEN: Open = {
     { type: 'fourOctetAs', asn: 4_200_000_000 },
   ],
 }
-const THEIRS: Open = {
+const RECEIVED_OPEN: OpenMessage = {
   type: 'open',
   asn: 64_501,
   holdSeconds: 30,
   routerId: 0x0a00_0001,
   capabilities: [
-    ...OPEN.capabilities.slice(0, 2),
+    ...SENT_OPEN.capabilities.slice(0, 2),
     { type: 'hostname', host: 'tor', domain: 'example' },
     { type: 'unknown', code: 200, value: new Uint8Array(2) },
   ],
 }
 
-const NONE: MessageCounts = { open: 0, update: 0, notification: 0, keepalive: 0, routeRefresh: 0 }
-const UP: SessionView = {
+const NO_MESSAGES: BgpMessageCounts = { open: 0, update: 0, notification: 0, keepalive: 0, routeRefresh: 0 }
+const UP: BgpSessionStatus = {
   state: 'Established',
   sinceMs: NOW_MS - 3_723_000,
   enabled: true,
   local: { address: '10.0.0.11', port: 40_000 },
   remote: { address: '10.0.0.1', port: 179 },
   isAccepted: false,
-  sent: OPEN,
-  received: THEIRS,
+  sent: SENT_OPEN,
+  received: RECEIVED_OPEN,
   peerAsn: 64_501,
   leftOut: [],
-  lacks: [],
+  missingCapabilities: [],
   families: ['ipv4'],
   holdMs: 30_000,
   keepaliveMs: 10_000,
@@ -71,7 +71,7 @@ const UP: SessionView = {
   flaps: 0,
   stale: [],
 }
-const DOWN: SessionView = {
+const DOWN: BgpSessionStatus = {
   ...UP,
   state: 'Active',
   sinceMs: NOW_MS - 65_000,
@@ -83,17 +83,17 @@ const DOWN: SessionView = {
   holdMs: null,
   keepaliveMs: null,
   timersMs: { connectRetry: 4000 },
-  counters: { sent: NONE, received: NONE, ups: 0, downs: 0, failures: 7, malformed: 0, flaws: 0 },
+  counters: { sent: NO_MESSAGES, received: NO_MESSAGES, ups: 0, downs: 0, failures: 7, malformed: 0, flaws: 0 },
   lastError: { why: 'cannot connect to fd00::2: connection refused', atMs: NOW_MS - 5000 },
   lastDown: null,
   attempts: 7,
 }
-const IDLE: SessionView = { ...DOWN, state: 'Idle', enabled: false, lastError: null, attempts: 0, timersMs: {} }
+const IDLE: BgpSessionStatus = { ...DOWN, state: 'Idle', enabled: false, lastError: null, attempts: 0, timersMs: {} }
 
-const NOTHING = { sent: 0, pending: 0, attributeSets: 0 }
-const UNHEARD = { announced: 0, withdrawn: 0 }
+const NO_SENT_ROUTES = { sent: 0, pending: 0, attributeSets: 0 }
+const NO_RECEIVED_ROUTES = { announced: 0, withdrawn: 0 }
 /** Sample BGP peer states, sorted by name as a speaker lists them. */
-export const PEERS: readonly PeerView[] = [
+export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
   {
     name: 'tor-a',
     to: { address: '10.0.0.1', port: 179 },
@@ -107,20 +107,20 @@ export const PEERS: readonly PeerView[] = [
     to: { address: 'fd00::2', port: 1790 },
     withheld: null,
     session: DOWN,
-    routes: NOTHING,
-    received: UNHEARD,
+    routes: NO_SENT_ROUTES,
+    received: NO_RECEIVED_ROUTES,
   },
   {
     name: 'uplink',
     to: null,
     withheld: { reason: 'noNeighbour', message: 'no router has been heard on eth1' },
     session: IDLE,
-    routes: NOTHING,
-    received: UNHEARD,
+    routes: NO_SENT_ROUTES,
+    received: NO_RECEIVED_ROUTES,
   },
 ]
 
-const BARE: ConfiguredPeer & { password: string } = {
+const PEER_DEFAULTS: BgpPeerDisplayConfig & { password: string } = {
   address: null,
   interface: null,
   port: 179,
@@ -131,14 +131,14 @@ const BARE: ConfiguredPeer & { password: string } = {
   ebgpMultiHop: false,
   password: 'hunter2',
 }
-const CONFIGURED = new Map<string, ConfiguredPeer>([
-  ['tor-a', { ...BARE, address: ip('10.0.0.1'), bfdProfile: 'fast' }],
-  ['tor-b', { ...BARE, address: ip('fd00::2'), port: 1790, vrf: 'red', remoteAs: 'external' }],
-  ['uplink', { ...BARE, interface: 'eth1', remoteAs: 'external' }],
+const CONFIGURED = new Map<string, BgpPeerDisplayConfig>([
+  ['tor-a', { ...PEER_DEFAULTS, address: mustParseIp('10.0.0.1'), bfdProfile: 'fast' }],
+  ['tor-b', { ...PEER_DEFAULTS, address: mustParseIp('fd00::2'), port: 1790, vrf: 'red', remoteAs: 'external' }],
+  ['uplink', { ...PEER_DEFAULTS, interface: 'eth1', remoteAs: 'external' }],
 ])
 
 /** Sample state of the BFD session with the peer tor-a. */
-export const BFD: BfdView = {
+export const SAMPLE_BFD_SESSION: BfdSessionStatus = {
   names: ['tor-a'],
   address: '10.0.0.1',
   local: '10.0.0.11',
@@ -167,38 +167,40 @@ export const BFD: BfdView = {
   counters: { controlIn: 100, controlOut: 101, echoIn: 3, echoOut: 4, looped: 5 },
 }
 
-const ATTRIBUTES: Attributes = {
+const ATTRIBUTES: PathAttributes = {
   origin: 'igp',
   asPath: [{ type: 'sequence', asns: [4_200_000_000, 4_200_000_000] }],
   med: 50,
   communities: [0xffff_0000, 0xfde8_0064],
   largeCommunities: ['64500:1:2'],
 }
-const SENT: readonly SentRoute[] = [
-  route('192.0.2.1/32', ATTRIBUTES),
-  route('192.0.2.128/25', { origin: 'igp', asPath: [], localPref: 200 }),
+const SENT: readonly AdvertisedRoute[] = [
+  buildSentRoute('192.0.2.1/32', ATTRIBUTES),
+  buildSentRoute('192.0.2.128/25', { origin: 'igp', asPath: [], localPref: 200 }),
 ]
-const HELD: readonly HeldRoute[] = [{ prefix: prefix('2001:db8::1/128'), why: 'familyNotNegotiated' }]
+const SUPPRESSED: readonly SuppressedRoute[] = [
+  { prefix: mustParseCidr('2001:db8::1/128'), why: 'familyNotNegotiated' },
+]
 
-export const READINGS: PeerReadings = {
+export const SAMPLE_PEER_STATS: BgpPeerStats = {
   node: 'iris1',
-  peers: () => PEERS,
+  peers: () => SAMPLE_PEERS,
   configured: (name) => CONFIGURED.get(name),
   sent: (name) => (name === 'tor-a' ? SENT : []),
-  held: (name) => (name === 'tor-a' ? HELD : []),
-  bfd: () => [BFD],
+  suppressed: (name) => (name === 'tor-a' ? SUPPRESSED : []),
+  bfd: () => [SAMPLE_BFD_SESSION],
   bfdDropped: () => ({ authentication: 2 }),
 }
 
-function route(text: string, attributes: Attributes): SentRoute {
-  const nextHops = [ip('10.0.0.11')]
-  return { prefix: prefix(text), outgoing: { key: '', family: 'ipv4', attributes, nextHops } }
+function buildSentRoute(text: string, attributes: PathAttributes): AdvertisedRoute {
+  const nextHops = [mustParseIp('10.0.0.11')]
+  return { prefix: mustParseCidr(text), outgoing: { key: '', family: 'ipv4', attributes, nextHops } }
 }
 
-function ip(text: string): Ip {
+function mustParseIp(text: string): Ip {
   return parseIp(text) ?? assert.fail(text)
 }
 
-function prefix(text: string): ReturnType<typeof parseCidr> & {} {
+function mustParseCidr(text: string): ReturnType<typeof parseCidr> & {} {
   return parseCidr(text) ?? assert.fail(text)
 }

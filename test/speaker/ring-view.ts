@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { GateTally } from '../../src/programs/speaker/ring/gate-tally.ts'
-import { type RingMember, type RingView, Roster } from '../../src/programs/speaker/ring/ring-view.ts'
+import type { HealthCheckAggregator } from '../../src/programs/speaker/ring/gate-tally.ts'
+import { type LiveMember, MemberIndex, type MembershipView } from '../../src/programs/speaker/ring/ring-view.ts'
 
 /** Builds the membership view of a speaker that knows exactly the given members. */
-export function ringView(members: readonly RingMember[], tally: GateTally): RingView {
-  const roster = new Roster()
-  for (const member of members) roster.set(member)
-  return roster.view(tally)
+export function buildMembershipView(members: readonly LiveMember[], tally: HealthCheckAggregator): MembershipView {
+  const index = new MemberIndex()
+  for (const member of members) index.set(member)
+  return index.buildView(tally)
 }

@@ -7,12 +7,12 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { parseExactly, simulated } from './simulate.ts'
+import { parseJsonLossless, runSimulate } from './simulate.ts'
 
 process.chdir(join(import.meta.dirname, 'contract'))
 
 /** The guarantee under test, the name of the golden file, the arguments, and the exit status. */
-const WORLDS: readonly (readonly [string, string, string, 0 | 1])[] = [
+const CASES: readonly (readonly [string, string, string, 0 | 1])[] = [
   [
     'handles namespaces, Lists, ignored kinds and unbounded counters, prints canonical JSON, and exits 1 on an allocation error',
     'allocation',
@@ -106,12 +106,12 @@ const WORLDS: readonly (readonly [string, string, string, 0 | 1])[] = [
   ['reads metallb.io objects from the namespace given by --namespace', 'namespace', 'old-peer.yaml --namespace lb', 0],
 ]
 
-for (const [sentence, name, args, status] of WORLDS) {
-  test(`simulate ${sentence} (${name}.json)`, async () => {
-    const found = await simulated(args)
+for (const [guarantee, name, args, status] of CASES) {
+  test(`simulate ${guarantee} (${name}.json)`, async () => {
+    const found = await runSimulate(args)
     const file = `${name}.json`
     if (process.env['WORLDS_WRITE'] !== undefined && !existsSync(file)) writeFileSync(file, found.text)
-    assert.deepEqual(parseExactly(found.text), parseExactly(readFileSync(file, 'utf8')))
+    assert.deepEqual(parseJsonLossless(found.text), parseJsonLossless(readFileSync(file, 'utf8')))
     assert.equal(found.status, status)
   })
 }

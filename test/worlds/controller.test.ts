@@ -13,23 +13,23 @@ import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import { Controller } from '../../src/programs/controller/controller.ts'
-import { holdingOf } from '../../src/programs/controller/holding.ts'
-import { MemoryObjects } from '../sim/memory-objects.ts'
-import { simulated } from './simulate.ts'
+import { parseServiceStatus } from '../../src/programs/controller/holding.ts'
+import { MemoryApiServer } from '../sim/memory-objects.ts'
+import { runSimulate } from './simulate.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-worlds-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-const pool = (name: string, first: number, last: number): KubeObject => ({
+const buildPool = (name: string, first: number, last: number): KubeObject => ({
   apiVersion: 'metallb.io/v1beta1',
   kind: 'IPAddressPool',
   metadata: { name, namespace: 'metallb-system', labels: {}, annotations: {} },
   spec: { addresses: [`192.0.2.${first}-192.0.2.${last}`] },
 })
 
-type Asked = Readonly<{ name: string; wants: string; shares: boolean; port: number; day: number }>
+type ServiceRequest = Readonly<{ name: string; wants: string; shares: boolean; port: number; day: number }>
 
-const service = ({ name, wants, shares, port, day }: Asked): KubeObject => ({
+const buildService = ({ name, wants, shares, port, day }: ServiceRequest): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: {
@@ -45,84 +45,105 @@ const service = ({ name, wants, shares, port, day }: Asked): KubeObject => ({
   spec: { type: 'LoadBalancer', ports: [{ port }] },
 })
 
-const asked = fc.record({
+const requestArbitrary = fc.record({
   name: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
   wants: fc.constantFrom('', '', '192.0.2.2', '192.0.2.12'),
   shares: fc.boolean(),
   port: fc.constantFrom(80, 81),
   day: fc.integer({ min: 1, max: 5 }),
 })
-const services = fc.uniqueArray(asked, { selector: ({ name }) => name, maxLength: 5 })
-const ends = fc.integer({ min: 1, max: 5 })
+const services = fc.uniqueArray(requestArbitrary, { selector: ({ name }) => name, maxLength: 5 })
+const rangeEnds = fc.integer({ min: 1, max: 5 })
 
-async function byController(first: readonly KubeObject[], second: readonly KubeObject[], gone: readonly string[]) {
-  const api = new MemoryObjects()
+async function allocateWithController(
+  first: readonly KubeObject[],
+  second: readonly KubeObject[],
+  deleted: readonly string[],
+) {
+  const api = new MemoryApiServer()
   api.apply(...first)
-  const client = api.open()
+  const client = api.createClient()
   const log = createLog('error', () => {})
   const options = { namespace: 'metallb-system', classes: [], fillDefaults: true }
   const controller = new Controller({ source: client, sink: client, log, clock: systemClock, ...options })
   await controller.start()
-  for (const name of gone) api.delete('Service', 'default', name)
+  for (const name of deleted) api.delete('Service', 'default', name)
   api.apply(...second)
-  await controller.settled()
+  await controller.idle()
   await controller.stop()
   const all = [...api.objects.values()].filter(({ kind }) => kind === 'Service')
-  return Object.fromEntries(all.map((object) => [object.metadata.name, addressOf(object)]))
+  return Object.fromEntries(all.map((object) => [object.metadata.name, getAddressOrReason(object)]))
 }
 
-function addressOf(object: KubeObject): string {
-  const { ips, condition } = holdingOf(object)
+function getAddressOrReason(object: KubeObject): string {
+  const { ips, condition } = parseServiceStatus(object)
   return ips.join() || (condition?.reason ?? '')
 }
 
-async function bySimulate(first: readonly KubeObject[], second: readonly KubeObject[], gone: readonly string[]) {
+async function allocateWithSimulate(
+  first: readonly KubeObject[],
+  second: readonly KubeObject[],
+  deleted: readonly string[],
+) {
   const files = [first, second].map((items, at) => {
     const file = join(scratch, `${at}.json`)
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
     return file
   })
-  const deletions = gone.map((name) => `--delete Service/default/${name}`).join(' ')
-  const { text } = await simulated(`${files[0]} --then ${files[1]} ${deletions}`)
-  const found: { services: { name: string; ips: string[]; refusal: { code: string } | null }[] } = JSON.parse(text)
-  return Object.fromEntries(found.services.map(({ name, ips, refusal }) => [name, ips.join() || refusal?.code]))
+  const deletions = deleted.map((name) => `--delete Service/default/${name}`).join(' ')
+  const { text } = await runSimulate(`${files[0]} --then ${files[1]} ${deletions}`)
+  const found: { services: { name: string; ips: string[]; error: { code: string } | null }[] } = JSON.parse(text)
+  return Object.fromEntries(found.services.map(({ name, ips, error }) => [name, ips.join() || error?.code]))
 }
 
 test('simulate matches the controller for random Services, changed pools and deletions', async () => {
   await fc.assert(
-    fc.asyncProperty(services, services, ends, ends, fc.subarray(['a', 'b', 'c']), async (one, two, m, n, chosen) => {
-      const first = [pool('p', 1, m), ...one.map(service)]
-      const second = [pool('p', 1, n), pool('q', 11, 12), ...two.map(service)]
-      const there = new Set<string>(one.map(({ name }) => name))
-      const again = new Set<string>(two.map(({ name }) => name))
-      const gone = chosen.filter((name) => there.has(name) && !again.has(name))
-      assert.deepEqual(await bySimulate(first, second, gone), await byController(first, second, gone))
-    }),
+    fc.asyncProperty(
+      services,
+      services,
+      rangeEnds,
+      rangeEnds,
+      fc.subarray(['a', 'b', 'c']),
+      async (one, two, m, n, chosen) => {
+        const first = [buildPool('p', 1, m), ...one.map(buildService)]
+        const second = [buildPool('p', 1, n), buildPool('q', 11, 12), ...two.map(buildService)]
+        const firstNames = new Set<string>(one.map(({ name }) => name))
+        const secondNames = new Set<string>(two.map(({ name }) => name))
+        const deleted = chosen.filter((name) => firstNames.has(name) && !secondNames.has(name))
+        assert.deepEqual(
+          await allocateWithSimulate(first, second, deleted),
+          await allocateWithController(first, second, deleted),
+        )
+      },
+    ),
     { numRuns: 100 },
   )
 })
 
 /** Formats each Service's result as `<name> <address>` or `<name> none`. */
-function addresses(found: Readonly<Record<string, string | undefined>>): string[] {
-  return Object.entries(found).map(([name, what = '']) => `${name} ${/^\d/.test(what) ? what : 'none'}`)
+function formatAddresses(found: Readonly<Record<string, string | undefined>>): string[] {
+  return Object.entries(found).map(([name, result = '']) => `${name} ${/^\d/.test(result) ? result : 'none'}`)
 }
 
 /**
  * A pool without autoAssign, so that a Service can leave pool p on request while others wait for a free address there.
  */
-const reserved = { ...pool('q', 12, 12), spec: { addresses: ['192.0.2.12/32'], autoAssign: false } }
+const manualPool = { ...buildPool('q', 12, 12), spec: { addresses: ['192.0.2.12/32'], autoAssign: false } }
 
 test('simulate matches the controller for random Services, unchanged pools and deletions', async () => {
   await fc.assert(
-    fc.asyncProperty(services, services, ends, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
-      const pools = [pool('p', 1, m), reserved]
+    fc.asyncProperty(services, services, rangeEnds, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
+      const pools = [buildPool('p', 1, m), manualPool]
       const touched = new Set<string>(changed.map(({ name }) => name))
-      const gone = one.flatMap(({ name }) => (chosen.includes(name) && !touched.has(name) ? [name] : []))
+      const deleted = one.flatMap(({ name }) => (chosen.includes(name) && !touched.has(name) ? [name] : []))
       // Most Services are unchanged, so no watch event makes the controller reconcile them.
-      const first = [...pools, ...one.map(service)]
-      const second = [...pools, ...changed.map(service)]
-      const [foretold, done] = [await bySimulate(first, second, gone), await byController(first, second, gone)]
-      assert.deepEqual(addresses(foretold).toSorted(), addresses(done).toSorted())
+      const first = [...pools, ...one.map(buildService)]
+      const second = [...pools, ...changed.map(buildService)]
+      const [predicted, actual] = [
+        await allocateWithSimulate(first, second, deleted),
+        await allocateWithController(first, second, deleted),
+      ]
+      assert.deepEqual(formatAddresses(predicted).toSorted(), formatAddresses(actual).toSorted())
     }),
     { numRuns: 300 },
   )

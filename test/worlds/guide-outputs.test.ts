@@ -11,16 +11,16 @@ import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { parseAllDocuments } from 'yaml'
-import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
+import { getNestedField, getNestedList } from '../../src/lib/unchecked.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
 /** The guides to check, with the number of files and of commands that each shows. */
-const PAGES: readonly (readonly [name: string, files: number, commands: number])[] = [
+const GUIDES: readonly (readonly [name: string, files: number, commands: number])[] = [
   ['docs/guides/dry-run', 1, 1],
   ['test/worlds/outputs', 5, 8],
 ]
-for (const [name, ...expected] of PAGES) {
+for (const [name, ...expected] of GUIDES) {
   const guide = readFileSync(join(ROOT, `${name}.md`), 'utf8')
   const blocks = [...guide.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, text = '']) => ({ language, text }))
   const files = blocks.flatMap(({ text }) => {
@@ -51,12 +51,14 @@ for (const [name, ...expected] of PAGES) {
   }
 }
 
-const documentsOf = (text: string) => parseAllDocuments(text).map((document): unknown => document.toJS())
+const parseYamlDocuments = (text: string) => parseAllDocuments(text).map((document): unknown => document.toJS())
 
 test('the manifest in zones.md matches examples/zones/layer2.yaml', () => {
-  const examples = documentsOf(readFileSync(join(ROOT, 'examples/zones/layer2.yaml'), 'utf8'))
+  const examples = parseYamlDocuments(readFileSync(join(ROOT, 'examples/zones/layer2.yaml'), 'utf8'))
   const guide = readFileSync(join(ROOT, 'docs/guides/zones.md'), 'utf8')
-  const shown = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].flatMap(([, text = '']) => documentsOf(text))
+  const shown = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].flatMap(([, text = '']) =>
+    parseYamlDocuments(text),
+  )
   assert.equal(shown.length, 1)
   for (const manifest of shown) assert.ok(examples.some((example) => isDeepStrictEqual(example, manifest)))
 })
@@ -73,30 +75,30 @@ test('the router configurations in routers.md contain the output of metallb pref
 })
 
 test('examples/istio has a valid GlobalService whose weights match the Istio routes', () => {
-  const [ours = '', theirs = ''] = ['global-service', 'mesh'].map((name) =>
+  const [globalServiceYaml = '', istioYaml = ''] = ['global-service', 'mesh'].map((name) =>
     readFileSync(join(ROOT, `examples/istio/${name}.yaml`), 'utf8'),
   )
-  const checked = spawnSync(join(ROOT, 'bin/metallb'), ['check', '-'], { input: ours, encoding: 'utf8' })
+  const checked = spawnSync(join(ROOT, 'bin/metallb'), ['check', '-'], { input: globalServiceYaml, encoding: 'utf8' })
   assert.equal(checked.status, 0, checked.stdout)
-  const weights = listAt(documentsOf(ours)[0], 'spec', 'clusters').map((one) => [
-    fieldAt(one, 'name'),
-    fieldAt(one, 'weight'),
+  const weights = getNestedList(parseYamlDocuments(globalServiceYaml)[0], 'spec', 'clusters').map((one) => [
+    getNestedField(one, 'name'),
+    getNestedField(one, 'weight'),
   ])
   assert.deepEqual(weights, [
     ['a', 70],
     ['b', 20],
     ['c', 10],
   ])
-  const [rule, routing] = documentsOf(theirs)
+  const [rule, routing] = parseYamlDocuments(istioYaml)
   const clusters = new Map(
-    listAt(rule, 'spec', 'subsets').map((one) => [
-      fieldAt(one, 'name'),
-      fieldAt(one, 'labels', 'topology.istio.io/cluster'),
+    getNestedList(rule, 'spec', 'subsets').map((one) => [
+      getNestedField(one, 'name'),
+      getNestedField(one, 'labels', 'topology.istio.io/cluster'),
     ]),
   )
-  const routes = listAt(listAt(routing, 'spec', 'http')[0], 'route')
+  const routes = getNestedList(getNestedList(routing, 'spec', 'http')[0], 'route')
   assert.deepEqual(
-    routes.map((one) => [clusters.get(fieldAt(one, 'destination', 'subset')), fieldAt(one, 'weight')]),
+    routes.map((one) => [clusters.get(getNestedField(one, 'destination', 'subset')), getNestedField(one, 'weight')]),
     weights,
   )
 })

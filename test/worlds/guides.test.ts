@@ -9,12 +9,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { check } from '../../src/programs/cli/check/main.ts'
-import { simulated } from './simulate.ts'
+import { runCheck } from '../../src/programs/cli/check/main.ts'
+import { runSimulate } from './simulate.ts'
 
 process.chdir(join(import.meta.dirname, 'guides'))
 
-type Facts = Readonly<{
+type ExpectedResult = Readonly<{
   /** Expected error codes. If there are none, the configuration must be in use. */
   errors?: readonly string[]
   /** Warning codes that must be among those reported. */
@@ -27,10 +27,10 @@ type Facts = Readonly<{
    */
   routes?: Readonly<Record<string, readonly string[]>>
   /** Maps a Service to the only node that may announce it on Layer 2. */
-  answers?: Readonly<Record<string, string>>
+  l2Owners?: Readonly<Record<string, string>>
 }>
 
-const WORLDS: readonly (readonly [string, string, Facts])[] = [
+const CASES: readonly (readonly [string, string, ExpectedResult])[] = [
   ...(['a', 'b', 'c'] as const).map((cluster, at) => {
     const [ip, asn] = [`192.168.100.${[1, 51, 101][at]}`, [64500, 64502, 64503][at]]
     const routes = { 'demo-app': [`router-1 ${ip}/32 ${asn}:100 from 3`, `router-2 ${ip}/32 ${asn}:100 from 3`] }
@@ -279,7 +279,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     'enterprise-nodes+enterprise-classes>enterprise-frontends',
     {
       services: { 'api-gateway-lb': '10.0.3.101', 'internal-app': '10.0.3.100', 'web-frontend-lb': '192.168.1.100' },
-      answers: { 'web-frontend-lb': 'west' },
+      l2Owners: { 'web-frontend-lb': 'west' },
     },
   ],
   [
@@ -302,19 +302,19 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
         'postgresql-primary-lb': '10.0.3.110',
         'postgresql-readonly-lb': '10.0.3.111',
       },
-      answers: { 'postgresql-primary-lb': 'east' },
+      l2Owners: { 'postgresql-primary-lb': 'east' },
     },
   ],
 ]
 
-type Row = { node: string; peer: string; prefix: string; communities: string[]; prepend: number[] }
-type Document = {
+type RouteRow = { node: string; peer: string; prefix: string; communities: string[]; prepend: number[] }
+type SimulateOutput = {
   problems: { severity: string; code: string }[]
   configured: boolean
-  services: { name: string; ips: string[]; refusal: { code: string } | null; l2: { node: string }[]; bgp: Row[] }[]
+  services: { name: string; ips: string[]; error: { code: string } | null; l2: { node: string }[]; bgp: RouteRow[] }[]
 }
 
-function routesOf(rows: readonly Row[]): string[] {
+function formatRoutes(rows: readonly RouteRow[]): string[] {
   const counts = new Map<string, number>()
   for (const { peer, prefix, communities, prepend } of rows) {
     const extras = [...communities, ...(prepend.length === 0 ? [] : ['prepend', prepend.join()])]
@@ -324,56 +324,56 @@ function routesOf(rows: readonly Row[]): string[] {
   return [...counts].map(([text, count]) => `${text} from ${count}`).toSorted()
 }
 
-for (const [name, files, { errors = [], warns = [], services, routes = {}, answers = {} }] of WORLDS) {
+for (const [name, files, { errors = [], warns = [], services, routes = {}, l2Owners = {} }] of CASES) {
   test(name, async () => {
     const args = files
       .replaceAll(/[^+>]+/g, '$&.yaml')
       .replaceAll('+', ' ')
       .replaceAll('>', ' --then ')
-    const { text } = await simulated(args)
-    const found: Document = JSON.parse(text)
-    const codes = (severity: string) =>
+    const { text } = await runSimulate(args)
+    const found: SimulateOutput = JSON.parse(text)
+    const listCodes = (severity: string) =>
       found.problems.filter((one) => one.severity === severity).map(({ code }) => code)
-    assert.deepEqual(codes('error').toSorted(), errors)
+    assert.deepEqual(listCodes('error').toSorted(), errors)
     assert.equal(found.configured, errors.length === 0)
-    for (const code of warns) assert.ok(codes('warning').includes(code), code)
-    const given = found.services.map((one) => [one.name, one.refusal?.code ?? one.ips.join()])
-    assert.deepEqual(Object.fromEntries(given), services)
+    for (const code of warns) assert.ok(listCodes('warning').includes(code), code)
+    const assigned = found.services.map((one) => [one.name, one.error?.code ?? one.ips.join()])
+    assert.deepEqual(Object.fromEntries(assigned), services)
     for (const one of found.services) {
-      if (routes[one.name]) assert.deepEqual(routesOf(one.bgp), routes[one.name])
-      const answer = answers[one.name]
-      if (answer) assert.deepEqual([...new Set(one.l2.map(({ node }) => node))], [answer])
+      if (routes[one.name]) assert.deepEqual(formatRoutes(one.bgp), routes[one.name])
+      const owner = l2Owners[one.name]
+      if (owner) assert.deepEqual([...new Set(one.l2.map(({ node }) => node))], [owner])
     }
   })
 }
 
 /** Returns the nodes that announce the Service on Layer 2 when each is the only live speaker. */
-async function candidatesFor(service: string, interfaces = ''): Promise<string[]> {
+async function listL2Candidates(service: string, interfaces = ''): Promise<string[]> {
   const files = `ha-nodes.yaml ha-layer2.yaml ${service}.yaml`
   const nodes = ['infra-1', 'worker-1', 'worker-2', 'worker-3', 'worker-4']
-  const alone = nodes.map(async (node) => {
-    const { text } = await simulated(`${files} --speakers ${node} ${interfaces}`)
-    const { services }: Document = JSON.parse(text)
-    return services.flatMap(({ l2 }) => l2.map((answer) => answer.node))
+  const perSpeaker = nodes.map(async (node) => {
+    const { text } = await runSimulate(`${files} --speakers ${node} ${interfaces}`)
+    const { services }: SimulateOutput = JSON.parse(text)
+    return services.flatMap(({ l2 }) => l2.map((owner) => owner.node))
   })
-  return (await Promise.all(alone)).flat()
+  return (await Promise.all(perSpeaker)).flat()
 }
 
 test('high availability guide: a Layer 2 candidate must match one of the nodeSelectors and have one of the interfaces', async () => {
   const all = ['infra-1', 'worker-1', 'worker-2', 'worker-3']
   assert.deepEqual(
-    await candidatesFor('ha-service'),
+    await listL2Candidates('ha-service'),
     all,
     'worker-4 must not be a candidate: it is excluded and matches no other selector',
   )
   const interfaces = '--interfaces infra-1=wlan0 --interfaces worker-1=eth0 --interfaces worker-2=ens192,wlan0'
-  assert.deepEqual(await candidatesFor('ha-service', interfaces), ['worker-1', 'worker-2', 'worker-3'])
-  assert.deepEqual(await candidatesFor('ha-secondary', interfaces), ['infra-1', 'worker-1', 'worker-2'])
+  assert.deepEqual(await listL2Candidates('ha-service', interfaces), ['worker-1', 'worker-2', 'worker-3'])
+  assert.deepEqual(await listL2Candidates('ha-secondary', interfaces), ['infra-1', 'worker-1', 'worker-2'])
 })
 
 /** When a file is checked alone, a reference to an object in another file must be only a warning. */
-const ALONE = readdirSync('.').filter((name) => name.endsWith('.yaml'))
-const CHECK = {
+const GUIDE_FILES = readdirSync('.').filter((name) => name.endsWith('.yaml'))
+const CHECK_FLAGS = {
   output: 'json',
   strict: false,
   namespace: 'metallb-system',
@@ -381,9 +381,9 @@ const CHECK = {
   podNetwork: [],
   serviceNetwork: [],
 } as const
-for (const file of ALONE) {
+for (const file of GUIDE_FILES) {
   test(`metallb check reports no errors for ${file} on its own`, async () => {
-    const { text, status } = await check([file], CHECK)
+    const { text, status } = await runCheck([file], CHECK_FLAGS)
     const { problems }: { problems: { severity: string; code: string }[] } = JSON.parse(text)
     const errors = problems.filter(({ severity }) => severity === 'error')
     assert.deepEqual(errors, [])
@@ -398,15 +398,15 @@ test('metallb check reports the line and suggests a missing --- for two objects 
   try {
     const file = join(directory, 'a.yaml')
     writeFileSync(file, `${pool}---\n${advertisement}${other}`)
-    const { text } = await check([file], CHECK)
+    const { text } = await runCheck([file], CHECK_FLAGS)
     const { problems }: { problems: { code: string; line: number; message: string }[] } = JSON.parse(text)
-    const doubled = problems.filter(({ code }) => code === 'duplicateKey')
+    const duplicates = problems.filter(({ code }) => code === 'duplicateKey')
     assert.deepEqual(
-      doubled.map(({ line }) => line),
+      duplicates.map(({ line }) => line),
       [`${pool}---\n${advertisement}`.split('\n').length],
     )
-    assert.match(doubled[0]?.message ?? '', /apiVersion, kind, metadata, spec stand here again.*is `---` missing\?/)
-    const simulation = await simulated(file)
+    assert.match(duplicates[0]?.message ?? '', /apiVersion, kind, metadata, spec stand here again.*is `---` missing\?/)
+    const simulation = await runSimulate(file)
     const { pools }: { pools: { name: string }[] } = JSON.parse(simulation.text)
     assert.deepEqual(
       pools.map(({ name }) => name),

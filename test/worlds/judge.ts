@@ -4,12 +4,12 @@
  * `caught <case>` for the first case that fails, or `survived` if all pass. Exits with 1 if the sources cannot be
  * loaded.
  */
-import { comesOut } from './rule-outcome.ts'
-import { readWorld } from './rule-worlds.ts'
+import { passesGoldenCase } from './rule-outcome.ts'
+import { readGoldenCase } from './rule-worlds.ts'
 
-process.stdout.write(`${await verdictOn(process.argv.slice(2))}\n`)
+process.stdout.write(`${await runCases(process.argv.slice(2))}\n`)
 
-async function verdictOn(names: readonly string[]): Promise<string> {
-  for (const name of names) if (!(await comesOut(readWorld(name)))) return `caught ${name}`
+async function runCases(names: readonly string[]): Promise<string> {
+  for (const name of names) if (!(await passesGoldenCase(readGoldenCase(name)))) return `caught ${name}`
   return 'survived'
 }

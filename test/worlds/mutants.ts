@@ -10,15 +10,15 @@ import { promisify } from 'node:util'
 import type { Mutant } from './rule.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const COPIED = ['src', 'test/worlds', 'package.json']
+const COPIED_PATHS = ['src', 'test/worlds', 'package.json']
 /** Time limit in milliseconds for one run, because a mutant can cause an infinite loop. */
-const LIMIT_MS = 20_000
+const TIMEOUT_MS = 20_000
 
 /**
  * Returns the source with the mutant applied. Throws if the mutant's search text does not occur exactly once, which
  * means that the mutant is out of date.
  */
-export function mutate(source: string, { file, find, replace }: Mutant): string {
+export function applyMutant(source: string, { file, find, replace }: Mutant): string {
   const [before, after, ...more] = source.split(find)
   if (before === undefined || after === undefined || more.length > 0) {
     throw new Error(
@@ -29,45 +29,45 @@ export function mutate(source: string, { file, find, replace }: Mutant): string 
 }
 
 /** A temporary copy of the source tree for mutation testing, made by `create`. It can run only one mutant at a time. */
-export class Arena {
+export class MutationSandbox {
   readonly #root: string
 
   constructor(root: string) {
     this.#root = root
   }
 
-  static async open(): Promise<Arena> {
+  static async create(): Promise<MutationSandbox> {
     const root = await mkdtemp(join(tmpdir(), 'metallb-mutants-'))
-    for (const path of COPIED) await cp(join(ROOT, path), join(root, path), { recursive: true })
+    for (const path of COPIED_PATHS) await cp(join(ROOT, path), join(root, path), { recursive: true })
     await symlink(join(ROOT, 'node_modules'), join(root, 'node_modules'))
-    return new Arena(root)
+    return new MutationSandbox(root)
   }
 
   /**
    * Applies the mutant and returns the name of the first golden case that fails, or null if the mutant survives all of
    * them.
    */
-  async hunt(mutant: Mutant, worlds: readonly string[]): Promise<string | null> {
+  async findKillingCase(mutant: Mutant, caseNames: readonly string[]): Promise<string | null> {
     const path = join(this.#root, mutant.file)
     const source = await readFile(path, 'utf8')
-    await writeFile(path, mutate(source, mutant))
+    await writeFile(path, applyMutant(source, mutant))
     try {
-      const words = (await this.#judge(worlds)).trim().split(' ')
-      return words[0] === 'caught' ? (words[1] ?? '') : null
+      const tokens = (await this.#runCases(caseNames)).trim().split(' ')
+      return tokens[0] === 'caught' ? (tokens[1] ?? '') : null
     } finally {
       await writeFile(path, source)
     }
   }
 
   /** Runs the golden cases in a child process and returns its output. A timeout is reported as a caught mutant. */
-  async #judge(worlds: readonly string[]): Promise<string> {
-    const judge = join(this.#root, 'test/worlds/judge.ts')
+  async #runCases(caseNames: readonly string[]): Promise<string> {
+    const runner = join(this.#root, 'test/worlds/judge.ts')
     // The compile cache is keyed by content, so only the mutated file is recompiled.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(this.#root, 'compiled') }
     try {
-      return (await promisify(execFile)(process.execPath, [judge, ...worlds], { timeout: LIMIT_MS, env })).stdout
+      return (await promisify(execFile)(process.execPath, [runner, ...caseNames], { timeout: TIMEOUT_MS, env })).stdout
     } catch (thrown) {
-      if (thrown instanceof Error && 'killed' in thrown && thrown.killed === true) return `caught ${worlds[0] ?? ''}`
+      if (thrown instanceof Error && 'killed' in thrown && thrown.killed === true) return `caught ${caseNames[0] ?? ''}`
       throw thrown
     }
   }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseDocument } from 'yaml'
-import { parseExactly, simulated } from './simulate.ts'
+import { parseJsonLossless, runSimulate } from './simulate.ts'
 
 const CONTRACT = join(import.meta.dirname, 'contract')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-worlds-'))
@@ -17,7 +17,7 @@ after(() => rmSync(scratch, { recursive: true }))
 const names = readdirSync(CONTRACT).filter((name) => name.endsWith('.yaml') && name !== 'twice.yaml')
 
 /** Returns the objects of a manifest file, including the items of Lists. */
-function objectsIn(name: string): unknown[] {
+function readObjects(name: string): unknown[] {
   const chunks = readFileSync(join(CONTRACT, name), 'utf8').split(/^---$/m)
   return chunks.flatMap((chunk): unknown[] => {
     const value: unknown = parseDocument(chunk).toJS()
@@ -30,8 +30,8 @@ function objectsIn(name: string): unknown[] {
 /**
  * Parses the output and blanks the file and line of each problem, the only values that depend on where an object is.
  */
-function withoutPlaces(text: string): unknown {
-  const value = parseExactly(text)
+function stripLocations(text: string): unknown {
+  const value = parseJsonLossless(text)
   assert(typeof value === 'object' && value !== null && 'problems' in value && Array.isArray(value.problems))
   const problems = value.problems.map((problem: object) => ({ ...problem, file: '', line: 0 }))
   return { ...value, problems }
@@ -39,22 +39,22 @@ function withoutPlaces(text: string): unknown {
 
 for (const name of names) {
   test(`simulate output for ${name} does not depend on the order of objects or their distribution over files`, async () => {
-    const objects = objectsIn(name)
-    const expected = withoutPlaces((await simulated(join(CONTRACT, name))).text)
+    const objects = readObjects(name)
+    const expected = stripLocations((await runSimulate(join(CONTRACT, name))).text)
     const shuffled = fc.shuffledSubarray(objects, { minLength: objects.length })
     await fc.assert(
       fc.asyncProperty(
         shuffled,
         fc.integer({ min: 0, max: objects.length }),
         fc.boolean(),
-        async (list, cut, turned) => {
+        async (list, cut, isReversed) => {
           const files = [list.slice(0, cut), list.slice(cut)].map((part, at) => {
             const file = join(scratch, `${at}.yaml`)
             writeFileSync(file, part.map((object) => JSON.stringify(object)).join('\n---\n'))
             return file
           })
-          const found = await simulated((turned ? files.toReversed() : files).join(' '))
-          assert.deepEqual(withoutPlaces(found.text), expected)
+          const found = await runSimulate((isReversed ? files.toReversed() : files).join(' '))
+          assert.deepEqual(stripLocations(found.text), expected)
         },
       ),
       { numRuns: 20 },
@@ -62,10 +62,10 @@ for (const name of names) {
   })
 
   test(`simulate output for ${name} is canonical and deterministic`, async () => {
-    const [one, two] = [await simulated(join(CONTRACT, name)), await simulated(join(CONTRACT, name))]
+    const [one, two] = [await runSimulate(join(CONTRACT, name)), await runSimulate(join(CONTRACT, name))]
     assert.equal(one.text, two.text)
     const lists = ['services', 'pools'] as const
-    const value = parseExactly(one.text)
+    const value = parseJsonLossless(one.text)
     assert(typeof value === 'object' && value !== null)
     assert.deepEqual(Object.keys(value), ['problems', 'configured', 'services', 'pools', 'changes', 'ignored'])
     for (const key of lists) {

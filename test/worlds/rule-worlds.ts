@@ -7,11 +7,11 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseExactly } from './simulate.ts'
+import { parseJsonLossless } from './simulate.ts'
 
-const FOLDER = join(import.meta.dirname, 'by-rule')
+const CASE_DIR = join(import.meta.dirname, 'by-rule')
 
-export type RuleWorld = Readonly<{
+export type GoldenCase = Readonly<{
   name: string
   /** IDs of the behaviour rules that the golden case covers. */
   rules: readonly string[]
@@ -21,22 +21,27 @@ export type RuleWorld = Readonly<{
 }>
 
 /** Returns the sorted names of all golden cases in by-rule/. */
-export function worldNames(): string[] {
-  const names = readdirSync(FOLDER).filter((name) => name.endsWith('.json'))
+export function listGoldenCaseNames(): string[] {
+  const names = readdirSync(CASE_DIR).filter((name) => name.endsWith('.json'))
   return names.map((name) => name.slice(0, -'.json'.length)).toSorted()
 }
 
 /** Reads the metadata and the expected output of one golden case. Its manifests are parsed later by `simulate`. */
-export function readWorld(name: string): RuleWorld {
-  const path = join(FOLDER, `${name}.yaml`)
-  const second = join(FOLDER, `${name}.then.yaml`)
+export function readGoldenCase(name: string): GoldenCase {
+  const path = join(CASE_DIR, `${name}.yaml`)
+  const second = join(CASE_DIR, `${name}.then.yaml`)
   const text = readFileSync(path, 'utf8')
   const then = existsSync(second) ? ['--then', second] : []
-  const expected = parseExactly(readFileSync(join(FOLDER, `${name}.json`), 'utf8'))
-  return { name, rules: wordsAfter('rules', text), args: [path, ...then, ...wordsAfter('arguments', text)], expected }
+  const expected = parseJsonLossless(readFileSync(join(CASE_DIR, `${name}.json`), 'utf8'))
+  return {
+    name,
+    rules: parseDirective('rules', text),
+    args: [path, ...then, ...parseDirective('arguments', text)],
+    expected,
+  }
 }
 
-function wordsAfter(key: string, text: string): string[] {
+function parseDirective(key: string, text: string): string[] {
   const lines = text.split('\n').filter((line) => line.startsWith(`# ${key}: `))
   return lines.flatMap((line) => line.slice(`# ${key}: `.length).split(' ')).filter((word) => word !== '')
 }

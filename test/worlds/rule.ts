@@ -14,14 +14,18 @@ export type Mutant = Readonly<{ file: string; find: string; replace: string }>
  * A user-visible guarantee and the mutant that breaks it. Golden cases refer to it by `id`, which is the area followed
  * by a short name.
  */
-export type Rule = Readonly<{ id: string; says: string; mutant: Mutant }>
+export type BehaviorRule = Readonly<{ id: string; description: string; mutant: Mutant }>
 
-type Row = readonly [id: string, says: string, find: string, replace: string]
+type RuleRow = readonly [id: string, says: string, find: string, replace: string]
 
 /**
  * Builds the behaviour rules of one area whose mutants are all in one source file. Each row has the ID without the area
  * prefix, the description, and the search and replacement texts.
  */
-export function rulesIn(area: string, file: string, rows: readonly Row[]): Rule[] {
-  return rows.map(([id, says, find, replace]) => ({ id: `${area}-${id}`, says, mutant: { file, find, replace } }))
+export function defineRules(area: string, file: string, rows: readonly RuleRow[]): BehaviorRule[] {
+  return rows.map(([id, description, find, replace]) => ({
+    id: `${area}-${id}`,
+    description,
+    mutant: { file, find, replace },
+  }))
 }

@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for address allocation and address sharing. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 const AREA = 'allocation'
 
 export const ALLOCATION_RULES = [
-  ...rulesIn(`${AREA}-family`, 'src/ipam/family.ts', [
+  ...defineRules(`${AREA}-family`, 'src/ipam/family.ts', [
     [
       'two-of-one',
       'a Service with two cluster IPs of the same family has no valid IP family',
-      "return one === two ? null : 'dual'",
-      "return one === two ? one : 'dual'",
+      "return first === second ? null : 'dual'",
+      "return first === second ? first : 'dual'",
     ],
     [
       'order',
       'dual-stack addresses are assigned in the order IPv4, IPv6',
-      "['ipv4', 'ipv6'] : [stack]",
-      "['ipv6', 'ipv4'] : [stack]",
+      "['ipv4', 'ipv6'] : [familySet]",
+      "['ipv6', 'ipv4'] : [familySet]",
     ],
   ]),
-  ...rulesIn(`${AREA}-request`, 'src/ipam/request.ts', [
+  ...defineRules(`${AREA}-request`, 'src/ipam/request.ts', [
     [
       'three',
       'a Service may request at most two addresses',
@@ -29,54 +29,54 @@ export const ALLOCATION_RULES = [
     [
       'one-family',
       'two requested addresses must be of different families',
-      'if (stackOf(ips.map(({ family }) => family)) === null) {',
+      'if (toFamilySet(ips.map(({ family }) => family)) === null) {',
       'if (false) {',
     ],
   ]),
-  ...rulesIn(`${AREA}-requested`, 'src/ipam/admit.ts', [
+  ...defineRules(`${AREA}-requested`, 'src/ipam/admit.ts', [
     [
       'family',
       'requested addresses must match the families of the cluster IPs',
-      'if (stack !== null && stackOf(ips.map(({ family }) => family)) !== stack)',
+      'if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet)',
       'if (false)',
     ],
     [
       'pool-agrees',
       'requested addresses must belong to the requested pool',
-      "if (pool !== '' && !ledger.means(pool, bid.pool))",
+      "if (pool !== '' && !table.poolNameMatches(pool, candidate.pool))",
       'if (false)',
     ],
   ]),
-  ...rulesIn(AREA, 'src/ipam/allocate.ts', [
+  ...defineRules(AREA, 'src/ipam/allocate.ts', [
     [
       'exactly-requested',
       'a Service that requests addresses gets exactly those',
-      'if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)',
+      'if (requested.ips.length > 0) return allocateRequested(table, request, requested.ips)',
       '',
     ],
     [
       'unknown-pool',
       'a request for an unknown pool does not fall back to another pool',
-      'if (!pool) return no(unknownPool(request.pool, namesOf(ledger.pools)))',
-      'if (!pool) return allocateAutomatically(ledger, request)',
+      'if (!pool) return createAllocateFailure(createUnknownPoolError(request.pool, getNames(table.pools)))',
+      'if (!pool) return allocateAutomatically(table, request)',
     ],
     [
       'pool-by-name-pinned',
       "a requested pool's serviceAllocation must match the Service",
-      'if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))',
+      'if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))',
       '',
     ],
     [
       'pool-by-name-manual',
       'a pool with autoAssign false can be requested by name',
-      'if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))',
-      'if (mismatch !== null || !pool.autoAssign) return no(poolNotForService(pool.name, "is manual"))',
+      'if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))',
+      'if (mismatch !== null || !pool.autoAssign) return createAllocateFailure(createPoolNotForServiceError(pool.name, "is manual"))',
     ],
     [
       'pool-by-name-full',
       'a request for an exhausted pool does not fall back to another pool',
-      '?? whyNothingFree(ledger, request, pools)',
-      '?? allocateAutomatically(ledger, request)',
+      '?? explainNoFreeAddress(table, request, pools)',
+      '?? allocateAutomatically(table, request)',
     ],
     [
       'dual-from-one-pool',
@@ -87,7 +87,7 @@ export const ALLOCATION_RULES = [
     [
       'single-stack-with-two',
       'SingleStack with cluster IPs of both families is rejected',
-      "if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())",
+      "if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack') return createAllocateFailure(createSingleStackMismatchError())",
       '',
     ],
     [
@@ -99,8 +99,8 @@ export const ALLOCATION_RULES = [
     [
       'prefer-primary',
       'PreferDualStack gets the primary family if no pool has both',
-      'const primary = primaryOf(service.ipFamilies)',
-      'const primary = primaryOf([])',
+      'const primary = getPrimaryFamily(service.ipFamilies)',
+      'const primary = getPrimaryFamily([])',
     ],
     [
       'prefer-secondary',
@@ -111,25 +111,25 @@ export const ALLOCATION_RULES = [
     [
       'prefer-with-one-family',
       'PreferDualStack with cluster IPs of one family gets only that family',
-      'stack === null ? [] : familiesOf(stack)\n  const primary',
-      "familiesOf(service.ipFamilyPolicy === 'PreferDualStack' ? 'dual' : (stack ?? 'ipv4'))\n  const primary",
+      'familySet === null ? [] : listFamilies(familySet)\n  const primary',
+      "listFamilies(service.ipFamilyPolicy === 'PreferDualStack' ? 'dual' : (familySet ?? 'ipv4'))\n  const primary",
     ],
     [
       'pinned-searched-first',
       'a single-family pool with a matching serviceAllocation is preferred over an unrestricted dual-stack pool',
-      'const groups = automaticGroups(ledger.pools, request.service)',
-      'const groups = [automaticGroups(ledger.pools, request.service).flat()]',
+      'const groups = listAutoAssignGroups(table.pools, request.service)',
+      'const groups = [listAutoAssignGroups(table.pools, request.service).flat()]',
     ],
   ]),
-  ...rulesIn(AREA, 'src/ipam/reasons.ts', [
+  ...defineRules(AREA, 'src/ipam/reasons.ts', [
     [
       'pool-lacks-family',
       'a pool without the required family is reported differently from an exhausted pool',
-      'if (suitable.length === 0) return no(poolLacksFamily(namesOf(pools), stack))',
+      'if (suitable.length === 0) return createAllocateFailure(createPoolLacksFamilyError(getNames(pools), familySet))',
       '',
     ],
   ]),
-  ...rulesIn(`${AREA}-pools`, 'src/ipam/pools.ts', [
+  ...defineRules(`${AREA}-pools`, 'src/ipam/pools.ts', [
     [
       'manual-skipped',
       'a pool with autoAssign false is not used automatically',
@@ -157,8 +157,8 @@ export const ALLOCATION_RULES = [
     [
       'priority-ascending',
       'a pool with a lower priority number is preferred',
-      'rank(a) - rank(b)',
-      'rank(b) - rank(a)',
+      'getSortPriority(a) - getSortPriority(b)',
+      'getSortPriority(b) - getSortPriority(a)',
     ],
     [
       'priority-zero-last',
@@ -193,11 +193,11 @@ export const ALLOCATION_RULES = [
     [
       'selects-nothing',
       'a pool whose serviceAllocation selects nothing is not used automatically',
-      '(allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) && mismatchOf',
-      'mismatchOf',
+      '(allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) && checkServiceAllocation',
+      'checkServiceAllocation',
     ],
   ]),
-  ...rulesIn(`${AREA}-pools`, 'src/model/parse-pool.ts', [
+  ...defineRules(`${AREA}-pools`, 'src/model/parse-pool.ts', [
     [
       'namespace-labels',
       "a pool's namespaceSelectors allow the namespaces that they match",
@@ -213,11 +213,11 @@ export const ALLOCATION_RULES = [
     [
       'priority-only',
       'a serviceAllocation with only a priority matches every Service and precedes unrestricted pools',
-      'unconditional ? [EVERYTHING] : serviceSelectors',
+      'unconditional ? [MATCH_ALL_SELECTOR] : serviceSelectors',
       'serviceSelectors',
     ],
   ]),
-  ...rulesIn(`${AREA}-scan`, 'src/ipam/ranges.ts', [
+  ...defineRules(`${AREA}-scan`, 'src/ipam/ranges.ts', [
     [
       'order-of-spec',
       'the address ranges of a pool are used in the order of its spec',
@@ -251,18 +251,18 @@ export const ALLOCATION_RULES = [
     [
       'capacity-unbounded',
       'an IPv6 prefix with 62 or more host bits has unbounded capacity',
-      'return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED : high - low + 1n',
+      'return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : high - low + 1n',
       'return high - low + 1n',
     ],
     [
       'capacity-fits-counter',
       'the capacity of several unbounded prefixes is capped at the unbounded value',
-      'return sum < UNBOUNDED ? sum : UNBOUNDED',
+      'return sum < UNBOUNDED_CAPACITY ? sum : UNBOUNDED_CAPACITY',
       'return sum',
     ],
   ]),
-  ...rulesIn(AREA, 'src/ipam/admit.ts', [
-    ['all-in-pool', 'every requested address must be in a pool', 'if (!pool || homeless.length > 0)', 'if (!pool)'],
+  ...defineRules(AREA, 'src/ipam/admit.ts', [
+    ['all-in-pool', 'every requested address must be in a pool', 'if (!pool || outsidePools.length > 0)', 'if (!pool)'],
     [
       'all-in-one-pool',
       'all requested addresses must be in the same pool',
@@ -272,28 +272,28 @@ export const ALLOCATION_RULES = [
     [
       'buggy-not-given',
       'an address that avoidBuggyIPs skips is not assigned even on request',
-      'pool.avoidBuggyIps ? ips.find(isBuggy) : undefined',
+      'pool.avoidBuggyIps ? ips.find(isBuggyIp) : undefined',
       'undefined',
     ],
     [
       'requested-from-pinned',
       'a requested address must be in a pool whose serviceAllocation matches the Service',
-      'const mismatch = mismatchOf(pool, service, isHolder)',
+      'const mismatch = checkServiceAllocation(pool, service, isHolder)',
       'const mismatch = null',
     ],
     [
       'requested-from-manual',
       'a requested address may be in a pool with autoAssign false',
-      'const mismatch = mismatchOf(pool, service, isHolder)',
-      "const mismatch = pool.autoAssign ? mismatchOf(pool, service) : 'is manual'",
+      'const mismatch = checkServiceAllocation(pool, service, isHolder)',
+      "const mismatch = pool.autoAssign ? checkServiceAllocation(pool, service) : 'is manual'",
     ],
   ]),
-  ...rulesIn(`${AREA}-sharing`, 'src/ipam/sharing.ts', [
+  ...defineRules(`${AREA}-sharing`, 'src/ipam/sharing.ts', [
     [
       'same-key',
       'two Services share an address only if they have the same sharing key',
-      "if (terms.key === '' || terms.key !== theirs.key)",
-      "if (terms.key === '')",
+      "if (sharing.key === '' || sharing.key !== existing.key)",
+      "if (sharing.key === '')",
     ],
     [
       'empty-key',
@@ -304,20 +304,20 @@ export const ALLOCATION_RULES = [
     [
       'local-same-pods',
       'Services with externalTrafficPolicy Local share an address only if they select the same Pods',
-      "service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''",
+      "service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''",
       "''",
     ],
     [
       'cluster-any-pods',
       'Services with externalTrafficPolicy Cluster may share an address while selecting different Pods',
-      "service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''",
-      'canonical(service.podSelector)',
+      "service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''",
+      'formatSelector(service.podSelector)',
     ],
     [
       'local-without-selector',
       'a Cluster Service can share an address with a Local Service that has no selector',
-      "'Local' ? canonical(service.podSelector) : ''",
-      "'Local' ? `local ${canonical(service.podSelector)}` : ''",
+      "'Local' ? formatSelector(service.podSelector) : ''",
+      "'Local' ? `local ${formatSelector(service.podSelector)}` : ''",
     ],
     [
       'selector-order',
@@ -344,31 +344,31 @@ export const ALLOCATION_RULES = [
       'JSON.stringify([service.namespace, sharingKey, backendKey])',
     ],
   ]),
-  ...rulesIn(`${AREA}-sharing`, 'src/ipam/ledger.ts', [
+  ...defineRules(`${AREA}-sharing`, 'src/ipam/ledger.ts', [
     [
       'own-key-changes',
       'the only Service on an address may change its sharing key and then shares under the new key',
-      '[ips, terms], [bid.ips, bid.terms]',
-      '[ips, terms.ports], [bid.ips, bid.terms.ports]',
+      '[ips, sharing], [candidate.ips, candidate.sharing]',
+      '[ips, sharing.ports], [candidate.ips, candidate.sharing.ports]',
     ],
   ]),
-  ...rulesIn(`${AREA}-sharing`, 'src/ipam/room.ts', [
+  ...defineRules(`${AREA}-sharing`, 'src/ipam/room.ts', [
     [
       'first-shared',
       'a Service with a sharing key gets the first address that is either shareable or free',
-      'isOpen && (free === null || shared < free) ? shared : (free ??',
-      '(free ?? shared ??',
+      'isShareable && (free === null || shared < free) ? shared : (free ??',
+      '(listFree ?? shared ??',
     ],
     [
       'counted-once',
       "a shared address is counted once in the pool's usage",
       'return this.#assigned',
-      'return BigInt([...this.#usages.values()].reduce((sum, { users }) => sum + users, 0))',
+      'return BigInt([...this.#users.values()].reduce((sum, { users }) => sum + users, 0))',
     ],
     [
       'deleted-frees',
       'the address of a deleted Service is assigned to a waiting Service',
-      'this.#free.giveBack(position)',
+      'this.#free.markFree(position)',
       'void bits',
     ],
   ]),

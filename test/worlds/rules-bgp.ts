@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for the routes that each node advertises to each BGP peer. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 const AREA = 'bgp'
 
 export const BGP_RULES = [
-  ...rulesIn(AREA, 'src/plan/bgp.ts', [
+  ...defineRules(AREA, 'src/plan/bgp.ts', [
     [
       'node-selectors',
       'a node that no BGPAdvertisement of the pool selects advertises nothing',
-      'known.filter(({ nodes }) => nodes.has(site.node))',
-      'known',
+      'poolAds.filter(({ nodes }) => nodes.has(context.node))',
+      'poolAds',
     ],
     [
       'unselected-node',
       'an unselected node and an unselected Service have different skip reasons',
-      "if (names === '') return silence('notOwner',",
-      "if (names === '') return silence('noMatchingAdvertisement',",
+      "if (names === '') return buildSkippedPlan('notOwner',",
+      "if (names === '') return buildSkippedPlan('noMatchingAdvertisement',",
     ],
     [
       'service-selectors',
       'a BGPAdvertisement applies only to Services that match its serviceSelectors',
-      'here.filter(({ serviceSelectors }) => matchesAny(serviceSelectors, service.labels))',
-      'here',
+      'nodeAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))',
+      'nodeAds',
     ],
     [
       'conflicting',
       'a Service that matches two BGPAdvertisements with different localPref is not advertised',
-      'conflictOf(ads, service, holding) ??\n    unfit(site)',
-      'unfit(site)',
+      'checkLocalPrefConflict(ads, service, assigned) ??\n    checkNodeEligible(context)',
+      'checkNodeEligible(context)',
     ],
     [
       'network-unavailable',
@@ -39,20 +39,20 @@ export const BGP_RULES = [
     [
       'excluded',
       'a node with the exclude-from-external-load-balancers label advertises nothing',
-      'if (state?.excluded && !world.ignoreExcludeLabel) {',
+      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
       'if (false) {',
     ],
     [
       'excluded-ignored',
       'a node with the exclude label advertises routes under --ignore-exclude-lb',
-      'if (state?.excluded && !world.ignoreExcludeLabel) {',
+      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
       'if (state?.excluded) {',
     ],
     [
       'leaving',
       'a leaving node does not advertise a Service that another node can',
-      'if (flaws === 0) return null',
-      'if (flaws >= 0) return null',
+      'if (penalty === 0) return null',
+      'if (penalty >= 0) return null',
     ],
     [
       'leaving-last',
@@ -82,18 +82,23 @@ export const BGP_RULES = [
     [
       'peer-nodes',
       'a node has sessions only with the BGPPeers that select it',
-      'site.world.model.peers.filter(({ nodes }) => nodes.has(site.node))',
-      'site.world.model.peers',
+      'context.clusterState.model.peers.filter(({ nodes }) => nodes.has(context.node))',
+      'context.clusterState.model.peers',
     ],
     [
       'no-peer',
       'a node that has no session for a route reports noPeer',
-      'return routes.length > 0 ? { announce: true, routes } : noPeer(ads, peers, site)',
+      'return routes.length > 0 ? { announce: true, routes } : explainNoPeer(ads, peers, context)',
       'return { announce: true, routes }',
     ],
   ]),
-  ...rulesIn(AREA, 'src/plan/bgp-routes.ts', [
-    ['peers-named', 'a BGPAdvertisement that lists peers applies only to those', 'if (!admits(ad, peer)) continue', ''],
+  ...defineRules(AREA, 'src/plan/bgp-routes.ts', [
+    [
+      'peers-named',
+      'a BGPAdvertisement that lists peers applies only to those',
+      'if (!targetsPeer(ad, peer)) continue',
+      '',
+    ],
     [
       'peers-all',
       'a BGPAdvertisement that lists no peers applies to all',
@@ -103,7 +108,7 @@ export const BGP_RULES = [
     [
       'family',
       'a session carries only the address family of its peer address',
-      'if (!carries(peer, ip.family)) continue',
+      'if (!supportsFamily(peer, ip.family)) continue',
       '',
     ],
     [
@@ -133,7 +138,7 @@ export const BGP_RULES = [
     [
       'aggregation-masks',
       'the host bits of an aggregated prefix are zero',
-      'first: mask(ip, prefixBits).bits',
+      'first: maskIp(ip, prefixBits).bits',
       'first: ip.bits',
     ],
     [
@@ -145,8 +150,8 @@ export const BGP_RULES = [
     [
       'communities-united',
       'a route has the communities of all BGPAdvertisements that produce its prefix',
-      'communitiesOf(ads.flatMap(({ communities }) => communities))',
-      'communitiesOf(ads[0]?.communities ?? [])',
+      'mergeCommunities(ads.flatMap(({ communities }) => communities))',
+      'mergeCommunities(ads[0]?.communities ?? [])',
     ],
     [
       'communities-sorted',
@@ -161,7 +166,7 @@ export const BGP_RULES = [
       '',
     ],
   ]),
-  ...rulesIn(AREA, 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules(AREA, 'src/model/parse-bgp-advertisement.ts', [
     [
       'local-pref-zero',
       'localPref 0 is treated as unset',
@@ -169,7 +174,7 @@ export const BGP_RULES = [
       'localPref: spec.localPref ?? null',
     ],
   ]),
-  ...rulesIn(AREA, 'src/model/parse-community.ts', [
+  ...defineRules(AREA, 'src/model/parse-community.ts', [
     [
       'alias-first',
       'a community is resolved as an alias before it is parsed as a number',
@@ -177,7 +182,7 @@ export const BGP_RULES = [
       "return typeof parseCommunity(text) === 'string' ? (alias ?? 'format') : parseCommunity(text)",
     ],
   ]),
-  ...rulesIn('ext', 'src/plan/bgp-routes.ts', [
+  ...defineRules('ext', 'src/plan/bgp-routes.ts', [
     [
       'med-lowest',
       'the lowest MED wins if several BGPAdvertisements produce one prefix',
@@ -187,10 +192,15 @@ export const BGP_RULES = [
     [
       'prepend-external',
       'asPrepend is not applied on iBGP sessions',
-      'prepend: isInternal(peer) ? [] : prependOf(ads, peer)',
-      'prepend: prependOf(ads, peer)',
+      'prepend: isIbgpPeer(peer) ? [] : selectAsPathPrepend(ads, peer)',
+      'prepend: selectAsPathPrepend(ads, peer)',
     ],
-    ['prepend-asn', 'asPrepend.asn sets the prepended AS number', 'asPrepend.asn ?? asnFor(peer)', 'asnFor(peer)'],
+    [
+      'prepend-asn',
+      'asPrepend.asn sets the prepended AS number',
+      'asPrepend.asn ?? getEffectiveLocalAsn(peer)',
+      'getEffectiveLocalAsn(peer)',
+    ],
     [
       'prepend-own',
       'without asPrepend.asn, the local AS as seen by the peer is prepended',
@@ -204,7 +214,7 @@ export const BGP_RULES = [
       'if (best.count === 0 ||',
     ],
   ]),
-  ...rulesIn('ext', 'src/bgp/route.ts', [
+  ...defineRules('ext', 'src/bgp/route.ts', [
     [
       'unite-communities',
       'a prefix shared by several Services has the communities of all',
@@ -220,14 +230,14 @@ export const BGP_RULES = [
     [
       'unite-local-pref',
       'a prefix shared by several Services has the highest localPref',
-      'pick(localPref, path.localPref, Math.max)',
-      'pick(localPref, path.localPref, Math.min)',
+      'pickNonNull(localPref, path.localPref, Math.max)',
+      'pickNonNull(localPref, path.localPref, Math.min)',
     ],
     [
       'unite-med',
       'a prefix shared by several Services has the lowest MED',
-      'pick(med, path.med, Math.min)',
-      'pick(med, path.med, Math.max)',
+      'pickNonNull(med, path.med, Math.min)',
+      'pickNonNull(med, path.med, Math.max)',
     ],
     [
       'unite-prepend',

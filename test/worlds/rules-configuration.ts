@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for the validation of pools, communities and advertisements. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 export const CONFIGURATION_RULES = [
-  ...rulesIn('pool', 'src/model/parse-pool.ts', [
+  ...defineRules('pool', 'src/model/parse-pool.ts', [
     ['empty', 'a pool must have at least one address', 'if (addresses.length === 0) {', 'if (false) {'],
     [
       'unreadable',
@@ -24,10 +24,10 @@ export const CONFIGURATION_RULES = [
       '',
     ],
   ]),
-  ...rulesIn('ext-pool', 'src/model/parse-pool.ts', [
+  ...defineRules('ext-pool', 'src/model/parse-pool.ts', [
     ['mixed-range', 'an address range must not mix IPv4 and IPv6', 'if (family !== last.family) {', 'if (false) {'],
   ]),
-  ...rulesIn('pool', 'src/model/load.ts', [
+  ...defineRules('pool', 'src/model/load.ts', [
     [
       'overlap',
       'address ranges must not overlap, within a pool or across pools',
@@ -41,7 +41,7 @@ export const CONFIGURATION_RULES = [
       'other.order < entry.order ? [entry, other] : [other, entry]',
     ],
   ]),
-  ...rulesIn('community', 'src/model/parse-community.ts', [
+  ...defineRules('community', 'src/model/parse-community.ts', [
     ['readable', 'a community value must be well-formed', "if (typeof community === 'string') {", 'if (false) {'],
     [
       'alias-twice',
@@ -63,7 +63,7 @@ export const CONFIGURATION_RULES = [
     ],
     ['large-marker', 'a community with four fields must start with "large"', "fields[0] !== 'large' || ", ''],
   ]),
-  ...rulesIn('selection', 'src/model/select.ts', [
+  ...defineRules('selection', 'src/model/select.ts', [
     [
       'name-twice',
       'an advertisement must not list a pool or a peer twice',
@@ -77,17 +77,17 @@ export const CONFIGURATION_RULES = [
       'return',
     ],
   ]),
-  ...rulesIn('selection', 'src/model/parse-selector.ts', [
+  ...defineRules('selection', 'src/model/parse-selector.ts', [
     [
       'selector-twice',
       'a selector must not be listed twice',
-      "reportDuplicates(all.map(identity), field, { reporter, what: 'this selector' })",
+      "reportDuplicates(all.map(getSelectorKey), field, { reporter, what: 'this selector' })",
       '',
     ],
     [
       'expression-twice',
       'a selector must not contain the same expression twice',
-      "reportDuplicates(matchExpressions.map(expressionIdentity), field, { reporter, what: 'this expression' })",
+      "reportDuplicates(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })",
       '',
     ],
     [
@@ -121,7 +121,7 @@ export const CONFIGURATION_RULES = [
       'return null',
     ],
   ]),
-  ...rulesIn('advertisement', 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/parse-bgp-advertisement.ts', [
     [
       'community-twice',
       'a BGPAdvertisement must not list a community twice',
@@ -131,13 +131,13 @@ export const CONFIGURATION_RULES = [
     [
       'community-unknown',
       'a community that is neither a known alias nor numeric is an error',
-      "reporter.transient('unknownCommunity', field, describeUnknown(text, names))",
+      "reporter.transient('unknownCommunity', field, describeUnknownCommunity(text, names))",
       '',
     ],
     [
       'community-value',
       'a community with out-of-range numbers is an error',
-      "else if (community === 'value') reporter.error('invalidCommunity', field, `${quote(text)}: ${FLAWS.value}`)",
+      "else if (community === 'value') reporter.error('invalidCommunity', field, `${quote(text)}: ${COMMUNITY_ERROR_HINTS.value}`)",
       "else if (community === 'value') continue",
     ],
     [
@@ -147,20 +147,20 @@ export const CONFIGURATION_RULES = [
       'false',
     ],
   ]),
-  ...rulesIn('advertisement', 'src/model/parse-l2-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/parse-l2-advertisement.ts', [
     [
       'service-selector-twice-l2',
       'an L2Advertisement must not list a service selector twice',
-      'parseSelectors(spec.serviceSelectors, ',
-      'parseSelectors(spec.serviceSelectors?.slice(1), ',
+      'parseLabelSelectors(spec.serviceSelectors, ',
+      'parseLabelSelectors(spec.serviceSelectors?.slice(1), ',
     ],
   ]),
-  ...rulesIn('advertisement', 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/parse-bgp-advertisement.ts', [
     [
       'service-selector-twice-bgp',
       'a BGPAdvertisement must not list a service selector twice',
-      'parseSelectors(spec.serviceSelectors, ',
-      'parseSelectors(spec.serviceSelectors?.slice(1), ',
+      'parseLabelSelectors(spec.serviceSelectors, ',
+      'parseLabelSelectors(spec.serviceSelectors?.slice(1), ',
     ],
     [
       'aggregation-length',
@@ -175,7 +175,7 @@ export const CONFIGURATION_RULES = [
       "for (const key of ['aggregationLength'] as const) {",
     ],
   ]),
-  ...rulesIn('advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/route-conflicts.ts', [
     [
       'wider-than-pool',
       "an aggregated route must not be wider than the pool's prefix",
@@ -191,11 +191,11 @@ export const CONFIGURATION_RULES = [
     [
       'range-has-one',
       'an address range allows an aggregation length if one of its prefixes is wide enough',
-      'bits: widestIn(range)',
+      'bits: findWidestPrefixLength(range)',
       'bits: 128',
     ],
   ]),
-  ...rulesIn('advertisement', 'src/model/local-pref.ts', [
+  ...defineRules('advertisement', 'src/model/local-pref.ts', [
     [
       'local-pref-conflict',
       'two BGPAdvertisements must not set different localPrefs for one prefix',
@@ -205,7 +205,7 @@ export const CONFIGURATION_RULES = [
     [
       'local-pref-aggregation',
       'different localPrefs are allowed with different aggregation lengths',
-      ' && !aggregateApart(a, b, pool)',
+      ' && !haveDistinctAggregates(a, b, pool)',
       '',
     ],
     [
@@ -229,7 +229,7 @@ export const CONFIGURATION_RULES = [
     [
       'local-pref-nodes',
       'different localPrefs are allowed on disjoint nodes',
-      '!shareNode(a.nodes, b.nodes, nodes)) continue',
+      '!haveCommonNode(a.nodes, b.nodes, nodes)) continue',
       'false) continue',
     ],
     [
@@ -238,9 +238,9 @@ export const CONFIGURATION_RULES = [
       'attachments.filter(({ advertisement }) => advertisement.serviceSelectors.length === 0)',
       'attachments',
     ],
-    ['local-pref-pools', 'different localPrefs are allowed for different pools', 'ours.has(pool) && ', ''],
+    ['local-pref-pools', 'different localPrefs are allowed for different pools', 'laterPools.has(pool) && ', ''],
   ]),
-  ...rulesIn('advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/route-conflicts.ts', [
     [
       'echo-ipv6',
       'an IPv6 pool must not be advertised to a peer with BFD echo mode',
@@ -248,33 +248,33 @@ export const CONFIGURATION_RULES = [
       'return',
     ],
   ]),
-  ...rulesIn('ext-advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('ext-advertisement', 'src/model/route-conflicts.ts', [
     [
       'local-pref-external',
       'localPref causes a warning if all peers are eBGP',
-      'if (localPref === null || peers.length === 0 || peers.some(isInternal)) return',
+      'if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return',
       'return',
     ],
     [
       'local-pref-some-internal',
       'localPref causes no warning if at least one peer is iBGP',
-      ' || peers.some(isInternal)) return',
+      ' || peers.some(isIbgpPeer)) return',
       ') return',
     ],
     [
       'prepends-peer',
       'the AS of an eBGP peer must not be prepended',
-      'if (!asn || refusing.length === 0) return',
+      'if (!asn || loopingPeers.length === 0) return',
       'return',
     ],
     [
       'prepends-internal',
       'the AS of an iBGP peer may be prepended, because iBGP sessions ignore asPrepend',
-      '!isInternal(peer) && peer.remoteAs === asn',
+      '!isIbgpPeer(peer) && peer.remoteAs === asn',
       'peer.remoteAs === asn',
     ],
   ]),
-  ...rulesIn('ext-bgpextras', 'src/model/load.ts', [
+  ...defineRules('ext-bgpextras', 'src/model/load.ts', [
     [
       'refused',
       'raw FRR configuration in bgpextras is rejected instead of ignored',
@@ -283,31 +283,31 @@ export const CONFIGURATION_RULES = [
     ],
     ['empty', 'an empty bgpextras is accepted', " || extras === '') return", ') return'],
   ]),
-  ...rulesIn('configuration', 'src/model/compose.ts', [
+  ...defineRules('configuration', 'src/model/compose.ts', [
     [
       'part-stays',
       'an invalid part of the configuration keeps its last valid state',
-      'reach(part).length > 0 ? before[part] : ',
+      'listInvalidInPart(part).length > 0 ? lastGood[part] : ',
       '',
     ],
     [
       'others-follow',
       'an error in the pools, Layer 2 or BGP configuration does not block updates of the other parts',
-      '(partOf(object) ?? part) === part',
+      '(getConfigPart(object) ?? part) === part',
       'true',
     ],
   ]),
-  ...rulesIn('configuration', 'src/model/compose-bgp.ts', [
+  ...defineRules('configuration', 'src/model/compose-bgp.ts', [
     [
       'bgp-nodes',
       'a BGP configuration error affects only the nodes that the invalid object selects',
-      'culprits.flatMap((object) => [...nodesOf(object, nodes)])',
-      'culprits.length > 0 ? nodes.keys() : []',
+      'invalidObjects.flatMap((object) => [...getAffectedNodes(object, nodes)])',
+      'invalidObjects.length > 0 ? nodes.keys() : []',
     ],
     [
       'bgp-stays',
       'nodes affected by a BGP configuration error keep the last valid BGP configuration',
-      'pieces.push(within(reading.announced, waiting.intersection(reading.nodes)))',
+      'configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))',
       '',
     ],
   ]),

@@ -3,32 +3,32 @@
  * Behaviour rules and mutants for reconciling one Service: annotations, load balancer classes, and the rows of the
  * convergence table.
  */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 const AREA = 'controller'
 
 export const CONTROLLER_RULES = [
-  ...rulesIn(`${AREA}-annotation`, 'src/model/annotations.ts', [
+  ...defineRules(`${AREA}-annotation`, 'src/model/annotations.ts', [
     [
       'current-first',
       'a metallb.io annotation takes precedence over the same one with the legacy prefix',
-      'own(annotations, PREFIX + name) ?? own(annotations, LEGACY_PREFIX + name)',
-      'own(annotations, LEGACY_PREFIX + name) ?? own(annotations, PREFIX + name)',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
+      'getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, ANNOTATION_PREFIX + name)',
     ],
     [
       'older-honoured',
       'an annotation with the legacy prefix applies if there is no metallb.io one',
-      'own(annotations, PREFIX + name) ?? own(annotations, LEGACY_PREFIX + name)',
-      'own(annotations, PREFIX + name)',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name)',
     ],
     [
       'empty-is-present',
       'an empty metallb.io annotation overrides a non-empty legacy one',
-      'own(annotations, PREFIX + name) ?? own(',
-      'own(annotations, PREFIX + name) || own(',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) || getOwnProperty(',
     ],
   ]),
-  ...rulesIn(`${AREA}-request`, 'src/ipam/request.ts', [
+  ...defineRules(`${AREA}-request`, 'src/ipam/request.ts', [
     ['blanks', 'whitespace around requested addresses is ignored', 'parseIp(text.trim())', 'parseIp(text)'],
     [
       'one-place',
@@ -45,31 +45,31 @@ export const CONTROLLER_RULES = [
     [
       'two-families',
       'two requested addresses must be of different families',
-      'if (stackOf(ips.map(({ family }) => family)) === null) {',
+      'if (toFamilySet(ips.map(({ family }) => family)) === null) {',
       'if (false) {',
     ],
   ]),
-  ...rulesIn(`${AREA}-class`, 'src/model/service.ts', [
+  ...defineRules(`${AREA}-class`, 'src/model/service.ts', [
     [
       'flag-excludes-none',
       'with --lb-class, a Service without a class is not handled',
-      'return classes.includes(loadBalancerClass ?? NO_CLASS)',
+      'return classes.includes(loadBalancerClass ?? NO_LB_CLASS)',
       'return loadBalancerClass === null || classes.includes(loadBalancerClass)',
     ],
     [
       'flag-must-equal',
       'with --lb-class, a Service of another class is not handled',
-      'return classes.includes(loadBalancerClass ?? NO_CLASS)',
+      'return classes.includes(loadBalancerClass ?? NO_LB_CLASS)',
       'return loadBalancerClass !== null',
     ],
     [
       'none-is-ours',
       'without --lb-class, a Service without a class is handled',
-      'return loadBalancerClass === null || loadBalancerClass.startsWith(PREFIX)',
-      'return loadBalancerClass !== null && loadBalancerClass.startsWith(PREFIX)',
+      'return loadBalancerClass === null || loadBalancerClass.startsWith(ANNOTATION_PREFIX)',
+      'return loadBalancerClass !== null && loadBalancerClass.startsWith(ANNOTATION_PREFIX)',
     ],
   ]),
-  ...rulesIn(`${AREA}-row`, 'src/ipam/review.ts', [
+  ...defineRules(`${AREA}-row`, 'src/ipam/review.ts', [
     [
       '1-other-type',
       'a Service that is no longer of type LoadBalancer releases its address',
@@ -79,14 +79,14 @@ export const CONTROLLER_RULES = [
     [
       '2-no-pools',
       'a Service loses its address, with an error, if there are no pools',
-      'if (ledger.pools.length === 0) return { ...CLEARED, settled: false }',
+      'if (table.pools.length === 0) return { ...CLEARED, isFinal: false }',
       '',
     ],
     ['5-require-dual', 'RequireDualStack requires two cluster IPs', 'clusterIPs < 2', 'clusterIPs < 1'],
     [
       '5-event',
       'RequireDualStack without two cluster IPs causes a dedicated Warning event',
-      "events: [warning('not enough clusterips', refusal.message)]",
+      "events: [createWarningEvent('not enough clusterips', error.message)]",
       'events: []',
     ],
     [
@@ -98,38 +98,38 @@ export const CONTROLLER_RULES = [
     [
       '7-family-changed',
       'an address whose family does not match the cluster IPs is released',
-      'if (stack !== null && stack !== currentStack && !isPart)',
+      'if (familySet !== null && familySet !== currentFamilySet && !allowsOneFamily)',
       'if (false)',
     ],
     [
       '7-prefer-dual-keeps-one',
       'a dual-stack Service with PreferDualStack may keep a single address',
-      ' && !isPart) return',
+      ' && !allowsOneFamily) return',
       ') return',
     ],
     [
       '7-unreadable-status',
       'an invalid set of addresses in the status causes a Warning event',
-      'if (!ips || !currentStack) {',
+      'if (!ips || !currentFamilySet) {',
       'if (false) {',
     ],
     [
       '7-headless-keeps',
       'a headless Service keeps its existing address',
-      'return { kept, events, settled: true, refusal: unknownFamily(service.headless) }',
-      'return { kept: null, events, settled: true, refusal: unknownFamily(service.headless) }',
+      'return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) }',
+      'return { kept: null, events, isFinal: true, error: createUnknownFamilyError(service.headless) }',
     ],
     [
       '7-headless-warning',
       'a headless Service with an address causes a Warning event',
-      "if (stack === null) events.push(warning('noclusterIPsIPFamily', unknownFamily(service.headless).message))",
+      "if (familySet === null) events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))",
       '',
     ],
     [
       '8-admitted-anew',
       'a Service keeps its address only while the sharing rules allow it',
-      'const found = placed.ok ? admit(ledger, request, placed.bid) : placed',
-      'const found = placed',
+      'const found = validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated',
+      'const found = validated',
     ],
     [
       '8-event',
@@ -149,7 +149,7 @@ export const CONTROLLER_RULES = [
       'return { kept, events: [...events, event]',
       'return { kept: null, events: [...events, event]',
     ],
-    ['10-event', 'an invalid request causes a Warning event', 'events: [...events, event], settled', 'events, settled'],
+    ['10-event', 'an invalid request causes a Warning event', 'events: [...events, event], isFinal', 'events, isFinal'],
     [
       '10-event-without-address',
       'an invalid request of a Service without an address is reported as AllocationFailed, which alerts rely on',
@@ -165,63 +165,63 @@ export const CONTROLLER_RULES = [
     [
       '11-as-a-set',
       'a Service keeps its addresses if it requests them in a different order',
-      'wanted.every((ip) => held.some((other) => sameIp(ip, other)))',
-      'wanted.every((ip, at) => ip.bits === held[at]?.bits)',
+      'requested.every((ip) => held.some((other) => isSameIp(ip, other)))',
+      'requested.every((ip, at) => ip.bits === held[at]?.bits)',
     ],
   ]),
-  ...rulesIn(`${AREA}-row`, 'src/ipam/converge.ts', [
+  ...defineRules(`${AREA}-row`, 'src/ipam/converge.ts', [
     [
       '12-second-address',
       'PreferDualStack with one address gets the second family when an address is free',
-      'return isFree && ',
+      'return isAutomatic && ',
       'return false && ',
     ],
     [
       '12-first-stays-first',
       'the existing address stays first when a second one is added',
-      'ips: [...ips, second], terms',
-      'ips: [second, ...ips], terms',
+      'ips: [...ips, second], sharing',
+      'ips: [second, ...ips], sharing',
     ],
     [
       '12-same-pool',
       'the second address comes from the same pool as the first',
-      'const second = ledger.firstUsable(pool, family, terms)',
-      'const second = ledger.pools.map(({ name }) => ledger.firstUsable(name, family, terms)).find((ip) => ip) ?? null',
+      'const second = table.findFirstUsable(pool, family, sharing)',
+      'const second = table.pools.map(({ name }) => table.findFirstUsable(name, family, sharing)).find((ip) => ip) ?? null',
     ],
     [
       '12-event-added',
       'adding a second address causes an event',
-      '[event, ...ofTaken(ledger, request, [second])]',
+      '[event, ...buildExcludedAddressWarnings(table, request, [second])]',
       '[]',
     ],
     [
       '12-event-failed',
       'failing to add a second address causes an event but no allocation error',
-      "events: [normal('AdditionalAssignFailed', message)],",
+      "events: [createNormalEvent('AdditionalAssignFailed', message)],",
       'events: [],',
     ],
     [
       '13-event-assigned',
       'assigning a new address causes an event',
-      'return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }',
-      'return { events: [], refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }',
+      'return { events, error: null, waitsFor: listSecondAddressPools(table, request, found.candidate) }',
+      'return { events: [], error: null, waitsFor: listSecondAddressPools(table, request, found.candidate) }',
     ],
     [
       '13-event-refused',
       'an allocation error causes a Warning event',
-      'events: [allocationFailed(key, refusal)], refusal',
-      'events: [], refusal',
+      'events: [createAllocationFailedEvent(key, error)], error',
+      'events: [], error',
     ],
     [
       'deprecated-event',
       'an updated Service gets a Warning event for each legacy annotation',
-      '.filter(isDeprecated)',
+      '.filter(isDeprecatedAnnotation)',
       '.filter(() => false)',
     ],
     [
       'deprecated-quiet',
       'an unchanged Service gets no events about its legacy annotations',
-      'const isChanged = !isWritten(service, lease)',
+      'const isChanged = !isStatusUpToDate(service, allocation)',
       'const isChanged = true',
     ],
   ]),

@@ -4,19 +4,19 @@
  * time, packets, sessions or requests. Every rule is listed either here or in rules.ts, never in both.
  */
 
-type Elsewhere = Readonly<{ id: string; says: string; why: string }>
+type UnsimulatedRule = Readonly<{ id: string; description: string; reason: string }>
 
-const TIME = 'simulate has no clock and reports only the final state'
-const WIRE = 'simulate sends and receives no packets'
-const REQUEST = 'simulate evaluates complete states, not individual admission requests'
-const WRITES = 'simulate does not write to a cluster'
+const NEEDS_CLOCK = 'simulate has no clock and reports only the final state'
+const NEEDS_NETWORK = 'simulate sends and receives no packets'
+const NEEDS_WEBHOOK = 'simulate evaluates complete states, not individual admission requests'
+const NEEDS_API_WRITES = 'simulate does not write to a cluster'
 
-function because(why: string, rules: Readonly<Record<string, string>>): Elsewhere[] {
-  return Object.entries(rules).map(([id, says]) => ({ id, says, why }))
+function defineUnsimulatedRules(reason: string, rules: Readonly<Record<string, string>>): UnsimulatedRule[] {
+  return Object.entries(rules).map(([id, description]) => ({ id, description, reason }))
 }
 
-export const ELSEWHERE: readonly Elsewhere[] = [
-  ...because(TIME, {
+export const UNSIMULATED_RULES: readonly UnsimulatedRule[] = [
+  ...defineUnsimulatedRules(NEEDS_CLOCK, {
     'controller-retry-backoff': 'a failed reconcile is retried with exponential backoff from 5 ms to 1000 s',
     'controller-refused-waits':
       'a Service whose allocation failed is requeued when an address is freed, not by a timer',
@@ -27,7 +27,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     'ext-announced-condition': 'the Announced condition turns False 10 s after the last node stops announcing',
     'ext-watch-interval': 'speakers exchange BFD packets every 100 ms',
   }),
-  ...because(WIRE, {
+  ...defineUnsimulatedRules(NEEDS_NETWORK, {
     'layer2-arp-reply': 'ARP requests for announced addresses get the correct replies',
     'layer2-ndp-reply': 'neighbor solicitations for announced addresses get the correct advertisements',
     'layer2-ndp-groups': 'solicited-node multicast groups are joined and left with their addresses',
@@ -48,14 +48,14 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     'ext-strict-start': 'with strictStart, BGP waits for BFD',
     'ext-drain': 'on SIGTERM, routes are withdrawn before the speaker exits',
   }),
-  ...because(REQUEST, {
+  ...defineUnsimulatedRules(NEEDS_WEBHOOK, {
     'webhook-namespace': "objects can be created only in the controller's namespace",
     'webhook-transient': 'a reference to an object that does not exist yet is admitted',
     'webhook-bfd-delete': 'a BFDProfile that is in use cannot be deleted',
     'webhook-disable-mp': 'disableMP is admitted with a warning',
     'webhook-conversion': 'BGPPeers are converted between API versions without loss',
   }),
-  ...because(WRITES, {
+  ...defineUnsimulatedRules(NEEDS_API_WRITES, {
     'controller-write-changed': 'a Service is written only when it changes',
     'controller-annotation-pool': 'the allocated pool is recorded in an annotation',
     'controller-pool-status': 'usage counters are written to the pool status',

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for the Layer 2 election and the choice of interfaces. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 const AREA = 'l2'
 
 export const LAYER2_RULES = [
-  ...rulesIn(AREA, 'src/plan/l2.ts', [
+  ...defineRules(AREA, 'src/plan/l2.ts', [
     [
       'endpoint-needed',
       'a Service without a serving endpoint is not announced',
@@ -15,7 +15,7 @@ export const LAYER2_RULES = [
     [
       'service-selectors',
       'an L2Advertisement applies only to Services that match its serviceSelectors',
-      'matchesAny(ad.serviceSelectors, service.labels),',
+      'matchesAnySelector(ad.serviceSelectors, service.labels),',
       'true,',
     ],
     [
@@ -51,8 +51,8 @@ export const LAYER2_RULES = [
     [
       'interfaces-of-own',
       'only L2Advertisements that select a node determine its interfaces',
-      'interfacesOf(ads.filter(({ nodes }) => node !== null && nodes.has(node)))',
-      'interfacesOf(ads)',
+      'mergeInterfaces(ads.filter(({ nodes }) => node !== null && nodes.has(node)))',
+      'mergeInterfaces(ads)',
     ],
     [
       'all-addresses',
@@ -61,7 +61,7 @@ export const LAYER2_RULES = [
       '{ node, claims: ips.slice(0, 1).map(',
     ],
   ]),
-  ...rulesIn(AREA, 'src/plan/eligibility.ts', [
+  ...defineRules(AREA, 'src/plan/eligibility.ts', [
     [
       'network-unavailable',
       'a node with the condition NetworkUnavailable is not a candidate',
@@ -71,7 +71,7 @@ export const LAYER2_RULES = [
     [
       'out-of-service',
       'a node that is not ready and has the out-of-service taint is not a candidate',
-      'if (state?.outOfService && !world.hasLegacySpeaker)',
+      'if (state?.outOfService && !clusterState.hasLegacySpeaker)',
       'if (false)',
     ],
     [
@@ -83,19 +83,19 @@ export const LAYER2_RULES = [
     [
       'none-in-network',
       "all nodes are candidates if none is in the address's subnet",
-      'let fewest = Infinity',
-      'let fewest = 0',
+      'let minPenalty = Infinity',
+      'let minPenalty = 0',
     ],
     [
       'excluded',
       'a node with the exclude-from-external-load-balancers label is not a candidate',
-      'if (state?.excluded && !world.ignoreExcludeLabel) {',
+      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
       'if (false) {',
     ],
     [
       'excluded-ignored',
       'a node with the exclude label is a candidate under --ignore-exclude-lb',
-      'if (state?.excluded && !world.ignoreExcludeLabel) {',
+      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
       'if (state?.excluded) {',
     ],
     [
@@ -119,7 +119,7 @@ export const LAYER2_RULES = [
     [
       'cluster-anywhere',
       'with externalTrafficPolicy Cluster, the location of endpoints does not affect the election',
-      "if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }",
+      "if (service.externalTrafficPolicy === 'Cluster') return { ...common, serving: null, healthCheck }",
       '',
     ],
     [
@@ -131,7 +131,7 @@ export const LAYER2_RULES = [
     [
       'lacks-interfaces',
       'a node that is known to have none of the advertised interfaces is not a candidate',
-      'if (!protocols.some((protocol) => canAnswer(node, protocol, qualification))) {',
+      'if (!protocols.some((protocol) => canAnswer(node, protocol, input))) {',
       'if (false) {',
     ],
     [
@@ -141,15 +141,15 @@ export const LAYER2_RULES = [
       'known !== undefined &&',
     ],
   ]),
-  ...rulesIn(AREA, 'src/programs/cli/simulate/simulation.ts', [
+  ...defineRules(AREA, 'src/programs/cli/simulate/simulation.ts', [
     [
       'speaker-alive',
       'only a node whose speaker is alive is a candidate',
-      'given ? nodes.filter((node) => given.includes(node)) : nodes',
+      'speakerNodes ? nodes.filter((node) => speakerNodes.includes(node)) : nodes',
       'nodes',
     ],
   ]),
-  ...rulesIn(AREA, 'src/plan/election.ts', [
+  ...defineRules(AREA, 'src/plan/election.ts', [
     ['score-first', 'preferred nodes outrank all other candidates', 'score += scores.get(node) ?? 0', 'score += 0'],
     [
       'scores-add-up',
@@ -165,69 +165,69 @@ export const LAYER2_RULES = [
       'if (digest > winner.digest)',
     ],
   ]),
-  ...rulesIn(AREA, 'src/model/parse-l2-advertisement.ts', [
+  ...defineRules(AREA, 'src/model/parse-l2-advertisement.ts', [
     [
       'score-of-selected',
       'preferences apply only to nodes that the same L2Advertisement selects',
-      'scores: score(preferences, eligible, nodes),',
-      'scores: score(preferences, new Set(nodes.keys()), nodes),',
+      'scores: scoreNodes(preferences, eligible, nodes),',
+      'scores: scoreNodes(preferences, new Set(nodes.keys()), nodes),',
     ],
     [
       'weights-add-up',
       'the weights of several matching preferences are summed',
-      'total + (matches(selector, labels) ? weight : 0)',
-      'matches(selector, labels) ? weight : total',
+      'total + (matchesSelector(selector, labels) ? weight : 0)',
+      'matchesSelector(selector, labels) ? weight : total',
     ],
   ]),
-  ...rulesIn(AREA, 'src/model/advertisement.ts', [
+  ...defineRules(AREA, 'src/model/advertisement.ts', [
     [
       'preferences-stack',
       'the preferences of two L2Advertisements that differ only in name are counted twice',
-      'advertisement.scores.size > 0 ? advertisement.name : effectOf(advertisement)',
-      'effectOf(advertisement)',
+      'advertisement.scores.size > 0 ? advertisement.name : getEquivalenceKey(advertisement)',
+      'getEquivalenceKey(advertisement)',
     ],
   ]),
-  ...rulesIn('endpoint', 'src/model/endpoint.ts', [
+  ...defineRules('endpoint', 'src/model/endpoint.ts', [
     ['ready-unset', 'an endpoint without a ready condition can serve', "('ready') ?? true", "('ready') ?? false"],
     [
       'serving-unready',
       'an endpoint that is serving but not ready can serve',
-      " || (conditions.boolean('serving') ?? false)",
+      " || (conditions.getBoolean('serving') ?? false)",
       '',
     ],
     [
       'terminating-ready',
       'a terminating endpoint that is ready can serve',
-      " || (conditions.boolean('serving') ?? false)",
-      " && !(conditions.boolean('terminating') ?? false)",
+      " || (conditions.getBoolean('serving') ?? false)",
+      " && !(conditions.getBoolean('terminating') ?? false)",
     ],
   ]),
-  ...rulesIn('node', 'src/model/node.ts', [
+  ...defineRules('node', 'src/model/node.ts', [
     [
       'unavailable-is-true',
       'the condition NetworkUnavailable applies only if its status is True',
-      "=== type && one.string('status') === word",
+      "=== type && item.getString('status') === value",
       '=== type',
     ],
     [
       'excluded-any-value',
       'the exclude label applies regardless of its value',
-      'excluded: Object.hasOwn(labels, EXCLUDE_LABEL)',
-      "excluded: labels[EXCLUDE_LABEL] === 'true'",
+      'excluded: Object.hasOwn(labels, EXCLUDE_FROM_LB_LABEL)',
+      "excluded: labels[EXCLUDE_FROM_LB_LABEL] === 'true'",
     ],
   ]),
-  ...rulesIn('select', 'src/model/select.ts', [
+  ...defineRules('select', 'src/model/select.ts', [
     [
       'nodes',
       'an advertisement applies only to nodes that match its nodeSelectors',
-      'if (matchesAny(selectors, labels)) names.add(name)',
+      'if (matchesAnySelector(selectors, labels)) names.add(name)',
       'names.add(name)',
     ],
     ['pools-by-name', 'an advertisement selects pools by name', 'named.has(name) || (selectors', '(selectors'],
     [
       'pools-by-label',
       'an advertisement selects pools by label in addition to those that it names',
-      'named.has(name) || (selectors.length > 0 && matchesAny(selectors, labels))',
+      'named.has(name) || (selectors.length > 0 && matchesAnySelector(selectors, labels))',
       'named.has(name)',
     ],
     [
@@ -237,7 +237,7 @@ export const LAYER2_RULES = [
       '',
     ],
   ]),
-  ...rulesIn('selector', 'src/model/selector.ts', [
+  ...defineRules('selector', 'src/model/selector.ts', [
     [
       'all-requirements',
       'a selector matches only if all its requirements match',

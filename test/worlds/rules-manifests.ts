@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for loading manifests: which objects are used, and what the schema rejects. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 export const MANIFEST_RULES = [
-  ...rulesIn('manifests', 'src/manifests/inspect.ts', [
+  ...defineRules('manifests', 'src/manifests/inspect.ts', [
     [
       'wrong-namespace',
       'a metallb.io object in another namespace is reported instead of silently dropped',
-      'return { problems: [stranger] }',
+      'return { problems: [namespaceProblem] }',
       'return {}',
     ],
     [
       'own-namespace',
       'a metallb.io object without a namespace is placed in the one given by --namespace',
-      'toObject(item, namespace)',
-      "toObject(item, 'metallb-system')",
+      'parseKubeObject(item, namespace)',
+      "parseKubeObject(item, 'metallb-system')",
     ],
   ]),
-  ...rulesIn('manifests', 'src/manifests/objects.ts', [
+  ...defineRules('manifests', 'src/manifests/objects.ts', [
     ['object-twice', 'a duplicate object is reported', ', ...duplicates],', '],'],
     ['object-twice-last', 'the later of two duplicate objects is used', 'occurrences.findLast(', 'occurrences.find('],
   ]),
-  ...rulesIn('schema', 'src/manifests/mismatches.ts', [
+  ...defineRules('schema', 'src/manifests/mismatches.ts', [
     ['bfd-interval', 'receiveInterval of a BFDProfile must be at least 10 ms', 'value >= minimum && ', ''],
   ]),
 ]

@@ -3,23 +3,23 @@
  * Behaviour rules and mutants for the order in which Services are allocated, and for which addresses they keep when
  * pools change.
  */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 const AREA = 'allocation'
 
 export const ORDER_RULES = [
-  ...rulesIn(`${AREA}-order`, 'src/ipam/converge-all.ts', [
+  ...defineRules(`${AREA}-order`, 'src/ipam/converge-all.ts', [
     [
       'keepers-first',
       'a Service that can keep its address is never displaced by one that must move',
       '} else others.push(service)',
-      '} else yield [service, converge(ledger, service)]',
+      '} else yield [service, convergeService(table, service)]',
     ],
     [
       'sharers-stay-together',
       'Services that share an address and change their sharing key together are not displaced by one that moves',
-      'const others = yield* keep(turn, leaving)',
-      'const others = leaving',
+      'const others = yield* keepExisting(pass, releasing)',
+      'const others = releasing',
     ],
     [
       'movers-before-new',
@@ -30,13 +30,13 @@ export const ORDER_RULES = [
     [
       'second-address-last',
       'a Service that waits for its first address is served before one that adds a second',
-      'if (found.kept && !awaitsChoice && !lacksSecond(request, found.kept)) {',
+      'if (found.kept && !awaitsChoice && !needsSecondAddress(request, found.kept)) {',
       'if (found.kept) {',
     ],
     [
       'last-changed-goes',
       'of two Services that cannot share their address, the one that changed last must move',
-      '.toSorted((a, b) => compareVersions(a.version, b.version))',
+      '.toSorted((a, b) => compareResourceVersions(a.version, b.version))',
       '',
     ],
     ['more-addresses-first', 'a Service with more addresses is allocated first', 'b.count - a.count || ', ''],
@@ -53,29 +53,29 @@ export const ORDER_RULES = [
       '(a.service.key < b.service.key ? 1 : -1)',
     ],
   ]),
-  ...rulesIn(`${AREA}-order`, 'src/ipam/converge-all.ts', [
+  ...defineRules(`${AREA}-order`, 'src/ipam/converge-all.ts', [
     [
       'first-addresses-first',
       'no Service gets an optional second new address while another waits for its first',
-      'if (isRefused) isCrowded = true',
+      'if (hasFailed) isContended = true',
       '',
     ],
   ]),
-  ...rulesIn(`${AREA}-change`, 'src/ipam/ledger.ts', [
+  ...defineRules(`${AREA}-change`, 'src/ipam/ledger.ts', [
     [
       'outside-dropped',
       'addresses outside the new pools are released',
-      'if (!pool || (pool.avoidBuggyIps && ips.some(isBuggy))) continue',
+      'if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) continue',
       '',
     ],
     [
       'renamed-pool',
       'an address is kept and attributed to the new pool when its pool is renamed',
-      'lease: { pool: pool.name, ips: lease.ips } })',
-      'lease })',
+      'allocation: { pool: pool.name, ips: allocation.ips } })',
+      'allocation })',
     ],
   ]),
-  ...rulesIn(`${AREA}-change`, 'src/ipam/review.ts', [
+  ...defineRules(`${AREA}-change`, 'src/ipam/review.ts', [
     [
       'better-pool-moves-nobody',
       'a Service keeps its address when its pool loses autoAssign or priority',

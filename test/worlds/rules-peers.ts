@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Behaviour rules and mutants for the validation of BGPPeers. */
-import { rulesIn } from './rule.ts'
+import { defineRules } from './rule.ts'
 
 export const PEER_RULES = [
-  ...rulesIn('peer', 'src/model/parse-peer.ts', [
+  ...defineRules('peer', 'src/model/parse-peer.ts', [
     ['my-asn', 'myASN is required', 'if (!myASN) reporter.error(', 'if (myASN === -1) reporter.error('],
     ['asn-missing', 'either peerASN or dynamicASN is required', 'if (!peerASN && !dynamicASN) {', 'if (false) {'],
     [
@@ -51,7 +51,7 @@ export const PEER_RULES = [
       'return',
     ],
   ]),
-  ...rulesIn('peer', 'src/model/parse-timers.ts', [
+  ...defineRules('peer', 'src/model/parse-timers.ts', [
     ['hold-short', 'a non-zero hold time must be at least 3 seconds', '(holdMs !== 0 && holdMs < 3000)', 'false'],
     ['hold-zero', 'a hold time of 0 is allowed', '(holdMs !== 0 && holdMs < 3000)', 'holdMs < 3000'],
     [
@@ -79,7 +79,7 @@ export const PEER_RULES = [
       'false',
     ],
   ]),
-  ...rulesIn('peer', 'src/model/parse-timers.ts', [
+  ...defineRules('peer', 'src/model/parse-timers.ts', [
     ['duration', 'a timer field must be a valid duration', 'if (ms === undefined) {', 'if (false) {'],
     [
       'hold-unset',
@@ -94,21 +94,21 @@ export const PEER_RULES = [
       "readDuration(spec.keepaliveTime ?? '30s', ",
     ],
   ]),
-  ...rulesIn('ext-peer', 'src/model/parse-timers.ts', [
+  ...defineRules('ext-peer', 'src/model/parse-timers.ts', [
     [
       'restart-time',
       'gracefulRestart.restartTime must be from 1 s to 4095 s',
-      'restartMs < 1000 || restartMs > LONGEST_RESTART_MS',
+      'restartMs < 1000 || restartMs > MAX_RESTART_TIME_MS',
       'false',
     ],
     [
       'restart-contradiction',
       'enableGracefulRestart and gracefulRestart.enabled must agree',
-      'if (short !== undefined && long !== undefined && short !== long.enabled) {',
+      'if (legacyFlag !== undefined && section !== undefined && legacyFlag !== section.enabled) {',
       'if (false) {',
     ],
   ]),
-  ...rulesIn('peer', 'src/model/inventory.ts', [
+  ...defineRules('peer', 'src/model/inventory.ts', [
     [
       'old-version',
       'a v1beta1 BGPPeer is accepted',
@@ -116,7 +116,7 @@ export const PEER_RULES = [
       "apiVersion.startsWith(kind === 'BGPPeer' ? 'metallb.io/v1beta2' : 'metallb.io/') && CONFIGURATION_KINDS.has(kind)",
     ],
   ]),
-  ...rulesIn('peer', 'src/model/parse-password.ts', [
+  ...defineRules('peer', 'src/model/parse-password.ts', [
     ['password-twice', 'password and passwordSecret must not both be set', 'if (spec.password) {', 'if (false) {'],
     [
       'secret-missing',
@@ -124,15 +124,20 @@ export const PEER_RULES = [
       "reporter.transient('unknownSecret', 'spec.passwordSecret.name', message)",
       '',
     ],
-    ['secret-type', 'the password Secret must have a supported type', 'if (!isPasswordType(type)) {', 'if (false) {'],
+    [
+      'secret-type',
+      'the password Secret must have a supported type',
+      'if (!isPasswordSecretType(type)) {',
+      'if (false) {',
+    ],
     [
       'secret-key',
       'the password Secret must contain the key',
-      "reporter.error('invalidSecret', 'spec.passwordSecret.key', `Secret ${name} ${value.flaw}`)",
+      "reporter.error('invalidSecret', 'spec.passwordSecret.key', `Secret ${name} ${value.error}`)",
       '',
     ],
   ]),
-  ...rulesIn('ext-peer', 'src/model/parse-password.ts', [
+  ...defineRules('ext-peer', 'src/model/parse-password.ts', [
     [
       'secret-opaque',
       'a password Secret of type Opaque is accepted',
@@ -142,11 +147,11 @@ export const PEER_RULES = [
     [
       'secret-own-key',
       'passwordSecret.key overrides the default key "password"',
-      "const { name = '', key = DEFAULT_KEY } = spec.passwordSecret ?? {}",
-      "const { name = '' } = spec.passwordSecret ?? {}\n  const key = DEFAULT_KEY",
+      "const { name = '', key = DEFAULT_PASSWORD_KEY } = spec.passwordSecret ?? {}",
+      "const { name = '' } = spec.passwordSecret ?? {}\n  const key = DEFAULT_PASSWORD_KEY",
     ],
   ]),
-  ...rulesIn('peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('peer', 'src/model/peer-conflicts.ts', [
     [
       'same-place',
       'two peers with the same address must not select the same node',
@@ -156,42 +161,42 @@ export const PEER_RULES = [
     [
       'same-place-apart',
       'two peers with the same address are allowed on disjoint nodes',
-      '.filter((peer) => shareNode(peer.nodes, later.nodes, nodes))',
+      '.filter((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))',
       '',
     ],
     [
       'same-place-vrf',
       'two peers with the same address are allowed in different VRFs',
-      "${vrf === null ? '' : ` in VRF ${shorten(vrf)}`}",
+      "${vrf === null ? '' : ` in VRF ${truncateName(vrf)}`}",
       '',
     ],
   ]),
-  ...rulesIn('ext-peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('ext-peer', 'src/model/peer-conflicts.ts', [
     [
       'bfd-profiles',
       'two peers that share a BFD session must use the same BFDProfile',
-      'if (earlier) blame(',
-      'if (false) blame(',
+      'if (earlier) reportBfdConflict(',
+      'if (false) reportBfdConflict(',
     ],
     [
       'bfd-profiles-apart',
       'two peers on disjoint nodes may use different BFDProfiles',
-      'const earlier = apart.find((peer) => shareNode(peer.nodes, later.nodes, nodes))',
-      'const [earlier] = apart',
+      'const earlier = onOtherPorts.find((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))',
+      'const [earlier] = onOtherPorts',
     ],
     [
       'bfd-profiles-ways',
       'a single-hop and a multihop peer with the same address may use different BFDProfiles',
-      'const way = [sourceAddress && formatIp(sourceAddress), vrf, ebgpMultiHop]',
-      'const way = [sourceAddress && formatIp(sourceAddress), vrf]',
+      'const path = [sourceAddress && formatIp(sourceAddress), vrf, ebgpMultiHop]',
+      'const path = [sourceAddress && formatIp(sourceAddress), vrf]',
     ],
   ]),
-  ...rulesIn('ext-peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('ext-peer', 'src/model/peer-conflicts.ts', [
     [
       'ports-apart',
       'two peers with the same address are allowed on different ports',
-      '${place} port ${port}',
-      '${place}',
+      '${endpoint} port ${port}',
+      '${endpoint}',
     ],
   ]),
 ]

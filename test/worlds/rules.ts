@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All behaviour rules that golden cases can cover. */
-import type { Rule } from './rule.ts'
+import type { BehaviorRule } from './rule.ts'
 import { ALLOCATION_RULES } from './rules-allocation.ts'
 import { BGP_RULES } from './rules-bgp.ts'
 import { CONFIGURATION_RULES } from './rules-configuration.ts'
@@ -11,7 +11,7 @@ import { MANIFEST_RULES } from './rules-manifests.ts'
 import { ORDER_RULES } from './rules-order.ts'
 import { PEER_RULES } from './rules-peers.ts'
 
-export const RULES: readonly Rule[] = [
+export const BEHAVIOR_RULES: readonly BehaviorRule[] = [
   ...CONTROLLER_RULES,
   ...ALLOCATION_RULES,
   ...ORDER_RULES,

@@ -5,7 +5,7 @@
  * Guarantees covered by a hand-derived golden case, whose expected result comes from the guarantee and not from the
  * implementation.
  */
-export const SENTENCES: Readonly<Record<string, string>> = {
+export const SIMULATE_GUARANTEES: Readonly<Record<string, string>> = {
   'metallb-namespace':
     'a metallb.io object without a namespace defaults to --namespace, and any other object to "default"',
   ignored: 'unsupported kinds are ignored and counted',
@@ -64,7 +64,7 @@ export const SENTENCES: Readonly<Record<string, string>> = {
 }
 
 /** Guarantees covered by other tests, each with the test's file and a fragment of its title. */
-export const SHOWN_ELSEWHERE: Readonly<Record<string, readonly [file: string, words: string]>> = {
+export const GUARANTEES_TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, words: string]>> = {
   'PATH may be a file, a directory or -': ['src/programs/cli/paths.test.ts', 'a directory is read as a whole'],
   'every served API version is read': ['test/worlds/contract.test.ts', 'reads every served API version'],
   'keys are always present and lists are sorted': ['test/worlds/contract.test.ts', 'canonical JSON'],

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-import { CLASH_CODES } from '../../ipam/clashes.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/clashes.ts'
 
 /** Warning codes that only `metallb check` produces. See docs/errors.md. */
-export const CHECK_CODES = [
+export const LINT_CODES = [
   'poolOverlapsNode',
   'poolOverlapsNetwork',
   'poolOverlapsCluster',
@@ -26,8 +26,8 @@ export const CHECK_CODES = [
   'healthChecksDiffer',
   'inUse',
   'otherClass',
-  ...CLASH_CODES,
+  ...ADDRESS_CONFLICT_CODES,
   'nothingFound',
 ] as const
 
-export type CheckCode = (typeof CHECK_CODES)[number]
+export type LintCode = (typeof LINT_CODES)[number]

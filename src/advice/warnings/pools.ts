@@ -3,35 +3,35 @@
 import { FORBIDDEN_RANGES } from '../../fleet/own-networks.ts'
 import { formatIp } from '../../lib/ip.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { overlap } from '../../lib/prefix.ts'
+import { rangesOverlap } from '../../lib/prefix.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { Pool } from '../../model/pool.ts'
 import { quote } from '../../model/wording.ts'
-import { fieldOf, overlapWarnings } from './overlaps.ts'
-import { metallbObjects, type Subject, warning } from './subject.ts'
+import { getAddressFieldPath, lintPoolOverlaps } from './overlaps.ts'
+import { buildWarning, type LintContext, listMetallbObjects } from './subject.ts'
 
 /** Largest plausible number of IPv4 addresses in a Layer 2 network: a /16. */
-const MOST_ON_LAYER_2 = 65_536n
+const MAX_L2_POOL_SIZE = 65_536n
 
 /** Yields the lint warnings for all IPAddressPools, ordered by pool name. */
-export function* poolWarnings(subject: Subject): Generator<Problem> {
-  const objects = new Map(metallbObjects(subject, 'IPAddressPool').map((object) => [object.metadata.name, object]))
-  for (const pool of subject.draft.model.pools) {
+export function* lintPools(context: LintContext): Generator<Problem> {
+  const objects = new Map(listMetallbObjects(context, 'IPAddressPool').map((object) => [object.metadata.name, object]))
+  for (const pool of context.draft.model.pools) {
     const object = objects.get(pool.name)
     if (!object) continue
-    const overlaps = [...overlapWarnings(object, subject, pool)]
+    const overlaps = [...lintPoolOverlaps(object, context, pool)]
     yield* overlaps
     yield* findForbiddenAddresses(pool, object)
-    for (const block of subject.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
+    for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
       const size = block.range.last - block.range.first + 1n
-      if (block.range.family !== 'ipv4' || size <= MOST_ON_LAYER_2) continue
+      if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
       const message = `${quote(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
-      yield warning(object, { field: fieldOf(block, object), code: 'largeL2Pool', message })
+      yield buildWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
     }
     if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
-    if (isUnadvertised(pool, subject) && !(pool.partners && pool.blocks.length === 0)) {
+    if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
       const message = `nothing advertises pool ${pool.name}, so its addresses reach nobody; add an L2Advertisement or a BGPAdvertisement for it`
-      yield warning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
+      yield buildWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
   }
 }
@@ -42,14 +42,18 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
  */
 function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Problem> {
   for (const block of pool.blocks) {
-    const forbidden = FORBIDDEN_RANGES.find(({ range }) => overlap(range, block.range))
+    const forbidden = FORBIDDEN_RANGES.find(({ range }) => rangesOverlap(range, block.range))
     if (!forbidden) continue
     const { family, first, last } = forbidden.range
     const ip = formatIp({ family, bits: first > block.range.first ? first : block.range.first })
     const lastIp = formatIp({ family, bits: last < block.range.last ? last : block.range.last })
     const addresses = ip === lastIp ? ip : `${ip}-${lastIp}`
-    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.what}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
-    yield warning(object, { field: fieldOf(block, object), code: 'poolHasForbiddenAddresses', message })
+    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.description}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
+    yield buildWarning(object, {
+      field: getAddressFieldPath(block, object),
+      code: 'poolHasForbiddenAddresses',
+      message,
+    })
   }
 }
 
@@ -57,7 +61,7 @@ function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Prob
  * Reports whether no advertisement selects a pool. Returns false if any advertisement is invalid, because it might
  * select the pool.
  */
-function isUnadvertised({ name }: Pool, { draft, unusable }: Subject): boolean {
-  if (unusable.has('L2Advertisement') || unusable.has('BGPAdvertisement')) return false
+function isUnadvertised({ name }: Pool, { draft, invalidKinds }: LintContext): boolean {
+  if (invalidKinds.has('L2Advertisement') || invalidKinds.has('BGPAdvertisement')) return false
   return !draft.model.l2ByPool.has(name) && !draft.model.bgpByPool.has(name)
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FOUR_OCTETS, TWO_OCTETS, updateAround } from '../../../test/fuzz/bgp-vectors.ts'
+import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
 import { toHex } from '../../lib/bytes.ts'
 import { decodeAsPath, encodeAsPath } from './as-path.ts'
-import { attributeBytes } from './attribute-write.ts'
-import { decode } from './codec.ts'
-import type { Attributes, Segment } from './message.ts'
+import { encodePathAttributes } from './attribute-write.ts'
+import { decodeBgpMessage } from './codec.ts'
+import type { AsPathSegment, PathAttributes } from './message.ts'
 
 const TYPES = { '(': 'confedSequence', '{': 'set', '[': 'confedSet', '': 'sequence' } as const
 
 /** Parses an AS path such as `64500 64501 {1 2} (3)`, which has a sequence, a set and a confederation sequence. */
-function path(text: string): Segment[] {
+function parsePath(text: string): AsPathSegment[] {
   return [...text.matchAll(/([({[]?)([\d ]*\d)/g)].map(([, mark = '', asns = '']) => ({
     type: TYPES[mark === '(' || mark === '{' || mark === '[' ? mark : ''],
     asns: asns.trim().split(' ').map(Number),
@@ -21,21 +21,21 @@ function path(text: string): Segment[] {
 const ORIGIN = '40 01 01 00'
 const NEXT_HOP = '40 03 04 0a090002'
 const NET = '18 c00002'
-const hexOf = (value: number): string => value.toString(16).padStart(2, '0')
+const toHexByte = (value: number): string => value.toString(16).padStart(2, '0')
 
-function attribute(head: string, value: Uint8Array): string {
-  return `${head} ${hexOf(value.length)} ${toHex(value)}`
+function encodeAttribute(head: string, value: Uint8Array): string {
+  return `${head} ${toHexByte(value.length)} ${toHex(value)}`
 }
 
 /** Decodes an UPDATE from a 2-octet AS speaker. Returns its attributes, or a description of its error. */
-function attributesOf(more: string): Attributes | string {
-  const answer = decode(updateAround(`${ORIGIN} ${NEXT_HOP} ${more}`, NET), TWO_OCTETS)
-  assert(!('malformed' in answer) && answer.type === 'update')
-  return answer.flaw === null ? answer.attributes : `${answer.flaw.treatment} ${answer.flaw.why}`
+function decodeAttributes(more: string): PathAttributes | string {
+  const result = decodeBgpMessage(buildUpdateFromHex(`${ORIGIN} ${NEXT_HOP} ${more}`, NET), TWO_OCTET_AS_OPTIONS)
+  assert(!('malformed' in result) && result.type === 'update')
+  return result.updateError === null ? result.attributes : `${result.updateError.treatment} ${result.updateError.why}`
 }
 
 /** Each case has a name, AS_PATH, AS4_PATH and the expected merged path (RFC 6793 §4.2.3). */
-const UNITED: [string, string, string, string][] = [
+const MERGE_CASES: [string, string, string, string][] = [
   ['AS4_PATH covers the whole path', '23456', '4200000001', '4200000001'],
   ['2-octet speakers prepended hops', '1 2 23456 3', '4200000001 3', '1 2 4200000001 3'],
   ['equal length but different numbers', '1 2', '3 4', '3 4'],
@@ -55,43 +55,43 @@ const UNITED: [string, string, string, string][] = [
   ['a confederation segment in AS4_PATH is dropped', '1 23456', '(7) 4200000001', '1 4200000001'],
   ['AS4_PATH has only a confederation segment', '1 23456', '(7)', '1 23456'],
 ]
-for (const [name, asPath, as4Path, united] of UNITED) {
-  test(`AS_PATH ${asPath} and AS4_PATH ${as4Path} merge to ${united} (${name})`, () => {
-    const old = attribute('40 02', encodeAsPath(path(asPath), 2))
-    const answer = attributesOf(`${old} ${attribute('c0 11', encodeAsPath(path(as4Path), 4))}`)
-    assert.deepEqual(answer, { origin: 'igp', asPath: path(united) })
+for (const [name, asPath, as4Path, merged] of MERGE_CASES) {
+  test(`AS_PATH ${asPath} and AS4_PATH ${as4Path} merge to ${merged} (${name})`, () => {
+    const old = encodeAttribute('40 02', encodeAsPath(parsePath(asPath), 2))
+    const result = decodeAttributes(`${old} ${encodeAttribute('c0 11', encodeAsPath(parsePath(as4Path), 4))}`)
+    assert.deepEqual(result, { origin: 'igp', asPath: parsePath(merged) })
   })
 }
 
-const OLD_PATH = attribute('40 02', encodeAsPath(path('1 23456'), 2))
-const NEW_PATH = attribute('c0 11', encodeAsPath(path('4200000001'), 4))
+const OLD_PATH = encodeAttribute('40 02', encodeAsPath(parsePath('1 23456'), 2))
+const NEW_PATH = encodeAttribute('c0 11', encodeAsPath(parsePath('4200000001'), 4))
 const TRANS = 'c0 07 06 5ba00a090002'
 const NEW_AGGREGATOR = 'c0 12 08 fa56ea010a090003'
-const AGGREGATORS: [string, string, Attributes][] = [
+const AGGREGATORS: [string, string, PathAttributes][] = [
   [
     'replaces an AGGREGATOR of AS_TRANS with AS4_AGGREGATOR',
     `${TRANS} ${NEW_AGGREGATOR} ${NEW_PATH}`,
-    { asPath: path('1 4200000001'), aggregator: { asn: 4_200_000_001, address: 0x0a09_0003 } },
+    { asPath: parsePath('1 4200000001'), aggregator: { asn: 4_200_000_001, address: 0x0a09_0003 } },
   ],
   [
     'ignores AS4_AGGREGATOR and AS4_PATH if AGGREGATOR is not AS_TRANS',
     `c0 07 06 fbf60a090002 ${NEW_AGGREGATOR} ${NEW_PATH}`,
-    { asPath: path('1 23456'), aggregator: { asn: 64502, address: 0x0a09_0002 } },
+    { asPath: parsePath('1 23456'), aggregator: { asn: 64502, address: 0x0a09_0002 } },
   ],
   [
     'keeps an AGGREGATOR of AS_TRANS without AS4_AGGREGATOR',
     `${TRANS} ${NEW_PATH}`,
-    { asPath: path('1 4200000001'), aggregator: { asn: 23456, address: 0x0a09_0002 } },
+    { asPath: parsePath('1 4200000001'), aggregator: { asn: 23456, address: 0x0a09_0002 } },
   ],
-  ['ignores AS4_AGGREGATOR without AGGREGATOR', `${NEW_AGGREGATOR} ${NEW_PATH}`, { asPath: path('1 4200000001') }],
+  ['ignores AS4_AGGREGATOR without AGGREGATOR', `${NEW_AGGREGATOR} ${NEW_PATH}`, { asPath: parsePath('1 4200000001') }],
 ]
 for (const [name, more, expected] of AGGREGATORS) {
   test(`UPDATE decoder ${name}`, () => {
-    assert.deepEqual(attributesOf(`${OLD_PATH} ${more}`), { origin: 'igp', ...expected })
+    assert.deepEqual(decodeAttributes(`${OLD_PATH} ${more}`), { origin: 'igp', ...expected })
   })
 }
 
-const FLAWS: [string, string, string][] = [
+const ERROR_CASES: [string, string, string][] = [
   [
     'a truncated AS4_PATH',
     'c0 11 07 0202fa56ea0100',
@@ -107,42 +107,42 @@ const FLAWS: [string, string, string][] = [
     'attributeDiscard as4Aggregator: AS number 0',
   ],
 ]
-for (const [name, more, outcome] of FLAWS) {
+for (const [name, more, outcome] of ERROR_CASES) {
   test(`UPDATE decoder discards only the attribute for ${name}`, () =>
-    assert.equal(attributesOf(`${OLD_PATH} ${more}`), outcome))
+    assert.equal(decodeAttributes(`${OLD_PATH} ${more}`), outcome))
 }
 
 test('UPDATE decoder treats the route as withdrawn if AS4_PATH is flagged well-known (RFC 7606 §3 c)', () => {
-  assert.equal(attributesOf(`${OLD_PATH} 40 11 06 0201fa56ea01`), 'treatAsWithdraw as4Path: flags 40')
+  assert.equal(decodeAttributes(`${OLD_PATH} 40 11 06 0201fa56ea01`), 'treatAsWithdraw as4Path: flags 40')
 })
 
 const TEXT_PATHS = ['', '1', '64500 4200000001', '1 {2 3} 4', '(5) [6 7] 1']
 for (const text of TEXT_PATHS) {
   test(`AS path '${text}' round-trips in the 4-octet format`, () => {
-    assert.deepEqual(decodeAsPath(encodeAsPath(path(text), 4), 4), path(text))
+    assert.deepEqual(decodeAsPath(encodeAsPath(parsePath(text), 4), 4), parsePath(text))
   })
 
   test(`AS path '${text}' round-trips through AS_PATH and AS4_PATH for a 2-octet speaker`, () => {
-    const bytes = attributeBytes({ origin: 'igp', asPath: path(text) }, null, TWO_OCTETS)
-    const answer = decode(updateAround(`${toHex(bytes)} ${NEXT_HOP}`, NET), TWO_OCTETS)
-    assert(!('malformed' in answer) && answer.type === 'update')
-    assert.deepEqual([answer.attributes, answer.flaw], [{ origin: 'igp', asPath: path(text) }, null])
+    const bytes = encodePathAttributes({ origin: 'igp', asPath: parsePath(text) }, null, TWO_OCTET_AS_OPTIONS)
+    const result = decodeBgpMessage(buildUpdateFromHex(`${toHex(bytes)} ${NEXT_HOP}`, NET), TWO_OCTET_AS_OPTIONS)
+    assert(!('malformed' in result) && result.type === 'update')
+    assert.deepEqual([result.attributes, result.updateError], [{ origin: 'igp', asPath: parsePath(text) }, null])
   })
 }
 
-function written(attributes: Attributes, dialect = TWO_OCTETS): string {
-  return toHex(attributeBytes(attributes, null, dialect))
+function encodeToHex(attributes: PathAttributes, codecOptions = TWO_OCTET_AS_OPTIONS): string {
+  return toHex(encodePathAttributes(attributes, null, codecOptions))
 }
 
 test('AS4_PATH and AS4_AGGREGATOR are sent only to 2-octet speakers, and only for 4-octet AS numbers', () => {
-  const more: Attributes = { asPath: path('(5) 4200000001'), aggregator: { asn: 4_200_000_001, address: 1 } }
-  const less: Attributes = { asPath: path('(5) 64500'), aggregator: { asn: 64500, address: 1 } }
-  assert.equal(written(less), '400208030100050201 fbf4 c00706fbf400000001'.replaceAll(' ', ''))
+  const more: PathAttributes = { asPath: parsePath('(5) 4200000001'), aggregator: { asn: 4_200_000_001, address: 1 } }
+  const less: PathAttributes = { asPath: parsePath('(5) 64500'), aggregator: { asn: 64500, address: 1 } }
+  assert.equal(encodeToHex(less), '400208030100050201 fbf4 c00706fbf400000001'.replaceAll(' ', ''))
   assert.equal(
-    written(more),
+    encodeToHex(more),
     '400208030100050201 5ba0 c007065ba000000001 c01106 0201fa56ea01 c01208 fa56ea0100000001'.replaceAll(' ', ''),
   )
-  assert.doesNotMatch(written(more, FOUR_OCTETS), /c011|c012/)
+  assert.doesNotMatch(encodeToHex(more, FOUR_OCTET_AS_OPTIONS), /c011|c012/)
 })
 
 test('encodeAsPath splits segments with more than 255 AS numbers and omits empty segments', () => {
@@ -168,7 +168,7 @@ test('encodeAsPath splits segments with more than 255 AS numbers and omits empty
   )
 })
 
-function extended(head: string, value: Uint8Array): string {
+function encodeExtendedAttribute(head: string, value: Uint8Array): string {
   return `${head} ${value.length.toString(16).padStart(4, '0')} ${toHex(value)}`
 }
 
@@ -178,9 +178,11 @@ test('merging AS_PATH and AS4_PATH never creates a segment with more than 255 AS
   const both = [{ type: 'sequence' as const, asns: [...old, ...as4.map(() => 23456)].slice(0, 255) }]
   const bytes = encodeAsPath([...both, { type: 'sequence', asns: Array.from({ length: 45 }, () => 23456) }], 2)
   const long = encodeAsPath([{ type: 'sequence', asns: as4 }], 4)
-  const answer = attributesOf(`${extended('50 02', bytes)} ${extended('d0 11', long)}`)
-  assert(typeof answer !== 'string')
-  assert.deepEqual(answer.asPath, [
+  const result = decodeAttributes(
+    `${encodeExtendedAttribute('50 02', bytes)} ${encodeExtendedAttribute('d0 11', long)}`,
+  )
+  assert(typeof result !== 'string')
+  assert.deepEqual(result.asPath, [
     { type: 'sequence', asns: old },
     { type: 'sequence', asns: as4 },
   ])

@@ -3,7 +3,7 @@
  * Encodes and decodes AS_PATH and AS4_PATH (RFC 4271 §4.3, RFC 6793). Each segment has a type byte, a count byte, and
  * AS numbers of 2 or 4 bytes.
  */
-import type { Segment } from './message.ts'
+import type { AsPathSegment } from './message.ts'
 
 /** Reserved AS number that stands in for a 4-octet AS number in a 2-octet field (RFC 6793 §9). */
 export const AS_TRANS = 23456
@@ -13,12 +13,12 @@ const MAX_SEGMENT_ASNS = 255
 /** AS path segment types in the order of their codes, 1 to 4. RFC 5065 defines the last two. */
 const SEGMENT_TYPES = ['set', 'sequence', 'confedSequence', 'confedSet'] as const
 
-export type AsBytes = 2 | 4
+export type AsnWidthBytes = 2 | 4
 
 /** Decodes an AS_PATH or AS4_PATH value. Returns its segments, or an error message if it is malformed. */
-export function decodeAsPath(bytes: Uint8Array, asBytes: AsBytes): Segment[] | string {
+export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathSegment[] | string {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const segments: Segment[] = []
+  const segments: AsPathSegment[] = []
   let total = 0
   for (let at = 0; at < bytes.length; ) {
     const type = SEGMENT_TYPES[view.getUint8(at) - 1]
@@ -43,9 +43,9 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsBytes): Segment[] | s
  * Encodes AS path segments. Splits segments with more than 255 AS numbers, and in the 2-octet format replaces larger
  * numbers with AS_TRANS.
  */
-export function encodeAsPath(segments: readonly Segment[], asBytes: AsBytes): Uint8Array {
+export function encodeAsPath(segments: readonly AsPathSegment[], asBytes: AsnWidthBytes): Uint8Array {
   const parts = segments.flatMap(({ type, asns }) => {
-    const pieces: Segment[] = []
+    const pieces: AsPathSegment[] = []
     for (let from = 0; from < asns.length; from += MAX_SEGMENT_ASNS) {
       pieces.push({ type, asns: asns.slice(from, from + MAX_SEGMENT_ASNS) })
     }
@@ -54,7 +54,7 @@ export function encodeAsPath(segments: readonly Segment[], asBytes: AsBytes): Ui
   return Buffer.concat(parts)
 }
 
-function encodeSegment({ type, asns }: Segment, asBytes: AsBytes): Uint8Array {
+function encodeSegment({ type, asns }: AsPathSegment, asBytes: AsnWidthBytes): Uint8Array {
   const bytes = new Uint8Array(2 + asns.length * asBytes)
   const view = new DataView(bytes.buffer)
   view.setUint8(0, SEGMENT_TYPES.indexOf(type) + 1)
@@ -69,17 +69,17 @@ function encodeSegment({ type, asns }: Segment, asBytes: AsBytes): Uint8Array {
 /**
  * Returns the AS4_PATH to send with a 2-octet AS_PATH, or null if every AS number fits in two octets (RFC 6793 §4.2.2).
  */
-export function as4PathOf(segments: readonly Segment[]): Segment[] | null {
+export function buildAs4Path(segments: readonly AsPathSegment[]): AsPathSegment[] | null {
   if (segments.every(({ asns }) => asns.every((asn) => asn <= 0xffff))) return null
-  return withoutConfederation(segments)
+  return removeConfederationSegments(segments)
 }
 
 /** Returns the segments without confederation segments, which AS4_PATH must not contain (RFC 6793 §6). */
-export function withoutConfederation(segments: readonly Segment[]): Segment[] {
+export function removeConfederationSegments(segments: readonly AsPathSegment[]): AsPathSegment[] {
   return segments.filter(({ type }) => !isConfederation(type))
 }
 
-function isConfederation(type: Segment['type']): boolean {
+function isConfederation(type: AsPathSegment['type']): boolean {
   return type === 'confedSequence' || type === 'confedSet'
 }
 
@@ -87,26 +87,29 @@ function isConfederation(type: Segment['type']): boolean {
  * Reconstructs the full AS path from AS_PATH and AS4_PATH: the leading part of AS_PATH that AS4_PATH does not cover,
  * followed by AS4_PATH (RFC 6793 §4.2.3). An AS4_PATH that is longer than AS_PATH is ignored.
  */
-export function uniteAsPaths(path: readonly Segment[], as4Path: readonly Segment[]): readonly Segment[] {
-  let missing = hopsOf(path) - hopsOf(as4Path)
+export function mergeAs4Path(
+  path: readonly AsPathSegment[],
+  as4Path: readonly AsPathSegment[],
+): readonly AsPathSegment[] {
+  let missing = countHops(path) - countHops(as4Path)
   if (missing < 0) return path
-  const leading: Segment[] = []
+  const leading: AsPathSegment[] = []
   for (const segment of path) {
     // Confederation segments add no hops and are kept with their adjacent segments (RFC 6793 §4.2.3).
     if (missing === 0 && !isConfederation(segment.type)) break
-    const taken = segment.type === 'sequence' ? segment.asns.slice(0, missing) : segment.asns
-    leading.push({ type: segment.type, asns: taken })
-    missing -= hopsOf([{ type: segment.type, asns: taken }])
-    if (taken.length < segment.asns.length) break
+    const asns = segment.type === 'sequence' ? segment.asns.slice(0, missing) : segment.asns
+    leading.push({ type: segment.type, asns })
+    missing -= countHops([{ type: segment.type, asns }])
+    if (asns.length < segment.asns.length) break
   }
-  return joined(leading, as4Path)
+  return concatSegments(leading, as4Path)
 }
 
 /**
  * Returns the AS path length used for route selection. A set adds one hop (RFC 4271 §9.1.2.2) and a confederation
  * segment none (RFC 5065 §5.3).
  */
-function hopsOf(segments: readonly Segment[]): number {
+function countHops(segments: readonly AsPathSegment[]): number {
   let hops = 0
   for (const { type, asns } of segments) {
     if (type === 'sequence') hops += asns.length
@@ -115,7 +118,7 @@ function hopsOf(segments: readonly Segment[]): number {
   return hops
 }
 
-function joined(leading: readonly Segment[], rest: readonly Segment[]): readonly Segment[] {
+function concatSegments(leading: readonly AsPathSegment[], rest: readonly AsPathSegment[]): readonly AsPathSegment[] {
   const [last, first] = [leading.at(-1), rest[0]]
   if (last?.type !== 'sequence' || first?.type !== 'sequence') return [...leading, ...rest]
   const asns = [...last.asns, ...first.asns]

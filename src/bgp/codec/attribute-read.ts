@@ -4,28 +4,28 @@
  * each attribute).
  */
 import type { Ip } from '../../lib/ip.ts'
-import { readIp } from '../../lib/ip-bytes.ts'
+import { ipFromBytes } from '../../lib/ip-bytes.ts'
 import { decodeAsPath } from './as-path.ts'
-import type { AttributeName } from './attribute-table.ts'
-import type { Attributes, Dialect, Reach, Segment, Unreach } from './message.ts'
+import type { PathAttributeName } from './attribute-table.ts'
+import type { AsPathSegment, CodecOptions, PathAttributes, ReachableNlri, WithdrawnNlri } from './message.ts'
 
-type Aggregator = NonNullable<Attributes['aggregator']>
+type Aggregator = NonNullable<PathAttributes['aggregator']>
 /** Path attributes collected while decoding an UPDATE, including those that exist only in the wire format. */
-export type Draft = { -readonly [Name in keyof Attributes]: Attributes[Name] } & {
+export type PartialAttributes = { -readonly [Name in keyof PathAttributes]: PathAttributes[Name] } & {
   nextHop?: Ip
-  as4Path?: readonly Segment[]
+  as4Path?: readonly AsPathSegment[]
   as4Aggregator?: Aggregator
-  mpReach?: Reach
-  mpUnreach?: Unreach
+  mpReach?: ReachableNlri
+  mpUnreach?: WithdrawnNlri
 }
 
 const ORIGINS = ['igp', 'egp', 'incomplete'] as const
 const FOUR_OCTET_AGGREGATOR_BYTES = 8
 
 /** Decodes one attribute value. Returns the decoded fields, or an error message. */
-type Reader = (value: Uint8Array, dialect: Dialect) => Partial<Draft> | string
+type AttributeDecoder = (value: Uint8Array, codecOptions: CodecOptions) => Partial<PartialAttributes> | string
 
-const READERS: Partial<Record<AttributeName, Reader>> = {
+const DECODERS: Partial<Record<PathAttributeName, AttributeDecoder>> = {
   origin(value) {
     const origin = ORIGINS[value[0] ?? 0]
     return origin === undefined ? `value ${value[0]}` : { origin }
@@ -35,19 +35,19 @@ const READERS: Partial<Record<AttributeName, Reader>> = {
     return typeof asPath === 'string' ? asPath : { asPath }
   },
   nextHop(value) {
-    const nextHop = readIp(value, 'ipv4')
-    return isHost(nextHop) ? { nextHop } : 'no address of a host'
+    const nextHop = ipFromBytes(value, 'ipv4')
+    return isValidNextHop(nextHop) ? { nextHop } : 'no address of a host'
   },
-  med: (value) => ({ med: word(value) }),
-  localPref: (value) => ({ localPref: word(value) }),
+  med: (value) => ({ med: readUint32(value) }),
+  localPref: (value) => ({ localPref: readUint32(value) }),
   atomicAggregate: () => ({ atomicAggregate: true }),
   aggregator(value) {
     const aggregator = readAggregator(value)
     return typeof aggregator === 'string' ? aggregator : { aggregator }
   },
-  communities: (value) => ({ communities: [...new Set(words(value))].toSorted((one, other) => one - other) }),
-  originatorId: (value) => ({ originatorId: word(value) }),
-  clusterList: (value) => ({ clusterList: words(value) }),
+  communities: (value) => ({ communities: [...new Set(readUint32List(value))].toSorted((one, other) => one - other) }),
+  originatorId: (value) => ({ originatorId: readUint32(value) }),
+  clusterList: (value) => ({ clusterList: readUint32List(value) }),
   as4Path(value) {
     const as4Path = decodeAsPath(value, 4)
     return typeof as4Path === 'string' ? as4Path : { as4Path }
@@ -63,34 +63,34 @@ const READERS: Partial<Record<AttributeName, Reader>> = {
  * Decodes the value of a known path attribute. Returns the decoded fields, an error message, or undefined if the
  * attribute is kept undecoded.
  */
-export function readAttribute(
-  name: AttributeName,
+export function decodeAttributeValue(
+  name: PathAttributeName,
   value: Uint8Array,
-  dialect: Dialect,
-): ReturnType<Reader> | undefined {
-  return READERS[name]?.(value, dialect)
+  codecOptions: CodecOptions,
+): ReturnType<AttributeDecoder> | undefined {
+  return DECODERS[name]?.(value, codecOptions)
 }
 
-function word(value: Uint8Array): number {
-  return words(value)[0] ?? 0
+function readUint32(value: Uint8Array): number {
+  return readUint32List(value)[0] ?? 0
 }
 
-function words(value: Uint8Array): number[] {
+function readUint32List(value: Uint8Array): number[] {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   return Array.from({ length: value.length >> 2 }, (_, index) => view.getUint32(4 * index))
 }
 
 function readAggregator(value: Uint8Array): Aggregator | string {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
-  const long = value.length === FOUR_OCTET_AGGREGATOR_BYTES
-  const asn = long ? view.getUint32(0) : view.getUint16(0)
+  const isFourOctet = value.length === FOUR_OCTET_AGGREGATOR_BYTES
+  const asn = isFourOctet ? view.getUint32(0) : view.getUint16(0)
   if (asn === 0) return 'AS number 0' // RFC 7607 reserves AS 0.
-  return { asn, address: view.getUint32(long ? 4 : 2) }
+  return { asn, address: view.getUint32(isFourOctet ? 4 : 2) }
 }
 
 /** Decodes large communities in ascending numeric order and drops duplicates (RFC 8092 §5). */
 function readLargeCommunities(value: Uint8Array): string[] {
-  const parts = words(value)
+  const parts = readUint32List(value)
   const triples = Array.from({ length: parts.length / 3 }, (_, index) => parts.slice(3 * index, 3 * index + 3))
   const ascending = triples.toSorted((one, other) => {
     const at = one.findIndex((part, index) => part !== other[index])
@@ -103,7 +103,7 @@ function readLargeCommunities(value: Uint8Array): string[] {
  * Returns whether an address is valid as a BGP next hop: not unspecified, loopback, multicast or reserved (RFC 4271
  * §6.3).
  */
-export function isHost({ family, bits }: Ip): boolean {
+export function isValidNextHop({ family, bits }: Ip): boolean {
   if (family === 'ipv6') return bits > 1n && bits >> 120n !== 0xffn
   const first = Number(bits >> 24n)
   return first !== 0 && first !== 127 && first < 224

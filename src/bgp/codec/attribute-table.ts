@@ -3,14 +3,14 @@
  * Defines the known BGP path attributes for decoding and encoding. Valid lengths and error handling follow RFC 7606 §7,
  * RFC 6793 §6 and RFC 8092 §6. Optional attributes that are not in the table are not decoded.
  */
-export const FLAGS = { optional: 0x80, transitive: 0x40, partial: 0x20, extendedLength: 0x10 } as const
+export const ATTRIBUTE_FLAGS = { optional: 0x80, transitive: 0x40, partial: 0x20, extendedLength: 0x10 } as const
 /** Mask of the Optional and Transitive flags, whose values the attribute type prescribes. */
-export const KIND_FLAGS = FLAGS.optional | FLAGS.transitive
-const WELL_KNOWN = FLAGS.transitive
-const NON_TRANSITIVE = FLAGS.optional
-const TRANSITIVE = FLAGS.optional | FLAGS.transitive
+export const ATTRIBUTE_CATEGORY_MASK = ATTRIBUTE_FLAGS.optional | ATTRIBUTE_FLAGS.transitive
+const WELL_KNOWN = ATTRIBUTE_FLAGS.transitive
+const NON_TRANSITIVE = ATTRIBUTE_FLAGS.optional
+const TRANSITIVE = ATTRIBUTE_FLAGS.optional | ATTRIBUTE_FLAGS.transitive
 
-export const CODES = {
+export const ATTRIBUTE_TYPE_CODES = {
   origin: 1,
   asPath: 2,
   nextHop: 3,
@@ -29,10 +29,10 @@ export const CODES = {
   ipv6ExtendedCommunities: 25,
   largeCommunities: 32,
 } as const
-export type AttributeName = keyof typeof CODES
+export type PathAttributeName = keyof typeof ATTRIBUTE_TYPE_CODES
 
 /** Subcodes of the UPDATE Message Error NOTIFICATION (RFC 4271 §6.3). */
-export const SUBCODES = {
+export const UPDATE_ERROR_SUBCODES = {
   malformedList: 1,
   unrecognizedWellKnown: 2,
   missingWellKnown: 3,
@@ -45,61 +45,67 @@ export const SUBCODES = {
   asPath: 11,
 } as const
 
-export type Treatment = 'treatAsWithdraw' | 'attributeDiscard'
-export type AttributeRule = Readonly<{
-  name: AttributeName
+export type UpdateErrorTreatment = 'treatAsWithdraw' | 'attributeDiscard'
+export type PathAttributeRule = Readonly<{
+  name: PathAttributeName
   flags: number
   /** RFC 7606 error handling for a malformed attribute, except for wrong flags. */
-  treatment: Treatment
+  treatment: UpdateErrorTreatment
   /** Returns whether an attribute value of this length in bytes is valid. */
-  allows: (length: number, fourOctetAs: boolean) => boolean
+  isValidLength: (length: number, fourOctetAs: boolean) => boolean
   /** UPDATE error subcode for a malformed value. */
   subcode: number
   /** If true, the attribute is valid only on iBGP and is discarded when received from an external peer. */
   internal: boolean
 }>
 
-type Details = Partial<Pick<AttributeRule, 'treatment' | 'subcode' | 'internal'>>
+type Details = Partial<Pick<PathAttributeRule, 'treatment' | 'subcode' | 'internal'>>
 
-function rule(name: AttributeName, flags: number, allows: AttributeRule['allows'], details: Details = {}) {
-  const subcode = (flags & FLAGS.optional) === 0 ? SUBCODES.malformedList : SUBCODES.optional
-  return { name, flags, allows, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
+function defineRule(
+  name: PathAttributeName,
+  flags: number,
+  isValidLength: PathAttributeRule['isValidLength'],
+  details: Details = {},
+) {
+  const subcode =
+    (flags & ATTRIBUTE_FLAGS.optional) === 0 ? UPDATE_ERROR_SUBCODES.malformedList : UPDATE_ERROR_SUBCODES.optional
+  return { name, flags, isValidLength, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
 }
 
 /** Length validators. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */
 const exactly = (bytes: number) => (length: number) => length === bytes
-const severalOf = (bytes: number) => (length: number) => length > 0 && length % bytes === 0
+const multiplesOfBytes = (bytes: number) => (length: number) => length > 0 && length % bytes === 0
 const atLeast = (bytes: number) => (length: number) => length >= bytes
 const discard = { treatment: 'attributeDiscard' } as const
 
-const RULES: readonly AttributeRule[] = [
-  rule('origin', WELL_KNOWN, exactly(1), { subcode: SUBCODES.origin }),
-  rule('asPath', WELL_KNOWN, atLeast(0), { subcode: SUBCODES.asPath }),
-  rule('nextHop', WELL_KNOWN, exactly(4), { subcode: SUBCODES.nextHop }),
-  rule('med', NON_TRANSITIVE, exactly(4)),
-  rule('localPref', WELL_KNOWN, exactly(4), { internal: true }),
-  rule('atomicAggregate', WELL_KNOWN, exactly(0), discard),
-  rule('aggregator', TRANSITIVE, (length, fourOctetAs) => length === (fourOctetAs ? 8 : 6), discard),
-  rule('communities', TRANSITIVE, severalOf(4)),
-  rule('originatorId', NON_TRANSITIVE, exactly(4), { internal: true }),
-  rule('clusterList', NON_TRANSITIVE, severalOf(4), { internal: true }),
+const RULES: readonly PathAttributeRule[] = [
+  defineRule('origin', WELL_KNOWN, exactly(1), { subcode: UPDATE_ERROR_SUBCODES.origin }),
+  defineRule('asPath', WELL_KNOWN, atLeast(0), { subcode: UPDATE_ERROR_SUBCODES.asPath }),
+  defineRule('nextHop', WELL_KNOWN, exactly(4), { subcode: UPDATE_ERROR_SUBCODES.nextHop }),
+  defineRule('med', NON_TRANSITIVE, exactly(4)),
+  defineRule('localPref', WELL_KNOWN, exactly(4), { internal: true }),
+  defineRule('atomicAggregate', WELL_KNOWN, exactly(0), discard),
+  defineRule('aggregator', TRANSITIVE, (length, fourOctetAs) => length === (fourOctetAs ? 8 : 6), discard),
+  defineRule('communities', TRANSITIVE, multiplesOfBytes(4)),
+  defineRule('originatorId', NON_TRANSITIVE, exactly(4), { internal: true }),
+  defineRule('clusterList', NON_TRANSITIVE, multiplesOfBytes(4), { internal: true }),
   // A wrong length of these two attributes resets the session, so multiprotocol.ts validates it.
-  rule('mpReach', NON_TRANSITIVE, atLeast(0)),
-  rule('mpUnreach', NON_TRANSITIVE, atLeast(0)),
-  rule('extendedCommunities', TRANSITIVE, severalOf(8)),
-  rule('as4Path', TRANSITIVE, atLeast(6), discard),
-  rule('as4Aggregator', TRANSITIVE, exactly(8), discard),
-  rule('ipv6ExtendedCommunities', TRANSITIVE, severalOf(20)),
-  rule('largeCommunities', TRANSITIVE, severalOf(12)),
+  defineRule('mpReach', NON_TRANSITIVE, atLeast(0)),
+  defineRule('mpUnreach', NON_TRANSITIVE, atLeast(0)),
+  defineRule('extendedCommunities', TRANSITIVE, multiplesOfBytes(8)),
+  defineRule('as4Path', TRANSITIVE, atLeast(6), discard),
+  defineRule('as4Aggregator', TRANSITIVE, exactly(8), discard),
+  defineRule('ipv6ExtendedCommunities', TRANSITIVE, multiplesOfBytes(20)),
+  defineRule('largeCommunities', TRANSITIVE, multiplesOfBytes(12)),
 ]
-const BY_CODE = new Map(RULES.map((entry) => [CODES[entry.name] as number, entry]))
+const BY_CODE = new Map(RULES.map((entry) => [ATTRIBUTE_TYPE_CODES[entry.name] as number, entry]))
 
 /** Returns the validation rule for a path attribute type code, or undefined if the attribute is unknown. */
-export function ruleOf(code: number): AttributeRule | undefined {
+export function findAttributeRule(code: number): PathAttributeRule | undefined {
   return BY_CODE.get(code)
 }
 
 /** Returns the flags with which a path attribute is sent. */
-export function flagsOf(name: AttributeName): number {
-  return BY_CODE.get(CODES[name])?.flags ?? 0
+export function getAttributeFlags(name: PathAttributeName): number {
+  return BY_CODE.get(ATTRIBUTE_TYPE_CODES[name])?.flags ?? 0
 }

@@ -3,48 +3,63 @@
  * Encodes BGP path attributes for one peer's negotiated codec options, in ascending order of type code (RFC 4271 §5).
  */
 import type { Ip } from '../../lib/ip.ts'
-import { ipBytes } from '../../lib/ip-bytes.ts'
-import { AS_TRANS, as4PathOf, encodeAsPath } from './as-path.ts'
-import { type AttributeName, CODES, FLAGS, flagsOf } from './attribute-table.ts'
-import type { Attributes, Dialect } from './message.ts'
+import { ipToBytes } from '../../lib/ip-bytes.ts'
+import { AS_TRANS, buildAs4Path, encodeAsPath } from './as-path.ts'
+import { ATTRIBUTE_FLAGS, ATTRIBUTE_TYPE_CODES, getAttributeFlags, type PathAttributeName } from './attribute-table.ts'
+import type { CodecOptions, PathAttributes } from './message.ts'
 
-const ORIGINS: Readonly<Record<NonNullable<Attributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
+const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
 /** Maximum size in bytes of an attribute value whose length fits in one byte, without the Extended Length flag. */
-export const SHORT_BYTES = 255
+export const MAX_SHORT_ATTRIBUTE_BYTES = 255
 
-type Piece = Readonly<{ code: number; bytes: Uint8Array }>
+type EncodedAttribute = Readonly<{ code: number; bytes: Uint8Array }>
 
 /**
  * Encodes all path attributes except MP_REACH_NLRI and MP_UNREACH_NLRI. `nextHop` is the NEXT_HOP for prefixes in the
  * IPv4 NLRI field, or null if there are none. Unset attributes are omitted, so the caller must set the mandatory ones.
  */
-export function attributeBytes(attributes: Attributes, nextHop: Ip | null, dialect: Dialect): Uint8Array {
-  const known = knownValues(attributes, nextHop, dialect)
-  const pieces: Piece[] = []
+export function encodePathAttributes(
+  attributes: PathAttributes,
+  nextHop: Ip | null,
+  codecOptions: CodecOptions,
+): Uint8Array {
+  const known = encodeKnownValues(attributes, nextHop, codecOptions)
+  const pieces: EncodedAttribute[] = []
   for (const [name, value] of known) {
-    if (value !== null) pieces.push({ code: CODES[name], bytes: withHead(CODES[name], flagsOf(name), value) })
+    if (value !== null)
+      pieces.push({
+        code: ATTRIBUTE_TYPE_CODES[name],
+        bytes: encodeAttribute(ATTRIBUTE_TYPE_CODES[name], getAttributeFlags(name), value),
+      })
   }
   for (const { flags, code, value } of attributes.unknown ?? [])
-    pieces.push({ code, bytes: withHead(code, flags, value) })
+    pieces.push({ code, bytes: encodeAttribute(code, flags, value) })
   return Buffer.concat(pieces.toSorted((one, other) => one.code - other.code).map(({ bytes }) => bytes))
 }
 
-type Value = readonly [AttributeName, Uint8Array | null]
+type Value = readonly [PathAttributeName, Uint8Array | null]
 
-function knownValues(attributes: Attributes, nextHop: Ip | null, dialect: Dialect): readonly Value[] {
+function encodeKnownValues(
+  attributes: PathAttributes,
+  nextHop: Ip | null,
+  codecOptions: CodecOptions,
+): readonly Value[] {
   const { origin, med, localPref, originatorId, communities, clusterList, largeCommunities } = attributes
   return [
     ['origin', origin === undefined ? null : Uint8Array.of(ORIGINS[origin])],
-    ...pathValues(attributes.asPath, dialect),
-    ['nextHop', nextHop && ipBytes(nextHop)],
-    ['med', med === undefined ? null : wordBytes([med])],
-    ['localPref', localPref === undefined ? null : wordBytes([localPref])],
+    ...encodeAsPathValues(attributes.asPath, codecOptions),
+    ['nextHop', nextHop && ipToBytes(nextHop)],
+    ['med', med === undefined ? null : encodeUint32List([med])],
+    ['localPref', localPref === undefined ? null : encodeUint32List([localPref])],
     ['atomicAggregate', attributes.atomicAggregate ? new Uint8Array(0) : null],
-    ...aggregatorValues(attributes.aggregator, dialect),
-    ['communities', communities?.length ? wordBytes(communities) : null],
-    ['originatorId', originatorId === undefined ? null : wordBytes([originatorId])],
-    ['clusterList', clusterList?.length ? wordBytes(clusterList) : null],
-    ['largeCommunities', largeCommunities?.length ? wordBytes(largeCommunities.flatMap(largeParts)) : null],
+    ...encodeAggregatorValues(attributes.aggregator, codecOptions),
+    ['communities', communities?.length ? encodeUint32List(communities) : null],
+    ['originatorId', originatorId === undefined ? null : encodeUint32List([originatorId])],
+    ['clusterList', clusterList?.length ? encodeUint32List(clusterList) : null],
+    [
+      'largeCommunities',
+      largeCommunities?.length ? encodeUint32List(largeCommunities.flatMap(splitLargeCommunity)) : null,
+    ],
   ]
 }
 
@@ -52,33 +67,36 @@ function knownValues(attributes: Attributes, nextHop: Ip | null, dialect: Dialec
  * Encodes the AS path. A 2-octet AS speaker receives AS_TRANS in AS_PATH, plus AS4_PATH for the speakers behind it (RFC
  * 6793 §4.2.2).
  */
-function pathValues(asPath: Attributes['asPath'], { fourOctetAs }: Dialect): readonly Value[] {
+function encodeAsPathValues(asPath: PathAttributes['asPath'], { fourOctetAs }: CodecOptions): readonly Value[] {
   if (asPath === undefined) return []
   if (fourOctetAs) return [['asPath', encodeAsPath(asPath, 4)]]
-  const as4Path = as4PathOf(asPath)
+  const as4Path = buildAs4Path(asPath)
   return [
     ['asPath', encodeAsPath(asPath, 2)],
     ['as4Path', as4Path && encodeAsPath(as4Path, 4)],
   ]
 }
 
-function aggregatorValues(aggregator: Attributes['aggregator'], { fourOctetAs }: Dialect): readonly Value[] {
+function encodeAggregatorValues(
+  aggregator: PathAttributes['aggregator'],
+  { fourOctetAs }: CodecOptions,
+): readonly Value[] {
   if (aggregator === undefined) return []
   const { asn, address } = aggregator
-  const long = wordBytes([asn, address])
+  const long = encodeUint32List([asn, address])
   if (fourOctetAs) return [['aggregator', long]]
-  const told = asn > 0xffff ? AS_TRANS : asn
+  const twoOctetAsn = asn > 0xffff ? AS_TRANS : asn
   return [
-    ['aggregator', Uint8Array.of(told >> 8, told & 0xff, ...long.subarray(4))],
+    ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...long.subarray(4))],
     ['as4Aggregator', asn > 0xffff ? long : null],
   ]
 }
 
-function largeParts(community: string): number[] {
+function splitLargeCommunity(community: string): number[] {
   return community.split(':').map(Number)
 }
 
-function wordBytes(words: readonly number[]): Uint8Array {
+function encodeUint32List(words: readonly number[]): Uint8Array {
   const bytes = new Uint8Array(4 * words.length)
   const view = new DataView(bytes.buffer)
   for (const [index, word] of words.entries()) view.setUint32(4 * index, word)
@@ -86,13 +104,13 @@ function wordBytes(words: readonly number[]): Uint8Array {
 }
 
 /** Encodes a path attribute with its header. Uses the extended length only if one byte is not enough. */
-function withHead(code: number, flags: number, value: Uint8Array): Uint8Array {
-  return Buffer.concat([attributeHead(code, flags, value.length), value])
+function encodeAttribute(code: number, flags: number, value: Uint8Array): Uint8Array {
+  return Buffer.concat([encodeAttributeHeader(code, flags, value.length), value])
 }
 
 /** Encodes the flags, type code and length of a path attribute whose value has `length` bytes. */
-export function attributeHead(code: number, flags: number, length: number): Uint8Array {
-  const kind = flags & ~FLAGS.extendedLength
-  if (length <= SHORT_BYTES) return Uint8Array.of(kind, code, length)
-  return Uint8Array.of(kind | FLAGS.extendedLength, code, length >> 8, length & 0xff)
+export function encodeAttributeHeader(code: number, flags: number, length: number): Uint8Array {
+  const kind = flags & ~ATTRIBUTE_FLAGS.extendedLength
+  if (length <= MAX_SHORT_ATTRIBUTE_BYTES) return Uint8Array.of(kind, code, length)
+  return Uint8Array.of(kind | ATTRIBUTE_FLAGS.extendedLength, code, length >> 8, length & 0xff)
 }

@@ -7,39 +7,51 @@
  *
  * Decoding takes linear time for any input.
  */
-import { AS_TRANS, uniteAsPaths, withoutConfederation } from './as-path.ts'
-import { type Draft, isHost, readAttribute } from './attribute-read.ts'
-import { type AttributeRule, CODES, FLAGS, KIND_FLAGS, ruleOf, SUBCODES, type Treatment } from './attribute-table.ts'
-import { discarded, type Flaw, type Flaws } from './flaws.ts'
-import type { Attributes, Dialect } from './message.ts'
-import { readReach, readUnreach, type Unread } from './multiprotocol.ts'
+import { AS_TRANS, mergeAs4Path, removeConfederationSegments } from './as-path.ts'
+import { decodeAttributeValue, isValidNextHop, type PartialAttributes } from './attribute-read.ts'
+import {
+  ATTRIBUTE_CATEGORY_MASK,
+  ATTRIBUTE_FLAGS,
+  ATTRIBUTE_TYPE_CODES,
+  findAttributeRule,
+  type PathAttributeRule,
+  UPDATE_ERROR_SUBCODES,
+  type UpdateErrorTreatment,
+} from './attribute-table.ts'
+import { buildDiscardError, type UpdateError, type UpdateErrorCollector } from './flaws.ts'
+import type { CodecOptions, PathAttributes } from './message.ts'
+import { decodeMpReachNlri, decodeMpUnreachNlri, type UndecodedNlri } from './multiprotocol.ts'
 
 type RawAttribute = Readonly<{ flags: number; code: number; value: Uint8Array; whole: Uint8Array }>
-type Unknown = NonNullable<Attributes['unknown']>[number]
+type Unknown = NonNullable<PathAttributes['unknown']>[number]
 
 /**
  * Result of decoding the path attributes of an UPDATE. `present` has the type codes of all attributes in the message,
  * and `draft` has the values of the valid ones.
  */
-export type ReadAttributes = Readonly<{ draft: Draft; present: ReadonlySet<number> }>
+export type DecodedAttributes = Readonly<{ draft: PartialAttributes; present: ReadonlySet<number> }>
 
 /**
  * Decodes the path attributes field of an UPDATE. Adds attribute errors to `errors` and continues decoding after them.
  */
-export function readAttributes(bytes: Uint8Array, dialect: Dialect, flaws: Flaws): ReadAttributes {
-  const draft: Draft = {}
+export function decodePathAttributes(
+  bytes: Uint8Array,
+  codecOptions: CodecOptions,
+  errors: UpdateErrorCollector,
+): DecodedAttributes {
+  const draft: PartialAttributes = {}
   const unknown: Unknown[] = []
   const present = new Set<number>()
-  for (const raw of split(bytes, flaws)) {
-    if (present.has(raw.code)) flaws.add(repeated(raw))
+  for (const raw of splitAttributes(bytes, errors)) {
+    if (present.has(raw.code)) errors.add(buildDuplicateError(raw))
     else {
       present.add(raw.code)
-      const rule = ruleOf(raw.code)
-      if (rule === undefined) takeUnknown(raw, unknown, flaws)
-      else takeKnown(raw, rule, { draft, unknown, dialect, flaws })
+      const rule = findAttributeRule(raw.code)
+      if (rule === undefined) handleUnknownAttribute(raw, unknown, errors)
+      else handleKnownAttribute(raw, rule, { draft, unknown, codecOptions, errors })
     }
   }
-  unite(draft)
+  mergeAs4Attributes(draft)
   if (unknown.length > 0) draft.unknown = unknown.toSorted((one, other) => one.code - other.code)
   return { draft, present }
 }
@@ -48,16 +60,16 @@ export function readAttributes(bytes: Uint8Array, dialect: Dialect, flaws: Flaws
  * Yields the raw attributes of the field. A truncated attribute ends the iteration, but the field length still locates
  * the NLRI (RFC 7606 §4).
  */
-function* split(bytes: Uint8Array, flaws: Flaws): Generator<RawAttribute> {
+function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Generator<RawAttribute> {
   for (let at = 0; at < bytes.length; ) {
     const [flags, code, high, low] = [bytes[at] ?? 0, bytes[at + 1] ?? 0, bytes[at + 2] ?? 0, bytes[at + 3] ?? 0]
-    const extended = (flags & FLAGS.extendedLength) !== 0
+    const extended = (flags & ATTRIBUTE_FLAGS.extendedLength) !== 0
     const start = at + (extended ? 4 : 3)
     const end = start + (extended ? (high << 8) | low : high)
     if (end > bytes.length) {
       const data = bytes.subarray(at)
       const why = `attribute ${code} past the end of the attributes`
-      flaws.add({ treatment: 'treatAsWithdraw', subcode: SUBCODES.malformedList, data, why })
+      errors.add({ treatment: 'treatAsWithdraw', subcode: UPDATE_ERROR_SUBCODES.malformedList, data, why })
       return
     }
     yield { flags, code, value: bytes.subarray(start, end), whole: bytes.subarray(at, end) }
@@ -69,69 +81,83 @@ function* split(bytes: Uint8Array, flaws: Flaws): Generator<RawAttribute> {
  * Returns the error for a duplicate attribute. The first occurrence applies, but a duplicate MP_REACH_NLRI or
  * MP_UNREACH_NLRI resets the session (RFC 7606 §3 g).
  */
-function repeated({ code, whole }: RawAttribute): Flaw {
-  const prefixes = code === CODES.mpReach || code === CODES.mpUnreach
+function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
+  const prefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach
   const treatment = prefixes ? 'reset' : 'attributeDiscard'
-  return { treatment, subcode: SUBCODES.malformedList, data: whole, why: `attribute ${code} twice` }
+  return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, why: `attribute ${code} twice` }
 }
 
-function takeUnknown({ flags, code, value, whole }: RawAttribute, unknown: Unknown[], flaws: Flaws): void {
-  if ((flags & FLAGS.optional) === 0) {
+function handleUnknownAttribute(
+  { flags, code, value, whole }: RawAttribute,
+  unknown: Unknown[],
+  errors: UpdateErrorCollector,
+): void {
+  if ((flags & ATTRIBUTE_FLAGS.optional) === 0) {
     const why = `unknown attribute ${code}, which claims to be well-known`
-    flaws.add({ treatment: 'reset', subcode: SUBCODES.unrecognizedWellKnown, data: whole, why })
-  } else if ((flags & FLAGS.transitive) !== 0) unknown.push({ flags, code, value: value.slice() })
+    errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, why })
+  } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) unknown.push({ flags, code, value: value.slice() })
 }
 
-type Reading = Readonly<{ draft: Draft; unknown: Unknown[]; dialect: Dialect; flaws: Flaws }>
+type DecodeContext = Readonly<{
+  draft: PartialAttributes
+  unknown: Unknown[]
+  codecOptions: CodecOptions
+  errors: UpdateErrorCollector
+}>
 
-function takeKnown(raw: RawAttribute, rule: AttributeRule, reading: Reading): void {
-  const { draft, unknown, dialect, flaws } = reading
+function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, context: DecodeContext): void {
+  const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
-  if (rule.internal && !dialect.internal) return flaws.add(discarded(`${name} from an external peer`))
+  if (rule.internal && !codecOptions.internal) return errors.add(buildDiscardError(`${name} from an external peer`))
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
-  const forOldSpeakers = name === 'as4Path' || name === 'as4Aggregator'
-  if (forOldSpeakers && dialect.fourOctetAs) return flaws.add(discarded(`${name} from a speaker of four octets`))
-  const complain = (subcode: number, why: string, treatment: Treatment = rule.treatment): void =>
-    flaws.add({ treatment, subcode, data: raw.whole, why: `${name}: ${why}` })
+  const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
+  if (isAs4Attribute && codecOptions.fourOctetAs)
+    return errors.add(buildDiscardError(`${name} from a speaker of four octets`))
+  const reportError = (subcode: number, why: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
+    errors.add({ treatment, subcode, data: raw.whole, why: `${name}: ${why}` })
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
   // withdrawn.
-  const flagsWrong = (raw.flags & KIND_FLAGS) !== rule.flags
-  if (flagsWrong) complain(SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')
-  if (name === 'mpReach' || name === 'mpUnreach') return takePrefixes(raw, name, reading)
+  const flagsWrong = (raw.flags & ATTRIBUTE_CATEGORY_MASK) !== rule.flags
+  if (flagsWrong) reportError(UPDATE_ERROR_SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')
+  if (name === 'mpReach' || name === 'mpUnreach') return handleMultiprotocolAttribute(raw, name, context)
   if (flagsWrong) return
-  if (!rule.allows(raw.value.length, dialect.fourOctetAs)) {
-    return complain(SUBCODES.length, `${raw.value.length} bytes`)
+  if (!rule.isValidLength(raw.value.length, codecOptions.fourOctetAs)) {
+    return reportError(UPDATE_ERROR_SUBCODES.length, `${raw.value.length} bytes`)
   }
-  const read = readAttribute(name, raw.value, dialect)
+  const read = decodeAttributeValue(name, raw.value, codecOptions)
   if (read === undefined) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
-  else if (typeof read === 'string') complain(rule.subcode, read)
+  else if (typeof read === 'string') reportError(rule.subcode, read)
   else Object.assign(draft, read)
 }
 
-function takePrefixes(raw: RawAttribute, name: 'mpReach' | 'mpUnreach', { draft, dialect, flaws }: Reading): void {
-  const complaint = { subcode: SUBCODES.optional, data: raw.whole }
-  const refuse = (unread: Unread): void => {
-    if ('ignored' in unread) flaws.add(discarded(`${name}: ${unread.ignored}`))
-    else flaws.add({ treatment: 'reset', ...complaint, why: `${name}: ${unread.unreadable}` })
+function handleMultiprotocolAttribute(
+  raw: RawAttribute,
+  name: 'mpReach' | 'mpUnreach',
+  { draft, codecOptions, errors }: DecodeContext,
+): void {
+  const errorFields = { subcode: UPDATE_ERROR_SUBCODES.optional, data: raw.whole }
+  const reportUndecoded = (undecoded: UndecodedNlri): void => {
+    if ('ignored' in undecoded) errors.add(buildDiscardError(`${name}: ${undecoded.ignored}`))
+    else errors.add({ treatment: 'reset', ...errorFields, why: `${name}: ${undecoded.unreadable}` })
   }
   if (name === 'mpUnreach') {
-    const unreach = readUnreach(raw.value, dialect)
+    const unreach = decodeMpUnreachNlri(raw.value, codecOptions)
     if ('family' in unreach) draft.mpUnreach = unreach
-    else refuse(unreach)
+    else reportUndecoded(unreach)
     return
   }
-  const reach = readReach(raw.value, dialect)
-  if (!('family' in reach)) return refuse(reach)
+  const reach = decodeMpReachNlri(raw.value, codecOptions)
+  if (!('family' in reach)) return reportUndecoded(reach)
   draft.mpReach = reach
-  if (reach.nextHops.some(isHost)) return
-  flaws.add({ treatment: 'treatAsWithdraw', ...complaint, why: `${name}: the next hop is no address of a host` })
+  if (reach.nextHops.some(isValidNextHop)) return
+  errors.add({ treatment: 'treatAsWithdraw', ...errorFields, why: `${name}: the next hop is no address of a host` })
 }
 
 /**
  * Merges AS4_AGGREGATOR and AS4_PATH into AGGREGATOR and AS_PATH. If AS4_AGGREGATOR accompanies an AGGREGATOR other
  * than AS_TRANS, both AS4 attributes are outdated and ignored (RFC 6793 §4.2.3).
  */
-function unite(draft: Draft): void {
+function mergeAs4Attributes(draft: PartialAttributes): void {
   const { as4Path, as4Aggregator } = draft
   delete draft.as4Path
   delete draft.as4Aggregator
@@ -139,5 +165,5 @@ function unite(draft: Draft): void {
     if (draft.aggregator.asn !== AS_TRANS) return
     draft.aggregator = as4Aggregator
   }
-  if (draft.asPath && as4Path) draft.asPath = uniteAsPaths(draft.asPath, withoutConfederation(as4Path))
+  if (draft.asPath && as4Path) draft.asPath = mergeAs4Path(draft.asPath, removeConfederationSegments(as4Path))
 }

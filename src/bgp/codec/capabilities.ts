@@ -4,9 +4,9 @@
  * violates its RFC is kept as `unknown` and has no effect. A wrong length of `multiprotocol` or `fourOctetAs` is an
  * error, because these two determine how later messages are decoded.
  */
-import { afiOf, familyOf, UNICAST } from './family.ts'
-import type { Capability, GracefulRestart } from './message.ts'
-import { readText, writeText } from './text.ts'
+import { SAFI_UNICAST, toAddressFamily, toAfi } from './family.ts'
+import type { BgpCapability, GracefulRestartCapability } from './message.ts'
+import { decodeSanitizedText, encodeLengthPrefixedText } from './text.ts'
 
 const CAPABILITY_CODES = {
   multiprotocol: 1,
@@ -25,17 +25,17 @@ const EXTENDED_NEXT_HOP_BYTES = 6
  * Maximum length in bytes of a hostname, domain or software version (draft-walton-bgp-hostname-capability,
  * draft-abraitis-bgp-version-capability).
  */
-const LONGEST_NAME_BYTES = 64
+const MAX_NAME_BYTES = 64
 
 /**
  * Decodes one capability code and value. The result usually has one element; an extended next hop capability yields one
  * per known family, possibly none. Returns null if the capability is malformed and the OPEN must be rejected.
  */
-export function decodeCapability(code: number, value: Uint8Array): Capability[] | null {
+export function decodeCapability(code: number, value: Uint8Array): BgpCapability[] | null {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   switch (code) {
     case CAPABILITY_CODES.multiprotocol:
-      return value.length === 4 ? [multiprotocol(view.getUint16(0), view.getUint8(3))] : null
+      return value.length === 4 ? [toMultiprotocolCapability(view.getUint16(0), view.getUint8(3))] : null
     case CAPABILITY_CODES.fourOctetAs:
       return value.length === 4 ? [{ type: 'fourOctetAs', asn: view.getUint32(0) }] : null
     default:
@@ -47,23 +47,23 @@ export function decodeCapability(code: number, value: Uint8Array): Capability[] 
  * Returns the names of the known capabilities in the data of an Unsupported Capability NOTIFICATION (2/7, RFC 5492 §5).
  * A multiprotocol capability is named by its family. Tolerates missing values, because some peers send only the code.
  */
-export function listedCapabilities(data: Uint8Array): string[] {
+export function parseUnsupportedCapabilities(data: Uint8Array): string[] {
   const names = new Set<string>()
   for (let at = 0; at < data.length; at += 2 + (data[at + 1] ?? 0)) {
     const [code, length = 0, high = 0, low = 0, , safi = 0] = data.subarray(at, at + 6)
     const [name] = Object.entries(CAPABILITY_CODES).find(([, known]) => known === code) ?? []
-    const found = name === 'multiprotocol' && length === 4 ? familyOf((high << 8) | low, safi) : name
+    const found = name === 'multiprotocol' && length === 4 ? toAddressFamily((high << 8) | low, safi) : name
     if (found) names.add(found)
   }
   return [...names]
 }
 
-function multiprotocol(afi: number, safi: number): Capability {
-  const family = familyOf(afi, safi)
+function toMultiprotocolCapability(afi: number, safi: number): BgpCapability {
+  const family = toAddressFamily(afi, safi)
   return family === null ? { type: 'otherFamily', afi, safi } : { type: 'multiprotocol', family }
 }
 
-function decodeOptional(code: number, value: Uint8Array): Capability[] | null {
+function decodeOptional(code: number, value: Uint8Array): BgpCapability[] | null {
   const empty = value.length === 0
   switch (code) {
     case CAPABILITY_CODES.routeRefresh:
@@ -85,36 +85,36 @@ function decodeOptional(code: number, value: Uint8Array): Capability[] | null {
   }
 }
 
-function decodeExtendedNextHop(value: Uint8Array): Capability[] | null {
+function decodeExtendedNextHop(value: Uint8Array): BgpCapability[] | null {
   if (value.length === 0 || value.length % EXTENDED_NEXT_HOP_BYTES !== 0) return null
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
-  const found: Capability[] = []
+  const found: BgpCapability[] = []
   for (let at = 0; at < value.length; at += EXTENDED_NEXT_HOP_BYTES) {
-    const family = familyOf(view.getUint16(at), view.getUint16(at + 2))
-    const overIpv6 = view.getUint16(at + 4) === afiOf('ipv6')
+    const family = toAddressFamily(view.getUint16(at), view.getUint16(at + 2))
+    const overIpv6 = view.getUint16(at + 4) === toAfi('ipv6')
     if (family !== null && overIpv6) found.push({ type: 'extendedNextHop', family })
   }
   return found
 }
 
-function decodeHostname(value: Uint8Array): Capability[] | null {
+function decodeHostname(value: Uint8Array): BgpCapability[] | null {
   const hostEnd = 1 + (value[0] ?? 0)
   const domainEnd = hostEnd + 1 + (value[hostEnd] ?? 0)
   if (domainEnd > value.length) return null
-  const host = readText(value.subarray(1, hostEnd))
-  return [{ type: 'hostname', host, domain: readText(value.subarray(hostEnd + 1, domainEnd)) }]
+  const host = decodeSanitizedText(value.subarray(1, hostEnd))
+  return [{ type: 'hostname', host, domain: decodeSanitizedText(value.subarray(hostEnd + 1, domainEnd)) }]
 }
 
-function decodeVersion(value: Uint8Array): Capability[] | null {
+function decodeVersion(value: Uint8Array): BgpCapability[] | null {
   const length = value[0] ?? 0
-  if (length === 0 || length > LONGEST_NAME_BYTES || length >= value.length) return null
-  return [{ type: 'softwareVersion', version: readText(value.subarray(1, 1 + length)) }]
+  if (length === 0 || length > MAX_NAME_BYTES || length >= value.length) return null
+  return [{ type: 'softwareVersion', version: decodeSanitizedText(value.subarray(1, 1 + length)) }]
 }
 
 /**
  * Encodes capabilities without the enclosing optional parameter. All extended next hop families share one capability.
  */
-export function encodeCapabilities(capabilities: readonly Capability[]): Uint8Array {
+export function encodeCapabilities(capabilities: readonly BgpCapability[]): Uint8Array {
   const parts: Uint8Array[] = []
   const firstNextHop = capabilities.find(({ type }) => type === 'extendedNextHop')
   for (const capability of capabilities) {
@@ -125,12 +125,12 @@ export function encodeCapabilities(capabilities: readonly Capability[]): Uint8Ar
   return Buffer.concat(parts)
 }
 
-function encodeCapability(capability: Capability, all: readonly Capability[]): readonly [number, Uint8Array] {
+function encodeCapability(capability: BgpCapability, all: readonly BgpCapability[]): readonly [number, Uint8Array] {
   switch (capability.type) {
     case 'unknown':
       return [capability.code, capability.value]
     case 'multiprotocol':
-      return [CAPABILITY_CODES.multiprotocol, Uint8Array.of(0, afiOf(capability.family), 0, UNICAST)]
+      return [CAPABILITY_CODES.multiprotocol, Uint8Array.of(0, toAfi(capability.family), 0, SAFI_UNICAST)]
     case 'otherFamily': {
       const { afi, safi } = capability
       return [CAPABILITY_CODES.multiprotocol, Uint8Array.of(afi >> 8, afi & 0xff, 0, safi)]
@@ -145,28 +145,28 @@ function encodeCapability(capability: Capability, all: readonly Capability[]): r
     case 'gracefulRestart':
       return [CAPABILITY_CODES.gracefulRestart, encodeGracefulRestart(capability)]
     case 'hostname': {
-      const names = [capability.host, capability.domain].map((name) => writeText(name, LONGEST_NAME_BYTES))
+      const names = [capability.host, capability.domain].map((name) => encodeLengthPrefixedText(name, MAX_NAME_BYTES))
       return [CAPABILITY_CODES.hostname, Buffer.concat(names)]
     }
     case 'softwareVersion':
-      return [CAPABILITY_CODES.softwareVersion, writeText(capability.version, LONGEST_NAME_BYTES)]
+      return [CAPABILITY_CODES.softwareVersion, encodeLengthPrefixedText(capability.version, MAX_NAME_BYTES)]
     default:
       return [CAPABILITY_CODES[capability.type], new Uint8Array(0)]
   }
 }
 
-function encodeExtendedNextHop(all: readonly Capability[]): Uint8Array {
+function encodeExtendedNextHop(all: readonly BgpCapability[]): Uint8Array {
   const tuples = all.flatMap((capability) =>
-    capability.type === 'extendedNextHop' ? [0, afiOf(capability.family), 0, UNICAST, 0, afiOf('ipv6')] : [],
+    capability.type === 'extendedNextHop' ? [0, toAfi(capability.family), 0, SAFI_UNICAST, 0, toAfi('ipv6')] : [],
   )
   return Uint8Array.from(tuples)
 }
 
-const RESTARTING = 0x80
-const NOTIFICATION = 0x40
-const PRESERVED = 0x80
-const HEAD_BYTES = 2
-const FAMILY_BYTES = 4
+const RESTART_STATE_BIT = 0x80
+const NOTIFICATION_BIT = 0x40
+const FORWARDING_STATE_BIT = 0x80
+const RESTART_HEADER_BYTES = 2
+const RESTART_FAMILY_BYTES = 4
 const MAX_RESTART_SECONDS = 0xfff
 
 /**
@@ -174,24 +174,30 @@ const MAX_RESTART_SECONDS = 0xfff
  * time in seconds, then AFI, SAFI and flags for each family. Omits unknown families, and returns null if the length is
  * invalid.
  */
-function decodeGracefulRestart(value: Uint8Array): Capability[] | null {
-  if (value.length < HEAD_BYTES || (value.length - HEAD_BYTES) % FAMILY_BYTES !== 0) return null
+function decodeGracefulRestart(value: Uint8Array): BgpCapability[] | null {
+  if (value.length < RESTART_HEADER_BYTES || (value.length - RESTART_HEADER_BYTES) % RESTART_FAMILY_BYTES !== 0)
+    return null
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
-  const families: GracefulRestart['families'][number][] = []
-  for (let at = HEAD_BYTES; at < value.length; at += FAMILY_BYTES) {
-    const family = familyOf(view.getUint16(at), view.getUint8(at + 2))
-    if (family !== null) families.push({ family, preserved: (view.getUint8(at + 3) & PRESERVED) !== 0 })
+  const families: GracefulRestartCapability['families'][number][] = []
+  for (let at = RESTART_HEADER_BYTES; at < value.length; at += RESTART_FAMILY_BYTES) {
+    const family = toAddressFamily(view.getUint16(at), view.getUint8(at + 2))
+    if (family !== null) families.push({ family, preserved: (view.getUint8(at + 3) & FORWARDING_STATE_BIT) !== 0 })
   }
-  const restarting = (view.getUint8(0) & RESTARTING) !== 0
-  const notification = (view.getUint8(0) & NOTIFICATION) !== 0
+  const restarting = (view.getUint8(0) & RESTART_STATE_BIT) !== 0
+  const notification = (view.getUint8(0) & NOTIFICATION_BIT) !== 0
   const restartSeconds = view.getUint16(0) & MAX_RESTART_SECONDS
   return [{ type: 'gracefulRestart', restarting, notification, restartSeconds, families }]
 }
 
 /** Encodes the value of the graceful restart capability. The restart time is capped at 4,095 s. */
-function encodeGracefulRestart({ restarting, notification, restartSeconds, families }: GracefulRestart) {
+function encodeGracefulRestart({ restarting, notification, restartSeconds, families }: GracefulRestartCapability) {
   const seconds = Math.min(restartSeconds, MAX_RESTART_SECONDS)
-  const flags = (restarting ? RESTARTING : 0) | (notification ? NOTIFICATION : 0)
-  const tuples = families.flatMap(({ family, preserved }) => [0, afiOf(family), UNICAST, preserved ? PRESERVED : 0])
+  const flags = (restarting ? RESTART_STATE_BIT : 0) | (notification ? NOTIFICATION_BIT : 0)
+  const tuples = families.flatMap(({ family, preserved }) => [
+    0,
+    toAfi(family),
+    SAFI_UNICAST,
+    preserved ? FORWARDING_STATE_BIT : 0,
+  ])
   return Uint8Array.of(flags | (seconds >> 8), seconds & 0xff, ...tuples)
 }

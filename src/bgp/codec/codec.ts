@@ -18,8 +18,8 @@
  * messages, and `packAnnouncements` and `packWithdrawals` fill UPDATEs up to the size limit.
  */
 import assert from 'node:assert/strict'
-import { badLength, checkHeader, HEADER_BYTES, MESSAGE_TYPES, withHeader } from './header.ts'
-import type { Dialect, Malformed, Message } from './message.ts'
+import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, buildBadLengthError, checkHeader, prependBgpHeader } from './header.ts'
+import type { BgpMessage, CodecOptions, MalformedMessage } from './message.ts'
 import { decodeNotification, encodeNotification } from './notification.ts'
 import { decodeOpen, encodeOpen } from './open.ts'
 import { decodeRouteRefresh, encodeRouteRefresh } from './refresh.ts'
@@ -30,20 +30,20 @@ import { encodeUpdate } from './update-encode.ts'
  * Decodes one complete BGP message including its header, or returns the NOTIFICATION contents if it is malformed. Never
  * throws, and the result does not alias the input.
  */
-export function decode(bytes: Uint8Array, dialect: Dialect): Message | Malformed {
-  if (bytes.length < HEADER_BYTES) return badLength(bytes, `a message of ${bytes.length} bytes`)
-  const malformed = checkHeader(bytes, dialect.maxBytes)
+export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions): BgpMessage | MalformedMessage {
+  if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `a message of ${bytes.length} bytes`)
+  const malformed = checkHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
   const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
-  if (length !== bytes.length) return badLength(bytes, `${bytes.length} bytes that claim to be ${length}`)
+  if (length !== bytes.length) return buildBadLengthError(bytes, `${bytes.length} bytes that claim to be ${length}`)
   switch (bytes[18]) {
-    case MESSAGE_TYPES.open:
+    case BGP_MESSAGE_TYPES.open:
       return decodeOpen(bytes)
-    case MESSAGE_TYPES.update:
-      return decodeUpdate(bytes, dialect)
-    case MESSAGE_TYPES.notification:
+    case BGP_MESSAGE_TYPES.update:
+      return decodeUpdate(bytes, codecOptions)
+    case BGP_MESSAGE_TYPES.notification:
       return decodeNotification(bytes)
-    case MESSAGE_TYPES.routeRefresh:
+    case BGP_MESSAGE_TYPES.routeRefresh:
       return decodeRouteRefresh(bytes)
     default:
       return { type: 'keepalive' } // `checkHeader` has rejected all other types.
@@ -54,22 +54,22 @@ export function decode(bytes: Uint8Array, dialect: Dialect): Message | Malformed
  * Encodes a BGP message including its header. Fails an assertion if the result exceeds `codecOptions.maxBytes`; use
  * `packAnnouncements` and `packWithdrawals` to split long UPDATEs.
  */
-export function encode(message: Message, dialect: Dialect): Uint8Array {
-  const bytes = encodeByType(message, dialect)
-  assert(bytes.length <= dialect.maxBytes, `a message of ${bytes.length} bytes`)
+export function encodeBgpMessage(message: BgpMessage, codecOptions: CodecOptions): Uint8Array {
+  const bytes = encodeByType(message, codecOptions)
+  assert(bytes.length <= codecOptions.maxBytes, `a message of ${bytes.length} bytes`)
   return bytes
 }
 
-function encodeByType(message: Message, dialect: Dialect): Uint8Array {
+function encodeByType(message: BgpMessage, codecOptions: CodecOptions): Uint8Array {
   switch (message.type) {
     case 'open':
       return encodeOpen(message)
     case 'update':
-      return encodeUpdate(message, dialect)
+      return encodeUpdate(message, codecOptions)
     case 'notification':
-      return encodeNotification(message, dialect)
+      return encodeNotification(message, codecOptions)
     case 'keepalive':
-      return withHeader(MESSAGE_TYPES.keepalive, new Uint8Array(0))
+      return prependBgpHeader(BGP_MESSAGE_TYPES.keepalive, new Uint8Array(0))
     case 'routeRefresh':
       return encodeRouteRefresh(message)
   }

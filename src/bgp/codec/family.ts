@@ -5,15 +5,15 @@
  */
 import type { AddressFamily } from './message.ts'
 
-export const UNICAST = 1
+export const SAFI_UNICAST = 1
 
 /** Returns the address family for an AFI and SAFI, or null if the combination is unsupported. */
-export function familyOf(afi: number, safi: number): AddressFamily | null {
-  if (safi !== UNICAST || afi < 1 || afi > 2) return null
+export function toAddressFamily(afi: number, safi: number): AddressFamily | null {
+  if (safi !== SAFI_UNICAST || afi < 1 || afi > 2) return null
   return afi === 1 ? 'ipv4' : 'ipv6'
 }
 
 /** Returns the address family identifier (AFI): 1 for IPv4 and 2 for IPv6. */
-export function afiOf(family: AddressFamily): 1 | 2 {
+export function toAfi(family: AddressFamily): 1 | 2 {
   return family === 'ipv4' ? 1 : 2
 }

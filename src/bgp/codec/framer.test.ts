@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { messageAround, messageOf, VECTORS } from '../../../test/fuzz/bgp-vectors.ts'
+import { BGP_TEST_VECTORS, frameBgpMessage, prependBgpMarker } from '../../../test/fuzz/bgp-vectors.ts'
 import { toHex } from '../../lib/bytes.ts'
-import { Framer } from './framer.ts'
-import type { Malformed } from './message.ts'
+import { BgpMessageFramer } from './framer.ts'
+import type { MalformedMessage } from './message.ts'
 
-const PLAIN = 4096
+const STANDARD_MAX_BYTES = 4096
 
 /** Returns all buffered messages as hex, followed by the error that ended the stream, if any. */
-function drain(framer: Framer, maxBytes = PLAIN): (string | Malformed)[] {
-  const found: (string | Malformed)[] = []
+function drain(framer: BgpMessageFramer, maxBytes = STANDARD_MAX_BYTES): (string | MalformedMessage)[] {
+  const found: (string | MalformedMessage)[] = []
   for (let next = framer.next(maxBytes); next !== null; next = framer.next(maxBytes)) {
     if (!(next instanceof Uint8Array)) return [...found, next]
     found.push(toHex(next))
@@ -18,13 +18,13 @@ function drain(framer: Framer, maxBytes = PLAIN): (string | Malformed)[] {
   return found
 }
 
-const messages = VECTORS.map(({ hex }) => toHex(messageOf(hex)))
+const messages = BGP_TEST_VECTORS.map(({ hex }) => toHex(prependBgpMarker(hex)))
 const stream = Uint8Array.from(Buffer.from(messages.join(''), 'hex'))
 
 for (const size of [1, 2, 18, 19, 20, 4095, 65_536]) {
   test(`BgpMessageFramer reassembles messages from chunks of ${size} bytes`, () => {
-    const framer = new Framer()
-    const found: (string | Malformed)[] = []
+    const framer = new BgpMessageFramer()
+    const found: (string | MalformedMessage)[] = []
     for (let at = 0; at < stream.length; at += size) {
       framer.push(stream.slice(at, at + size))
       found.push(...drain(framer))
@@ -37,17 +37,17 @@ for (const size of [1, 2, 18, 19, 20, 4095, 65_536]) {
 test('BgpMessageFramer returns null until a message that is split at any byte is complete', () => {
   const [message = ''] = messages
   for (let cut = 0; cut < message.length / 2; cut++) {
-    const framer = new Framer()
+    const framer = new BgpMessageFramer()
     framer.push(stream.slice(0, cut))
-    assert.equal(framer.next(PLAIN), null)
+    assert.equal(framer.next(STANDARD_MAX_BYTES), null)
     framer.push(stream.slice(cut))
     assert.deepEqual(drain(framer), messages)
   }
 })
 
 test('BgpMessageFramer splits a segment with 1,000 messages', () => {
-  const framer = new Framer()
-  const keepalive = messageAround(4, '')
+  const framer = new BgpMessageFramer()
+  const keepalive = frameBgpMessage(4, '')
   framer.push(Buffer.concat(Array.from({ length: 1000 }, () => keepalive)))
   assert.deepEqual(
     drain(framer),
@@ -56,7 +56,7 @@ test('BgpMessageFramer splits a segment with 1,000 messages', () => {
 })
 
 test("BgpMessageFramer overwrites neither pending bytes nor the caller's buffers", () => {
-  const framer = new Framer()
+  const framer = new BgpMessageFramer()
   const first = stream.slice(0, 30)
   framer.push(first)
   framer.push(stream.slice(30, 60))
@@ -66,9 +66,9 @@ test("BgpMessageFramer overwrites neither pending bytes nor the caller's buffers
 })
 
 test('BgpMessageFramer buffers at most twice the size of a message that arrives byte by byte', () => {
-  const framer = new Framer()
-  const long = messageAround(2, new Uint8Array(65_535 - 19))
-  let found: Uint8Array | Malformed | null = null
+  const framer = new BgpMessageFramer()
+  const long = frameBgpMessage(2, new Uint8Array(65_535 - 19))
+  let found: Uint8Array | MalformedMessage | null = null
   for (const byte of long) {
     assert.equal(found, null)
     framer.push(Uint8Array.of(byte))
@@ -80,17 +80,17 @@ test('BgpMessageFramer buffers at most twice the size of a message that arrives 
 })
 
 const LENGTHS: [string, number, number, boolean][] = [
-  ['0', 0, PLAIN, false],
-  ['18', 18, PLAIN, false],
-  ['4096', 4096, PLAIN, true],
-  ['4097', 4097, PLAIN, false],
+  ['0', 0, STANDARD_MAX_BYTES, false],
+  ['18', 18, STANDARD_MAX_BYTES, false],
+  ['4096', 4096, STANDARD_MAX_BYTES, true],
+  ['4097', 4097, STANDARD_MAX_BYTES, false],
   ['4097 with extended messages', 4097, 65_535, true],
-  ['65535', 65_535, PLAIN, false],
+  ['65535', 65_535, STANDARD_MAX_BYTES, false],
   ['65535 with extended messages', 65_535, 65_535, true],
 ]
 for (const [name, length, maxBytes, waits] of LENGTHS) {
   test(`BgpMessageFramer given a header with length ${name} ${waits ? 'waits for the body' : 'reports an error without waiting for the body'}`, () => {
-    const framer = new Framer()
+    const framer = new BgpMessageFramer()
     framer.push(Uint8Array.of(...new Uint8Array(16).fill(255), length >> 8, length & 255, 2))
     const next = framer.next(maxBytes)
     if (waits) assert.equal(next, null)
@@ -99,18 +99,18 @@ for (const [name, length, maxBytes, waits] of LENGTHS) {
 }
 
 test('BgpMessageFramer keeps returning the error after an invalid marker', () => {
-  const framer = new Framer()
+  const framer = new BgpMessageFramer()
   framer.push(stream.slice(1))
   for (let times = 0; times < 2; times++) {
-    const next = framer.next(PLAIN)
+    const next = framer.next(STANDARD_MAX_BYTES)
     assert(next !== null && 'malformed' in next && next.malformed.subcode === 1)
     framer.push(stream)
   }
 })
 
 test('BgpMessageFramer allows the maximum size to change between two messages of one segment', () => {
-  const framer = new Framer()
-  framer.push(Buffer.concat([messageAround(4, ''), messageAround(2, new Uint8Array(5000))]))
-  assert(framer.next(PLAIN) instanceof Uint8Array)
+  const framer = new BgpMessageFramer()
+  framer.push(Buffer.concat([frameBgpMessage(4, ''), frameBgpMessage(2, new Uint8Array(5000))]))
+  assert(framer.next(STANDARD_MAX_BYTES) instanceof Uint8Array)
   assert(framer.next(65_535) instanceof Uint8Array)
 })

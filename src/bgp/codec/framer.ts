@@ -3,26 +3,26 @@
  * Splits a TCP byte stream into BGP messages. The caller fetches one message at a time, because an OPEN changes how the
  * following bytes are decoded, even within one segment.
  */
-import { checkHeader, HEADER_BYTES } from './header.ts'
-import type { Malformed } from './message.ts'
+import { BGP_HEADER_BYTES, checkHeader } from './header.ts'
+import type { MalformedMessage } from './message.ts'
 
-const NOTHING: Uint8Array = new Uint8Array(0)
+const NO_BYTES: Uint8Array = new Uint8Array(0)
 
-export class Framer {
-  #buffer = NOTHING
+export class BgpMessageFramer {
+  #buffer = NO_BYTES
   #start = 0
   #end = 0
 
   /** Appends bytes received from the socket. The caller must not modify them afterwards. */
   push(bytes: Uint8Array): void {
-    const waiting = this.pendingBytes
-    if (waiting === 0) {
+    const pending = this.pendingBytes
+    if (pending === 0) {
       this.#buffer = bytes
       this.#start = 0
       this.#end = bytes.length
       return
     }
-    if (this.#end + bytes.length > this.#buffer.length) this.#grow(waiting + bytes.length)
+    if (this.#end + bytes.length > this.#buffer.length) this.#grow(pending + bytes.length)
     this.#buffer.set(bytes, this.#end)
     this.#end += bytes.length
   }
@@ -37,21 +37,21 @@ export class Framer {
    * negotiated maximum message size. After a malformed header the message boundaries are lost, and every further call
    * returns the same error.
    */
-  next(maxBytes: number): Uint8Array | Malformed | null {
-    const waiting = this.#buffer.subarray(this.#start, this.#end)
-    if (waiting.length < HEADER_BYTES) return null
-    const malformed = checkHeader(waiting, maxBytes)
+  next(maxBytes: number): Uint8Array | MalformedMessage | null {
+    const pending = this.#buffer.subarray(this.#start, this.#end)
+    if (pending.length < BGP_HEADER_BYTES) return null
+    const malformed = checkHeader(pending, maxBytes)
     if (malformed !== null) return malformed
-    const length = ((waiting[16] ?? 0) << 8) | (waiting[17] ?? 0)
-    if (waiting.length < length) return null
+    const length = ((pending[16] ?? 0) << 8) | (pending[17] ?? 0)
+    if (pending.length < length) return null
     this.#start += length
     // Release the buffer so that an idle connection holds no memory.
     if (this.#start === this.#end) this.#reset()
-    return waiting.subarray(0, length)
+    return pending.subarray(0, length)
   }
 
   #reset(): void {
-    this.#buffer = NOTHING
+    this.#buffer = NO_BYTES
     this.#start = 0
     this.#end = 0
   }
@@ -61,10 +61,10 @@ export class Framer {
    * of times. The caller's buffer is never written to.
    */
   #grow(needed: number): void {
-    const wider = new Uint8Array(needed * 2)
-    wider.set(this.#buffer.subarray(this.#start, this.#end))
+    const grown = new Uint8Array(needed * 2)
+    grown.set(this.#buffer.subarray(this.#start, this.#end))
     this.#end -= this.#start
     this.#start = 0
-    this.#buffer = wider
+    this.#buffer = grown
   }
 }

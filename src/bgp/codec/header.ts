@@ -1,68 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Encodes and validates the BGP message header (RFC 4271 §4.1, §6.1). */
-import type { Malformed } from './message.ts'
+import type { MalformedMessage } from './message.ts'
 
-export const HEADER_BYTES = 19
+export const BGP_HEADER_BYTES = 19
 const MARKER_BYTES = 16
 /**
  * Maximum size of a BGP message in bytes without extended messages (RFC 8654). It always applies to OPEN and KEEPALIVE.
  */
-export const PLAIN_MAX_BYTES = 4096
+export const MAX_STANDARD_MESSAGE_BYTES = 4096
 
-export const MESSAGE_TYPES = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const
+export const BGP_MESSAGE_TYPES = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const
 /** Minimum message size in bytes, indexed by message type code. 0 marks an undefined type. */
-const LEAST_BYTES: readonly number[] = [0, 29, 23, 21, 19, 23]
+const MIN_BYTES_BY_TYPE: readonly number[] = [0, 29, 23, 21, 19, 23]
 
 /** NOTIFICATION error codes that the BGP codec reports (RFC 4271 §4.5, RFC 7313 §5). */
-export const ERROR_CODES = { header: 1, open: 2, update: 3, routeRefresh: 7 } as const
+export const NOTIFICATION_ERROR_CODES = { header: 1, open: 2, update: 3, routeRefresh: 7 } as const
 const NOT_SYNCHRONIZED = 1
 const BAD_LENGTH = 2
 const BAD_TYPE = 3
 
 /** Contents of the NOTIFICATION to send for a malformed message. */
-type Complaint = Readonly<{ code: number; subcode: number; data?: Uint8Array }>
+type NotificationFields = Readonly<{ code: number; subcode: number; data?: Uint8Array }>
 
 /** Builds the decode result for a malformed BGP message, which resets the session. `data` is copied. */
-export function malformed({ code, subcode, data }: Complaint, why: string): Malformed {
+export function buildMalformedResult({ code, subcode, data }: NotificationFields, why: string): MalformedMessage {
   return { malformed: { code, subcode, data: data?.slice() ?? new Uint8Array(0), why } }
 }
 
 /** Builds a Bad Message Length error, whose data is the length field of the header. */
-export function badLength(bytes: Uint8Array, why: string): Malformed {
-  return malformed({ code: ERROR_CODES.header, subcode: BAD_LENGTH, data: bytes.subarray(16, 18) }, why)
+export function buildBadLengthError(bytes: Uint8Array, why: string): MalformedMessage {
+  return buildMalformedResult(
+    { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_LENGTH, data: bytes.subarray(16, 18) },
+    why,
+  )
 }
 
 /**
  * Validates the BGP header at the start of `bytes`, which must hold at least 19 bytes. Returns the error, or null if
  * the header is valid.
  */
-export function checkHeader(bytes: Uint8Array, maxBytes: number): Malformed | null {
+export function checkHeader(bytes: Uint8Array, maxBytes: number): MalformedMessage | null {
   for (let at = 0; at < MARKER_BYTES; at++) {
     if (bytes[at] === 0xff) continue
-    return malformed({ code: ERROR_CODES.header, subcode: NOT_SYNCHRONIZED }, 'the marker is not all ones')
+    return buildMalformedResult(
+      { code: NOTIFICATION_ERROR_CODES.header, subcode: NOT_SYNCHRONIZED },
+      'the marker is not all ones',
+    )
   }
   const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
   const type = bytes[18] ?? 0
-  if (length < HEADER_BYTES || length > maxBytes) return badLength(bytes, `a message of ${length} bytes`)
-  const least = LEAST_BYTES[type] ?? 0
-  if (least === 0) {
+  if (length < BGP_HEADER_BYTES || length > maxBytes) return buildBadLengthError(bytes, `a message of ${length} bytes`)
+  const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
+  if (minLength === 0) {
     const data = bytes.subarray(18, 19)
-    return malformed({ code: ERROR_CODES.header, subcode: BAD_TYPE, data }, `a message of unknown type ${type}`)
+    return buildMalformedResult(
+      { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_TYPE, data },
+      `a message of unknown type ${type}`,
+    )
   }
-  const most = type === MESSAGE_TYPES.open || type === MESSAGE_TYPES.keepalive ? PLAIN_MAX_BYTES : maxBytes
-  if (length < least || length > most) return badLength(bytes, `a message of type ${type} with ${length} bytes`)
+  const maxLength =
+    type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
+  if (length < minLength || length > maxLength)
+    return buildBadLengthError(bytes, `a message of type ${type} with ${length} bytes`)
   // RFC 4271 §4.4: a KEEPALIVE consists of the header only.
-  if (type === MESSAGE_TYPES.keepalive && length !== HEADER_BYTES) return badLength(bytes, 'a KEEPALIVE with contents')
+  if (type === BGP_MESSAGE_TYPES.keepalive && length !== BGP_HEADER_BYTES)
+    return buildBadLengthError(bytes, 'a KEEPALIVE with contents')
   return null
 }
 
 /** Returns a complete BGP message that consists of a header and the given body. */
-export function withHeader(type: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES + body.length)
+export function prependBgpHeader(type: number, body: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(BGP_HEADER_BYTES + body.length)
   bytes.fill(0xff, 0, MARKER_BYTES)
   bytes[16] = bytes.length >> 8
   bytes[17] = bytes.length & 0xff
   bytes[18] = type
-  bytes.set(body, HEADER_BYTES)
+  bytes.set(body, BGP_HEADER_BYTES)
   return bytes
 }

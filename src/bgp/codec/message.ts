@@ -10,7 +10,7 @@ import type { Cidr } from '../../lib/prefix.ts'
 export type AddressFamily = 'ipv4' | 'ipv6'
 
 /** One capability of a BGP OPEN (RFC 5492). Unsupported capabilities are kept as `unknown` for logging. */
-export type Capability =
+export type BgpCapability =
   | Readonly<{ type: 'multiprotocol'; family: AddressFamily }>
   | Readonly<{ type: 'otherFamily'; afi: number; safi: number }>
   | Readonly<{ type: 'routeRefresh' }>
@@ -18,7 +18,7 @@ export type Capability =
   /** Prefixes of `family` may have an IPv6 next hop (RFC 8950). */
   | Readonly<{ type: 'extendedNextHop'; family: AddressFamily }>
   | Readonly<{ type: 'extendedMessage' }>
-  | GracefulRestart
+  | GracefulRestartCapability
   | Readonly<{ type: 'fourOctetAs'; asn: number }>
   /** FQDN of the speaker, used only for display (draft-walton-bgp-hostname). */
   | Readonly<{ type: 'hostname'; host: string; domain: string }>
@@ -26,7 +26,7 @@ export type Capability =
   | Readonly<{ type: 'unknown'; code: number; value: Uint8Array }>
 
 /** Graceful restart capability of a BGP OPEN (RFC 4724 §3). `notification` is the N bit of RFC 8538. */
-export type GracefulRestart = Readonly<{
+export type GracefulRestartCapability = Readonly<{
   type: 'gracefulRestart'
   restarting: boolean
   notification: boolean
@@ -34,26 +34,29 @@ export type GracefulRestart = Readonly<{
   families: readonly Readonly<{ family: AddressFamily; preserved: boolean }>[]
 }>
 
-export type Open = Readonly<{
+export type OpenMessage = Readonly<{
   type: 'open'
   /** The 2-octet My Autonomous System field. It is 23456 (AS_TRANS) if the AS number needs four octets. */
   asn: number
   holdSeconds: number
   /** BGP identifier: an IPv4 address as a non-zero number (RFC 6286). */
   routerId: number
-  capabilities: readonly Capability[]
+  capabilities: readonly BgpCapability[]
 }>
 
-export type Segment = Readonly<{ type: 'sequence' | 'set' | 'confedSequence' | 'confedSet'; asns: readonly number[] }>
+export type AsPathSegment = Readonly<{
+  type: 'sequence' | 'set' | 'confedSequence' | 'confedSet'
+  asns: readonly number[]
+}>
 
 /**
  * Path attributes of a BGP route, except for its next hops, which are in `ReachableNlri`. Absent attributes are
  * undefined. Unknown transitive attributes are kept with their flags, sorted by type code.
  */
-export type Attributes = Readonly<{
+export type PathAttributes = Readonly<{
   origin?: 'igp' | 'egp' | 'incomplete'
   /** AS_PATH, with any AS4_PATH already merged into it (RFC 6793 §4.2.3). */
-  asPath?: readonly Segment[]
+  asPath?: readonly AsPathSegment[]
   med?: number
   localPref?: number
   atomicAggregate?: true
@@ -72,8 +75,8 @@ export type Attributes = Readonly<{
  * link-local (RFC 2545 §3). IPv4 prefixes may have IPv6 next hops (RFC 8950). An IPv4 next hop for IPv6 prefixes is
  * sent as ::ffff:a.b.c.d.
  */
-export type Reach = Readonly<{ family: AddressFamily; nextHops: readonly Ip[]; prefixes: readonly Cidr[] }>
-export type Unreach = Readonly<{ family: AddressFamily; prefixes: readonly Cidr[] }>
+export type ReachableNlri = Readonly<{ family: AddressFamily; nextHops: readonly Ip[]; prefixes: readonly Cidr[] }>
+export type WithdrawnNlri = Readonly<{ family: AddressFamily; prefixes: readonly Cidr[] }>
 
 /**
  * A BGP UPDATE message. `reach` and `unreach` cover both the IPv4 fields of RFC 4271 and the multiprotocol attributes
@@ -81,17 +84,17 @@ export type Unreach = Readonly<{ family: AddressFamily; prefixes: readonly Cidr[
  * prefixes, and only negotiated families occur. A prefix in both lists is reachable, so apply `unreach` first (RFC 4271
  * §4.3). If `endOfRib` is set, everything else is empty (RFC 4724 §2).
  */
-export type Update = Readonly<{
+export type UpdateMessage = Readonly<{
   type: 'update'
-  reach: readonly Reach[]
-  unreach: readonly Unreach[]
-  attributes: Attributes
+  reach: readonly ReachableNlri[]
+  unreach: readonly WithdrawnNlri[]
+  attributes: PathAttributes
   endOfRib: AddressFamily | null
   /**
    * Most severe error that does not reset the session (RFC 7606), or null. Its treatment is already applied: with
    * `treatAsWithdraw` all prefixes are in `unreach`, and discarded attributes are absent.
    */
-  flaw: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; why: string }> | null
+  updateError: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; why: string }> | null
 }>
 
 /**
@@ -99,16 +102,16 @@ export type Update = Readonly<{
  * 8203), sanitized for printing on a terminal. It is sent only if `data` is empty and the subcode is Administrative
  * Shutdown or Administrative Reset, truncated to 255 bytes at a character boundary.
  */
-export type Notification = Readonly<{
+export type NotificationMessage = Readonly<{
   type: 'notification'
   code: number
   subcode: number
   data: Uint8Array
   reason: string
 }>
-export type Keepalive = Readonly<{ type: 'keepalive' }>
+export type KeepaliveMessage = Readonly<{ type: 'keepalive' }>
 /** A BGP ROUTE-REFRESH message (RFC 2918). RFC 7313 defines the subtypes other than 0. */
-export type RouteRefresh = Readonly<{
+export type RouteRefreshMessage = Readonly<{
   type: 'routeRefresh'
   afi: number
   safi: number
@@ -116,18 +119,18 @@ export type RouteRefresh = Readonly<{
   subtype: number
 }>
 
-export type Message = Open | Update | Notification | Keepalive | RouteRefresh
+export type BgpMessage = OpenMessage | UpdateMessage | NotificationMessage | KeepaliveMessage | RouteRefreshMessage
 
 /**
  * Decode result for a malformed BGP message, which resets the session. The fields are the contents of the NOTIFICATION
  * to send.
  */
-export type Malformed = Readonly<{
+export type MalformedMessage = Readonly<{
   malformed: Readonly<{ code: number; subcode: number; data: Uint8Array; why: string }>
 }>
 
 /** Negotiated capabilities that affect how BGP messages are encoded and decoded. */
-export type Dialect = Readonly<{
+export type CodecOptions = Readonly<{
   /** True if AS numbers have four octets in AS_PATH and AGGREGATOR (RFC 6793). */
   fourOctetAs: boolean
   families: ReadonlySet<AddressFamily>
@@ -140,7 +143,7 @@ export type Dialect = Readonly<{
 }>
 
 /** BGP codec options that apply until the OPEN messages have been exchanged. */
-export const INITIAL_DIALECT: Dialect = {
+export const INITIAL_CODEC_OPTIONS: CodecOptions = {
   fourOctetAs: false,
   families: new Set(['ipv4']),
   extendedNextHop: new Set(),

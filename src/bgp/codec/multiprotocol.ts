@@ -7,10 +7,10 @@
  *     AFI 2 | SAFI 1 | prefixes
  */
 import type { Ip } from '../../lib/ip.ts'
-import { asIpv6, ipBytes, readIp } from '../../lib/ip-bytes.ts'
-import { afiOf, familyOf, UNICAST } from './family.ts'
-import type { AddressFamily, Dialect, Reach, Unreach } from './message.ts'
-import { readPrefixes } from './nlri.ts'
+import { ipFromBytes, ipToBytes, mapToIpv6 } from '../../lib/ip-bytes.ts'
+import { SAFI_UNICAST, toAddressFamily, toAfi } from './family.ts'
+import type { AddressFamily, CodecOptions, ReachableNlri, WithdrawnNlri } from './message.ts'
+import { decodeNlriPrefixes } from './nlri.ts'
 
 const FAMILY_BYTES = 3
 
@@ -18,55 +18,55 @@ const FAMILY_BYTES = 3
  * Reason why a multiprotocol attribute was not decoded. `ignored` means that its family was not negotiated, and
  * `unreadable` that its prefixes cannot be determined (RFC 7606 §7.11).
  */
-export type Unread = Readonly<{ ignored: string }> | Readonly<{ unreadable: string }>
+export type UndecodedNlri = Readonly<{ ignored: string }> | Readonly<{ unreadable: string }>
 
-function familyIn(value: Uint8Array, { families }: Dialect): AddressFamily | Unread {
+function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFamily | UndecodedNlri {
   if (value.length < FAMILY_BYTES) return { unreadable: `${value.length} bytes` }
   const [afi, safi] = [((value[0] ?? 0) << 8) | (value[1] ?? 0), value[2] ?? 0]
-  const family = familyOf(afi, safi)
+  const family = toAddressFamily(afi, safi)
   if (family !== null && families.has(family)) return family
   return { ignored: `AFI ${afi} SAFI ${safi}, which was not negotiated` }
 }
 
 /** Decodes the value of an MP_REACH_NLRI attribute, or returns why it is ignored or malformed. */
-export function readReach(value: Uint8Array, dialect: Dialect): Reach | Unread {
-  const family = familyIn(value, dialect)
+export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions): ReachableNlri | UndecodedNlri {
+  const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
   const length = value[FAMILY_BYTES] ?? 0
   const start = FAMILY_BYTES + 1
   // The byte after the next hop is reserved and ignored. It formerly held the number of SNPAs (RFC 4760 §3).
   if (start + length + 1 > value.length) return { unreadable: 'a next hop past the end' }
-  const nextHops = readNextHops(value.subarray(start, start + length), family, dialect)
+  const nextHops = readNextHops(value.subarray(start, start + length), family, codecOptions)
   if (nextHops === null) return { unreadable: `a next hop of ${length} bytes for ${family}` }
-  const prefixes = readPrefixes(value.subarray(start + length + 1), family)
+  const prefixes = decodeNlriPrefixes(value.subarray(start + length + 1), family)
   return prefixes === null ? { unreadable: 'prefixes too long or cut short' } : { family, nextHops, prefixes }
 }
 
-function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: Dialect): Ip[] | null {
-  if (bytes.length === 4 && family === 'ipv4') return [readIp(bytes, 'ipv4')]
+function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: CodecOptions): Ip[] | null {
+  if (bytes.length === 4 && family === 'ipv4') return [ipFromBytes(bytes, 'ipv4')]
   if (family === 'ipv4' && !extendedNextHop.has(family)) return null
   if (bytes.length !== 16 && bytes.length !== 32) return null
-  const nextHops = [readIp(bytes, 'ipv6')]
-  if (bytes.length === 32) nextHops.push(readIp(bytes.subarray(16), 'ipv6'))
+  const nextHops = [ipFromBytes(bytes, 'ipv6')]
+  if (bytes.length === 32) nextHops.push(ipFromBytes(bytes.subarray(16), 'ipv6'))
   return nextHops
 }
 
 /** Decodes the value of an MP_UNREACH_NLRI attribute, or returns why it is ignored or malformed. */
-export function readUnreach(value: Uint8Array, dialect: Dialect): Unreach | Unread {
-  const family = familyIn(value, dialect)
+export function decodeMpUnreachNlri(value: Uint8Array, codecOptions: CodecOptions): WithdrawnNlri | UndecodedNlri {
+  const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
-  const prefixes = readPrefixes(value.subarray(FAMILY_BYTES), family)
+  const prefixes = decodeNlriPrefixes(value.subarray(FAMILY_BYTES), family)
   return prefixes === null ? { unreadable: 'prefixes too long or cut short' } : { family, prefixes }
 }
 
 /** Encodes the part of an MP_REACH_NLRI value that precedes the prefixes: AFI, SAFI and next hops. */
-export function reachHead({ family, nextHops }: Pick<Reach, 'family' | 'nextHops'>): Uint8Array {
-  const addresses = nextHops.map((nextHop) => ipBytes(family === 'ipv6' ? asIpv6(nextHop) : nextHop))
+export function encodeMpReachHeader({ family, nextHops }: Pick<ReachableNlri, 'family' | 'nextHops'>): Uint8Array {
+  const addresses = nextHops.map((nextHop) => ipToBytes(family === 'ipv6' ? mapToIpv6(nextHop) : nextHop))
   const length = addresses.reduce((sum, bytes) => sum + bytes.length, 0)
-  return Buffer.concat([unreachHead(family), Uint8Array.of(length), ...addresses, Uint8Array.of(0)])
+  return Buffer.concat([encodeMpUnreachHeader(family), Uint8Array.of(length), ...addresses, Uint8Array.of(0)])
 }
 
 /** Encodes the part of an MP_UNREACH_NLRI value that precedes the prefixes: AFI and SAFI. */
-export function unreachHead(family: AddressFamily): Uint8Array {
-  return Uint8Array.of(0, afiOf(family), UNICAST)
+export function encodeMpUnreachHeader(family: AddressFamily): Uint8Array {
+  return Uint8Array.of(0, toAfi(family), SAFI_UNICAST)
 }

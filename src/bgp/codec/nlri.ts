@@ -3,13 +3,13 @@
  * Encodes and decodes NLRI prefixes (RFC 4271 §4.3): one byte with the length in bits, followed by as many bytes as
  * those bits need.
  */
-import { WIDTH } from '../../lib/ip.ts'
-import { readIp } from '../../lib/ip-bytes.ts'
+import { ADDRESS_BITS } from '../../lib/ip.ts'
+import { ipFromBytes } from '../../lib/ip-bytes.ts'
 import type { Cidr } from '../../lib/prefix.ts'
 import type { AddressFamily } from './message.ts'
 
 /** Returns the size in bytes of a prefix in NLRI encoding. */
-export function prefixBytes({ prefixBits }: Cidr): number {
+export function getEncodedPrefixSize({ prefixBits }: Cidr): number {
   return 1 + ((prefixBits + 7) >> 3)
 }
 
@@ -17,12 +17,12 @@ export function prefixBytes({ prefixBits }: Cidr): number {
  * Decodes all prefixes of an NLRI field. Returns null if a prefix length is too large for the family or the last prefix
  * is truncated. Bits beyond the prefix length are irrelevant (RFC 4271 §4.3) and are cleared.
  */
-export function readPrefixes(bytes: Uint8Array, family: AddressFamily): Cidr[] | null {
+export function decodeNlriPrefixes(bytes: Uint8Array, family: AddressFamily): Cidr[] | null {
   const prefixes: Cidr[] = []
   for (let at = 0; at < bytes.length; ) {
     const prefixBits = bytes[at] ?? 0
     const end = at + 1 + ((prefixBits + 7) >> 3)
-    if (prefixBits > WIDTH[family] || end > bytes.length) return null
+    if (prefixBits > ADDRESS_BITS[family] || end > bytes.length) return null
     prefixes.push({ family, first: readNetwork(bytes.subarray(at + 1, end), family, prefixBits), prefixBits })
     at = end
   }
@@ -40,14 +40,14 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
   const hostBits = BigInt(128 - prefixBits)
   const whole = new Uint8Array(16)
   whole.set(bytes)
-  return (readIp(whole, 'ipv6').bits >> hostBits) << hostBits
+  return (ipFromBytes(whole, 'ipv6').bits >> hostBits) << hostBits
 }
 
 /**
  * Writes a prefix in NLRI encoding at offset `at` and returns the offset after it. `out` must have space for
  * `getEncodedPrefixSize(cidr)` bytes.
  */
-export function writePrefix(out: Uint8Array, at: number, cidr: Cidr): number {
+export function writeNlriPrefix(out: Uint8Array, at: number, cidr: Cidr): number {
   const { family, first, prefixBits } = cidr
   const bytes = (prefixBits + 7) >> 3
   out[at] = prefixBits

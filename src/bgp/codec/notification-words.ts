@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats BGP NOTIFICATION messages with the names from IANA's registry of BGP error codes. */
-import type { Notification } from './message.ts'
-import { CEASE, hardResetCause } from './notification.ts'
+import type { NotificationMessage } from './message.ts'
+import { CEASE, decodeHardResetCause } from './notification.ts'
 
-type Names = Readonly<{ name: string; subcodes: readonly (string | undefined)[] }>
+type ErrorCodeNames = Readonly<{ name: string; subcodes: readonly (string | undefined)[] }>
 
 /** Names indexed by error code and then by subcode, both starting at 0. */
-const CODES: readonly (Names | undefined)[] = [
+const ERROR_CODE_NAMES: readonly (ErrorCodeNames | undefined)[] = [
   undefined,
   {
     name: 'message header error',
@@ -80,14 +80,14 @@ const CODES: readonly (Names | undefined)[] = [
  * Formats a BGP NOTIFICATION as text, for example `Cease: administrative shutdown ("moved to rack 4")`. A Hard Reset
  * includes its encapsulated cause (RFC 8538).
  */
-export function notificationWords({ code, subcode, data, reason }: Omit<Notification, 'type'>): string {
-  const cause = code === CEASE.code && subcode === CEASE.hardReset ? hardResetCause(data) : null
-  const because = cause === null ? '' : `, ${wordsOf(cause.code, cause.subcode)}`
-  return `${wordsOf(code, subcode)}${because}${reason === '' ? '' : ` ("${reason}")`}`
+export function formatNotification({ code, subcode, data, reason }: Omit<NotificationMessage, 'type'>): string {
+  const cause = code === CEASE.code && subcode === CEASE.hardReset ? decodeHardResetCause(data) : null
+  const causeText = cause === null ? '' : `, ${formatErrorCode(cause.code, cause.subcode)}`
+  return `${formatErrorCode(code, subcode)}${causeText}${reason === '' ? '' : ` ("${reason}")`}`
 }
 
-function wordsOf(code: number, subcode: number): string {
-  const names = CODES[code]
+function formatErrorCode(code: number, subcode: number): string {
+  const names = ERROR_CODE_NAMES[code]
   if (names === undefined) return `error ${code}, subcode ${subcode}`
   const name = names.subcodes[subcode]
   if (name !== undefined) return `${names.name}: ${name}`

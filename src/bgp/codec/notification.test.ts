@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FOUR_OCTETS, messageAround } from '../../../test/fuzz/bgp-vectors.ts'
+import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
 import { toHex } from '../../lib/bytes.ts'
-import { decode, encode } from './codec.ts'
-import { notificationWords } from './notification-words.ts'
+import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
+import { formatNotification } from './notification-words.ts'
 
 const hex = (text: string): string => toHex(new TextEncoder().encode(text))
 
 /** Each case has a NOTIFICATION body in hex and its expected human-readable form. */
-const WORDS: [string, string][] = [
+const FORMAT_CASES: [string, string][] = [
   ['01 01', 'message header error: connection not synchronized'],
   ['01 02 0012', 'message header error: bad message length'],
   ['02 02', 'OPEN message error: bad peer AS'],
@@ -45,16 +45,16 @@ const WORDS: [string, string][] = [
   ['00 00', 'error 0, subcode 0'],
   ['ff ff', 'error 255, subcode 255'],
 ]
-for (const [body, words] of WORDS) {
-  test(`NOTIFICATION body ${body.slice(0, 40)} is formatted as: ${words.slice(0, 80)}`, () => {
-    const answer = decode(messageAround(3, body), FOUR_OCTETS)
-    assert(!('malformed' in answer) && answer.type === 'notification')
-    assert.equal(notificationWords(answer), words)
-    assert.deepEqual(encode(answer, FOUR_OCTETS), messageAround(3, body))
+for (const [body, expected] of FORMAT_CASES) {
+  test(`NOTIFICATION body ${body.slice(0, 40)} is formatted as: ${expected.slice(0, 80)}`, () => {
+    const result = decodeBgpMessage(frameBgpMessage(3, body), FOUR_OCTET_AS_OPTIONS)
+    assert(!('malformed' in result) && result.type === 'notification')
+    assert.equal(formatNotification(result), expected)
+    assert.deepEqual(encodeBgpMessage(result, FOUR_OCTET_AS_OPTIONS), frameBgpMessage(3, body))
   })
 }
 
-const SENT: [string, number, string, string][] = [
+const ENCODE_CASES: [string, number, string, string][] = [
   ['a shutdown reason', 2, 'moved', `06 02 05 ${hex('moved')}`],
   ['a reset reason', 4, 'moved', `06 04 05 ${hex('moved')}`],
   ['an empty reason', 2, '', '06 02'],
@@ -62,16 +62,19 @@ const SENT: [string, number, string, string][] = [
   ['a reason of 256 characters', 2, 'a'.repeat(256), `06 02 ff ${'61'.repeat(255)}`],
   ['a reason whose size limit falls inside a character', 2, `${'a'.repeat(253)}–`, `06 02 fd ${'61'.repeat(253)}`],
 ]
-for (const [name, subcode, reason, body] of SENT) {
+for (const [name, subcode, reason, body] of ENCODE_CASES) {
   test(`Cease NOTIFICATION with ${name} is encoded as ${body.slice(0, 24)}`, () => {
-    const bytes = encode({ type: 'notification', code: 6, subcode, data: new Uint8Array(0), reason }, FOUR_OCTETS)
-    assert.deepEqual(bytes, messageAround(3, body))
+    const bytes = encodeBgpMessage(
+      { type: 'notification', code: 6, subcode, data: new Uint8Array(0), reason },
+      FOUR_OCTET_AS_OPTIONS,
+    )
+    assert.deepEqual(bytes, frameBgpMessage(3, body))
   })
 }
 
 test('encodeNotification truncates data that exceeds the maximum message size', () => {
   const data = new Uint8Array(5000).fill(7)
-  const bytes = encode({ type: 'notification', code: 3, subcode: 5, data, reason: '' }, FOUR_OCTETS)
+  const bytes = encodeBgpMessage({ type: 'notification', code: 3, subcode: 5, data, reason: '' }, FOUR_OCTET_AS_OPTIONS)
   assert.equal(bytes.length, 4096)
   assert.equal(bytes[4095], 7)
 })

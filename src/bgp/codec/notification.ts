@@ -3,9 +3,9 @@
  * Encodes and decodes BGP NOTIFICATION messages (RFC 4271 §4.5): code, subcode and data. For some Cease subcodes the
  * data is a shutdown communication (RFC 9003).
  */
-import { HEADER_BYTES, MESSAGE_TYPES, withHeader } from './header.ts'
-import type { Dialect, Notification } from './message.ts'
-import { readText, writeText } from './text.ts'
+import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, prependBgpHeader } from './header.ts'
+import type { CodecOptions, NotificationMessage } from './message.ts'
+import { decodeSanitizedText, encodeLengthPrefixedText } from './text.ts'
 
 /** Error code and subcodes of the BGP Cease NOTIFICATION (RFC 4486, RFC 8538, RFC 9384). */
 export const CEASE = {
@@ -19,33 +19,37 @@ export const CEASE = {
   hardReset: 9,
   bfdDown: 10,
 } as const
-const WITH_TEXT: ReadonlySet<number> = new Set([CEASE.shutdown, CEASE.reset])
+const SUBCODES_WITH_COMMUNICATION: ReadonlySet<number> = new Set([CEASE.shutdown, CEASE.reset])
 /** Maximum length of a BGP shutdown communication in bytes (RFC 9003 §2). */
-export const LONGEST_TEXT_BYTES = 255
+export const MAX_SHUTDOWN_COMMUNICATION_BYTES = 255
 
 /** Decodes a NOTIFICATION message whose header is already validated, so that it has at least 21 bytes. */
-export function decodeNotification(bytes: Uint8Array): Notification {
-  const [code = 0, subcode = 0] = bytes.subarray(HEADER_BYTES)
-  const data = bytes.slice(HEADER_BYTES + 2)
-  return { type: 'notification', code, subcode, data, reason: reasonIn(code, subcode, data) }
+export function decodeNotification(bytes: Uint8Array): NotificationMessage {
+  const [code = 0, subcode = 0] = bytes.subarray(BGP_HEADER_BYTES)
+  const data = bytes.slice(BGP_HEADER_BYTES + 2)
+  return { type: 'notification', code, subcode, data, reason: decodeShutdownCommunication(code, subcode, data) }
 }
 
-function reasonIn(code: number, subcode: number, data: Uint8Array): string {
+function decodeShutdownCommunication(code: number, subcode: number, data: Uint8Array): string {
   if (code !== CEASE.code) return ''
   if (subcode === CEASE.hardReset) {
-    const inner = hardResetCause(data)
-    return inner === null || inner.subcode === subcode ? '' : reasonIn(inner.code, inner.subcode, data.subarray(2))
+    const inner = decodeHardResetCause(data)
+    return inner === null || inner.subcode === subcode
+      ? ''
+      : decodeShutdownCommunication(inner.code, inner.subcode, data.subarray(2))
   }
   const length = data[0] ?? 0
   // RFC 9003 §4: a shutdown communication with an invalid length is ignored.
-  return WITH_TEXT.has(subcode) && length < data.length ? readText(data.subarray(1, 1 + length)) : ''
+  return SUBCODES_WITH_COMMUNICATION.has(subcode) && length < data.length
+    ? decodeSanitizedText(data.subarray(1, 1 + length))
+    : ''
 }
 
 /**
  * Returns the code and subcode encapsulated in the data of a Hard Reset (RFC 8538 §3.1), or null if the data is too
  * short.
  */
-export function hardResetCause(data: Uint8Array): Readonly<{ code: number; subcode: number }> | null {
+export function decodeHardResetCause(data: Uint8Array): Readonly<{ code: number; subcode: number }> | null {
   const [code, subcode] = data
   return code === undefined || subcode === undefined ? null : { code, subcode }
 }
@@ -54,9 +58,12 @@ export function hardResetCause(data: Uint8Array): Readonly<{ code: number; subco
  * Encodes a NOTIFICATION message, truncating `data` to the maximum message size. If `data` is empty and the subcode
  * allows it, `reason` is sent as a shutdown communication.
  */
-export function encodeNotification(notification: Notification, { maxBytes }: Dialect): Uint8Array {
+export function encodeNotification(notification: NotificationMessage, { maxBytes }: CodecOptions): Uint8Array {
   const { code, subcode, data, reason } = notification
-  const tells = data.length === 0 && reason !== '' && code === CEASE.code && WITH_TEXT.has(subcode)
-  const rest = tells ? writeText(reason, LONGEST_TEXT_BYTES) : data.subarray(0, maxBytes - HEADER_BYTES - 2)
-  return withHeader(MESSAGE_TYPES.notification, Uint8Array.of(code, subcode, ...rest))
+  const sendsCommunication =
+    data.length === 0 && reason !== '' && code === CEASE.code && SUBCODES_WITH_COMMUNICATION.has(subcode)
+  const rest = sendsCommunication
+    ? encodeLengthPrefixedText(reason, MAX_SHUTDOWN_COMMUNICATION_BYTES)
+    : data.subarray(0, maxBytes - BGP_HEADER_BYTES - 2)
+  return prependBgpHeader(BGP_MESSAGE_TYPES.notification, Uint8Array.of(code, subcode, ...rest))
 }

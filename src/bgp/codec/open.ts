@@ -10,17 +10,23 @@
  * (RFC 5492).
  */
 import { decodeCapability, encodeCapabilities } from './capabilities.ts'
-import { ERROR_CODES, HEADER_BYTES, MESSAGE_TYPES, malformed, withHeader } from './header.ts'
-import type { Capability, Malformed, Open } from './message.ts'
+import {
+  BGP_HEADER_BYTES,
+  BGP_MESSAGE_TYPES,
+  buildMalformedResult,
+  NOTIFICATION_ERROR_CODES,
+  prependBgpHeader,
+} from './header.ts'
+import type { BgpCapability, MalformedMessage, OpenMessage } from './message.ts'
 
 const VERSION = 4
-const CAPABILITIES = 2
-const EXTENDED = 255
+const CAPABILITIES_PARAMETER_TYPE = 2
+const EXTENDED_PARAMETERS_TYPE = 255
 /** Size in bytes of the type and length fields of an optional parameter, by format. */
-const PARAMETER_HEAD = { plain: 2, extended: 3 } as const
+const PARAMETER_HEADER_BYTES = { plain: 2, extended: 3 } as const
 const FIXED_BYTES = 10
 /** Subcodes of the OPEN Message Error NOTIFICATION (RFC 4271 §6.2, RFC 5492 §5). */
-export const OPEN_SUBCODES = {
+export const OPEN_ERROR_SUBCODES = {
   unspecific: 0,
   version: 1,
   peerAs: 2,
@@ -30,76 +36,82 @@ export const OPEN_SUBCODES = {
   capability: 7,
 } as const
 
-function complain(subcode: keyof typeof OPEN_SUBCODES, why: string, data?: Uint8Array): Malformed {
-  return malformed({ code: ERROR_CODES.open, subcode: OPEN_SUBCODES[subcode], ...(data && { data }) }, why)
+function buildOpenError(subcode: keyof typeof OPEN_ERROR_SUBCODES, why: string, data?: Uint8Array): MalformedMessage {
+  return buildMalformedResult(
+    { code: NOTIFICATION_ERROR_CODES.open, subcode: OPEN_ERROR_SUBCODES[subcode], ...(data && { data }) },
+    why,
+  )
 }
 
 /**
  * Decodes an OPEN message whose header is already validated, so that it has at least 29 bytes. Returns the OPEN error
  * if it is malformed.
  */
-export function decodeOpen(bytes: Uint8Array): Open | Malformed {
-  const body = bytes.subarray(HEADER_BYTES)
+export function decodeOpen(bytes: Uint8Array): OpenMessage | MalformedMessage {
+  const body = bytes.subarray(BGP_HEADER_BYTES)
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   // The error data is the highest supported version, in two bytes.
-  if (body[0] !== VERSION) return complain('version', `version ${body[0]}`, Uint8Array.of(0, VERSION))
+  if (body[0] !== VERSION) return buildOpenError('version', `version ${body[0]}`, Uint8Array.of(0, VERSION))
   const [asn, holdSeconds, routerId] = [view.getUint16(1), view.getUint16(3), view.getUint32(5)]
-  if (asn === 0) return complain('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
-  if (holdSeconds === 1 || holdSeconds === 2) return complain('holdTime', `hold time ${holdSeconds} s`)
-  if (routerId === 0) return complain('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.
+  if (asn === 0) return buildOpenError('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
+  if (holdSeconds === 1 || holdSeconds === 2) return buildOpenError('holdTime', `hold time ${holdSeconds} s`)
+  if (routerId === 0) return buildOpenError('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.
   const capabilities = decodeParameters(body)
   if ('malformed' in capabilities) return capabilities
   if (capabilities.some((found) => found.type === 'fourOctetAs' && found.asn === 0)) {
-    return complain('peerAs', 'AS number 0 in its capability') // RFC 7607 reserves AS 0.
+    return buildOpenError('peerAs', 'AS number 0 in its capability') // RFC 7607 reserves AS 0.
   }
-  return { type: 'open', asn, holdSeconds, routerId, capabilities: withoutEarlier(capabilities) }
+  return { type: 'open', asn, holdSeconds, routerId, capabilities: keepLastRestartCapability(capabilities) }
 }
 
 /** Removes all graceful restart capabilities except the last, which is the only one that applies (RFC 4724 §3). */
-function withoutEarlier(capabilities: readonly Capability[]): Capability[] {
+function keepLastRestartCapability(capabilities: readonly BgpCapability[]): BgpCapability[] {
   const last = capabilities.findLast(({ type }) => type === 'gracefulRestart')
   return capabilities.filter((capability) => capability.type !== 'gracefulRestart' || capability === last)
 }
 
-function decodeParameters(body: Uint8Array): Capability[] | Malformed {
+function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage {
   const length = body[FIXED_BYTES - 1] ?? 0
   // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
-  if (length === 0 || body[FIXED_BYTES] !== EXTENDED) {
+  if (length === 0 || body[FIXED_BYTES] !== EXTENDED_PARAMETERS_TYPE) {
     const parameters = body.subarray(FIXED_BYTES)
-    if (parameters.length !== length) return complain('unspecific', 'the parameters do not end with the message')
+    if (parameters.length !== length) return buildOpenError('unspecific', 'the parameters do not end with the message')
     return readParameters(parameters, 'plain')
   }
   const parameters = body.subarray(FIXED_BYTES + 3)
   const extended = ((body[FIXED_BYTES + 1] ?? 0) << 8) | (body[FIXED_BYTES + 2] ?? 0)
   if (body.length < FIXED_BYTES + 3 || parameters.length !== extended) {
-    return complain('unspecific', 'the extended parameters do not end with the message')
+    return buildOpenError('unspecific', 'the extended parameters do not end with the message')
   }
   return readParameters(parameters, 'extended')
 }
 
-function readParameters(bytes: Uint8Array, format: keyof typeof PARAMETER_HEAD): Capability[] | Malformed {
-  const found: Capability[] = []
-  const head = PARAMETER_HEAD[format]
+function readParameters(
+  bytes: Uint8Array,
+  format: keyof typeof PARAMETER_HEADER_BYTES,
+): BgpCapability[] | MalformedMessage {
+  const found: BgpCapability[] = []
+  const head = PARAMETER_HEADER_BYTES[format]
   for (let at = 0; at < bytes.length; ) {
     const [type, high, low] = [bytes[at], bytes[at + 1] ?? 0, bytes[at + 2] ?? 0]
     const start = at + head
     const end = start + (format === 'plain' ? high : (high << 8) | low)
-    if (end > bytes.length) return complain('unspecific', 'a parameter past the end')
-    if (type !== CAPABILITIES) return complain('parameter', `optional parameter ${type}`)
-    const malformation = readCapabilities(bytes.subarray(start, end), found)
-    if (malformation !== null) return malformation
+    if (end > bytes.length) return buildOpenError('unspecific', 'a parameter past the end')
+    if (type !== CAPABILITIES_PARAMETER_TYPE) return buildOpenError('parameter', `optional parameter ${type}`)
+    const error = readCapabilities(bytes.subarray(start, end), found)
+    if (error !== null) return error
     at = end
   }
   return found
 }
 
-function readCapabilities(bytes: Uint8Array, found: Capability[]): Malformed | null {
+function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedMessage | null {
   for (let at = 0; at < bytes.length; ) {
     const [code, length] = [bytes[at] ?? 0, bytes[at + 1] ?? 0]
     const end = at + 2 + length
-    if (end > bytes.length) return complain('unspecific', `capability ${code} past the end`)
+    if (end > bytes.length) return buildOpenError('unspecific', `capability ${code} past the end`)
     const capabilities = decodeCapability(code, bytes.subarray(at + 2, end))
-    if (capabilities === null) return complain('unspecific', `capability ${code} with ${length} bytes`)
+    if (capabilities === null) return buildOpenError('unspecific', `capability ${code} with ${length} bytes`)
     found.push(...capabilities)
     at = end
   }
@@ -110,9 +122,9 @@ function readCapabilities(bytes: Uint8Array, found: Capability[]): Malformed | n
  * Encodes an OPEN message with all capabilities in one optional parameter. Uses the extended format of RFC 9072 only if
  * they do not fit the standard one.
  */
-export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: Open): Uint8Array {
+export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMessage): Uint8Array {
   const value = encodeCapabilities(capabilities)
-  const head = parametersHead(value.length)
+  const head = encodeParametersHeader(value.length)
   const body = new Uint8Array(FIXED_BYTES - 1 + head.length + value.length)
   const view = new DataView(body.buffer)
   view.setUint8(0, VERSION)
@@ -121,14 +133,22 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: Open): 
   view.setUint32(5, routerId)
   body.set(head, FIXED_BYTES - 1)
   body.set(value, FIXED_BYTES - 1 + head.length)
-  return withHeader(MESSAGE_TYPES.open, body)
+  return prependBgpHeader(BGP_MESSAGE_TYPES.open, body)
 }
 
 /** Returns the bytes from the Optional Parameters Length field through the length field of the single parameter. */
-function parametersHead(length: number): readonly number[] {
+function encodeParametersHeader(length: number): readonly number[] {
   if (length === 0) return [0]
-  const whole = PARAMETER_HEAD.plain + length
-  if (whole < EXTENDED) return [whole, CAPABILITIES, length]
-  const extended = PARAMETER_HEAD.extended + length
-  return [EXTENDED, EXTENDED, extended >> 8, extended & 0xff, CAPABILITIES, length >> 8, length & 0xff]
+  const whole = PARAMETER_HEADER_BYTES.plain + length
+  if (whole < EXTENDED_PARAMETERS_TYPE) return [whole, CAPABILITIES_PARAMETER_TYPE, length]
+  const extended = PARAMETER_HEADER_BYTES.extended + length
+  return [
+    EXTENDED_PARAMETERS_TYPE,
+    EXTENDED_PARAMETERS_TYPE,
+    extended >> 8,
+    extended & 0xff,
+    CAPABILITIES_PARAMETER_TYPE,
+    length >> 8,
+    length & 0xff,
+  ]
 }

@@ -3,14 +3,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { FOUR_OCTETS, INTERNAL, TWO_OCTETS } from '../../../test/fuzz/bgp-vectors.ts'
-import { WIDTH } from '../../lib/ip.ts'
-import { type Cidr, mask } from '../../lib/prefix.ts'
-import { decode, encode } from './codec.ts'
-import type { AddressFamily, Attributes, Capability, Dialect, Message, Open, Update } from './message.ts'
+import { FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
+import { ADDRESS_BITS } from '../../lib/ip.ts'
+import { type Cidr, maskIp } from '../../lib/prefix.ts'
+import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
+import type {
+  AddressFamily,
+  BgpCapability,
+  BgpMessage,
+  CodecOptions,
+  OpenMessage,
+  PathAttributes,
+  UpdateMessage,
+} from './message.ts'
 
-const LONG: Dialect = { ...INTERNAL, maxBytes: 65_535 }
-const word = fc.integer({ min: 0, max: 0xffff_ffff })
+const EXTENDED_MESSAGES: CodecOptions = { ...IBGP_OPTIONS, maxBytes: 65_535 }
+const uint32 = fc.integer({ min: 0, max: 0xffff_ffff })
 const asn = fc.oneof(fc.integer({ min: 1, max: 0xffff_ffff }), fc.integer({ min: 1, max: 70_000 }))
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength })
 const name = fc.string({ unit: fc.constantFrom('a', 'é', '–', '中', ' ', '"'), maxLength: 20 })
@@ -18,8 +26,8 @@ const family = fc.constantFrom<AddressFamily>('ipv4', 'ipv6')
 
 function prefix(of: AddressFamily): fc.Arbitrary<Cidr> {
   return fc
-    .tuple(fc.bigInt(0n, (1n << BigInt(WIDTH[of])) - 1n), fc.integer({ min: 0, max: WIDTH[of] }))
-    .map(([bits, prefixBits]) => ({ family: of, first: mask({ family: of, bits }, prefixBits).bits, prefixBits }))
+    .tuple(fc.bigInt(0n, (1n << BigInt(ADDRESS_BITS[of])) - 1n), fc.integer({ min: 0, max: ADDRESS_BITS[of] }))
+    .map(([bits, prefixBits]) => ({ family: of, first: maskIp({ family: of, bits }, prefixBits).bits, prefixBits }))
 }
 
 function prefixes(of: AddressFamily): fc.Arbitrary<Cidr[]> {
@@ -36,23 +44,23 @@ function segments(types: readonly ('sequence' | 'set' | 'confedSequence' | 'conf
   return fc.array(fc.record({ type: fc.constantFrom(...types), asns }), { maxLength: 4 })
 }
 
-const large = fc.tuple(word, word, word).map((parts) => parts.join(':'))
+const large = fc.tuple(uint32, uint32, uint32).map((parts) => parts.join(':'))
 
-function attributes(dialect: Dialect): fc.Arbitrary<Attributes> {
-  const confederation = dialect.fourOctetAs ? (['confedSequence', 'confedSet'] as const) : []
+function attributes(codecOptions: CodecOptions): fc.Arbitrary<PathAttributes> {
+  const confederation = codecOptions.fourOctetAs ? (['confedSequence', 'confedSet'] as const) : []
   const optional = {
-    med: word,
+    med: uint32,
     atomicAggregate: fc.constant<true>(true),
-    aggregator: fc.record({ asn, address: word }),
-    communities: fc.array(word, { minLength: 1, maxLength: 80 }).map(unique),
+    aggregator: fc.record({ asn, address: uint32 }),
+    communities: fc.array(uint32, { minLength: 1, maxLength: 80 }).map(unique),
     largeCommunities: fc.array(large, { minLength: 1, maxLength: 1 }),
     unknown: fc
       .tuple(fc.integer({ min: 40, max: 127 }), fc.constantFrom(0xc0, 0xe0), bytes(300))
       .map(([code, flags, value]) => [{ flags, code, value }]),
-    ...(dialect.internal && {
-      localPref: word,
-      originatorId: word,
-      clusterList: fc.array(word, { minLength: 1, maxLength: 5 }),
+    ...(codecOptions.internal && {
+      localPref: uint32,
+      originatorId: uint32,
+      clusterList: fc.array(uint32, { minLength: 1, maxLength: 5 }),
     }),
   }
   const mandatory = {
@@ -63,26 +71,38 @@ function attributes(dialect: Dialect): fc.Arbitrary<Attributes> {
   return fc.record({ ...mandatory, ...optional }, { requiredKeys: [...requiredKeys] })
 }
 
-function update(dialect: Dialect): fc.Arbitrary<Update> {
-  const old = fc.record({
+function update(codecOptions: CodecOptions): fc.Arbitrary<UpdateMessage> {
+  const ipv4Nlri = fc.record({
     family: fc.constant<AddressFamily>('ipv4'),
     nextHops: hop4.map((hop) => [hop]),
     prefixes: prefixes('ipv4'),
   })
   const over6 = fc.record({ family: fc.constant<AddressFamily>('ipv4'), nextHops: hops6, prefixes: prefixes('ipv4') })
   const ipv6 = fc.record({ family: fc.constant<AddressFamily>('ipv6'), nextHops: hops6, prefixes: prefixes('ipv6') })
-  const gone = (of: AddressFamily) => fc.record({ family: fc.constant(of), prefixes: prefixes(of) })
+  const withdrawal = (of: AddressFamily) => fc.record({ family: fc.constant(of), prefixes: prefixes(of) })
   const listed = fc
-    .tuple(fc.option(old), fc.option(fc.oneof(over6, ipv6)), fc.option(gone('ipv4')), fc.option(gone('ipv6')))
+    .tuple(
+      fc.option(ipv4Nlri),
+      fc.option(fc.oneof(over6, ipv6)),
+      fc.option(withdrawal('ipv4')),
+      fc.option(withdrawal('ipv6')),
+    )
     .filter((parts) => parts.some((part) => part !== null))
-  return fc.tuple(listed, attributes(dialect)).map(([[first, second, gone4, gone6], found]) => {
+  return fc.tuple(listed, attributes(codecOptions)).map(([[first, second, withdrawn4, withdrawn6], found]) => {
     const reach = [first, second].filter((part) => part !== null)
-    const unreach = [gone4, gone6].filter((part) => part !== null)
-    return { type: 'update', reach, unreach, attributes: reach.length > 0 ? found : {}, endOfRib: null, flaw: null }
+    const unreach = [withdrawn4, withdrawn6].filter((part) => part !== null)
+    return {
+      type: 'update',
+      reach,
+      unreach,
+      attributes: reach.length > 0 ? found : {},
+      endOfRib: null,
+      updateError: null,
+    }
   })
 }
 
-const capability: fc.Arbitrary<Capability> = fc.oneof(
+const capability: fc.Arbitrary<BgpCapability> = fc.oneof(
   fc.record({ type: fc.constant('multiprotocol' as const), family }),
   fc.record({ type: fc.constant('otherFamily' as const), afi: fc.integer({ min: 3, max: 65_535 }), safi: fc.nat(255) }),
   fc.constantFrom(
@@ -107,7 +127,7 @@ const capability: fc.Arbitrary<Capability> = fc.oneof(
  * Generates OPENs with at most one graceful restart and one extended next hop capability, because the codec drops or
  * merges duplicates.
  */
-const open: fc.Arbitrary<Open> = fc.record({
+const open: fc.Arbitrary<OpenMessage> = fc.record({
   type: fc.constant('open' as const),
   asn: fc.integer({ min: 1, max: 65_535 }),
   holdSeconds: fc.oneof(fc.constant(0), fc.integer({ min: 3, max: 65_535 })),
@@ -120,34 +140,34 @@ const open: fc.Arbitrary<Open> = fc.record({
 
 const notification = fc
   .record({ code: fc.nat(255).filter((code) => code !== 6), subcode: fc.nat(255), data: bytes(500) })
-  .map((parts): Message => ({ type: 'notification', reason: '', ...parts }))
+  .map((parts): BgpMessage => ({ type: 'notification', reason: '', ...parts }))
 const refresh = fc
   .record({ family, subtype: fc.nat(255) })
-  .map((parts): Message => ({ type: 'routeRefresh', afi: parts.family === 'ipv4' ? 1 : 2, safi: 1, ...parts }))
+  .map((parts): BgpMessage => ({ type: 'routeRefresh', afi: parts.family === 'ipv4' ? 1 : 2, safi: 1, ...parts }))
 const endOfRib = family.map(
-  (of): Message => ({ type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: of, flaw: null }),
+  (of): BgpMessage => ({ type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: of, updateError: null }),
 )
 
-const DIALECTS: [string, Dialect][] = [
-  ['an external peer', FOUR_OCTETS],
-  ['an internal peer', INTERNAL],
-  ['a peer with 2-octet AS numbers', TWO_OCTETS],
-  ['a peer with extended messages', LONG],
+const PEER_CASES: [string, CodecOptions][] = [
+  ['an external peer', FOUR_OCTET_AS_OPTIONS],
+  ['an internal peer', IBGP_OPTIONS],
+  ['a peer with 2-octet AS numbers', TWO_OCTET_AS_OPTIONS],
+  ['a peer with extended messages', EXTENDED_MESSAGES],
 ]
-for (const [who, dialect] of DIALECTS) {
-  test(`BGP messages round-trip through the codec for ${who}`, () => {
-    const message: fc.Arbitrary<Message> = fc.oneof(
-      { arbitrary: update(dialect), weight: 6 },
+for (const [peerKind, codecOptions] of PEER_CASES) {
+  test(`BGP messages round-trip through the codec for ${peerKind}`, () => {
+    const message: fc.Arbitrary<BgpMessage> = fc.oneof(
+      { arbitrary: update(codecOptions), weight: 6 },
       open,
       notification,
       refresh,
       endOfRib,
     )
     fc.assert(
-      fc.property(message, (said) => {
-        const written = encode(said, dialect)
+      fc.property(message, (original) => {
+        const written = encodeBgpMessage(original, codecOptions)
         // Records from fast-check have no prototype, whereas their clones do.
-        assert.deepEqual(decode(written, dialect), structuredClone(said))
+        assert.deepEqual(decodeBgpMessage(written, codecOptions), structuredClone(original))
       }),
       { numRuns: 500 },
     )

@@ -8,7 +8,7 @@ const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const ENCODER = new TextEncoder()
 
 /** Decodes UTF-8 text from a peer, replacing invalid sequences and terminal control characters with U+FFFD. */
-export function readText(bytes: Uint8Array): string {
+export function decodeSanitizedText(bytes: Uint8Array): string {
   return DECODER.decode(bytes).replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '\u{fffd}')
 }
 
@@ -16,8 +16,8 @@ export function readText(bytes: Uint8Array): string {
  * Encodes text as a length byte followed by UTF-8, truncated at a character boundary to at most `maxBytes` bytes (255
  * or fewer).
  */
-export function writeText(text: string, maxBytes: number): Uint8Array {
-  const room = new Uint8Array(maxBytes)
-  const { written } = ENCODER.encodeInto(text, room)
-  return Uint8Array.of(written, ...room.subarray(0, written))
+export function encodeLengthPrefixedText(text: string, maxBytes: number): Uint8Array {
+  const buffer = new Uint8Array(maxBytes)
+  const { written } = ENCODER.encodeInto(text, buffer)
+  return Uint8Array.of(written, ...buffer.subarray(0, written))
 }

@@ -5,12 +5,18 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FOUR_OCTETS, INTERNAL, messageAround, TWO_OCTETS, updateAround } from '../../../test/fuzz/bgp-vectors.ts'
+import {
+  buildUpdateFromHex,
+  FOUR_OCTET_AS_OPTIONS,
+  frameBgpMessage,
+  IBGP_OPTIONS,
+  TWO_OCTET_AS_OPTIONS,
+} from '../../../test/fuzz/bgp-vectors.ts'
 import { fromHex, toHex } from '../../lib/bytes.ts'
 import { formatIp } from '../../lib/ip.ts'
 import { formatCidr } from '../../lib/prefix.ts'
-import { decode } from './codec.ts'
-import type { Attributes, Dialect, Malformed, Message, Update } from './message.ts'
+import { decodeBgpMessage } from './codec.ts'
+import type { BgpMessage, CodecOptions, MalformedMessage, PathAttributes, UpdateMessage } from './message.ts'
 
 const ORIGIN = '40 01 01 00'
 const AS_PATH = '40 02 06 0201 0000fbf6'
@@ -22,25 +28,27 @@ const HOP6 = '20010db8000900000000000000000002'
 const LINK6 = 'fe800000000000000000000000000002'
 const MP_REACH = `80 0e 1c 0002 01 10 ${HOP6} 00 30 20010db8000c`
 const MP_UNREACH = '80 0f 0a 0002 01 30 20010db8000d'
-const EXTENDED: Dialect = { ...FOUR_OCTETS, maxBytes: 65_535 }
-const NO_EXTENDED_NEXT_HOP: Dialect = { ...FOUR_OCTETS, extendedNextHop: new Set() }
-const ONLY_IPV4: Dialect = { ...FOUR_OCTETS, families: new Set(['ipv4']) }
-const ONLY_IPV6: Dialect = { ...FOUR_OCTETS, families: new Set(['ipv6']) }
+const EXTENDED: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, maxBytes: 65_535 }
+const NO_EXTENDED_NEXT_HOP: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, extendedNextHop: new Set() }
+const ONLY_IPV4: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, families: new Set(['ipv4']) }
+const ONLY_IPV6: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, families: new Set(['ipv6']) }
 
 /**
  * Summarizes a decode result as the treatment of its most severe error, followed by withdrawn (`-`) and reachable (`+`)
  * prefixes.
  */
-function outcomeOf(answer: Message | Malformed): string {
-  if ('malformed' in answer) return `reset ${answer.malformed.code}/${answer.malformed.subcode}`
-  assert(answer.type === 'update')
-  assert([...answer.reach, ...answer.unreach].every(({ prefixes }) => prefixes.length > 0))
-  if (answer.flaw?.treatment === 'treatAsWithdraw') assert.deepEqual(answer.attributes, {})
+function summarizeResult(result: BgpMessage | MalformedMessage): string {
+  if ('malformed' in result) return `reset ${result.malformed.code}/${result.malformed.subcode}`
+  assert(result.type === 'update')
+  assert([...result.reach, ...result.unreach].every(({ prefixes }) => prefixes.length > 0))
+  if (result.updateError?.treatment === 'treatAsWithdraw') assert.deepEqual(result.attributes, {})
   const parts = [
-    answer.flaw === null ? 'fine' : { treatAsWithdraw: 'withdraw', attributeDiscard: 'discard' }[answer.flaw.treatment],
-    ...answer.unreach.flatMap(({ prefixes }) => prefixes.map((prefix) => `-${formatCidr(prefix)}`)),
-    ...answer.reach.flatMap(({ prefixes }) => prefixes.map((prefix) => `+${formatCidr(prefix)}`)),
-    ...(answer.endOfRib ? [`end of ${answer.endOfRib}`] : []),
+    result.updateError === null
+      ? 'fine'
+      : { treatAsWithdraw: 'withdraw', attributeDiscard: 'discard' }[result.updateError.treatment],
+    ...result.unreach.flatMap(({ prefixes }) => prefixes.map((prefix) => `-${formatCidr(prefix)}`)),
+    ...result.reach.flatMap(({ prefixes }) => prefixes.map((prefix) => `+${formatCidr(prefix)}`)),
+    ...(result.endOfRib ? [`end of ${result.endOfRib}`] : []),
   ]
   return parts.join(' ')
 }
@@ -49,7 +57,7 @@ type Row = [
   name: string,
   attributes: string,
   outcome: string,
-  more?: Partial<{ nlri: string; gone: string; by: Dialect }>,
+  more?: Partial<{ nlri: string; gone: string; by: CodecOptions }>,
 ]
 
 /** Each UPDATE has the row's attributes and announces 192.0.2.0/24 unless the row overrides the NLRI. */
@@ -120,7 +128,7 @@ const ROWS: Row[] = [
     'withdraw -192.0.2.0/24',
   ],
   ['2-octet AS numbers on a 4-octet session', `${ORIGIN} 40 02 04 0201 fbf6 ${NEXT_HOP}`, 'withdraw -192.0.2.0/24'],
-  ['4-octet AS numbers on a 2-octet session', BASE, 'withdraw -192.0.2.0/24', { by: TWO_OCTETS }],
+  ['4-octet AS numbers on a 2-octet session', BASE, 'withdraw -192.0.2.0/24', { by: TWO_OCTET_AS_OPTIONS }],
   ['AS number 0 in AS_PATH', `${ORIGIN} 40 02 06 0201 00000000 ${NEXT_HOP}`, 'withdraw -192.0.2.0/24'],
   ['NEXT_HOP of 0 bytes', `${BASE6} 40 03 00`, 'withdraw -192.0.2.0/24'],
   ['NEXT_HOP of 3 bytes', `${BASE6} 40 03 03 0a0900`, 'withdraw -192.0.2.0/24'],
@@ -133,18 +141,18 @@ const ROWS: Row[] = [
   ['MED of 0 bytes', `${BASE} 80 04 00`, 'withdraw -192.0.2.0/24'],
   ['LOCAL_PREF from an external peer', `${BASE} 40 05 04 00000064`, 'discard +192.0.2.0/24'],
   ['LOCAL_PREF of 1 byte from an external peer', `${BASE} 40 05 01 64`, 'discard +192.0.2.0/24'],
-  ['LOCAL_PREF from an internal peer', `${BASE} 40 05 04 00000064`, 'fine +192.0.2.0/24', { by: INTERNAL }],
-  ['LOCAL_PREF of 1 byte from an internal peer', `${BASE} 40 05 01 64`, 'withdraw -192.0.2.0/24', { by: INTERNAL }],
+  ['LOCAL_PREF from an internal peer', `${BASE} 40 05 04 00000064`, 'fine +192.0.2.0/24', { by: IBGP_OPTIONS }],
+  ['LOCAL_PREF of 1 byte from an internal peer', `${BASE} 40 05 01 64`, 'withdraw -192.0.2.0/24', { by: IBGP_OPTIONS }],
   ['ATOMIC_AGGREGATE of 1 byte', `${BASE} 40 06 01 00`, 'discard +192.0.2.0/24'],
   ['a 2-octet AGGREGATOR on a 4-octet session', `${BASE} c0 07 06 fbf60a090002`, 'discard +192.0.2.0/24'],
   ['AS number 0 in AGGREGATOR', `${BASE} c0 07 08 000000000a090002`, 'discard +192.0.2.0/24'],
   ['communities of 0 bytes', `${BASE} c0 08 00`, 'withdraw -192.0.2.0/24'],
   ['communities of 6 bytes', `${BASE} c0 08 06 000000000000`, 'withdraw -192.0.2.0/24'],
   ['ORIGINATOR_ID from an external peer', `${BASE} 80 09 04 0a090001`, 'discard +192.0.2.0/24'],
-  ['ORIGINATOR_ID of 5 bytes', `${BASE} 80 09 05 0a09000100`, 'withdraw -192.0.2.0/24', { by: INTERNAL }],
+  ['ORIGINATOR_ID of 5 bytes', `${BASE} 80 09 05 0a09000100`, 'withdraw -192.0.2.0/24', { by: IBGP_OPTIONS }],
   ['CLUSTER_LIST from an external peer', `${BASE} 80 0a 04 0a090001`, 'discard +192.0.2.0/24'],
-  ['CLUSTER_LIST of 0 bytes', `${BASE} 80 0a 00`, 'withdraw -192.0.2.0/24', { by: INTERNAL }],
-  ['CLUSTER_LIST of 5 bytes', `${BASE} 80 0a 05 0a09000100`, 'withdraw -192.0.2.0/24', { by: INTERNAL }],
+  ['CLUSTER_LIST of 0 bytes', `${BASE} 80 0a 00`, 'withdraw -192.0.2.0/24', { by: IBGP_OPTIONS }],
+  ['CLUSTER_LIST of 5 bytes', `${BASE} 80 0a 05 0a09000100`, 'withdraw -192.0.2.0/24', { by: IBGP_OPTIONS }],
   ['extended communities of 7 bytes', `${BASE} c0 10 07 00000000000000`, 'withdraw -192.0.2.0/24'],
   ['IPv6 extended communities of 19 bytes', `${BASE} c0 19 13 ${'00'.repeat(19)}`, 'withdraw -192.0.2.0/24'],
   ['AS4_PATH from a 4-octet AS speaker', `${BASE} c0 11 06 0201 00000000`, 'discard +192.0.2.0/24'],
@@ -291,9 +299,9 @@ const ROWS: Row[] = [
   ['End-of-RIB plus withdrawn prefixes', '80 0f 03 0002 01', 'fine -192.0.2.0/24', { nlri: '', gone: NET }],
   ['End-of-RIB flagged transitive', 'c0 0f 03 0002 01', 'withdraw', { nlri: '' }],
 ]
-for (const [name, attributes, outcome, { nlri = NET, gone = '', by = FOUR_OCTETS } = {}] of ROWS) {
+for (const [name, attributes, outcome, { nlri = NET, gone = '', by = FOUR_OCTET_AS_OPTIONS } = {}] of ROWS) {
   test(`decodeUpdate handles an UPDATE with ${name} (result: ${outcome})`, () => {
-    assert.equal(outcomeOf(decode(updateAround(attributes, nlri, gone), by)), outcome)
+    assert.equal(summarizeResult(decodeBgpMessage(buildUpdateFromHex(attributes, nlri, gone), by)), outcome)
   })
 }
 
@@ -307,70 +315,70 @@ const BODIES: [string, string][] = [
 ]
 for (const [name, body] of BODIES) {
   test(`decodeUpdate resets the session on ${name}`, () => {
-    assert.equal(outcomeOf(decode(messageAround(2, body), FOUR_OCTETS)), 'reset 3/1')
+    assert.equal(summarizeResult(decodeBgpMessage(frameBgpMessage(2, body), FOUR_OCTET_AS_OPTIONS)), 'reset 3/1')
   })
 }
 
-function flawOf(attributes: string): Update['flaw'] {
-  const answer = decode(updateAround(attributes, NET), FOUR_OCTETS)
-  assert(!('malformed' in answer) && answer.type === 'update')
-  return answer.flaw
+function decodeUpdateError(attributes: string): UpdateMessage['updateError'] {
+  const result = decodeBgpMessage(buildUpdateFromHex(attributes, NET), FOUR_OCTET_AS_OPTIONS)
+  assert(!('malformed' in result) && result.type === 'update')
+  return result.updateError
 }
 
 test('decodeUpdate reports the first of the most severe errors', () => {
   const discard = '40 06 01 00'
   const withdraw = '80 04 00'
-  assert.deepEqual(flawOf(`${discard} ${withdraw} c0 08 00 ${BASE}`), {
+  assert.deepEqual(decodeUpdateError(`${discard} ${withdraw} c0 08 00 ${BASE}`), {
     treatment: 'treatAsWithdraw',
     why: 'med: 0 bytes',
   })
-  assert.deepEqual(flawOf(`${discard} ${BASE} ${ORIGIN}`), {
+  assert.deepEqual(decodeUpdateError(`${discard} ${BASE} ${ORIGIN}`), {
     treatment: 'attributeDiscard',
     why: 'atomicAggregate: 1 bytes',
   })
 })
 
 test('decodeUpdate returns the offending attribute as NOTIFICATION data', () => {
-  const answer = decode(updateAround(`${BASE} 40 63 01 00`, NET), FOUR_OCTETS)
-  assert('malformed' in answer)
-  assert.equal(toHex(answer.malformed.data), '40630100')
+  const result = decodeBgpMessage(buildUpdateFromHex(`${BASE} 40 63 01 00`, NET), FOUR_OCTET_AS_OPTIONS)
+  assert('malformed' in result)
+  assert.equal(toHex(result.malformed.data), '40630100')
 })
 
 test('decodeUpdate returns the same result for 100 identical malformed UPDATEs', () => {
-  const bytes = updateAround(`40 01 01 03 ${AS_PATH}`)
-  const first = decode(bytes, FOUR_OCTETS)
-  for (let times = 0; times < 100; times++) assert.deepEqual(decode(bytes, FOUR_OCTETS), first)
+  const bytes = buildUpdateFromHex(`40 01 01 03 ${AS_PATH}`)
+  const first = decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS)
+  for (let times = 0; times < 100; times++) assert.deepEqual(decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS), first)
 })
 
 /** Attributes expected after decoding, including after errors that only discard an attribute. */
-const VALUES: [string, string, Dialect, Attributes][] = [
-  ['an invalid ATOMIC_AGGREGATE is discarded', '40 06 01 00', FOUR_OCTETS, {}],
-  ['a second MED is discarded', '80 04 04 00000001 80 04 04 00000002', FOUR_OCTETS, { med: 1 }],
-  ['LOCAL_PREF from an external peer is discarded', '40 05 04 00000064', FOUR_OCTETS, {}],
-  ['LOCAL_PREF', '40 05 04 00000064', INTERNAL, { localPref: 100 }],
+const VALUES: [string, string, CodecOptions, PathAttributes][] = [
+  ['an invalid ATOMIC_AGGREGATE is discarded', '40 06 01 00', FOUR_OCTET_AS_OPTIONS, {}],
+  ['a second MED is discarded', '80 04 04 00000001 80 04 04 00000002', FOUR_OCTET_AS_OPTIONS, { med: 1 }],
+  ['LOCAL_PREF from an external peer is discarded', '40 05 04 00000064', FOUR_OCTET_AS_OPTIONS, {}],
+  ['LOCAL_PREF', '40 05 04 00000064', IBGP_OPTIONS, { localPref: 100 }],
   [
     'ORIGINATOR_ID and CLUSTER_LIST from an internal peer are kept',
     '80 09 04 0a090001 80 0a 08 0a09000200000001',
-    INTERNAL,
+    IBGP_OPTIONS,
     { originatorId: 0x0a09_0001, clusterList: [0x0a09_0002, 1] },
   ],
-  ['the maximum MED is kept', '80 04 04 ffffffff', FOUR_OCTETS, { med: 0xffff_ffff }],
+  ['the maximum MED is kept', '80 04 04 ffffffff', FOUR_OCTET_AS_OPTIONS, { med: 0xffff_ffff }],
   [
     'communities are sorted and deduplicated',
     'c0 08 0c ffffff01 00010002 ffffff01',
-    FOUR_OCTETS,
+    FOUR_OCTET_AS_OPTIONS,
     { communities: [0x0001_0002, 0xffff_ff01] },
   ],
   [
     'large communities are sorted and deduplicated',
     'c0 20 30 ffffffff0000000000000000 00000002 00000000 00000001 00000002 00000000 00000000 00000002 00000000 00000001',
-    FOUR_OCTETS,
+    FOUR_OCTET_AS_OPTIONS,
     { largeCommunities: ['2:0:0', '2:0:1', '4294967295:0:0'] },
   ],
   [
     'only transitive unknown attributes are kept, sorted and with their flags',
     'e0 64 01 aa c0 63 00 80 62 01 bb c0 10 08 0002fbf600000001',
-    FOUR_OCTETS,
+    FOUR_OCTET_AS_OPTIONS,
     {
       unknown: [
         { flags: 0xc0, code: 16, value: fromHex('0002fbf600000001') },
@@ -380,13 +388,13 @@ const VALUES: [string, string, Dialect, Attributes][] = [
     },
   ],
 ]
-for (const [name, more, dialect, expected] of VALUES) {
+for (const [name, more, codecOptions, expected] of VALUES) {
   test(`decodeUpdate attribute values: ${name}`, () => {
-    const answer = decode(updateAround(`${BASE} ${more}`, NET), dialect)
-    assert(!('malformed' in answer) && answer.type === 'update')
+    const result = decodeBgpMessage(buildUpdateFromHex(`${BASE} ${more}`, NET), codecOptions)
+    assert(!('malformed' in result) && result.type === 'update')
     const asPath = [{ type: 'sequence' as const, asns: [64502] }]
-    assert.deepEqual(answer.attributes, { origin: 'igp', asPath, ...expected })
-    assert.deepEqual(answer.reach[0]?.nextHops.map(formatIp), ['10.9.0.2'])
+    assert.deepEqual(result.attributes, { origin: 'igp', asPath, ...expected })
+    assert.deepEqual(result.reach[0]?.nextHops.map(formatIp), ['10.9.0.2'])
   })
 }
 
@@ -395,13 +403,15 @@ test('decodeUpdate accepts an AS path of 2,048 numbers and treats one of 2,049 a
     [0, 'fine +192.0.2.0/24'],
     [1, 'withdraw -192.0.2.0/24'],
   ] as const) {
-    const segments = [...Array.from({ length: 8 }, () => 255), 8 + extra].map((count) => segmentOf(count)).join('')
+    const segments = [...Array.from({ length: 8 }, () => 255), 8 + extra]
+      .map((count) => buildSegmentHex(count))
+      .join('')
     const length = (segments.length / 2).toString(16).padStart(4, '0')
-    const bytes = updateAround(`${ORIGIN} 50 02 ${length} ${segments} ${NEXT_HOP}`, NET)
-    assert.equal(outcomeOf(decode(bytes, EXTENDED)), outcome)
+    const bytes = buildUpdateFromHex(`${ORIGIN} 50 02 ${length} ${segments} ${NEXT_HOP}`, NET)
+    assert.equal(summarizeResult(decodeBgpMessage(bytes, EXTENDED)), outcome)
   }
 })
 
-function segmentOf(count: number): string {
+function buildSegmentHex(count: number): string {
   return `02${count.toString(16).padStart(2, '0')}${'0000fbf6'.repeat(count)}`
 }

@@ -7,70 +7,92 @@
  */
 import type { Ip } from '../../lib/ip.ts'
 import type { Cidr } from '../../lib/prefix.ts'
-import { CODES, SUBCODES } from './attribute-table.ts'
-import { type ReadAttributes, readAttributes } from './attributes.ts'
-import { asMalformed, discarded, type Flaw, Flaws } from './flaws.ts'
-import { ERROR_CODES, HEADER_BYTES, malformed } from './header.ts'
-import type { AddressFamily, Dialect, Malformed, Reach, Unreach, Update } from './message.ts'
-import { readPrefixes } from './nlri.ts'
+import { ATTRIBUTE_TYPE_CODES, UPDATE_ERROR_SUBCODES } from './attribute-table.ts'
+import { type DecodedAttributes, decodePathAttributes } from './attributes.ts'
+import { buildDiscardError, toSessionResetError, type UpdateError, UpdateErrorCollector } from './flaws.ts'
+import { BGP_HEADER_BYTES, buildMalformedResult, NOTIFICATION_ERROR_CODES } from './header.ts'
+import type {
+  AddressFamily,
+  CodecOptions,
+  MalformedMessage,
+  ReachableNlri,
+  UpdateMessage,
+  WithdrawnNlri,
+} from './message.ts'
+import { decodeNlriPrefixes } from './nlri.ts'
 
 const LENGTHS_BYTES = 4
-const NOTHING: Omit<Update, 'endOfRib'> = { type: 'update', reach: [], unreach: [], attributes: {}, flaw: null }
+const EMPTY_UPDATE: Omit<UpdateMessage, 'endOfRib'> = {
+  type: 'update',
+  reach: [],
+  unreach: [],
+  attributes: {},
+  updateError: null,
+}
 
 /** The three variable-length fields of an UPDATE, with the prefixes decoded. */
-type Fields = Readonly<{ withdrawn: Cidr[]; attributes: Uint8Array; reached: Cidr[] }>
+type UpdateFields = Readonly<{ withdrawn: Cidr[]; attributes: Uint8Array; announced: Cidr[] }>
 
 /**
  * Decodes an UPDATE message whose header is already validated, so that it has at least 23 bytes. Returns the UPDATE
  * error if the session must be reset.
  */
-export function decodeUpdate(bytes: Uint8Array, dialect: Dialect): Update | Malformed {
-  const body = bytes.subarray(HEADER_BYTES)
-  const fields = split(body)
+export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): UpdateMessage | MalformedMessage {
+  const body = bytes.subarray(BGP_HEADER_BYTES)
+  const fields = splitUpdate(body)
   if ('malformed' in fields) return fields
   // RFC 4724 §2: an empty UPDATE is the End-of-RIB marker for IPv4.
-  if (body.length === LENGTHS_BYTES) return { ...NOTHING, endOfRib: dialect.families.has('ipv4') ? 'ipv4' : null }
-  const flaws = new Flaws()
-  const read = readAttributes(fields.attributes, dialect, flaws)
-  const missing = missingIn(fields, read)
-  if (missing !== null) flaws.add(missing)
-  if (!dialect.families.has('ipv4') && fields.withdrawn.length + fields.reached.length > 0) {
-    flaws.add(discarded('IPv4 prefixes, which were not negotiated'))
+  if (body.length === LENGTHS_BYTES)
+    return { ...EMPTY_UPDATE, endOfRib: codecOptions.families.has('ipv4') ? 'ipv4' : null }
+  const errors = new UpdateErrorCollector()
+  const read = decodePathAttributes(fields.attributes, codecOptions, errors)
+  const missing = findMissingAttribute(fields, read)
+  if (missing !== null) errors.add(missing)
+  if (!codecOptions.families.has('ipv4') && fields.withdrawn.length + fields.announced.length > 0) {
+    errors.add(buildDiscardError('IPv4 prefixes, which were not negotiated'))
   }
-  const worst = flaws.worst
-  if (worst !== null && endsSession(worst, fields, read)) return asMalformed(worst)
-  return assemble(fields, read, { dialect, flaw: worst })
+  const worst = errors.worst
+  if (worst !== null && requiresSessionReset(worst, fields, read)) return toSessionResetError(worst)
+  return assembleUpdate(fields, read, { codecOptions, updateError: worst })
 }
 
-function split(body: Uint8Array): Fields | Malformed {
+function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   const withdrawnEnd = 2 + view.getUint16(0)
   const attributesStart = withdrawnEnd + 2
   const attributesEnd = attributesStart > body.length ? Infinity : attributesStart + view.getUint16(withdrawnEnd)
   if (attributesEnd > body.length) {
-    return malformed({ code: ERROR_CODES.update, subcode: SUBCODES.malformedList }, 'fields past the end of the UPDATE')
+    return buildMalformedResult(
+      { code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.malformedList },
+      'fields past the end of the UPDATE',
+    )
   }
-  const withdrawn = readPrefixes(body.subarray(2, withdrawnEnd), 'ipv4')
-  const reached = readPrefixes(body.subarray(attributesEnd), 'ipv4')
+  const withdrawn = decodeNlriPrefixes(body.subarray(2, withdrawnEnd), 'ipv4')
+  const announced = decodeNlriPrefixes(body.subarray(attributesEnd), 'ipv4')
   // RFC 7606 §5.3: prefixes that cannot be parsed cannot be withdrawn, so the session is reset.
-  if (withdrawn === null || reached === null) {
+  if (withdrawn === null || announced === null) {
     const why = 'IPv4 prefixes too long or cut short'
-    return malformed({ code: ERROR_CODES.update, subcode: SUBCODES.network }, why)
+    return buildMalformedResult({ code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.network }, why)
   }
-  return { withdrawn, attributes: body.subarray(attributesStart, attributesEnd), reached }
+  return { withdrawn, attributes: body.subarray(attributesStart, attributesEnd), announced }
 }
 
 /**
  * Returns the error for a missing mandatory attribute (RFC 7606 §3 d), or null. NEXT_HOP is mandatory only with
  * prefixes in the IPv4 NLRI field (RFC 4760 §3).
  */
-function missingIn({ reached }: Fields, { draft, present }: ReadAttributes): Flaw | null {
-  if (reached.length === 0 && (draft.mpReach?.prefixes.length ?? 0) === 0) return null
-  const wanted = reached.length > 0 ? (['origin', 'asPath', 'nextHop'] as const) : (['origin', 'asPath'] as const)
-  const missing = wanted.find((name) => !present.has(CODES[name]))
+function findMissingAttribute({ announced }: UpdateFields, { draft, present }: DecodedAttributes): UpdateError | null {
+  if (announced.length === 0 && (draft.mpReach?.prefixes.length ?? 0) === 0) return null
+  const mandatory = announced.length > 0 ? (['origin', 'asPath', 'nextHop'] as const) : (['origin', 'asPath'] as const)
+  const missing = mandatory.find((name) => !present.has(ATTRIBUTE_TYPE_CODES[name]))
   if (missing === undefined) return null
-  const data = Uint8Array.of(CODES[missing])
-  return { treatment: 'treatAsWithdraw', subcode: SUBCODES.missingWellKnown, data, why: `${missing} is missing` }
+  const data = Uint8Array.of(ATTRIBUTE_TYPE_CODES[missing])
+  return {
+    treatment: 'treatAsWithdraw',
+    subcode: UPDATE_ERROR_SUBCODES.missingWellKnown,
+    data,
+    why: `${missing} is missing`,
+  }
 }
 
 /**
@@ -78,45 +100,59 @@ function missingIn({ reached }: Fields, { draft, present }: ReadAttributes): Fla
  * treat-as-withdraw error may have hidden some, so the session is reset (RFC 7606 §5.2). Prefixes of a family that was
  * not negotiated do not matter.
  */
-function endsSession({ treatment }: Flaw, { reached }: Fields, { draft, present }: ReadAttributes): boolean {
+function requiresSessionReset(
+  { treatment }: UpdateError,
+  { announced }: UpdateFields,
+  { draft, present }: DecodedAttributes,
+): boolean {
   if (treatment !== 'treatAsWithdraw') return treatment === 'reset'
-  const otherFamily = present.has(CODES.mpReach) && draft.mpReach === undefined
-  const reaches = reached.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || otherFamily
+  const otherFamily = present.has(ATTRIBUTE_TYPE_CODES.mpReach) && draft.mpReach === undefined
+  const hasAnnouncements = announced.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || otherFamily
   const onlyUnreach = present.size === 1 && draft.mpUnreach !== undefined
-  return !reaches && !onlyUnreach
+  return !hasAnnouncements && !onlyUnreach
 }
 
-type Outcome = Readonly<{ dialect: Dialect; flaw: Flaw | null }>
+type AssembleOptions = Readonly<{ codecOptions: CodecOptions; updateError: UpdateError | null }>
 
-function assemble(fields: Fields, { draft, present }: ReadAttributes, { dialect, flaw }: Outcome): Update {
+function assembleUpdate(
+  fields: UpdateFields,
+  { draft, present }: DecodedAttributes,
+  { codecOptions, updateError }: AssembleOptions,
+): UpdateMessage {
   const { nextHop, mpReach, mpUnreach, ...attributes } = draft
-  const old = dialect.families.has('ipv4') ? fields : { withdrawn: [], reached: [] }
-  const withdraw = flaw?.treatment === 'treatAsWithdraw'
-  const gone: Unreach[] = [{ family: 'ipv4', prefixes: old.withdrawn }, ...(mpUnreach ? [mpUnreach] : [])]
-  if (withdraw) gone.push({ family: 'ipv4', prefixes: old.reached }, ...(mpReach ? [mpReach] : []))
-  const unreach = byFamily(gone)
-  const reach = withdraw ? [] : reachOf(old.reached, { nextHop, mpReach })
+  const ipv4Fields = codecOptions.families.has('ipv4') ? fields : { withdrawn: [], announced: [] }
+  const withdraw = updateError?.treatment === 'treatAsWithdraw'
+  const withdrawals: WithdrawnNlri[] = [
+    { family: 'ipv4', prefixes: ipv4Fields.withdrawn },
+    ...(mpUnreach ? [mpUnreach] : []),
+  ]
+  if (withdraw) withdrawals.push({ family: 'ipv4', prefixes: ipv4Fields.announced }, ...(mpReach ? [mpReach] : []))
+  const unreach = byFamily(withdrawals)
+  const reach = withdraw ? [] : collectReachable(ipv4Fields.announced, { nextHop, mpReach })
   const empty = mpUnreach !== undefined && present.size === 1 && unreach.length + reach.length === 0
   return {
     type: 'update',
     reach,
     unreach,
     attributes: withdraw ? {} : attributes,
-    endOfRib: empty && flaw === null ? mpUnreach.family : null,
-    flaw: flaw === null || flaw.treatment === 'reset' ? null : { treatment: flaw.treatment, why: flaw.why },
+    endOfRib: empty && updateError === null ? mpUnreach.family : null,
+    updateError:
+      updateError === null || updateError.treatment === 'reset'
+        ? null
+        : { treatment: updateError.treatment, why: updateError.why },
   }
 }
 
-type Hops = Readonly<{ nextHop: Ip | undefined; mpReach: Reach | undefined }>
+type Hops = Readonly<{ nextHop: Ip | undefined; mpReach: ReachableNlri | undefined }>
 
-function reachOf(reached: readonly Cidr[], { nextHop, mpReach }: Hops): Reach[] {
-  const reach: Reach[] = []
-  if (nextHop && reached.length > 0) reach.push({ family: 'ipv4', nextHops: [nextHop], prefixes: reached })
+function collectReachable(announced: readonly Cidr[], { nextHop, mpReach }: Hops): ReachableNlri[] {
+  const reach: ReachableNlri[] = []
+  if (nextHop && announced.length > 0) reach.push({ family: 'ipv4', nextHops: [nextHop], prefixes: announced })
   if (mpReach && mpReach.prefixes.length > 0) reach.push(mpReach)
   return reach
 }
 
-function byFamily(unreach: readonly Unreach[]): Unreach[] {
+function byFamily(unreach: readonly WithdrawnNlri[]): WithdrawnNlri[] {
   return (['ipv4', 'ipv6'] as const satisfies AddressFamily[])
     .map((family) => {
       const prefixes = unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FOUR_OCTETS, INTERNAL, updateAround } from '../../../test/fuzz/bgp-vectors.ts'
+import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
 import { toHex } from '../../lib/bytes.ts'
 import { type Ip, parseIp } from '../../lib/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../lib/prefix.ts'
-import { decode, encode } from './codec.ts'
-import type { Attributes, Dialect, Reach, Update } from './message.ts'
-import { prefixBytes } from './nlri.ts'
-import { attributesFit, reachUpdates, unreachUpdates } from './update-encode.ts'
+import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
+import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage } from './message.ts'
+import { getEncodedPrefixSize } from './nlri.ts'
+import { canAttributesFitInUpdate, packAnnouncements, packWithdrawals } from './update-encode.ts'
 
 function ip(text: string): Ip {
   const parsed = parseIp(text)
@@ -22,13 +22,13 @@ function cidr(text: string): Cidr {
   return parsed
 }
 
-const EXTENDED: Dialect = { ...FOUR_OCTETS, maxBytes: 65_535 }
-const OURS: Attributes = { origin: 'igp', asPath: [{ type: 'sequence', asns: [64502] }] }
+const EXTENDED: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, maxBytes: 65_535 }
+const LOCAL_ATTRIBUTES: PathAttributes = { origin: 'igp', asPath: [{ type: 'sequence', asns: [64502] }] }
 const HOP6 = '20010db8000900000000000000000002'
 const LINK6 = 'fe800000000000000000000000000002'
 
 test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type code order (RFC 7606 §5.1)', () => {
-  const attributes: Attributes = {
+  const attributes: PathAttributes = {
     unknown: [
       { flags: 0xc0, code: 16, value: new Uint8Array(8) },
       { flags: 0xf0, code: 99, value: Uint8Array.of(1) },
@@ -44,18 +44,18 @@ test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type
     asPath: [],
     origin: 'incomplete',
   }
-  const reach: Reach = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
+  const reach: ReachableNlri = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
   const before = '40010102 400200'
   const after =
     '80040400000005 40050400000064 400600 c007080000fbf600000009 c00804ffffff01 80090400000008 800a0400000007 c010080000000000000000 c02018000000010000000200000003ffffffff0000000000000001 e0630101'
   assert.deepEqual(
-    [...reachUpdates(reach, attributes, INTERNAL)],
-    [updateAround(`${before} 400304 0a090002 ${after}`, '18 c00002')],
+    [...packAnnouncements(reach, attributes, IBGP_OPTIONS)],
+    [buildUpdateFromHex(`${before} 400304 0a090002 ${after}`, '18 c00002')],
   )
-  const reach6: Reach = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
+  const reach6: ReachableNlri = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
   assert.deepEqual(
-    [...reachUpdates(reach6, attributes, INTERNAL)],
-    [updateAround(`800e1c 0002 01 10 ${HOP6} 00 30 20010db8000c ${before} ${after}`)],
+    [...packAnnouncements(reach6, attributes, IBGP_OPTIONS)],
+    [buildUpdateFromHex(`800e1c 0002 01 10 ${HOP6} 00 30 20010db8000c ${before} ${after}`)],
   )
 })
 
@@ -84,17 +84,24 @@ const HOPS: [string, string, string[], string][] = [
 for (const [name, prefix, nextHops, attribute] of HOPS) {
   test(`packAnnouncements and encodeBgpMessage produce the same MP_REACH_NLRI for ${name}`, () => {
     const prefixes = [cidr(prefix)]
-    const reach: Reach = { family: prefixes[0]?.family ?? 'ipv4', nextHops: nextHops.map(ip), prefixes }
-    const [bytes = new Uint8Array(0), ...more] = reachUpdates(reach, OURS, FOUR_OCTETS)
-    assert.equal(toHex(bytes), toHex(updateAround(`${attribute} 40010100 40020602010000fbf6`)))
+    const reach: ReachableNlri = { family: prefixes[0]?.family ?? 'ipv4', nextHops: nextHops.map(ip), prefixes }
+    const [bytes = new Uint8Array(0), ...more] = packAnnouncements(reach, LOCAL_ATTRIBUTES, FOUR_OCTET_AS_OPTIONS)
+    assert.equal(toHex(bytes), toHex(buildUpdateFromHex(`${attribute} 40010100 40020602010000fbf6`)))
     assert.equal(more.length, 0)
-    const update: Update = { type: 'update', reach: [reach], unreach: [], attributes: OURS, endOfRib: null, flaw: null }
-    assert.deepEqual(encode(update, FOUR_OCTETS), bytes)
+    const update: UpdateMessage = {
+      type: 'update',
+      reach: [reach],
+      unreach: [],
+      attributes: LOCAL_ATTRIBUTES,
+      endOfRib: null,
+      updateError: null,
+    }
+    assert.deepEqual(encodeBgpMessage(update, FOUR_OCTET_AS_OPTIONS), bytes)
   })
 }
 
 /** Generates prefixes of varying lengths, so that no message is exactly full by coincidence. */
-function manyPrefixes(family: 'ipv4' | 'ipv6', count: number): Cidr[] {
+function generatePrefixes(family: 'ipv4' | 'ipv6', count: number): Cidr[] {
   return Array.from({ length: count }, (_, index) =>
     family === 'ipv4'
       ? cidr(`${1 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}.0/${24 + (index % 9)}`)
@@ -102,41 +109,45 @@ function manyPrefixes(family: 'ipv4' | 'ipv6', count: number): Cidr[] {
   )
 }
 
-const WAYS: [string, Reach['family'], string[]][] = [
+const ENCODING_CASES: [string, ReachableNlri['family'], string[]][] = [
   ['IPv4', 'ipv4', ['10.9.0.2']],
   ['IPv4 over IPv6', 'ipv4', ['2001:db8:9::2', 'fe80::2']],
   ['IPv6', 'ipv6', ['2001:db8:9::2']],
 ]
-for (const [name, family, nextHops] of WAYS) {
-  for (const dialect of [FOUR_OCTETS, EXTENDED]) {
-    const prefixes = manyPrefixes(family, 20_000)
+for (const [name, family, nextHops] of ENCODING_CASES) {
+  for (const codecOptions of [FOUR_OCTET_AS_OPTIONS, EXTENDED]) {
+    const prefixes = generatePrefixes(family, 20_000)
 
-    test(`packAnnouncements packs 20,000 ${name} prefixes in order into full messages of ${dialect.maxBytes} bytes`, () => {
-      const reach: Reach = { family, nextHops: nextHops.map(ip), prefixes }
-      checkFull([...reachUpdates(reach, OURS, dialect)], prefixes, dialect)
+    test(`packAnnouncements packs 20,000 ${name} prefixes in order into full messages of ${codecOptions.maxBytes} bytes`, () => {
+      const reach: ReachableNlri = { family, nextHops: nextHops.map(ip), prefixes }
+      assertFullyPacked([...packAnnouncements(reach, LOCAL_ATTRIBUTES, codecOptions)], prefixes, codecOptions)
     })
 
-    test(`packWithdrawals packs 20,000 ${name} prefixes in order into full messages of ${dialect.maxBytes} bytes`, () => {
-      checkFull([...unreachUpdates({ family, prefixes }, dialect)], prefixes, dialect)
+    test(`packWithdrawals packs 20,000 ${name} prefixes in order into full messages of ${codecOptions.maxBytes} bytes`, () => {
+      assertFullyPacked([...packWithdrawals({ family, prefixes }, codecOptions)], prefixes, codecOptions)
     })
   }
 }
 
 /** Asserts that every message decodes without an error and has no space for the first prefix of the next message. */
-function checkFull(messages: readonly Uint8Array[], prefixes: readonly Cidr[], dialect: Dialect): void {
+function assertFullyPacked(
+  messages: readonly Uint8Array[],
+  prefixes: readonly Cidr[],
+  codecOptions: CodecOptions,
+): void {
   let at = 0
   for (const bytes of messages) {
-    const answer = decode(bytes, dialect)
-    assert(!('malformed' in answer) && answer.type === 'update')
-    assert.equal(answer.flaw, null)
-    assert.equal(answer.reach.length + answer.unreach.length, 1, 'an UPDATE must carry only one kind of prefixes')
-    const found = answer.reach[0]?.prefixes ?? answer.unreach[0]?.prefixes ?? []
+    const result = decodeBgpMessage(bytes, codecOptions)
+    assert(!('malformed' in result) && result.type === 'update')
+    assert.equal(result.updateError, null)
+    assert.equal(result.reach.length + result.unreach.length, 1, 'an UPDATE must carry only one kind of prefixes')
+    const found = result.reach[0]?.prefixes ?? result.unreach[0]?.prefixes ?? []
     assert.deepEqual(found.map(formatCidr), prefixes.slice(at, at + found.length).map(formatCidr))
     at += found.length
     const next = prefixes[at]
-    assert(bytes.length <= dialect.maxBytes)
+    assert(bytes.length <= codecOptions.maxBytes)
     assert(
-      next === undefined || bytes.length + prefixBytes(next) > dialect.maxBytes,
+      next === undefined || bytes.length + getEncodedPrefixSize(next) > codecOptions.maxBytes,
       'the next prefix would have fit in this message',
     )
   }
@@ -145,10 +156,16 @@ function checkFull(messages: readonly Uint8Array[], prefixes: readonly Cidr[], d
 
 test('UPDATE packing produces no message for an empty prefix list', () => {
   assert.deepEqual(
-    [...reachUpdates({ family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [] }, OURS, FOUR_OCTETS)],
+    [
+      ...packAnnouncements(
+        { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [] },
+        LOCAL_ATTRIBUTES,
+        FOUR_OCTET_AS_OPTIONS,
+      ),
+    ],
     [],
   )
-  assert.deepEqual([...unreachUpdates({ family: 'ipv6', prefixes: [] }, FOUR_OCTETS)], [])
+  assert.deepEqual([...packWithdrawals({ family: 'ipv6', prefixes: [] }, FOUR_OCTET_AS_OPTIONS)], [])
 })
 
 for (const [length, head] of [
@@ -157,41 +174,46 @@ for (const [length, head] of [
 ] as const) {
   test(`UPDATE encoder gives an attribute of ${length} bytes a length field of ${length < 256 ? 'one byte' : 'two bytes'}`, () => {
     const unknown = [{ flags: 0xc0, code: 99, value: new Uint8Array(length).fill(7) }]
-    const reach: Reach = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
-    const [bytes = new Uint8Array(0)] = reachUpdates(reach, { ...OURS, unknown }, FOUR_OCTETS)
+    const reach: ReachableNlri = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
+    const [bytes = new Uint8Array(0)] = packAnnouncements(
+      reach,
+      { ...LOCAL_ATTRIBUTES, unknown },
+      FOUR_OCTET_AS_OPTIONS,
+    )
     assert.ok(toHex(bytes).includes(`0a090002${head}07`))
-    const answer = decode(bytes, FOUR_OCTETS)
-    assert(!('malformed' in answer) && answer.type === 'update')
-    assert.deepEqual(answer.attributes.unknown?.[0]?.value, unknown[0]?.value)
+    const result = decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS)
+    assert(!('malformed' in result) && result.type === 'update')
+    assert.deepEqual(result.attributes.unknown?.[0]?.value, unknown[0]?.value)
   })
 }
 
-for (const [name, family, nextHops] of WAYS) {
+for (const [name, family, nextHops] of ENCODING_CASES) {
   test(`canAttributesFitInUpdate predicts exactly whether the longest ${name} prefix can be packed`, () => {
     const longest = cidr(family === 'ipv4' ? '192.0.2.1/32' : '2001:db8::1/128')
-    const reach: Reach = { family, nextHops: nextHops.map(ip), prefixes: [longest, longest] }
+    const reach: ReachableNlri = { family, nextHops: nextHops.map(ip), prefixes: [longest, longest] }
     let fitted = 0
     // Grow an unknown attribute byte by byte across the size limit.
     for (let length = 3900; length < 4100; length++) {
-      const attributes = { ...OURS, unknown: [{ flags: 0xc0, code: 99, value: new Uint8Array(length) }] }
-      if (attributesFit(reach, attributes, FOUR_OCTETS)) {
+      const attributes = { ...LOCAL_ATTRIBUTES, unknown: [{ flags: 0xc0, code: 99, value: new Uint8Array(length) }] }
+      if (canAttributesFitInUpdate(reach, attributes, FOUR_OCTET_AS_OPTIONS)) {
         fitted++
-        for (const bytes of reachUpdates(reach, attributes, FOUR_OCTETS)) assert(bytes.length <= 4096)
-      } else assert.throws(() => [...reachUpdates(reach, attributes, FOUR_OCTETS)], assert.AssertionError)
+        for (const bytes of packAnnouncements(reach, attributes, FOUR_OCTET_AS_OPTIONS)) assert(bytes.length <= 4096)
+      } else
+        assert.throws(() => [...packAnnouncements(reach, attributes, FOUR_OCTET_AS_OPTIONS)], assert.AssertionError)
     }
     assert(fitted > 50 && fitted < 200)
   })
 }
 
 test('encodeBgpMessage throws on an UPDATE that would need two MP_REACH_NLRI attributes', () => {
-  const reach: Reach = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
-  const update: Update = {
+  const reach: ReachableNlri = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
+  const update: UpdateMessage = {
     type: 'update',
     reach: [reach, reach],
     unreach: [],
-    attributes: OURS,
+    attributes: LOCAL_ATTRIBUTES,
     endOfRib: null,
-    flaw: null,
+    updateError: null,
   }
-  assert.throws(() => encode(update, FOUR_OCTETS), assert.AssertionError)
+  assert.throws(() => encodeBgpMessage(update, FOUR_OCTET_AS_OPTIONS), assert.AssertionError)
 })

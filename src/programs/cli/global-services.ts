@@ -8,17 +8,17 @@ import { parseGlobalService } from '../../fleet/parse-global-service.ts'
 import { formatIp } from '../../lib/ip.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { FLEET_ADDRESS } from '../../model/fleet.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet.ts'
 import type { Service } from '../../model/service.ts'
 
-export type GlobalServices = Readonly<{
+export type ParsedGlobalServices = Readonly<{
   /** Valid GlobalServices by `namespace/name`, which is also the key of the corresponding Service. */
   valid: ReadonlyMap<string, GlobalService>
   problems: readonly Problem[]
 }>
 
 /** Parses every GlobalService among `objects`. Returns the valid ones and the validation problems of the others. */
-export function globalServicesIn(objects: Iterable<KubeObject>): GlobalServices {
+export function parseGlobalServices(objects: Iterable<KubeObject>): ParsedGlobalServices {
   const valid = new Map<string, GlobalService>()
   const problems: Problem[] = []
   for (const object of objects) {
@@ -31,8 +31,8 @@ export function globalServicesIn(objects: Iterable<KubeObject>): GlobalServices 
 }
 
 /** Returns the Service annotated with the address that its GlobalService requests, or unchanged if there is none. */
-export function withFleetAddress(service: Service, { valid }: GlobalServices): Service {
+export function withFleetAddress(service: Service, { valid }: ParsedGlobalServices): Service {
   const address = valid.get(service.key)?.address
   if (!address) return service
-  return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS]: formatIp(address) } }
+  return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }
 }

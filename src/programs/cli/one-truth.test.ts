@@ -5,49 +5,58 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, core, l2, node, peer, pool } from '../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
-import { type Finding, headOf } from '../../advice/finding.ts'
-import type { SessionRow } from '../../advice/status-document.ts'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+} from '../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
+import { type Finding, formatFindingSubject } from '../../advice/finding.ts'
+import type { BgpSessionStatusRow } from '../../advice/status-document.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { noSession } from '../../plan/unannounced.ts'
+import { buildNoSessionStatus } from '../../plan/unannounced.ts'
 import { Controller } from '../controller/controller.ts'
-import { type ClusterReader, NO_CLUSTER } from '../controller/questions/cluster-reader.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER } from '../controller/questions/cluster-reader.ts'
 import { explain } from '../controller/questions/explain.ts'
-import { doctorOf, statusOf } from '../controller/questions/status.ts'
-import { reportOf } from './doctor/main.ts'
-import { readErrorPage } from './explain/main.ts'
-import { textOf } from './explain/text.ts'
-import { screenOf } from './status/screen.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../controller/questions/status.ts'
+import { renderDoctorReport } from './doctor/main.ts'
+import { loadErrorReference } from './explain/main.ts'
+import { renderExplanation } from './explain/text.ts'
+import { renderClusterStatus } from './status/screen.ts'
 
 const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
 const NODES = ['node-1', 'node-2', 'node-3']
-const ERRORS = readErrorPage()
+const ERRORS = loadErrorReference()
 
-function service(
+function buildService(
   name: string,
-  { ip = '', annotations = {}, spec = {}, silence = [] as readonly string[] } = {},
+  { ip = '', annotations = {}, spec = {}, silence: notAnnounced = [] as readonly string[] } = {},
 ): KubeObject {
-  const [reason, message] = silence
+  const [reason, message] = notAnnounced
   const conditions = reason ? [{ type: 'metallb.io/Announced', status: 'False', reason, message }] : []
   const status = { loadBalancer: { ingress: ip === '' ? [] : [{ ip }] }, conditions }
   const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec }, status }
-  return core('Service', name, sections, { namespace: 'shop', annotations })
+  return buildCoreObject('Service', name, sections, { namespace: 'shop', annotations })
 }
 
 const HEALTHY = [
-  ...NODES.map((name, at) => node(name, {}, { addresses: [{ type: 'InternalIP', address: `10.0.0.${at + 1}` }] })),
-  pool('lan', ['192.0.2.1-192.0.2.30']),
-  l2('lan', { ipAddressPools: ['lan'] }),
-  peer('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.254' }),
-  bgp('tor', { ipAddressPools: ['lan'] }),
-  service('web', { ip: '192.0.2.1' }),
+  ...NODES.map((name, at) =>
+    buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address: `10.0.0.${at + 1}` }] }),
+  ),
+  buildPoolObject('lan', ['192.0.2.1-192.0.2.30']),
+  buildL2Advertisement('lan', { ipAddressPools: ['lan'] }),
+  buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.254' }),
+  buildBgpAdvertisement('tor', { ipAddressPools: ['lan'] }),
+  buildService('web', { ip: '192.0.2.1' }),
 ]
 
 /** An injected failure: the objects to apply, and the additional state that the API server reports. */
-type Mistake = Readonly<{
+type FailureScenario = Readonly<{
   objects?: readonly KubeObject[]
   /** Nodes whose BGP session is down. */
   down?: readonly string[]
@@ -60,37 +69,45 @@ type Mistake = Readonly<{
   kubeProxy?: string
 }>
 
-const MISSED = 'no speaker answers on node-3; check that it runs'
-const WHY = 'the router does not answer'
-const asksFor = (name: string) => ({ annotations: { 'metallb.io/address-pool': name } })
-const unheard = (name: string, ip: string) => {
-  const { reason, message } = noSession({ key: `shop/${name}` }, [{ node: 'node-2', peer: 'tor', why: WHY }])
-  return service(name, { ip, silence: [reason, message] })
+const UNREACHABLE_MESSAGE = 'no speaker answers on node-3; check that it runs'
+const SESSION_ERROR = 'the router does not answer'
+const requestPool = (name: string) => ({ annotations: { 'metallb.io/address-pool': name } })
+const buildServiceWithoutSession = (name: string, ip: string) => {
+  const { reason, message } = buildNoSessionStatus({ key: `shop/${name}` }, [
+    { node: 'node-2', peer: 'tor', reason: SESSION_ERROR },
+  ])
+  return buildService(name, { ip, silence: [reason, message] })
 }
-const unadvertised = (name: string, ip: string) => {
-  return service(name, { ip, silence: ['noMatchingAdvertisement', `nothing is for shop/${name} and its pool dark`] })
+const buildUnadvertisedService = (name: string, ip: string) => {
+  return buildService(name, {
+    ip,
+    silence: ['noMatchingAdvertisement', `nothing is for shop/${name} and its pool dark`],
+  })
 }
 
 /** Test cases: name, injected failure, and the expected findings as `code: headline`. */
-const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
+const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]])[] = [
   ['nothing', {}, []],
   [
     'two Services are not announced because BGP sessions are down',
-    { down: ['node-1', 'node-2'], objects: [unheard('a', '192.0.2.2'), unheard('b', '192.0.2.3')] },
+    {
+      down: ['node-1', 'node-2'],
+      objects: [buildServiceWithoutSession('a', '192.0.2.2'), buildServiceWithoutSession('b', '192.0.2.3')],
+    },
     ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
   ],
   [
     'a node is powered off while its BGP session is still reported as Established',
-    { objects: [node('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
+    { objects: [buildNodeObject('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
     ['nodeLost: node-3; BGPPeer tor'],
   ],
   [
     'the speaker image is missing on a node',
     {
       pods: { 'node-3': 'ImagePullBackOff' },
-      conditions: { speakerUnreached: MISSED },
+      conditions: { speakerUnreached: UNREACHABLE_MESSAGE },
       objects: [
-        service('c', {
+        buildService('c', {
           ip: '192.0.2.4',
           silence: ['speakerSilent', 'no speaker runs on node-3, where shop/c should be announced'],
         }),
@@ -100,16 +117,16 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
   ],
   [
     'a node is powered off but still Ready in Kubernetes',
-    { conditions: { speakerUnreached: MISSED } },
+    { conditions: { speakerUnreached: UNREACHABLE_MESSAGE } },
     ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
   ],
   [
     "a Service uses a node's address",
     {
       objects: [
-        pool('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
-        l2('nodes', { ipAddressPools: ['nodes'] }),
-        service('i', { ip: '10.0.0.1' }),
+        buildPoolObject('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
+        buildL2Advertisement('nodes', { ipAddressPools: ['nodes'] }),
+        buildService('i', { ip: '10.0.0.1' }),
       ],
     },
     ['poolOverlapsNode: ', 'addressTaken: shop/i'],
@@ -122,23 +139,23 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
   ],
   [
     'two Services request a pool that does not exist',
-    { objects: ['d', 'e'].map((name) => service(name, asksFor('lam'))) },
+    { objects: ['d', 'e'].map((name) => buildService(name, requestPool('lam'))) },
     ['unknownPool: 2 Services: shop/d, shop/e'],
   ],
   [
     'a pool has no advertisement',
     {
       objects: [
-        pool('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
-        unadvertised('f', '198.51.100.1'),
-        unadvertised('g', '198.51.100.2'),
+        buildPoolObject('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
+        buildUnadvertisedService('f', '198.51.100.1'),
+        buildUnadvertisedService('g', '198.51.100.2'),
       ],
     },
     ['unadvertisedPool: 2 Services: shop/f, shop/g'],
   ],
   [
     'a Service lists a pool address in externalIPs',
-    { objects: [service('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
+    { objects: [buildService('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
     ['externalIPIgnored: shop/h'],
   ],
   [
@@ -153,33 +170,35 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
   ],
   [
     'a node is deliberately excluded from load balancing',
-    { objects: [node('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
+    { objects: [buildNodeObject('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
     [],
   ],
 ]
 
-function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
-  const stalled = new Map(mistakes.flatMap(({ pods = {} }) => Object.entries(pods)))
-  const sessions = NODES.map((name): SessionRow => {
-    const isDown = mistakes.some(({ down }) => down?.includes(name))
-    const state = isDown ? { state: 'Active', message: WHY } : { state: 'Established', message: '' }
+function createClusterReader(scenarios: readonly FailureScenario[]): ClusterReader {
+  const stalled = new Map(scenarios.flatMap(({ pods = {} }) => Object.entries(pods)))
+  const sessions = NODES.map((name): BgpSessionStatusRow => {
+    const isDown = scenarios.some(({ down }) => down?.includes(name))
+    const state = isDown ? { state: 'Active', message: SESSION_ERROR } : { state: 'Established', message: '' }
     return { node: name, peer: 'tor', router: '10.0.0.254', vrf: '', bfd: 'N/A', ...state }
   })
   const message = 'station 02:00:00:00:00:01 claims the address 192.0.2.1 as well'
-  const conditions = mistakes
+  const conditions = scenarios
     .flatMap((one) => Object.entries(one.conditions ?? {}))
     .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))
-  const findings = [{ code: 'speakerUnreached', message: MISSED, peerNodes: ['node-3'], cause: 'NoResponse' }]
-  const kubeProxy = () => mistakes.map((one) => one.kubeProxy ?? '').join('')
+  const findings = [
+    { code: 'speakerUnreached', message: UNREACHABLE_MESSAGE, peerNodes: ['node-3'], cause: 'NoResponse' },
+  ]
+  const kubeProxy = () => scenarios.map((one) => one.kubeProxy ?? '').join('')
   const running = NODES.filter((name) => !stalled.has(name))
   return {
-    ...NO_CLUSTER,
+    ...NOOP_CLUSTER_READER,
     speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
-    stalled: () => Promise.resolve(stalled),
+    notRunningSpeakers: () => Promise.resolve(stalled),
     sessions: () => Promise.resolve(sessions),
     conflicts: () =>
       Promise.resolve(
-        mistakes
+        scenarios
           .flatMap(({ conflicts = [] }) => conflicts)
           .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
       ),
@@ -187,29 +206,35 @@ function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
       Promise.resolve(
         NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions, findings } })),
       ),
-    installation: () => Promise.resolve({ barred: () => null, kubeProxy, oldKinds: () => [], uncalled: () => null }),
+    installation: () =>
+      Promise.resolve({
+        speakerCreationError: () => null,
+        kubeProxy,
+        obsoleteKinds: () => [],
+        webhookError: () => null,
+      }),
   }
 }
 
 /**
  * Runs `status`, `doctor`, and `explain` for every object, asserts that their findings agree, and returns the findings.
  */
-async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]> {
-  const api = new MemoryObjects()
-  api.apply(...HEALTHY, ...mistakes.flatMap(({ objects = [] }) => objects))
-  const client = api.open()
+async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promise<readonly Finding[]> {
+  const api = new MemoryApiServer()
+  api.apply(...HEALTHY, ...scenarios.flatMap(({ objects = [] }) => objects))
+  const client = api.createClient()
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
   await controller.start()
   const sources = {
     view: controller.view,
-    cluster: clusterWith(mistakes),
+    cluster: createClusterReader(scenarios),
     leader: () => 'controller-7c9f6d5b4-x2x8k',
     nowMs: 0,
-    history: { mentioning: () => [] },
+    history: { findEntries: () => [] },
   }
-  const [status, doctor] = [await statusOf(sources), await doctorOf(sources)]
-  const things = [
+  const [status, doctor] = [await buildStatusResponse(sources), await buildDoctorResponse(sources)]
+  const subjects = [
     ...status.services.flatMap(({ service: name, addresses }) => [
       ['service', name, `Service ${name}`],
       ...addresses.map((ip) => ['address', ip, `Service ${name}`]),
@@ -218,26 +243,31 @@ async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]>
     ...status.pools.map(({ name }) => ['pool', name, `IPAddressPool ${name}`]),
     ['peer', 'tor', 'BGPPeer tor'],
   ]
-  const answers = await Promise.all(things.map(([kind = '', name = '']) => explain(sources, { kind, name, nowMs: 0 })))
+  const explanations = await Promise.all(
+    subjects.map(([kind = '', name = '']) => explain(sources, { kind, name, nowMs: 0 })),
+  )
   await controller.stop()
 
-  const printed = [screenOf(status, LAYOUT), reportOf(doctor, LAYOUT)]
+  const printed = [renderClusterStatus(status, LAYOUT), renderDoctorReport(doctor, LAYOUT)]
   for (const { text, status: exit } of printed) {
     assert.equal(exit, status.findings.length > 0 ? 1 : 0)
-    const words = text.replaceAll(/\s+/g, ' ')
+    const flatText = text.replaceAll(/\s+/g, ' ')
     for (const { message, code } of status.findings)
-      assert.equal(words.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
+      assert.equal(flatText.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
   }
   assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has reported an announcement')
-  for (const [at, answer] of answers.entries()) {
-    const own = status.findings.filter(({ concerns }) => concerns?.includes(things[at]?.[2] ?? ''))
-    assert.ok(own.length === 0 || answer.isTrouble, `expected explain to report a problem for ${answer.name}`)
-    const text = textOf(answer, ERRORS.get(answer.code ?? '') ?? [], LAYOUT)
-    const told = new Set(answer.findings.map((one) => JSON.stringify(one)))
-    assert.ok(told.isSupersetOf(new Set(own.map((one) => JSON.stringify(one)))), answer.name)
-    assert.ok(told.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), answer.name)
-    assert.equal(answer.isTrouble, told.size > 0)
-    for (const { code } of own) assert.ok(text.includes(code), `expected code ${code} in\n${text}`)
+  for (const [at, explanation] of explanations.entries()) {
+    const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
+    assert.ok(
+      related.length === 0 || explanation.isTrouble,
+      `expected explain to report a problem for ${explanation.name}`,
+    )
+    const text = renderExplanation(explanation, ERRORS.get(explanation.code ?? '') ?? [], LAYOUT)
+    const reported = new Set(explanation.findings.map((one) => JSON.stringify(one)))
+    assert.ok(reported.isSupersetOf(new Set(related.map((one) => JSON.stringify(one)))), explanation.name)
+    assert.ok(reported.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), explanation.name)
+    assert.equal(explanation.isTrouble, reported.size > 0)
+    for (const { code } of related) assert.ok(text.includes(code), `expected code ${code} in\n${text}`)
     printed.push({ text, status: 0 })
   }
   assert.deepEqual(
@@ -249,22 +279,22 @@ async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]>
   return status.findings
 }
 
-for (const [name, mistake, expected] of MISTAKES) {
+for (const [name, scenario, expected] of SCENARIOS) {
   test(`status, doctor and explain report the same findings: ${name}`, async () => {
     assert.deepEqual(
-      (await agreed([mistake])).map((one) => `${one.code}: ${headOf(one)}`),
+      (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatFindingSubject(one)}`),
       expected,
     )
   })
 }
 
 test('status, doctor and explain report the same findings for every pair of failures and for all failures at once', async () => {
-  const all = MISTAKES.map(([, mistake]) => mistake)
-  for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await agreed([one, other])
-  assert.ok((await agreed(all)).length > 5)
+  const all = SCENARIOS.map(([, scenario]) => scenario)
+  for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await assertCommandsAgree([one, other])
+  assert.ok((await assertCommandsAgree(all)).length > 5)
 })
 
 test("the finding for a missing speaker suggests a fix based on the Pod's state", async () => {
-  const [found] = await agreed([{ pods: { 'node-3': 'ImagePullBackOff' } }])
+  const [found] = await assertCommandsAgree([{ pods: { 'node-3': 'ImagePullBackOff' } }])
   assert.match(found?.message ?? '', /ImagePullBackOff: load the image on node-3/)
 })

@@ -1,64 +1,65 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files, directories and pipes named by PATH arguments. */
 import { createReadStream, type Stats, statSync } from 'node:fs'
-import { Fault } from '../../lib/fault.ts'
-import { whyOf } from '../../manifests/faults.ts'
-import { comparePaths, MAX_FILE_BYTES, manifestsBelow, readFile } from '../../manifests/files.ts'
+import { OperationalError } from '../../lib/fault.ts'
+import { describeFileError } from '../../manifests/faults.ts'
+import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../../manifests/files.ts'
 import type { FileBytes } from '../../manifests/read.ts'
 
-export type PathFault = { code: 'unreadablePath'; path: string }
+export type PathErrorKind = { code: 'unreadablePath'; path: string }
 
 /** Callback that receives the error for each unreadable file inside a directory. */
-type Report = (fault: Fault<PathFault>) => void
+type PathErrorHandler = (error: OperationalError<PathErrorKind>) => void
 
 /**
  * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
  * OperationalError with code `unreadablePath` if the argument itself cannot be read, because the result would be wrong
  * without it. Unreadable files inside a directory are passed to `onError` and skipped.
  */
-export async function* openPath(path: string, report: Report): AsyncGenerator<FileBytes> {
-  const stat = path === '-' ? null : statOf(path)
+export async function* readPath(path: string, onError: PathErrorHandler): AsyncGenerator<FileBytes> {
+  const stat = path === '-' ? null : statPath(path)
   if (stat?.isDirectory()) {
-    for (const file of listed(path, report)) {
-      const bytes = bytesOf(file)
-      if (bytes instanceof Fault) report(bytes)
+    for (const file of listManifests(path, onError)) {
+      const bytes = readFileBytes(file)
+      if (bytes instanceof OperationalError) onError(bytes)
       else yield { file, bytes }
     }
   } else if (stat?.isFile()) {
-    const bytes = bytesOf(path)
-    if (bytes instanceof Fault) throw bytes
+    const bytes = readFileBytes(path)
+    if (bytes instanceof OperationalError) throw bytes
     yield { file: path, bytes }
   }
   // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
-  else yield { file: path, bytes: await collect(path, stat ? createReadStream(path) : process.stdin) }
+  else yield { file: path, bytes: await readStream(path, stat ? createReadStream(path) : process.stdin) }
 }
 
-function statOf(path: string): Stats {
+function statPath(path: string): Stats {
   try {
     return statSync(path)
   } catch (thrown) {
-    throw unreadable(path, whyOf(thrown), thrown)
+    throw createPathError(path, describeFileError(thrown), thrown)
   }
 }
 
-function listed(dir: string, report: Report): readonly string[] {
-  const fail = (path: string, thrown: unknown): void => report(unreadable(path, whyOf(thrown), thrown))
+function listManifests(dir: string, onError: PathErrorHandler): readonly string[] {
+  const fail = (path: string, thrown: unknown): void =>
+    onError(createPathError(path, describeFileError(thrown), thrown))
   try {
-    return [...manifestsBelow(dir, { fail })].toSorted(comparePaths)
+    return [...walkManifestFiles(dir, { fail })].toSorted(comparePaths)
   } catch (thrown) {
-    throw unreadable(dir, whyOf(thrown), thrown)
+    throw createPathError(dir, describeFileError(thrown), thrown)
   }
 }
 
-function bytesOf(path: string): Uint8Array | Fault<PathFault> {
-  const reading = readFile(path)
-  if (reading.type === 'read') return reading.bytes
-  return reading.type === 'refused'
-    ? new Fault<PathFault>({ code: 'unreadablePath', path }, reading.message)
-    : unreadable(path, 'it is gone')
+function readFileBytes(path: string): Uint8Array | OperationalError<PathErrorKind> {
+  const result = readFileIfChanged(path)
+  if (result.type === 'read') return result.bytes
+  return result.type === 'refused'
+    ? new OperationalError<PathErrorKind>({ code: 'unreadablePath', path }, result.message)
+    : createPathError(path, 'it is gone')
 }
 
-async function collect(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
+async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
   try {
@@ -66,18 +67,23 @@ async function collect(path: string, stream: AsyncIterable<unknown>): Promise<Ui
       const bytes = chunk instanceof Uint8Array ? chunk : Buffer.from(String(chunk))
       chunks.push(bytes)
       length += bytes.length
-      if (length > MAX_FILE_BYTES) break
+      if (length > MAX_MANIFEST_BYTES) break
     }
   } catch (thrown) {
-    throw unreadable(path, whyOf(thrown), thrown)
+    throw createPathError(path, describeFileError(thrown), thrown)
   }
-  if (length > MAX_FILE_BYTES) throw unreadable(path, `it has more than ${MAX_FILE_BYTES} bytes, so split it`)
+  if (length > MAX_MANIFEST_BYTES)
+    throw createPathError(path, `it has more than ${MAX_MANIFEST_BYTES} bytes, so split it`)
   return Buffer.concat(chunks)
 }
 
 /**
  * Creates the `unreadablePath` error for a PATH argument, or a file inside a directory argument, that cannot be read.
  */
-export function unreadable(path: string, why: string, cause?: unknown): Fault<PathFault> {
-  return new Fault({ code: 'unreadablePath', path }, `cannot read ${path === '-' ? 'stdin' : path}: ${why}`, cause)
+export function createPathError(path: string, reason: string, cause?: unknown): OperationalError<PathErrorKind> {
+  return new OperationalError(
+    { code: 'unreadablePath', path },
+    `cannot read ${path === '-' ? 'stdin' : path}: ${reason}`,
+    cause,
+  )
 }

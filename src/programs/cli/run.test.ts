@@ -7,12 +7,12 @@ import { test } from 'node:test'
 
 const MAIN = join(import.meta.dirname, '../../main.ts')
 
-function metallb(line: string) {
+function runMetallb(line: string) {
   const args = line.split(' ').filter((word) => word !== '')
   return spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' })
 }
 
-const REFUSED: readonly (readonly [line: string, sentence: string])[] = [
+const USAGE_ERRORS: readonly (readonly [line: string, sentence: string])[] = [
   ['', 'metallb: name a command'],
   ['chek x.yaml', 'metallb: there is no command "chek"; did you mean check?'],
   ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],
@@ -22,16 +22,16 @@ const REFUSED: readonly (readonly [line: string, sentence: string])[] = [
   ['status all', 'metallb status: expected no argument, got all'],
   ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
 ]
-for (const [line, sentence] of REFUSED) {
-  test(`"metallb ${line}" exits with status 2 and prints: ${sentence}`, () => {
-    const { status, stdout, stderr } = metallb(line)
-    assert.deepEqual([status, stdout, stderr.split('\n')[0]], [2, '', sentence])
+for (const [line, message] of USAGE_ERRORS) {
+  test(`"metallb ${line}" exits with status 2 and prints: ${message}`, () => {
+    const { status, stdout, stderr } = runMetallb(line)
+    assert.deepEqual([status, stdout, stderr.split('\n')[0]], [2, '', message])
   })
 }
 
 test('metallb --help lists all commands, and fleet --help lists the fleet subcommands', () => {
-  const all = metallb('--help').stdout
+  const all = runMetallb('--help').stdout
   for (const name of ['speaker', 'check PATH...', 'fleet COMMAND']) assert.ok(all.includes(`\n  ${name} `), name)
-  assert.match(metallb('fleet --help').stdout, /^Usage: metallb fleet COMMAND\n[^]*\n {2}check \[PATH\]\.\.\. /)
-  assert.equal(metallb('help fleet status').stdout, metallb('fleet status -h').stdout)
+  assert.match(runMetallb('fleet --help').stdout, /^Usage: metallb fleet COMMAND\n[^]*\n {2}check \[PATH\]\.\.\. /)
+  assert.equal(runMetallb('help fleet status').stdout, runMetallb('fleet status -h').stdout)
 })

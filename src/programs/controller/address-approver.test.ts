@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { pool } from '../../../test/ipam/objects.ts'
+import { buildPool } from '../../../test/ipam/objects.ts'
 import { SimClock } from '../../../test/sim/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { type KubeObject, RESERVATION } from '../../lib/object.ts'
-import { fieldAt } from '../../lib/unchecked.ts'
-import { APPROVED_ADDRESSES, MAX_APPROVALS, parseApprovals } from '../../model/approved-addresses.ts'
+import { type KubeObject, RESERVATION_KIND } from '../../lib/object.ts'
+import { getNestedField } from '../../lib/unchecked.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP, MAX_APPROVALS, parseApprovals } from '../../model/approved-addresses.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
 import { AddressApprover, MAX_APPROVALS_PER_NAMESPACE } from './address-approver.ts'
 
@@ -16,7 +16,8 @@ function buildObject(kind: string, name: string, sections: object): KubeObject {
   return { apiVersion: 'v1', kind, metadata: { name, namespace, labels: {}, annotations: {} }, ...sections }
 }
 
-const buildList = (addresses: string) => buildObject('ConfigMap', APPROVED_ADDRESSES, { data: { addresses } })
+const buildList = (addresses: string) =>
+  buildObject('ConfigMap', APPROVED_ADDRESSES_CONFIG_MAP, { data: { addresses } })
 
 function setUp(context: TestContext, { hasPools = true, announceClasses = ['gateway'] } = {}) {
   const clock = new SimClock()
@@ -28,7 +29,7 @@ function setUp(context: TestContext, { hasPools = true, announceClasses = ['gate
     mayWrite: () => state.mayWrite,
     api: {
       request: ({ body }) => {
-        const object = buildObject('ConfigMap', APPROVED_ADDRESSES, { data: fieldAt(body, 'data') })
+        const object = buildObject('ConfigMap', APPROVED_ADDRESSES_CONFIG_MAP, { data: getNestedField(body, 'data') })
         state.writes.push(object)
         approver.apply({ type: 'applied', object })
         return Promise.resolve({})
@@ -36,12 +37,12 @@ function setUp(context: TestContext, { hasPools = true, announceClasses = ['gate
     },
   })
   context.after(() => approver.close())
-  const pools = [pool('p', 'fd00::/64', { announceClasses })]
+  const pools = [buildPool('p', 'fd00::/64', { announceClasses })]
   if (hasPools) approver.setPools({ pools, poolIndex: new PoolIndex(pools) })
   const claim = (key: string, ip: string, loadBalancerClass = 'gateway') =>
     approver.setService(key, { loadBalancerClass, ingress: [{ ip }] })
   const store = (name: string, sections: object) =>
-    approver.apply({ type: 'applied', object: buildObject(RESERVATION, name, sections) })
+    approver.apply({ type: 'applied', object: buildObject(RESERVATION_KIND, name, sections) })
   const publish = async () => {
     approver.publish()
     await clock.advance(2000)

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-import { AddressLists, addressesOf } from '../../ipam/address-lists.ts'
+import { AddressIndex, getStatusAddresses } from '../../ipam/address-lists.ts'
 import { ReservationCache } from '../../ipam/reservation-cache.ts'
-import { APPLY_PATCH, hasCode } from '../../kube/api.ts'
-import { CONFIG_MAPS, pathOf } from '../../kube/resource.ts'
+import { APPLY_PATCH, hasKubeErrorCode } from '../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../kube/resource.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { parseIp } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
-import { type KubeObject, type ObjectEvent, RESERVATION } from '../../lib/object.ts'
+import { type KubeObject, type ObjectEvent, RESERVATION_KIND } from '../../lib/object.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import {
-  APPROVED_ADDRESSES,
+  APPROVED_ADDRESSES_CONFIG_MAP,
   formatApproval,
   formatApprovals,
   isApprovalList,
   MAX_APPROVALS,
   parseApprovals,
 } from '../../model/approved-addresses.ts'
-import type { Model } from '../../model/model.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import { parseNamespace } from '../../model/reservation.ts'
-import { type AnnouncedService, NO_CLASS } from '../../model/service.ts'
-import { FaultLog } from '../daemon/fault-log.ts'
-import type { Place } from '../daemon/kept-configuration.ts'
+import { type AnnouncedService, NO_LB_CLASS } from '../../model/service.ts'
+import { RetryErrorLogger } from '../daemon/fault-log.ts'
+import type { NamespacedApi } from '../daemon/kept-configuration.ts'
 
-export type AddressApproverOptions = Place & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+export type AddressApproverOptions = NamespacedApi & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
 type ForeignService = Pick<AnnouncedService, 'loadBalancerClass' | 'ingress'>
-type Pools = Pick<Model, 'pools' | 'poolIndex'>
+type Pools = Pick<ConfigModel, 'pools' | 'poolIndex'>
 
 /** Maximum number of approved addresses per namespace, so that one tenant cannot fill the list. */
 export const MAX_APPROVALS_PER_NAMESPACE = 1000
@@ -43,12 +43,12 @@ const WRITE_INTERVAL_MS = 1000
 export class AddressApprover {
   readonly #options: AddressApproverOptions
   readonly #queue: WorkQueue
-  readonly #faults: FaultLog
+  readonly #errorLog: RetryErrorLogger
   readonly #closing = new AbortController()
   readonly #reservations = new ReservationCache((address) => this.#findClasses(address)?.length !== 0)
   /** Load balancer class and status addresses of each Service of another class, keyed by `namespace/name`. */
   readonly #classes = new Map<string, string>()
-  readonly #addresses = new AddressLists()
+  readonly #addresses = new AddressIndex()
   /** The address pools in use; null while there is no valid configuration. */
   #pools: Pools | null = null
   /** The approved-addresses ConfigMap as last delivered by the watch. */
@@ -59,12 +59,15 @@ export class AddressApprover {
 
   constructor(options: AddressApproverOptions) {
     this.#options = options
-    this.#faults = new FaultLog(options.log, `the ConfigMap ${APPROVED_ADDRESSES} could not be written for speakers`)
+    this.#errorLog = new RetryErrorLogger(
+      options.log,
+      `the ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} could not be written for speakers`,
+    )
     this.#queue = new WorkQueue({
       name: 'approving addresses',
       workers: 1,
       work: () => this.#reconcile(),
-      onFault: (_, fault) => this.#faults.say(fault),
+      onError: (_, error) => this.#errorLog.report(error),
       clock: options.clock,
       random: Math.random,
     })
@@ -77,9 +80,9 @@ export class AddressApprover {
     if (isApprovalList(object)) {
       this.#stored = type === 'applied' ? object : null
       this.#isStale = true
-    } else if (object.kind === RESERVATION) {
+    } else if (object.kind === RESERVATION_KIND) {
       const changed = this.#reservations.apply(event)
-      this.#isStale ||= changed.some((address) => this.#addresses.first(address, '') !== undefined)
+      this.#isStale ||= changed.some((address) => this.#addresses.findFirstService(address, '') !== undefined)
     }
   }
 
@@ -89,9 +92,9 @@ export class AddressApprover {
    */
   setService(key: string, service: ForeignService | undefined): void {
     const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
-    if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_CLASS)
+    if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_LB_CLASS)
     else this.#classes.delete(key)
-    this.#addresses.set(key, service ? addressesOf(service) : [])
+    this.#addresses.set(key, service ? getStatusAddresses(service) : [])
     this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
   }
 
@@ -110,7 +113,7 @@ export class AddressApprover {
     if (this.#isLeading && !this.#isStale) return
     this.#isLeading = true
     this.#isStale = false
-    this.#queue.add(APPROVED_ADDRESSES)
+    this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
   }
 
   /** Suspends ConfigMap writes until the next call of `publish`. */
@@ -141,7 +144,7 @@ export class AddressApprover {
         // Speakers may have a valid configuration while this controller has none. In that case, approvals are only
         // revoked, never added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
-        return isListed && this.#reservations.permits(service, address) ? [approval] : []
+        return isListed && this.#reservations.isAllowed(service, address) ? [approval] : []
       }),
     )
     const selected = new Set<string>()
@@ -170,25 +173,29 @@ export class AddressApprover {
     if (!mayWrite()) {
       // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
       await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
-      return this.#queue.add(APPROVED_ADDRESSES)
+      return this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
     }
     const stored = object ? parseApprovals(object) : new Set<string>()
     const approvals = this.#selectApprovals(stored)
     if (!object || approvals.symmetricDifference(stored).size > 0) {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
-      const metadata = { name: APPROVED_ADDRESSES, namespace, resourceVersion: object?.metadata.resourceVersion }
+      const metadata = {
+        name: APPROVED_ADDRESSES_CONFIG_MAP,
+        namespace,
+        resourceVersion: object?.metadata.resourceVersion,
+      }
       try {
         await api.request({
           method: 'PATCH',
-          path: pathOf(CONFIG_MAPS, metadata),
+          path: buildResourcePath(CONFIG_MAPS, metadata),
           query: { fieldManager: 'metallb-controller', force: 'true' },
           contentType: APPLY_PATCH,
           body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: formatApprovals(approvals) },
         })
-        this.#faults.solved()
-      } catch (thrown) {
+        this.#errorLog.reset()
+      } catch (error) {
         // After a conflict, the watch delivers the newer version, which triggers another reconcile.
-        if (!hasCode(thrown, 'conflict')) throw thrown
+        if (!hasKubeErrorCode(error, 'conflict')) throw error
       }
     }
     await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)

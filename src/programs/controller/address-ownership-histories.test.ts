@@ -6,14 +6,14 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ControllerFixture, GATEWAY, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
+import { ControllerFixture, GATEWAY_CLASS_SPEC, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
 
 const POOL_SIZE = 7
 const ADDRESSES = Array.from({ length: POOL_SIZE }, (_, index) => `192.0.2.${index + 1}`)
 const RESERVED = { address: '192.0.2.3', service: 'a/s0' }
 const NAMESPACES = ['a', 'b', 'c']
 const SERVICES = NAMESPACES.flatMap((namespace) => [0, 1, 2, 3, 4].map((index) => `${namespace}/s${index}`))
-const KEEP_MS = 24 * HOUR_MS
+const RETAIN_MS = 24 * HOUR_MS
 
 const parseNamespace = (key: string) => key.split('/')[0] ?? ''
 type Coverage = Record<'returned' | 'ownReassigned' | 'foreignReassigned' | 'statusIgnored', number>
@@ -43,7 +43,7 @@ class History {
       for (const [key, { address, untilMs }] of this.#expected)
         this.#check(untilMs <= cluster.clock.monotonicMs() || retained.get(address) === key, `${key} lost ${address}`)
     }
-    await cluster.advance(KEEP_MS + 1000)
+    await cluster.advance(RETAIN_MS + 1000)
     this.#check(this.#readRetained().size === 0, 'an address was retained for longer than retainFor')
     await cluster.stop()
   }
@@ -56,7 +56,7 @@ class History {
     const target = existing.length > 0 && ['delete', 'status'].includes(action) ? this.#pick(existing) : key
     this.#steps.push(`${action} ${target} ${address}`)
     if (action === 'wait') await cluster.advance(this.#pick([1, 7]) * HOUR_MS)
-    else if (action === 'jump') cluster.clock.stepWall(this.#pick([-2, 2]) * KEEP_MS)
+    else if (action === 'jump') cluster.clock.stepWallClock(this.#pick([-2, 2]) * RETAIN_MS)
     else if (action === 'restart') await cluster.start()
     else if (action === 'gateway') await this.#writeGateway(`${parseNamespace(key)}/gateway`, address)
     else if (action === 'delete') await this.#delete(target)
@@ -70,12 +70,12 @@ class History {
     const address = this.#cluster.readAddress(key)
     await this.#cluster.delete(key)
     if (address !== '' && address !== RESERVED.address)
-      this.#expected.set(key, { address, untilMs: this.#cluster.clock.monotonicMs() + KEEP_MS })
+      this.#expected.set(key, { address, untilMs: this.#cluster.clock.monotonicMs() + RETAIN_MS })
   }
 
   async #writeGateway(key: string, address: string): Promise<void> {
     const owner = address === RESERVED.address ? RESERVED.service : this.#readRetained().get(address)
-    await this.#cluster.apply(key, { spec: GATEWAY, address })
+    await this.#cluster.apply(key, { spec: GATEWAY_CLASS_SPEC, address })
     if (owner !== undefined && (address === RESERVED.address || parseNamespace(owner) !== parseNamespace(key))) {
       this.#check(!this.#cluster.isAnnounced(key), `${address} of ${owner} is announced for ${key}`)
       if (!this.#cluster.findService(owner)) {
@@ -98,25 +98,25 @@ class History {
       ...SERVICES.filter((one) => one !== key).map((one) => cluster.readAddress(one)),
     ])
     const isFull = ADDRESSES.every((one) => used.has(one) || retained.has(one))
-    const had = cluster.readAddress(key)
+    const previousAddress = cluster.readAddress(key)
     await cluster.apply(key, fields)
     const address = cluster.readAddress(key)
     // Delete a pending Service, because it would get an address in a later step without being checked.
     if (address === '') return await cluster.delete(key)
     this.#expected.delete(key)
     this.#check(address !== RESERVED.address || key === RESERVED.service, `${key} got the reserved address`)
-    const owner = address === had ? undefined : retained.get(address)
+    const owner = address === previousAddress ? undefined : retained.get(address)
     if (owner === undefined) return
     this.#expected.delete(owner)
     if (owner === key) return void this.#coverage.returned++
-    const isOwn = parseNamespace(owner) === parseNamespace(key)
-    if (isOwn && Object.keys(fields).length > 0) return
+    const isSameNamespace = parseNamespace(owner) === parseNamespace(key)
+    if (isSameNamespace && Object.keys(fields).length > 0) return
     const count = (namespace: string) =>
       [...retained.values()].filter((one) => parseNamespace(one) === namespace).length
     const isNext =
       count(parseNamespace(key)) === 0 && count(parseNamespace(owner)) === Math.max(...NAMESPACES.map(count))
-    this.#check(isFull && !fields.spec && (isOwn || isNext), `${key} got ${address} of ${owner}`)
-    this.#coverage[isOwn ? 'ownReassigned' : 'foreignReassigned']++
+    this.#check(isFull && !fields.spec && (isSameNamespace || isNext), `${key} got ${address} of ${owner}`)
+    this.#coverage[isSameNamespace ? 'ownReassigned' : 'foreignReassigned']++
   }
 
   /** Returns the owning Service of each retained address, as recorded in the API server. */
@@ -126,8 +126,8 @@ class History {
     return new Map(retained.map(({ addresses, service }) => [String(addresses), String(service)]))
   }
 
-  #check(isTrue: boolean, message: string): void {
-    if (!isTrue) assert.fail(`${message}:\n${this.#steps.join('\n')}`)
+  #check(condition: boolean, message: string): void {
+    if (!condition) assert.fail(`${message}:\n${this.#steps.join('\n')}`)
   }
 
   #pick<T>(choices: readonly T[]): T {

@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { ControllerFixture, GATEWAY, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
-import { BINDS } from '../../model/reservation.ts'
-import { holdingOf } from './holding.ts'
+import { ControllerFixture, GATEWAY_CLASS_SPEC, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
+import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import { parseServiceStatus } from './holding.ts'
 
 const FIRST = '192.0.2.1'
 
@@ -35,7 +35,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
   test(`Controller ignores an address that is ${name} in the status of another tenant's Gateway`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
-    await cluster.apply('tenant/gateway', { spec: GATEWAY, address: FIRST })
+    await cluster.apply('tenant/gateway', { spec: GATEWAY_CLASS_SPEC, address: FIRST })
     assert.equal(cluster.isAnnounced('tenant/gateway'), false)
     assert.ok(cluster.api.eventWrites.some(({ reason }) => reason === 'addressNotOwned'))
     await cluster.start()
@@ -54,7 +54,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
   test(`speaker announces an address that is ${name} for its owner's Gateway`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
-    await cluster.apply('bank/web', { spec: GATEWAY, address: FIRST })
+    await cluster.apply('bank/web', { spec: GATEWAY_CLASS_SPEC, address: FIRST })
     assert.equal(cluster.isAnnounced('bank/web'), true)
   })
 }
@@ -64,7 +64,7 @@ test('speaker does not announce a Gateway with the retained address of a Service
   await cluster.apply('bank/web')
   await cluster.stop()
   await cluster.delete('bank/web')
-  await cluster.apply('tenant/gateway', { spec: GATEWAY, address: FIRST })
+  await cluster.apply('tenant/gateway', { spec: GATEWAY_CLASS_SPEC, address: FIRST })
   assert.equal(cluster.isAnnounced('tenant/gateway'), false)
   await cluster.start()
   await cluster.advance(24 * HOUR_MS)
@@ -81,7 +81,7 @@ test('Controller stops retaining an address that appears in the status of anothe
 const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Kept'
 
 /** Wall clock jumps in hours: before the Service is deleted, after that, and after the optional controller restart. */
-const JUMPS = [
+const CLOCK_JUMPS = [
   ['forward and back', [0, 48, -48], false],
   ['forward permanently', [0, 48, 0], false],
   ['back permanently', [0, -48, 0], false],
@@ -92,14 +92,14 @@ const JUMPS = [
   ['forward before the deletion and is corrected before a leader change', [4800, -4800, 0], true],
 ] as const
 
-for (const [name, [before, after, last], restarts] of JUMPS) {
+for (const [name, [before, after, last], restarts] of CLOCK_JUMPS) {
   test(`Controller retains an address for exactly retainFor when the wall clock jumps ${name}`, async (context) => {
     const cluster = await startCluster(context)
-    cluster.clock.stepWall(before * HOUR_MS)
+    cluster.clock.stepWallClock(before * HOUR_MS)
     await retainFirst(cluster)
-    cluster.clock.stepWall(after * HOUR_MS)
+    cluster.clock.stepWallClock(after * HOUR_MS)
     await (restarts ? cluster.start() : cluster.apply('other/any', { spec: { type: 'ClusterIP' } }))
-    cluster.clock.stepWall(last * HOUR_MS)
+    cluster.clock.stepWallClock(last * HOUR_MS)
     await cluster.advance(24 * HOUR_MS - 1000)
     assert.equal(isRetained(cluster), true)
     await cluster.advance(2000)
@@ -160,12 +160,12 @@ for (const unwritten of ['old', 'new']) {
     await cluster.apply('shop/new')
     const before = cluster.findService(`shop/${unwritten}`)
     const written = cluster.api.statusWrites.length
-    cluster.api.failsWrite = ({ object }) => object.name === unwritten
+    cluster.api.shouldFailWrite = ({ object }) => object.name === unwritten
     void cluster.reserve('moved', MOVE)
     await cluster.clock.advance(1)
     const isHalfDone = cluster.findService(`shop/${unwritten}`) === before && cluster.api.statusWrites.length > written
     const { movedTo } = cluster.readStatus('moved')
-    cluster.api.failsWrite = () => false
+    cluster.api.shouldFailWrite = () => false
     await cluster.advance(60_000)
     assert.deepEqual([isHalfDone, movedTo], [true, ''])
     assert.equal(cluster.readStatus('moved')['movedTo'], 'shop/new')
@@ -174,7 +174,7 @@ for (const unwritten of ['old', 'new']) {
 
 test('Controller lets a Service bound to a reservation keep a different address that it got while no controller was running', async (context) => {
   const cluster = await startCluster(context)
-  const annotations = { [BINDS]: 'door' }
+  const annotations = { [RESERVATION_ANNOTATION]: 'door' }
   await cluster.reserve('door', { addresses: [FIRST], namespaces: ['shop'] })
   await cluster.apply('shop/front', { annotations })
   await cluster.stop()
@@ -184,7 +184,7 @@ test('Controller lets a Service bound to a reservation keep a different address 
     await cluster.start()
     assert.equal(cluster.readAddress('shop/front'), '192.0.2.5')
   }
-  const { condition } = holdingOf(cluster.findService('shop/front') ?? assert.fail())
+  const { condition } = parseServiceStatus(cluster.findService('shop/front') ?? assert.fail())
   assert.match(condition?.message ?? '', /^AddressReservation door is out of date/)
   await cluster.apply('shop/front', { annotations, spec: { loadBalancerIP: FIRST } })
   assert.equal(cluster.readAddress('shop/front'), FIRST)

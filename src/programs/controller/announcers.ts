@@ -5,36 +5,39 @@
  * active unless its node is unreachable or none of those BGPPeers has a session with the node. This is evaluated once
  * per group of objects (service-status-index.ts), so a session that goes down updates each Service once.
  */
-import type { AnnouncedBy } from '../../advice/status-document.ts'
+import type { ServiceAnnouncer } from '../../advice/status-document.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { Backlog } from '../../kube/backlog.ts'
-import { Follower } from '../../kube/follower.ts'
-import type { Knowledge } from '../../kube/known.ts'
+import { EventBatcher } from '../../kube/backlog.ts'
+import { Reflector } from '../../kube/follower.ts'
+import type { ObjectStore } from '../../kube/known.ts'
 import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
-import { Slices } from '../../kube/slices.ts'
+import { TimeSlicer } from '../../kube/slices.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { supervise } from '../../lib/supervise.ts'
-import type { SessionDown } from '../../plan/unannounced.ts'
-import { type SessionCount, Sessions } from './sessions.ts'
-import { type Group, SpeakerStatuses, type Tally } from './speaker-statuses.ts'
+import { runInBackground } from '../../lib/supervise.ts'
+import type { DownBgpSession } from '../../plan/unannounced.ts'
+import { type BgpSessionCount, BgpSessionIndex } from './sessions.ts'
+import { type ServiceStatusCount, ServiceStatusIndex, type StatusGroup } from './speaker-statuses.ts'
 
-export type AnnouncerHooks = Readonly<{
+export type AnnouncementHooks = Readonly<{
   /** Called when the Service (`namespace/name`) gains its first announcing speaker or loses its last one. */
   onChange(service: string): void
   /** Called when the BGP session counts may have changed. */
-  onSessions(): void
+  onSessionsChanged(): void
 }>
 
 /** The configured BGP sessions that are not established, and their effect on one Service. */
-export type SessionsDown = Readonly<{
-  all: readonly SessionDown[]
+export type DownBgpSessions = Readonly<{
+  all: readonly DownBgpSession[]
   /** Whether the Service has speaker status objects and all of them are inactive. */
-  isUnheard: boolean
+  hasOnlyInactiveStatuses: boolean
 }>
 
 /** A running watch on the speaker status objects. It ends when `stop` is called. */
-export type AnnouncementWatch = Pick<Announcers, 'has' | 'sessionsDown' | 'sessionCounts' | 'all' | 'lost'> &
+export type AnnouncementWatch = Pick<
+  AnnouncementIndex,
+  'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'all' | 'setLostNodes'
+> &
   Readonly<{
     /** Resolves when the initial list of status objects has been read. */
     ready: Promise<unknown>
@@ -46,72 +49,75 @@ export type AnnouncementWatchOptions = Readonly<{ api: KubeApi; namespace: strin
 /** Starts watching the ServiceL2Status, ServiceBGPStatus and BGPSessionState objects of all speakers. */
 export function watchAnnouncements(
   { api, namespace, clock, log }: AnnouncementWatchOptions,
-  hooks: AnnouncerHooks,
+  hooks: AnnouncementHooks,
 ): AnnouncementWatch {
-  const announcers = new Announcers(hooks)
-  const slices = new Slices()
-  const followed = [
+  const index = new AnnouncementIndex(hooks)
+  const slicer = new TimeSlicer()
+  const resources = [
     // MetalLB's CRDs do not include this kind.
-    { known: announcers.sessions, resource: BGP_SESSION_STATES, optional: true },
-    { known: announcers.statuses('layer2'), resource: SERVICE_L2_STATUSES },
-    { known: announcers.statuses('bgp'), resource: SERVICE_BGP_STATUSES },
+    { known: index.sessions, resource: BGP_SESSION_STATES, optional: true },
+    { known: index.createStatusStore('layer2'), resource: SERVICE_L2_STATUSES },
+    { known: index.createStatusStore('bgp'), resource: SERVICE_BGP_STATUSES },
   ]
-  const followers = followed.map(
+  const reflectors = resources.map(
     ({ known, ...wanted }) =>
-      new Follower({
+      new Reflector({
         api,
-        wanted: { ...wanted, namespace },
-        known,
-        slices,
-        backlog: new Backlog(clock),
+        watched: { ...wanted, namespace },
+        store: known,
+        slicer,
+        batcher: new EventBatcher(clock),
         isKnown: () => false,
         log,
         clock,
         random: Math.random,
-        told: Promise.resolve(),
+        initialDelivery: Promise.resolve(),
         onEvents: () => {},
         onUp: () => {},
         onDown: () => {},
       }),
   )
-  for (const follower of followers) supervise('following what speakers say', follower.run())
-  return Object.assign(announcers, {
-    ready: Promise.all(followers.map(({ ready }) => ready)),
+  for (const reflector of reflectors) runInBackground('following what speakers say', reflector.run())
+  return Object.assign(index, {
+    ready: Promise.all(reflectors.map(({ ready }) => ready)),
     stop() {
-      for (const follower of followers) follower.stop()
+      for (const reflector of reflectors) reflector.stop()
     },
   })
 }
 
 /** Tracks which Services are announced, based on the status objects and BGP session states that speakers write. */
-export class Announcers {
+export class AnnouncementIndex {
   /** The reflector store for BGPSessionState objects. */
-  readonly sessions: Knowledge
-  readonly #hooks: AnnouncerHooks
-  readonly #tallies = new Map<string, Tally>()
-  readonly #statuses: SpeakerStatuses[] = []
-  readonly #sessions: Sessions
-  #lost: ReadonlySet<string> = new Set()
+  readonly sessions: ObjectStore
+  readonly #hooks: AnnouncementHooks
+  readonly #tallies = new Map<string, ServiceStatusCount>()
+  readonly #statuses: ServiceStatusIndex[] = []
+  readonly #sessions: BgpSessionIndex
+  #lostNodes: ReadonlySet<string> = new Set()
 
-  constructor(hooks: AnnouncerHooks) {
+  constructor(hooks: AnnouncementHooks) {
     this.#hooks = hooks
-    this.#sessions = new Sessions({ onChange: (node) => this.#recount(node), onCount: () => hooks.onSessions() })
+    this.#sessions = new BgpSessionIndex({
+      onChange: (node) => this.#recount(node),
+      onCountsChanged: () => hooks.onSessionsChanged(),
+    })
     this.sessions = this.#sessions
   }
 
   /** Returns whether at least one speaker announces the Service (`namespace/name`). */
-  has(service: string): boolean {
-    return (this.#tallies.get(service)?.count ?? 0) > 0
+  isAnnounced(service: string): boolean {
+    return (this.#tallies.get(service)?.active ?? 0) > 0
   }
 
   /** Returns the announcing nodes of each Service. The map is rebuilt on every call, so use it only for diagnostics. */
-  all(): ReadonlyMap<string, readonly AnnouncedBy[]> {
-    const all = new Map<string, AnnouncedBy[]>()
-    for (const statuses of this.#statuses) {
-      for (const [service, node] of statuses.announced()) {
-        const announcers = all.get(service)
-        if (announcers) announcers.push({ node, protocol: statuses.protocol })
-        else all.set(service, [{ node, protocol: statuses.protocol }])
+  all(): ReadonlyMap<string, readonly ServiceAnnouncer[]> {
+    const all = new Map<string, ServiceAnnouncer[]>()
+    for (const store of this.#statuses) {
+      for (const [service, node] of store.listAnnounced()) {
+        const nodes = all.get(service)
+        if (nodes) nodes.push({ node, protocol: store.protocol })
+        else all.set(service, [{ node, protocol: store.protocol }])
       }
     }
     return all
@@ -121,20 +127,20 @@ export class Announcers {
    * Returns the BGP sessions of reachable nodes that are down, and whether the Service has only inactive status
    * objects.
    */
-  sessionsDown(service: string): SessionsDown {
-    const all = [...this.#sessions.down()].filter(({ node }) => !this.#lost.has(node))
-    return { all, isUnheard: this.#tallies.get(service)?.count === 0 }
+  getDownSessions(service: string): DownBgpSessions {
+    const all = [...this.#sessions.listDown()].filter(({ node }) => !this.#lostNodes.has(node))
+    return { all, hasOnlyInactiveStatuses: this.#tallies.get(service)?.active === 0 }
   }
 
   /** Returns the number of established and configured sessions by BGPPeer name. */
-  sessionCounts(): ReadonlyMap<string, SessionCount> {
-    return this.#sessions.counts(this.#lost)
+  getSessionCounts(): ReadonlyMap<string, BgpSessionCount> {
+    return this.#sessions.countByPeer(this.#lostNodes)
   }
 
   /** Sets the unreachable nodes. The status objects of their speakers are inactive until they leave this set. */
-  lost(nodes: ReadonlySet<string>): void {
-    const changed = this.#lost.symmetricDifference(nodes)
-    this.#lost = nodes
+  setLostNodes(nodes: ReadonlySet<string>): void {
+    const changed = this.#lostNodes.symmetricDifference(nodes)
+    this.#lostNodes = nodes
     for (const node of changed) this.#recount(node)
   }
 
@@ -142,45 +148,47 @@ export class Announcers {
    * Creates the reflector store for the status objects of one protocol. The store updates this index and emits no
    * events.
    */
-  statuses(protocol: 'layer2' | 'bgp'): Knowledge {
-    const statuses = new SpeakerStatuses(protocol, {
-      counts: (node, peers) => this.#counts(node, peers),
-      begin: (service, group) => this.#begin(service, group),
-      end: (tally, group) => this.#end(tally, group),
+  createStatusStore(protocol: 'layer2' | 'bgp'): ObjectStore {
+    const store = new ServiceStatusIndex(protocol, {
+      isActive: (node, peers) => this.#isActive(node, peers),
+      onAdded: (service, group) => this.#onStatusAdded(service, group),
+      onRemoved: (tally, group) => this.#onStatusRemoved(tally, group),
     })
-    this.#statuses.push(statuses)
-    return statuses
+    this.#statuses.push(store)
+    return store
   }
 
-  #counts(node: string, peers: readonly string[]): boolean {
-    return !this.#lost.has(node) && (peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer)))
+  #isActive(node: string, peers: readonly string[]): boolean {
+    return (
+      !this.#lostNodes.has(node) && (peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer)))
+    )
   }
 
-  #begin(service: string, { counts }: Group): Tally {
-    const tally = this.#tallies.get(service) ?? { service, objects: 0, count: 0 }
-    if (tally.objects++ === 0) this.#tallies.set(service, tally)
-    if (counts) this.#add(tally, 1)
+  #onStatusAdded(service: string, { isActive }: StatusGroup): ServiceStatusCount {
+    const tally = this.#tallies.get(service) ?? { service, total: 0, active: 0 }
+    if (tally.total++ === 0) this.#tallies.set(service, tally)
+    if (isActive) this.#adjustCount(tally, 1)
     return tally
   }
 
-  #end(tally: Tally, { counts }: Group): void {
-    if (--tally.objects === 0) this.#tallies.delete(tally.service)
-    if (counts) this.#add(tally, -1)
+  #onStatusRemoved(tally: ServiceStatusCount, { isActive }: StatusGroup): void {
+    if (--tally.total === 0) this.#tallies.delete(tally.service)
+    if (isActive) this.#adjustCount(tally, -1)
   }
 
   /** Re-evaluates which status groups of the node are active, and updates the counts of their Services. */
   #recount(node: string): void {
-    for (const group of this.#statuses.flatMap((statuses) => [...statuses.of(node)])) {
-      const counts = this.#counts(node, group.peers)
-      if (counts === group.counts) continue
-      group.counts = counts
-      for (const tally of group.tallies.values()) this.#add(tally, counts ? 1 : -1)
+    for (const group of this.#statuses.flatMap((store) => [...store.listGroups(node)])) {
+      const isActive = this.#isActive(node, group.peers)
+      if (isActive === group.isActive) continue
+      group.isActive = isActive
+      for (const tally of group.tallies.values()) this.#adjustCount(tally, isActive ? 1 : -1)
     }
   }
 
-  #add(tally: Tally, by: number): void {
-    const before = tally.count
-    tally.count += by
-    if (before === 0 || tally.count === 0) this.#hooks.onChange(tally.service)
+  #adjustCount(tally: ServiceStatusCount, delta: number): void {
+    const before = tally.active
+    tally.active += delta
+    if (before === 0 || tally.active === 0) this.#hooks.onChange(tally.service)
   }
 }

@@ -6,39 +6,39 @@
 import type { KubeApi } from '../../kube/api.ts'
 import { ADDRESS_RESERVATIONS, CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
-import { systemClock as clock, within } from '../../lib/clock.ts'
+import { systemClock as clock, withTimeout } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { supervise } from '../../lib/supervise.ts'
+import { runInBackground } from '../../lib/supervise.ts'
 import type { Startable } from '../daemon/daemon.ts'
-import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
-import { podOf } from '../daemon/own-pod.ts'
-import { type Duties, Replica } from '../daemon/replica.ts'
+import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/open-api.ts'
+import { getLeaderPodName } from '../daemon/own-pod.ts'
+import { LeaderElectedReplica, type ReplicaCallbacks } from '../daemon/replica.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
 import { AddressApprover } from './address-approver.ts'
 import { watchAnnouncements } from './announcers.ts'
-import { BarredSpeakers } from './barred-speakers.ts'
+import { PodSecurityCheck } from './barred-speakers.ts'
 import type { Controller } from './controller.ts'
-import { diagnose } from './diagnose.ts'
-import { Keeper } from './keeper.ts'
-import { keepSecrets } from './lasting-secrets.ts'
-import { warnOfOldKinds } from './old-kinds.ts'
-import type { ControllerOptions, StatusReaders } from './options.ts'
-import { findWriter } from './other-writer.ts'
-import { PasswordCopier } from './password-copier.ts'
-import { type ClusterReader, clusterReader } from './questions/cluster-reader.ts'
-import { worldOf } from './questions/rehearsal.ts'
-import { retireFrr } from './retire-frr.ts'
-import { SpeakerSurvey } from './speaker-survey.ts'
+import { findNotAnnouncedReason } from './diagnose.ts'
+import { LastGoodConfigWriter } from './keeper.ts'
+import { ensureBootstrapSecrets } from './lasting-secrets.ts'
+import { warnAboutObsoleteCrds } from './old-kinds.ts'
+import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
+import { fetchStatusFieldManager } from './other-writer.ts'
+import { BgpPasswordCopier } from './password-copier.ts'
+import { type ClusterReader, createClusterReader } from './questions/cluster-reader.ts'
+import { buildClusterState } from './questions/rehearsal.ts'
+import { removeLegacyFrr } from './retire-frr.ts'
+import { SpeakerInventory } from './speaker-survey.ts'
 
-const LEASE = 'metallb-controller'
+const LEASE_NAME = 'metallb-controller'
 /** Time allowed at shutdown for flushing pending writes. The next leader reconciles whatever remains. */
-const MOMENT_MS = 300
+const SHUTDOWN_FLUSH_TIMEOUT_MS = 300
 
 /** The controller's dependencies that differ between running in a cluster and running on a manifest directory. */
 export type ControllerEnvironment = Pick<
   ControllerOptions,
-  'namespace' | 'source' | 'sink' | 'keeper' | 'approver' | 'installation' | 'announcements' | 'findWriter'
+  'namespace' | 'source' | 'sink' | 'lastGoodWriter' | 'approver' | 'installation' | 'announcements' | 'findWriter'
 > &
   Readonly<{
     /** The Kubernetes API client; null with a manifest directory. */
@@ -54,80 +54,103 @@ export type ControllerEnvironment = Pick<
  * Creates the controller's dependencies for running in a cluster. No request is sent until the replica is started.
  * Throws OperationalError if the credentials cannot be read.
  */
-export async function openCluster(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
-  const { api, namespace } = await openApi('controller', flags)
-  const place = { api, namespace, clock, log }
-  const wanted = wantedIn(namespace)
-  const replica = new Replica({ ...place, component: 'controller', lease: LEASE, flags, wanted })
-  const { sink, installation, signal } = replica
+export async function createClusterEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
+  const { api, namespace } = await createDaemonKubeClient('controller', flags)
+  const deps = { api, namespace, clock, log }
+  const resources = listWatchedResources(namespace)
+  const replica = new LeaderElectedReplica({ ...deps, component: 'controller', lease: LEASE_NAME, flags, resources })
+  const { sink, crdPresence, signal } = replica
   const mayWrite = () => replica.mayWrite()
-  const keeper = new Keeper({ ...place, mayWrite })
-  const approver = new AddressApprover({ ...place, mayWrite })
+  const lastGoodWriter = new LastGoodConfigWriter({ ...deps, mayWrite })
+  const approver = new AddressApprover({ ...deps, mayWrite })
   // The copier wraps the deletion guard, because speakers still need the passwords while the BGPPeer CRD is missing.
-  const passwords = new PasswordCopier(replica.source, { ...place, mayWrite })
-  const speakers = new SpeakerSurvey(place)
-  const barred = new BarredSpeakers(place)
+  const passwords = new BgpPasswordCopier(replica.source, { ...deps, mayWrite })
+  const speakers = new SpeakerInventory(deps)
+  const podSecurityCheck = new PodSecurityCheck(deps)
 
   const join = (controller: Controller): Startable => {
     const start = async () => {
-      keepSecrets(flags, place, signal)
+      ensureBootstrapSecrets(flags, deps, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
-        await replica.stand(dutiesOf(controller, { ...place, replica, passwords, retiring: flags['retire-frr'] }))
+        await replica.joinElection(
+          createLeaderCallbacks(controller, { ...deps, replica, passwords, frrDaemonSet: flags['retire-frr'] }),
+        )
       }
       if (signal.aborted) return
       const writeEvent = sink.writeEvent.bind(sink)
-      supervise('looking for speakers', barred.report({ mayWrite, writeEvent }, signal))
+      runInBackground('looking for speakers', podSecurityCheck.report({ mayWrite, writeEvent }, signal))
       await controller.start()
-      await warnOfOldKinds(api, log)
+      await warnAboutObsoleteCrds(api, log)
     }
     const stop = async () => {
-      replica.beginToStop()
-      const decided = controller.stop().then(() => keeper.close())
-      await within(clock, MOMENT_MS, decided)
-      controller.follow()
-      await replica.leave()
+      replica.beginShutdown()
+      const flushed = controller.stop().then(() => lastGoodWriter.close())
+      await withTimeout(clock, SHUTDOWN_FLUSH_TIMEOUT_MS, flushed)
+      controller.stopLeading()
+      await replica.resign()
     }
     return { start, stop }
   }
-  const announcements: StatusReaders = {
-    hear: (hooks) => watchAnnouncements(place, hooks),
-    diagnose: (service, model, words) =>
-      diagnose(service, { api, speakers, barred, ...words, world: worldOf(model, null) }),
+  const announcements: SpeakerStatusReader = {
+    startWatch: (hooks) => watchAnnouncements(deps, hooks),
+    diagnose: (service, model, reports) =>
+      findNotAnnouncedReason(service, {
+        api,
+        speakers,
+        podSecurityCheck,
+        ...reports,
+        clusterState: buildClusterState(model, null),
+      }),
   }
-  const readers = { installation, announcements, findWriter: (service: KubeObject) => findWriter(api, service) }
-  const cluster = clusterReader({ ...place, speakers, barred, hasWebhooks: flags['webhook-mode'] !== 'disabled' })
+  const readers = {
+    installation: crdPresence,
+    announcements,
+    findWriter: (service: KubeObject) => fetchStatusFieldManager(api, service),
+  }
+  const cluster = createClusterReader({
+    ...deps,
+    speakers,
+    podSecurityCheck,
+    hasWebhooks: flags['webhook-mode'] !== 'disabled',
+  })
   const leader = () => replica.leader
-  return { api, namespace, source: passwords, sink, keeper, approver, ...readers, leader, cluster, join }
+  return { api, namespace, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }
 }
 
-type Led = OpenApi &
+type LeaderDeps = DaemonKubeClient &
   Readonly<{
-    replica: Replica
-    passwords: PasswordCopier
+    replica: LeaderElectedReplica
+    passwords: BgpPasswordCopier
     /** Name of MetalLB's FRR DaemonSet to remove, or '' if there is none. */
-    retiring: string
+    frrDaemonSet: string
     log: Log
   }>
 
 /** Returns the leader election callbacks that let the controller reconcile while this replica holds the Lease. */
-function dutiesOf(controller: Controller, { replica, passwords, retiring, ...place }: Led): Duties {
+function createLeaderCallbacks(
+  controller: Controller,
+  { replica, passwords, frrDaemonSet, ...deps }: LeaderDeps,
+): ReplicaCallbacks {
   let term = new AbortController()
   const lead = async () => {
-    await controller.lead()
-    if (!controller.leads) return
-    place.log.info('leading', { leader: podOf(replica.leader) })
-    passwords.look()
-    if (retiring === '') return
+    await controller.startLeading()
+    if (!controller.isLeader) return
+    deps.log.info('leading', { leader: getLeaderPodName(replica.leader) })
+    passwords.trigger()
+    if (frrDaemonSet === '') return
     term = new AbortController()
     const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
-    const ended = AbortSignal.any([term.signal, replica.signal])
-    supervise("taking MetalLB's FRR off the nodes", retireFrr({ ...place, clock, name: retiring, hasPeers }, ended))
+    const signal = AbortSignal.any([term.signal, replica.signal])
+    runInBackground(
+      "taking MetalLB's FRR off the nodes",
+      removeLegacyFrr({ ...deps, clock, name: frrDaemonSet, hasPeers }, signal),
+    )
   }
   return {
-    onLead: () => supervise('beginning to lead', lead()),
-    onFollow() {
+    onStartedLeading: () => runInBackground('beginning to lead', lead()),
+    onStoppedLeading() {
       term.abort()
-      controller.follow()
+      controller.stopLeading()
     },
   }
 }
@@ -136,13 +159,13 @@ function dutiesOf(controller: Controller, { replica, passwords, retiring, ...pla
  * Returns the resources that the controller watches: the inputs of its configuration, the objects whose status it
  * writes, and the speakers' network reports.
  */
-function wantedIn(namespace: string): readonly WatchedResource[] {
+function listWatchedResources(namespace: string): readonly WatchedResource[] {
   return [
     { resource: SERVICES },
     { resource: NAMESPACES },
     // Helm stores each release in a Secret of about 100 kB and keeps ten of them.
     { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
-    ...configurationIn(namespace),
+    ...listWatchedConfigResources(namespace),
     { resource: CONFIGURATION_STATES, namespace, optional: true },
     // Only a missing CRD is tolerated: without permission to read reservations, the controller would allocate reserved
     // addresses.

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { Writer } from '../daemon/writer.ts'
-import { reportConfiguration } from './configuration-status.ts'
-import { Statuses } from './statuses.ts'
+import { StatusWriteQueue } from '../daemon/writer.ts'
+import { writeConfigurationState } from './configuration-status.ts'
+import { StatusCache } from './statuses.ts'
 
 const A = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'a' }
-const NOBODY = { kind: '', namespace: '', name: '' }
-const problem = (fields: Partial<Problem>): Problem => ({
+const NO_OBJECT = { kind: '', namespace: '', name: '' }
+const buildProblem = (fields: Partial<Problem>): Problem => ({
   severity: 'error',
   object: A,
   field: 'spec.addresses',
@@ -21,16 +21,16 @@ const problem = (fields: Partial<Problem>): Problem => ({
   ...fields,
 })
 
-async function written(...lists: Problem[][]) {
-  const api = new MemoryObjects()
+async function collectWrites(...lists: Problem[][]) {
+  const api = new MemoryApiServer()
   const log = createLog('none', () => {})
-  const writer = new Writer(api.open(), log, systemClock)
+  const writer = new StatusWriteQueue(api.createClient(), log, systemClock)
   let wallMs = 0
   const clock = { ...systemClock, wallMs: () => wallMs }
-  const statuses = new Statuses('metallb-system')
+  const statuses = new StatusCache('metallb-system')
   for (const list of lists) {
-    reportConfiguration(list, { statuses, writer, clock, namespace: 'metallb-system' })
-    await writer.flushed()
+    writeConfigurationState(list, { statuses, writer, clock, namespace: 'metallb-system' })
+    await writer.waitForFlush()
     wallMs += 1000
   }
   return api.statusWrites.map((write) => write.status)
@@ -38,43 +38,43 @@ async function written(...lists: Problem[][]) {
 
 const SUMMARIES: [name: string, problems: Problem[], summary: string][] = [
   ['nothing', [], ''],
-  ['is empty for warnings', [problem({ severity: 'warning' })], ''],
-  ['names the object and field', [problem({})], 'IPAddressPool a spec.addresses: wrong'],
-  ['names only the object if there is no field', [problem({ field: '' })], 'IPAddressPool a: wrong'],
+  ['is empty for warnings', [buildProblem({ severity: 'warning' })], ''],
+  ['names the object and field', [buildProblem({})], 'IPAddressPool a spec.addresses: wrong'],
+  ['names only the object if there is no field', [buildProblem({ field: '' })], 'IPAddressPool a: wrong'],
   [
     'names the file and line if there is no object',
-    [problem({ object: NOBODY, field: '', file: 'a.yaml', line: 7 })],
+    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml', getLine: 7 })],
     'a.yaml:7: wrong',
   ],
   [
     'names only the file if there is no line',
-    [problem({ object: NOBODY, field: '', file: 'a.yaml' })],
+    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml' })],
     'a.yaml: wrong',
   ],
 ]
 for (const [name, problems, summary] of SUMMARIES) {
   test(`ConfigurationState errorSummary: ${name}`, async () => {
-    const [status] = await written(problems)
+    const [status] = await collectWrites(problems)
     assert.equal(status?.['errorSummary'], summary)
     assert.equal(status['result'], summary === '' ? 'Valid' : 'Invalid')
   })
 }
 
 test('ConfigurationState lists the first 20 errors and the number of remaining ones', async () => {
-  const many = Array.from({ length: 25 }, (_, index) => problem({ message: `wrong ${index}` }))
-  const [status] = await written(many)
+  const many = Array.from({ length: 25 }, (_, index) => buildProblem({ message: `wrong ${index}` }))
+  const [status] = await collectWrites(many)
   const lines = String(status?.['errorSummary']).split('\n')
   assert.equal(lines.length, 21)
   assert.match(lines.at(-1) ?? '', /5 more/)
 })
 
 test('ConfigurationState is written only on change, and lastTransitionTime changes only with the condition status', async () => {
-  const statuses = await written([problem({})], [problem({})], [problem({ message: 'other' })], [])
-  const said = statuses.map((status) => {
+  const statuses = await collectWrites([buildProblem({})], [buildProblem({})], [buildProblem({ message: 'other' })], [])
+  const transitions = statuses.map((status) => {
     const text = JSON.stringify(status['conditions'])
     return [/"status":"(\w+)"/.exec(text)?.[1], Date.parse(/"lastTransitionTime":"([^"]+)"/.exec(text)?.[1] ?? '')]
   })
-  assert.deepEqual(said, [
+  assert.deepEqual(transitions, [
     ['False', 0],
     ['False', 0],
     ['True', 3000],

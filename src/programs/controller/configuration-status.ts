@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Problem } from '../../lib/problem.ts'
-import { nextConfigurationState } from '../daemon/configuration-state.ts'
-import { summaryOf } from '../daemon/problem-log.ts'
-import type { PacedStatusesOptions } from './paced-statuses.ts'
+import { buildConfigurationStateStatus } from '../daemon/configuration-state.ts'
+import { formatErrorSummary } from '../daemon/problem-log.ts'
+import type { RateLimitedStatusWriterOptions } from './paced-statuses.ts'
 
 /**
  * Writes the complete list of configuration problems to the status of the ConfigurationState `controller`
  * (metallb-crds: ConfigurationState). Skips the write if the status is unchanged.
  */
-export function reportConfiguration(
+export function writeConfigurationState(
   problems: readonly Problem[],
-  { statuses, writer, clock, namespace }: Omit<PacedStatusesOptions, 'wanted'>,
+  { statuses, writer, clock, namespace }: Omit<RateLimitedStatusWriterOptions, 'listDesired'>,
 ): void {
   const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
-  const said = statuses.get(object.kind, object.name) ?? null
-  const summary = summaryOf(problems)
-  const status = nextConfigurationState({ type: 'poolReconcilerValid', summary, said, wallMs: clock.wallMs() })
+  const current = statuses.get(object.kind, object.name) ?? null
+  const summary = formatErrorSummary(problems)
+  const status = buildConfigurationStateStatus({
+    type: 'poolReconcilerValid',
+    summary,
+    currentStatus: current,
+    wallMs: clock.wallMs(),
+  })
   if (!status) return
   statuses.set(object.kind, object.name, status)
-  writer.status({ object, status, annotations: {} })
+  writer.enqueueStatus({ object, status, annotations: {} })
 }

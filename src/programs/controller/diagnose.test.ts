@@ -1,38 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgpAd, l2Ad, node, peer, type Sketch, service, world } from '../../../test/plan/sample-world.ts'
-import { FLEET_PERMITS } from '../../model/fleet.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildService,
+  type ClusterStateSpec,
+} from '../../../test/plan/sample-world.ts'
+import { FLEET_PERMITS_ANNOTATION } from '../../model/fleet.ts'
 import type { Service } from '../../model/service.ts'
-import type { Unannounced } from '../../plan/unannounced.ts'
-import { diagnose, unlessHeldBack } from './diagnose.ts'
+import type { NotAnnouncedStatus } from '../../plan/unannounced.ts'
+import { attributeToConfigError, findNotAnnouncedReason } from './diagnose.ts'
 
 const BOTH = ['a', 'b']
-const nodes = BOTH.map((name) => node(name))
-const L2 = { nodes, l2: [l2Ad(BOTH)] }
-const BGP = { nodes, bgp: [bgpAd(BOTH)], peers: [peer('tor', BOTH)] }
+const nodes = BOTH.map((name) => buildNode(name))
+const L2 = { nodes, l2: [buildL2Advertisement(BOTH)] }
+const BGP = { nodes, bgp: [buildBgpAdvertisement(BOTH)], peers: [buildPeer('tor', BOTH)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
-const STRICT = { annotations: { [FLEET_PERMITS]: 'x' } }
+const STRICT = { annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } }
 
 /**
  * Input of a test case. `down` lists the nodes without a BGP session. The only endpoint is on node a, whose speaker
  * reports the reason `reported`.
  */
-type Scene = Readonly<{
-  sketch: Sketch
-  told?: Unannounced['reason']
+type Fixture = Readonly<{
+  sketch: ClusterStateSpec
+  reported?: NotAnnouncedStatus['reason']
   down?: readonly string[]
   running?: readonly string[]
   fields?: Partial<Service>
 }>
 
-const ROWS: [name: string, Scene, expected: RegExp, requests: number][] = [
+const CASES: [name: string, Fixture, expected: RegExp, requests: number][] = [
   ['returns null before any speaker has reported', { sketch: L2 }, /^$/, 0],
-  ['returns the reason that a speaker reports', { sketch: L2, told: 'noEndpoints' }, /^noEndpoints told$/, 0],
-  ['ignores the report of a speaker that no longer runs', { sketch: L2, told: 'noEndpoints', running: ['b'] }, /^$/, 0],
+  ['returns the reason that a speaker reports', { sketch: L2, reported: 'noEndpoints' }, /^noEndpoints told$/, 0],
+  [
+    'ignores the report of a speaker that no longer runs',
+    { sketch: L2, reported: 'noEndpoints', running: ['b'] },
+    /^$/,
+    0,
+  ],
   [
     'reports a missing advertisement',
-    { sketch: { nodes }, told: 'noPeer' },
+    { sketch: { nodes }, reported: 'noPeer' },
     /^noMatchingAdvertisement .*; create an L2Adv/,
     0,
   ],
@@ -65,37 +78,40 @@ const ROWS: [name: string, Scene, expected: RegExp, requests: number][] = [
   ['ignores a down session on a node without a local endpoint', { sketch: BGP, down: ['b'], fields: LOCAL }, /^$/, 1],
   [
     'keeps clusterWithdrawn for a standby that has a BGP session',
-    { sketch: BGP, told: 'clusterWithdrawn', down: ['a'], fields: STRICT },
+    { sketch: BGP, reported: 'clusterWithdrawn', down: ['a'], fields: STRICT },
     /^clusterWithdrawn/,
     0,
   ],
   [
     'reports noSession for a standby without BGP sessions',
-    { sketch: BGP, told: 'clusterWithdrawn', down: BOTH, fields: STRICT },
+    { sketch: BGP, reported: 'clusterWithdrawn', down: BOTH, fields: STRICT },
     /^noSession /,
     0,
   ],
 ]
 
-for (const [name, { sketch, told, down = [], running = BOTH, fields }, expected, requests] of ROWS) {
+for (const [name, { sketch, reported, down = [], running = BOTH, fields }, expected, requests] of CASES) {
   test(`findNotAnnouncedReason ${name}`, async () => {
-    let asked = 0
+    let requestCount = 0
     const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]
-    const why = await diagnose(service(fields), {
-      api: { request: async () => (asked++, { items: [{ endpoints }] }) },
-      speakers: { running: async () => new Map(running.map((one) => [one, { drainsOnCordon: false }])) },
-      barred: { obstacle: async () => null },
-      told: (runs) => (told && runs('a') ? { reason: told, message: 'told' } : null),
-      sessions: { all: down.map((one) => ({ node: one, peer: 'tor', why: '' })), isUnheard: down.length > 0 },
-      world: world(sketch),
+    const diagnosis = await findNotAnnouncedReason(buildService(fields), {
+      api: { request: async () => (requestCount++, { items: [{ endpoints }] }) },
+      speakers: { listRunning: async () => new Map(running.map((one) => [one, { drainsOnCordon: false }])) },
+      podSecurityCheck: { getCreationFailure: async () => null },
+      getReportedReason: (runs) => (reported && runs('a') ? { reason: reported, message: 'told' } : null),
+      sessions: {
+        all: down.map((one) => ({ node: one, peer: 'tor', reason: '' })),
+        hasOnlyInactiveStatuses: down.length > 0,
+      },
+      clusterState: buildClusterState(sketch),
     })
-    assert.match(why ? `${why.reason} ${why.message}` : '', expected)
-    assert.equal(asked, requests, 'number of EndpointSlice requests')
+    assert.match(diagnosis ? `${diagnosis.reason} ${diagnosis.message}` : '', expected)
+    assert.equal(requestCount, requests, 'number of EndpointSlice requests')
   })
 }
 
 test('attributeToConfigError reports the blocking configuration error instead of a missing advertisement', () => {
-  const why = { reason: 'noMatchingAdvertisement', message: 'create one' } as const
+  const diagnosis = { reason: 'noMatchingAdvertisement', message: 'create one' } as const
   const object = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   const field = 'spec.passwordSecret.name'
   const error = {
@@ -107,12 +123,12 @@ test('attributeToConfigError reports the blocking configuration error instead of
     transient: true,
   } as const
   const held = [{ part: 'bgp', nodes: null, hasStandIn: false }] as const
-  const told = unlessHeldBack(why, service(), { held, problems: [error] })
+  const reported = attributeToConfigError(diagnosis, buildService(), { staleParts: held, problems: [error] })
   assert.match(
-    told?.message ?? '',
+    reported?.message ?? '',
     /^no advertisement or BGPPeer in use is for default\/web, .*: BGPPeer tor .* no Secret/,
   )
-  assert.equal(unlessHeldBack(why, service(), { held: [], problems: [error] }), why)
-  const other = { ...why, reason: 'noEndpoints' } as const
-  assert.equal(unlessHeldBack(other, service(), { held, problems: [error] }), other)
+  assert.equal(attributeToConfigError(diagnosis, buildService(), { staleParts: [], problems: [error] }), diagnosis)
+  const other = { ...diagnosis, reason: 'noEndpoints' } as const
+  assert.equal(attributeToConfigError(other, buildService(), { staleParts: held, problems: [error] }), other)
 })

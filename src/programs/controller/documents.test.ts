@@ -2,30 +2,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { core, pool } from '../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { buildCoreObject, buildPoolObject } from '../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { Metrics } from '../../lib/metrics.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
-import { type DocumentName, jsonPieces } from '../listeners/documents.ts'
-import { History } from '../listeners/history.ts'
-import { openRunDirectory } from '../listeners/run-directory.ts'
+import { type DaemonAdminEndpoint, streamJsonObject } from '../listeners/documents.ts'
+import { FlightRecorder } from '../listeners/history.ts'
+import { prepareRunDirectory } from '../listeners/run-directory.ts'
 import { Controller } from './controller.ts'
-import { controllerDocuments } from './documents.ts'
-import { NO_CLUSTER } from './questions/cluster-reader.ts'
+import { createControllerAdminEndpoints } from './documents.ts'
+import { NOOP_CLUSTER_READER } from './questions/cluster-reader.ts'
 
-const service = (name: string, type = 'LoadBalancer') =>
-  core('Service', name, { spec: { type, ports: [{ port: 80 }] } }, { namespace: 'default' })
+const buildService = (name: string, type = 'LoadBalancer') =>
+  buildCoreObject('Service', name, { spec: { type, ports: [{ port: 80 }] } }, { namespace: 'default' })
 
-async function rig(...objects: readonly KubeObject[]) {
-  const api = new MemoryObjects()
+async function createFixture(...objects: readonly KubeObject[]) {
+  const api = new MemoryApiServer()
   api.apply(...objects)
-  const client = api.open()
-  const directory = openRunDirectory('/proc/metallb')
-  const history = new History({ program: 'controller', directory, clock: systemClock })
-  const log = history.recording(createLog('none'))
+  const client = api.createClient()
+  const directory = prepareRunDirectory('/proc/metallb')
+  const history = new FlightRecorder({ component: 'controller', directory, clock: systemClock })
+  const log = history.wrapLog(createLog('none'))
   const options = {
     source: client,
     sink: client,
@@ -36,25 +36,29 @@ async function rig(...objects: readonly KubeObject[]) {
     fillDefaults: true,
   }
   const controller = new Controller(options)
-  const documents = controllerDocuments({
+  const endpoints = createControllerAdminEndpoints({
     view: controller.view,
     history,
     leader: () => 'controller-1',
-    cluster: NO_CLUSTER,
+    cluster: NOOP_CLUSTER_READER,
     clock: systemClock,
   })
-  const metrics = new Metrics()
+  const metrics = new MetricRegistry()
   registerClientMetrics(metrics, controller.view)
   await controller.start()
-  const read = (name: DocumentName): Record<string, unknown> => {
-    const document: Record<string, unknown> = JSON.parse([...jsonPieces(documents[name]())].join(''))
-    return document
+  const read = (name: DaemonAdminEndpoint): Record<string, unknown> => {
+    const response: Record<string, unknown> = JSON.parse([...streamJsonObject(endpoints[name]())].join(''))
+    return response
   }
   return { api, controller, read, metrics }
 }
 
 test('admin endpoint "state" returns the pools, Service allocations and failures, problems and the leader', async () => {
-  const { controller, read } = await rig(pool('a', ['192.0.2.10/32']), service('first'), service('second'))
+  const { controller, read } = await createFixture(
+    buildPoolObject('a', ['192.0.2.10/32']),
+    buildService('first'),
+    buildService('second'),
+  )
   const { problems, services, ...state } = read('state')
   assert.deepEqual(problems, [])
   assert.deepEqual(services, [
@@ -88,25 +92,28 @@ test('admin endpoint "state" returns the pools, Service allocations and failures
 })
 
 test('admin endpoint "plan" lists the pending status writes', async () => {
-  const { api, controller, read } = await rig(pool('a', ['192.0.2.10-192.0.2.11']), service('web', 'ClusterIP'))
+  const { api, controller, read } = await createFixture(
+    buildPoolObject('a', ['192.0.2.10-192.0.2.11']),
+    buildService('web', 'ClusterIP'),
+  )
   assert.deepEqual(read('plan'), { writes: [] })
   assert.deepEqual(read('state')['services'], [], 'a ClusterIP Service is not listed')
   const gate = Promise.withResolvers<void>()
-  api.gate = gate.promise
-  api.apply(service('web'))
+  api.writeBarrier = gate.promise
+  api.apply(buildService('web'))
   await nextTurn()
   await nextTurn()
-  const nothing = { ips: [], pool: null, reason: null, message: null }
-  const given = { ips: ['192.0.2.10'], pool: 'a', reason: 'Assigned', message: 'from pool a' }
-  assert.deepEqual(read('plan'), { writes: [{ service: 'default/web', from: nothing, to: given }] })
+  const unassigned = { ips: [], pool: null, reason: null, message: null }
+  const assigned = { ips: ['192.0.2.10'], pool: 'a', reason: 'Assigned', message: 'from pool a' }
+  assert.deepEqual(read('plan'), { writes: [{ service: 'default/web', from: unassigned, to: assigned }] })
   gate.resolve()
-  await controller.settled()
+  await controller.idle()
   assert.deepEqual(read('plan'), { writes: [] })
   await controller.stop()
 })
 
 test('controller serves the admin endpoints "peers", "members" and "history"', async () => {
-  const { controller, read } = await rig(pool('a', ['192.0.2.10/32']))
+  const { controller, read } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
   assert.deepEqual([read('peers'), read('members')], [{ planned: true, peers: [], routes: [] }, { members: [] }])
   const { keptIn, entries } = read('history')
   assert.equal(keptIn, 'memory')
@@ -117,7 +124,7 @@ test('controller serves the admin endpoints "peers", "members" and "history"', a
 const name = (end: string) => `metallb_k8s_client_${end}`
 
 test('client metrics report updates, errors and a stale configuration', async () => {
-  const { api, controller, metrics } = await rig(pool('a', ['192.0.2.10/32']))
+  const { api, controller, metrics } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
   const read = () => Object.fromEntries((metrics.render().match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
   assert.deepEqual(read(), {
     [name('config_loaded_bool')]: '1',
@@ -125,15 +132,15 @@ test('client metrics report updates, errors and a stale configuration', async ()
     [name('update_errors_total')]: '0',
     [name('updates_total')]: '1',
   })
-  api.apply(pool('b', ['192.0.2.10/32']))
-  await controller.settled()
+  api.apply(buildPoolObject('b', ['192.0.2.10/32']))
+  await controller.idle()
   const stale = read()
   assert.equal(stale[name('config_loaded_bool')], '1')
   assert.equal(stale[name('config_stale_bool')], '1')
   assert.ok(Number(stale[name('update_errors_total')]) > 0)
   assert.ok(Number(stale[name('updates_total')]) > 1)
-  api.apply(pool('b', ['192.0.2.11/32']))
-  await controller.settled()
+  api.apply(buildPoolObject('b', ['192.0.2.11/32']))
+  await controller.idle()
   assert.equal(read()[name('config_stale_bool')], '0')
   await controller.stop()
 })

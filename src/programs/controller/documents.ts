@@ -4,80 +4,82 @@
  * (diagnostics/).
  */
 
-import { readLinkAnswers } from '../../advice/link-answers.ts'
+import { parseWhoHasResult } from '../../advice/link-answers.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { jsonInteger } from '../../lib/json-integer.ts'
-import type { Fields } from '../../lib/unchecked.ts'
+import { toJsonInteger } from '../../lib/json-integer.ts'
+import type { UnstructuredObject } from '../../lib/unchecked.ts'
 import { VERSION } from '../../lib/version.ts'
-import type { Documents } from '../listeners/documents.ts'
-import type { History } from '../listeners/history.ts'
+import type { AdminApiHandlers } from '../listeners/documents.ts'
+import type { FlightRecorder } from '../listeners/history.ts'
 import type { ControllerView } from './controller.ts'
-import type { Holding } from './holding.ts'
-import { plannedRoutes } from './planned-routes.ts'
-import { NO_CLUSTER } from './questions/cluster-reader.ts'
+import type { ServiceStatusFields } from './holding.ts'
+import { listPlannedRoutes } from './planned-routes.ts'
+import { NOOP_CLUSTER_READER } from './questions/cluster-reader.ts'
 import { explain } from './questions/explain.ts'
-import { doctorOf, type StatusSources, statusOf } from './questions/status.ts'
+import { buildDoctorResponse, buildStatusResponse, type StatusSources } from './questions/status.ts'
 
-export type ControllerDocumentSources = Omit<StatusSources, 'nowMs'> &
-  Readonly<{ history: History; clock: Pick<Clock, 'wallMs'> }>
+export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
+  Readonly<{ history: FlightRecorder; clock: Pick<Clock, 'wallMs'> }>
 
 /**
  * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
  * planned routes, and `members` is always empty.
  */
-export function controllerDocuments(sources: ControllerDocumentSources): Documents {
+export function createControllerAdminEndpoints(sources: AdminEndpointDeps): AdminApiHandlers {
   const { view, history, leader, cluster, clock } = sources
   const { configuration } = view
   return {
     state: () => ({
       program: 'controller',
       version: VERSION,
-      leads: view.leads(),
+      leads: view.isLeader(),
       leader: leader(),
       configured: configuration.model !== null,
       problems: configuration.problems,
-      pools: view.counters().map(({ name, ...counters }) => ({ name, ...inIntegers(counters) })),
-      services: servicesOf(view),
+      pools: view.getPoolCounters().map(({ name, ...counters }) => ({ name, ...toJsonIntegers(counters) })),
+      services: listServiceStates(view),
     }),
-    plan: () => ({ writes: writesOf(view) }),
-    peers: () => ({ planned: true, peers: [], routes: plannedRoutes(view) }),
+    plan: () => ({ writes: listPendingWrites(view) }),
+    peers: () => ({ planned: true, peers: [], routes: listPlannedRoutes(view) }),
     members: () => ({ members: [] }),
-    history: () => history.document(),
-    explain: (asked) => {
-      const [kind, name] = [asked.get('kind') ?? '', asked.get('name') ?? '']
+    history: () => history.buildResponse(),
+    explain: (query) => {
+      const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
       return explain(
-        { ...sources, heard: readLinkAnswers(asked.get('heard') ?? '') },
+        { ...sources, probeReplies: parseWhoHasResult(query.get('heard') ?? '') },
         { kind, name, nowMs: clock.wallMs() },
       )
     },
     moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
     status: async () => {
-      const status = await statusOf({ ...sources, nowMs: clock.wallMs() })
+      const status = await buildStatusResponse({ ...sources, nowMs: clock.wallMs() })
       // There may be thousands of Services, so they are streamed one by one.
       return { ...status, services: status.services.values() }
     },
-    ...(cluster !== NO_CLUSTER && { doctor: () => doctorOf({ ...sources, nowMs: clock.wallMs() }) }),
+    ...(cluster !== NOOP_CLUSTER_READER && {
+      doctor: () => buildDoctorResponse({ ...sources, nowMs: clock.wallMs() }),
+    }),
   }
 }
 
-function* servicesOf({ services }: ControllerView): Generator<Fields> {
-  for (const { service, readable, held } of services.values()) {
-    if (!readable) yield { service: service.key, readable, ips: held.ips }
-    else if (service.type === 'LoadBalancer') yield { service: service.key, readable, ...fieldsOf(held) }
+function* listServiceStates({ services }: ControllerView): Generator<UnstructuredObject> {
+  for (const { service, readable, current } of services.values()) {
+    if (!readable) yield { service: service.key, readable, ips: current.ips }
+    else if (service.type === 'LoadBalancer') yield { service: service.key, readable, ...toStatusJson(current) }
   }
 }
 
 /** Yields the current and the desired status of each Service that has a pending write. */
-function* writesOf({ services }: ControllerView): Generator<Fields> {
-  for (const { service, held, writing } of services.values()) {
-    if (writing) yield { service: service.key, from: fieldsOf(held), to: fieldsOf(writing) }
+function* listPendingWrites({ services }: ControllerView): Generator<UnstructuredObject> {
+  for (const { service, current, pending } of services.values()) {
+    if (pending) yield { service: service.key, from: toStatusJson(current), to: toStatusJson(pending) }
   }
 }
 
-function fieldsOf({ ips, pool, condition }: Holding): Fields {
+function toStatusJson({ ips, pool, condition }: ServiceStatusFields): UnstructuredObject {
   return { ips, pool, reason: condition?.reason ?? null, message: condition?.message ?? null }
 }
 
-function inIntegers(counters: Readonly<Record<string, bigint>>): Fields {
-  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, jsonInteger(count)]))
+function toJsonIntegers(counters: Readonly<Record<string, bigint>>): UnstructuredObject {
+  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, toJsonInteger(count)]))
 }

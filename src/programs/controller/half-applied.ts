@@ -5,46 +5,46 @@
  * creates the new pool. Affected Services therefore keep their addresses for a short time. Deleting a pool still
  * releases its addresses immediately.
  */
-import { ALLOCATED_FROM_POOL } from '../../ipam/converge.ts'
-import type { Ledger } from '../../ipam/ledger.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge.ts'
+import type { AllocationTable } from '../../ipam/ledger.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { parseIp } from '../../lib/ip.ts'
-import { annotation } from '../../model/annotations.ts'
+import { getAnnotation } from '../../model/annotations.ts'
 import type { Service } from '../../model/service.ts'
 
-const APPLYING_MS = 3000
+const GRACE_PERIOD_MS = 3000
 
-export type HalfAppliedOptions = Readonly<{
-  ledger: Ledger
+export type PoolChangeGraceOptions = Readonly<{
+  table: AllocationTable
   clock: Clock
   /** Schedules the Service (`namespace/name`) for another reconcile. */
-  release(key: string): void
+  requeue(key: string): void
 }>
 
 /** Defers the release of a Service's addresses for a few seconds while a pool change may be only partly applied. */
-export class HalfApplied {
-  readonly #options: HalfAppliedOptions
+export class PoolChangeGrace {
+  readonly #options: PoolChangeGraceOptions
   /** Grace period timers keyed by Service; null once the grace period has expired. */
   readonly #timers = new Map<string, Timer | null>()
 
-  constructor(options: HalfAppliedOptions) {
+  constructor(options: PoolChangeGraceOptions) {
     this.#options = options
   }
 
   /** Returns whether the Service keeps its addresses for now, and starts its grace period if necessary. */
-  has(service: Service): boolean {
-    const { ledger, clock, release } = this.#options
+  shouldDefer(service: Service): boolean {
+    const { table, clock, requeue } = this.#options
     const { key } = service
     const timer = this.#timers.get(key)
-    if (timer === null || !missesPool(service, ledger)) {
+    if (timer === null || !isPoolMissing(service, table)) {
       this.forget(key)
       return false
     }
-    const end = () => {
+    const expire = () => {
       this.#timers.set(key, null)
-      release(key)
+      requeue(key)
     }
-    this.#timers.set(key, timer ?? clock.after(APPLYING_MS, end))
+    this.#timers.set(key, timer ?? clock.after(GRACE_PERIOD_MS, expire))
     return true
   }
 
@@ -62,11 +62,11 @@ export class HalfApplied {
  * Returns whether the Service's pool no longer contains its addresses, or the Service requests a pool that does not
  * exist.
  */
-function missesPool(service: Service, ledger: Ledger): boolean {
+function isPoolMissing(service: Service, table: AllocationTable): boolean {
   const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   if (service.type !== 'LoadBalancer' || ips.length === 0) return false
-  if (ips.some((ip) => !ledger.poolAt(ip)))
-    return ledger.pool(service.annotations[ALLOCATED_FROM_POOL] ?? '') !== undefined
-  const named = annotation(service, 'address-pool') ?? ''
-  return named !== '' && !ledger.pool(named)
+  if (ips.some((ip) => !table.findPool(ip)))
+    return table.pool(service.annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? '') !== undefined
+  const requestedPool = getAnnotation(service, 'address-pool') ?? ''
+  return requestedPool !== '' && !table.pool(requestedPool)
 }

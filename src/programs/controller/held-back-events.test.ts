@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { HeldBackEvents } from './held-back-events.ts'
+import { ConfigErrorEventRecorder } from './held-back-events.ts'
 
-const problem = (name: string, fields: Partial<Problem> = {}): Problem => ({
+const buildProblem = (name: string, fields: Partial<Problem> = {}): Problem => ({
   severity: 'error',
   object: { kind: 'IPAddressPool', namespace: 'metallb-system', name },
   field: 'spec.addresses',
@@ -21,34 +21,42 @@ const B = 'b spec.addresses: b overlaps (poolOverlap)'
 const CASES: readonly (readonly [name: string, reports: readonly (readonly Problem[])[], events: readonly string[]])[] =
   [
     ['nothing', [[]], []],
-    ['records a persistent error once', [[problem('a')], [problem('a')], [problem('a')], [problem('a')]], [A]],
-    ['skips an error that another object of the same apply resolves', [[problem('a')], []], []],
-    ['records each new error', [[problem('a')], [problem('a')], [problem('a')], [problem('a'), problem('b')]], [A, B]],
+    [
+      'records a persistent error once',
+      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a')]],
+      [A],
+    ],
+    ['skips an error that another object of the same apply resolves', [[buildProblem('a')], []], []],
+    [
+      'records each new error',
+      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a'), buildProblem('b')]],
+      [A, B],
+    ],
     [
       'records an error again when it recurs',
-      [[problem('a')], [problem('a')], [problem('a')], [], [problem('a')]],
+      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [], [buildProblem('a')]],
       [A, A],
     ],
-    ['ignores warnings', [[problem('a', { severity: 'warning' })]], []],
+    ['ignores warnings', [[buildProblem('a', { severity: 'warning' })]], []],
     [
       'omits the field for an error of the whole object',
-      [[problem('a', { field: '' })]],
+      [[buildProblem('a', { field: '' })]],
       ['a a overlaps (poolOverlap)'],
     ],
-    ['skips an object that is not in the API server', [[problem('file')]], []],
+    ['skips an object that is not in the API server', [[buildProblem('file')]], []],
   ]
 
 for (const [name, reports, expected] of CASES) {
   test(`ConfigErrorEventRecorder: ${name}`, async () => {
     const clock = new SimClock()
     const events: string[] = []
-    const subject = new HeldBackEvents({
+    const recorder = new ConfigErrorEventRecorder({
       clock,
-      event: ({ object, message }) => events.push(`${object.name} ${message}`),
-      uidOf: (object) => (object.name === 'file' ? undefined : `uid of ${object.name}`),
+      recordEvent: ({ object, message }) => events.push(`${object.name} ${message}`),
+      getUid: (object) => (object.name === 'file' ? undefined : `uid of ${object.name}`),
     })
     for (const report of reports) {
-      subject.report(report)
+      recorder.report(report)
       await clock.advance(1000)
     }
     await clock.advance(5000)

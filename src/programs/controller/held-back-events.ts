@@ -7,40 +7,42 @@ import type { ObjectRef, Problem } from '../../lib/problem.ts'
  * Delay before configuration errors are recorded. Objects that are applied together arrive one at a time, so references
  * may dangle briefly.
  */
-const COMPLETE_MS = 2000
+const DEBOUNCE_MS = 2000
 /**
  * Maximum number of events recorded at once. The log has all problems, and the ConfigurationState has the first ones.
  */
-const MOST_EVENTS = 100
+const MAX_EVENTS_PER_BATCH = 100
 
-export type HeldBackEventsOptions = Readonly<{
+export type ConfigErrorEventOptions = Readonly<{
   clock: Clock
-  event(event: EventWrite): void
+  recordEvent(event: EventWrite): void
   /** Returns the object's UID, or undefined if it is not stored in the API server, where an event would be useless. */
-  uidOf(object: ObjectRef): string | undefined
+  getUid(object: ObjectRef): string | undefined
 }>
 
 /**
  * Records a Warning event on each object whose error keeps part of the configuration stale. The webhooks normally deny
  * such objects, but they fail open while no controller is running.
  */
-export class HeldBackEvents {
-  readonly #options: HeldBackEventsOptions
+export class ConfigErrorEventRecorder {
+  readonly #options: ConfigErrorEventOptions
   #events: ReadonlyMap<string, EventWrite> = new Map()
-  #told: ReadonlySet<string> = new Set()
+  #recorded: ReadonlySet<string> = new Set()
   #timer: Timer | null = null
 
-  constructor(options: HeldBackEventsOptions) {
+  constructor(options: ConfigErrorEventOptions) {
     this.#options = options
   }
 
   /** Sets the complete list of configuration problems. A persistent error is recorded only once. */
   report(problems: readonly Problem[]): void {
     const errors = problems.filter(({ severity }) => severity === 'error')
-    this.#events = new Map(errors.flatMap((problem) => this.#eventOf(problem)).map((event) => [keyOf(event), event]))
-    this.#told = this.#told.intersection(this.#events)
-    if (this.#told.size === this.#events.size || this.#timer) return
-    this.#timer = this.#options.clock.after(COMPLETE_MS, () => this.#tell())
+    this.#events = new Map(
+      errors.flatMap((problem) => this.#buildEvent(problem)).map((event) => [formatEventKey(event), event]),
+    )
+    this.#recorded = this.#recorded.intersection(this.#events)
+    if (this.#recorded.size === this.#events.size || this.#timer) return
+    this.#timer = this.#options.clock.after(DEBOUNCE_MS, () => this.#flush())
   }
 
   /** Cancels all pending events. */
@@ -49,21 +51,21 @@ export class HeldBackEvents {
     this.#events = new Map()
   }
 
-  #eventOf({ object, field, code, message }: Problem): readonly EventWrite[] {
-    const uid = this.#options.uidOf(object)
+  #buildEvent({ object, field, code, message }: Problem): readonly EventWrite[] {
+    const uid = this.#options.getUid(object)
     if (uid === undefined) return []
-    const place = field === '' ? '' : `${field}: `
-    return [{ object, uid, type: 'Warning', reason: 'heldBack', message: `${place}${message} (${code})` }]
+    const fieldPrefix = field === '' ? '' : `${field}: `
+    return [{ object, uid, type: 'Warning', reason: 'heldBack', message: `${fieldPrefix}${message} (${code})` }]
   }
 
-  #tell(): void {
+  #flush(): void {
     this.#timer = null
-    const fresh = [...this.#events].filter(([key]) => !this.#told.has(key))
-    for (const [, event] of fresh.slice(0, MOST_EVENTS)) this.#options.event(event)
-    this.#told = new Set(this.#events.keys())
+    const unrecorded = [...this.#events].filter(([key]) => !this.#recorded.has(key))
+    for (const [, event] of unrecorded.slice(0, MAX_EVENTS_PER_BATCH)) this.#options.recordEvent(event)
+    this.#recorded = new Set(this.#events.keys())
   }
 }
 
-function keyOf({ uid, message }: EventWrite): string {
+function formatEventKey({ uid, message }: EventWrite): string {
   return `${uid} ${message}`
 }

@@ -5,23 +5,23 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pool } from '../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
-import { Replica } from '../../../test/sim/replica.ts'
+import { buildPoolObject } from '../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
+import { SimControllerReplica } from '../../../test/sim/replica.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { Controller } from './controller.ts'
-import { holdingOf } from './holding.ts'
+import { parseServiceStatus } from './holding.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200)
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const STEPS = 40
 const NAMES = 20
 
-type Roll = (sides: number) => number
-type Choice = (roll: Roll) => Readonly<{ spec?: object; annotations?: Readonly<Record<string, string>> }>
+type RandomInt = (sides: number) => number
+type ServiceGenerator = (roll: RandomInt) => Readonly<{ spec?: object; annotations?: Readonly<Record<string, string>> }>
 
 /** Generators for the kinds of request that a user can make in a Service. */
-const CHOICES: readonly Choice[] = [
+const SERVICE_GENERATORS: readonly ServiceGenerator[] = [
   () => ({}),
   () => ({}),
   () => ({}),
@@ -34,29 +34,32 @@ const CHOICES: readonly Choice[] = [
   (roll) => ({ annotations: { 'metallb.io/allow-shared-ip': 'k' }, spec: { ports: [{ port: 80 + roll(3) }] } }),
 ]
 const POOLS: readonly (readonly KubeObject[])[] = [
-  [pool('c', ['203.0.113.1/32'])],
-  [pool('d', ['203.0.113.2/32'])],
-  [pool('a', ['192.0.2.10-192.0.2.14'])],
-  [pool('a', ['192.0.2.10-192.0.2.12'])],
-  [pool('a', ['192.0.2.13-192.0.2.16'], { autoAssign: false })],
-  [pool('b', ['198.51.100.0/31'])],
-  [pool('b', ['198.51.100.0/30'], { avoidBuggyIPs: true, serviceAllocation: { priority: 1 } })],
+  [buildPoolObject('c', ['203.0.113.1/32'])],
+  [buildPoolObject('d', ['203.0.113.2/32'])],
+  [buildPoolObject('a', ['192.0.2.10-192.0.2.14'])],
+  [buildPoolObject('a', ['192.0.2.10-192.0.2.12'])],
+  [buildPoolObject('a', ['192.0.2.13-192.0.2.16'], { autoAssign: false })],
+  [buildPoolObject('b', ['198.51.100.0/31'])],
+  [buildPoolObject('b', ['198.51.100.0/30'], { avoidBuggyIPs: true, serviceAllocation: { priority: 1 } })],
   // This pool makes the configuration invalid, which blocks changes to the other pools.
-  [pool('z', ['192.0.2.12/32'])],
+  [buildPoolObject('z', ['192.0.2.12/32'])],
 ]
 
 class History {
-  readonly api = new MemoryObjects({ versioned: true })
-  readonly #roll: Roll
+  readonly api = new MemoryApiServer({ versioned: true })
+  readonly #roll: RandomInt
   #uids = 0
 
   constructor(seed: number) {
-    this.#roll = dice(seed)
+    this.#roll = createRandomInt(seed)
     this.api.apply(...POOLS.slice(0, 1 + this.#roll(POOLS.length)).flat())
   }
 
-  async open(): Promise<Replica> {
-    const replica = new Replica(this.api, { create: (options) => new Controller(options), delay: () => this.#roll(4) })
+  async startLeader(): Promise<SimControllerReplica> {
+    const replica = new SimControllerReplica(this.api, {
+      create: (options) => new Controller(options),
+      delay: () => this.#roll(4),
+    })
     await replica.controller.start()
     await replica.lead()
     return replica
@@ -66,14 +69,14 @@ class History {
   step(): void {
     const roll = this.#roll
     const name = `s${roll(NAMES)}`
-    const what = roll(20)
-    if (what < 12) this.api.apply(this.#service(name))
-    else if (what < 15) this.api.delete('Service', 'default', name)
-    else if (what === 15) {
+    const action = roll(20)
+    if (action < 12) this.api.apply(this.#buildService(name))
+    else if (action < 15) this.api.delete('Service', 'default', name)
+    else if (action === 15) {
       this.api.delete('Service', 'default', name)
-      this.api.apply(this.#service(name))
-    } else if (what < 18) this.api.apply(...(POOLS[roll(POOLS.length)] ?? []))
-    else if (what === 18) this.api.delete('IPAddressPool', 'metallb-system', 'abcdz'[roll(5)] ?? '')
+      this.api.apply(this.#buildService(name))
+    } else if (action < 18) this.api.apply(...(POOLS[roll(POOLS.length)] ?? []))
+    else if (action === 18) this.api.delete('IPAddressPool', 'metallb-system', 'abcdz'[roll(5)] ?? '')
     else this.#clear()
   }
 
@@ -85,24 +88,25 @@ class History {
     }
   }
 
-  turns(most: number): Promise<void> {
-    return turns(this.#roll(most))
+  waitRandomTicks(maxTicks: number): Promise<void> {
+    return waitTicks(this.#roll(maxTicks))
   }
 
-  holdings(): Map<string, string> {
+  readAssignments(): Map<string, string> {
     const services = [...this.api.objects.values()].filter(({ kind }) => kind === 'Service')
     return new Map(
       services.map((object) => [
         object.metadata.name,
-        `${holdingOf(object).ips.join()} ${holdingOf(object).condition?.reason ?? ''}`,
+        `${parseServiceStatus(object).ips.join()} ${parseServiceStatus(object).condition?.reason ?? ''}`,
       ]),
     )
   }
 
-  #service(name: string): KubeObject {
+  #buildService(name: string): KubeObject {
     const known = this.api.objects.get(`Service/default/${name}`)
     const uid = known?.metadata.uid ?? `uid-${this.#uids++}`
-    const { spec = {}, annotations = {} } = CHOICES[this.#roll(CHOICES.length)]?.(this.#roll) ?? {}
+    const { spec = {}, annotations = {} } =
+      SERVICE_GENERATORS[this.#roll(SERVICE_GENERATORS.length)]?.(this.#roll) ?? {}
     return {
       apiVersion: 'v1',
       kind: 'Service',
@@ -117,28 +121,28 @@ class History {
  * not requeue a Service that would fail again, because the cost of a change would then grow with the number of pending
  * Services.
  */
-const ABOUT_OTHERS: ReadonlySet<string> = new Set([' addressInUse', ' portInUse'])
+const CONFLICT_REASONS: ReadonlySet<string> = new Set([' addressInUse', ' portInUse'])
 
 /**
  * Maps portInUse to poolExhausted, because in a full pool the reported reason depends on the current users of its
  * addresses.
  */
-function alike(holdings: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  return new Map([...holdings].map(([name, text]) => [name, text === ' portInUse' ? ' poolExhausted' : text]))
+function normalizeReasons(assignments: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  return new Map([...assignments].map(([name, text]) => [name, text === ' portInUse' ? ' poolExhausted' : text]))
 }
 
-async function turns(count: number): Promise<void> {
+async function waitTicks(count: number): Promise<void> {
   for (let left = count; left > 0; left--) await new Promise(setImmediate)
 }
 
-async function quiet({ controller }: Replica): Promise<void> {
+async function waitUntilIdle({ controller }: SimControllerReplica): Promise<void> {
   for (let times = 0; times < 5; times++) {
-    await controller.settled()
-    await turns(10)
+    await controller.idle()
+    await waitTicks(10)
   }
 }
 
-function dice(seed: number): Roll {
+function createRandomInt(seed: number): RandomInt {
   let state = seed
   return (sides) => {
     state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
@@ -147,31 +151,31 @@ function dice(seed: number): Roll {
 }
 
 test(`Controller converges so that a new leader has nothing to write (${RUNS} random histories)`, async () => {
-  let held = 0
+  let assignedCount = 0
   for (let seed = SEED; seed < SEED + RUNS; seed++) {
     const history = new History(seed)
-    const leader = await history.open()
+    const leader = await history.startLeader()
     for (let step = 0; step < STEPS; step++) {
       history.step()
-      await history.turns(8)
+      await history.waitRandomTicks(8)
     }
     history.api.delete('IPAddressPool', 'metallb-system', 'z')
-    await quiet(leader)
-    const before = history.holdings()
-    const known = alike(before)
-    held += [...before.values()].filter((text) => !text.startsWith(' ')).length
+    await waitUntilIdle(leader)
+    const before = history.readAssignments()
+    const known = normalizeReasons(before)
+    assignedCount += [...before.values()].filter((text) => !text.startsWith(' ')).length
     const writes = history.api.statusWrites.length
     leader.kill()
-    const next = await history.open()
-    await quiet(next)
-    const after = history.holdings()
-    assert.deepEqual(alike(after), known, `seed ${seed}`)
-    const isAboutOthers = (name: string) => [before, after].some((one) => ABOUT_OTHERS.has(one.get(name) ?? ''))
-    const news = history.api.statusWrites.slice(writes).filter(({ object: { kind, name } }) => {
-      return kind === 'Service' && !isAboutOthers(name)
+    const next = await history.startLeader()
+    await waitUntilIdle(next)
+    const after = history.readAssignments()
+    assert.deepEqual(normalizeReasons(after), known, `seed ${seed}`)
+    const hasConflictReason = (name: string) => [before, after].some((one) => CONFLICT_REASONS.has(one.get(name) ?? ''))
+    const newWrites = history.api.statusWrites.slice(writes).filter(({ object: { kind, name } }) => {
+      return kind === 'Service' && !hasConflictReason(name)
     })
-    assert.deepEqual(news, [], `seed ${seed}`)
+    assert.deepEqual(newWrites, [], `seed ${seed}`)
     await next.controller.stop()
   }
-  assert.ok(held > RUNS, 'too few Services got an address')
+  assert.ok(assignedCount > RUNS, 'too few Services got an address')
 })

@@ -6,25 +6,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { listAt, textAt } from '../../lib/unchecked.ts'
-import { BINDS } from '../../model/reservation.ts'
+import { getNestedList, getNestedString } from '../../lib/unchecked.ts'
+import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
 import { Controller } from './controller.ts'
 
 const MARK = 'secret'
 const TENANT = 'tenant'
 const FOREIGN = `${MARK}-namespace`
-const OURS = 'metallb-system'
+const METALLB_NAMESPACE = 'metallb-system'
 const [FIRST, SECOND, PRIVATE, LABELED] = ['192.0.2.1', '192.0.2.2', '192.0.2.8', '192.0.2.9']
 const RESERVATIONS = ['door', `${MARK}-door`]
 
-type Step = (api: MemoryObjects) => void
+type Step = (api: MemoryApiServer) => void
 
 function createObject(apiVersion: string, kind: string, name: string, spec: object): KubeObject {
-  return { apiVersion, kind, metadata: { name, namespace: OURS, labels: {}, annotations: {} }, spec }
+  return { apiVersion, kind, metadata: { name, namespace: METALLB_NAMESPACE, labels: {}, annotations: {} }, spec }
 }
 
 const createPool = (name: string, range: string, spec: object) =>
@@ -67,7 +67,7 @@ function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<S
       'metallb.io/allow-shared-ip': one.key,
       'metallb.io/address-pool': one.pool,
       [`metallb.io/${prefix}-unknown`]: prefix,
-      [BINDS]: one.reservation,
+      [RESERVATION_ANNOTATION]: one.reservation,
     })
     const spec = dropUndefined<unknown>({
       type: 'LoadBalancer',
@@ -117,17 +117,23 @@ const steps = fc.oneof(
 )
 
 /** Runs a controller through the history and returns the fake API server. */
-async function playHistory(pools: readonly KubeObject[], history: readonly Step[]): Promise<MemoryObjects> {
-  const api = new MemoryObjects()
+async function runHistory(pools: readonly KubeObject[], history: readonly Step[]): Promise<MemoryApiServer> {
+  const api = new MemoryApiServer()
   api.apply(...pools)
-  const client = api.open()
-  const common = { log: createLog('none'), clock: systemClock, namespace: OURS, classes: [], fillDefaults: true }
+  const client = api.createClient()
+  const common = {
+    log: createLog('none'),
+    clock: systemClock,
+    namespace: METALLB_NAMESPACE,
+    classes: [],
+    fillDefaults: true,
+  }
   const controller = new Controller({ source: client, sink: client, ...common })
   await controller.start()
   try {
     for (const step of history) {
       step(api)
-      await controller.settled()
+      await controller.idle()
     }
   } finally {
     await controller.stop()
@@ -163,12 +169,12 @@ test("Controller never leaks a string of another namespace into a tenant's event
     [CLOSED_POOLS, 10],
   ] as const) {
     const property = fc.asyncProperty(histories, async (history) => {
-      const api = await playHistory(pools, history)
+      const api = await runHistory(pools, history)
       const writes = [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT)
       for (const write of writes) {
         assert.ok(!JSON.stringify(write).includes(MARK), JSON.stringify(write))
-        const reasoned = 'reason' in write ? [write] : listAt(write.status, 'conditions')
-        for (const one of reasoned) seen.add(textAt(one, 'reason'))
+        const reasoned = 'reason' in write ? [write] : getNestedList(write.status, 'conditions')
+        for (const one of reasoned) seen.add(getNestedString(one, 'reason'))
       }
     })
     await fc.assert(property, { numRuns, seed: 1, endOnFailure: true })
@@ -192,7 +198,7 @@ test('Controller does not reveal the labels of an invalid pool selector to a ten
   for (const serviceAllocation of INVALID_ALLOCATIONS) {
     const invalid = createPool('vip', `${PRIVATE}/32`, { serviceAllocation })
     for (const initial of [OPEN_POOL, invalid]) {
-      const api = await playHistory([initial], [(one) => one.apply(invalid, waiting)])
+      const api = await runHistory([initial], [(one) => one.apply(invalid, waiting)])
       const written = JSON.stringify(
         [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT),
       )

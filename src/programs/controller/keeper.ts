@@ -1,48 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
-import { KubeFault } from '../../kube/api.ts'
+import { KubeError } from '../../kube/api.ts'
 import { pauseMs } from '../../kube/backoff.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import type { Valid } from '../../model/compose.ts'
-import { FaultLog } from '../daemon/fault-log.ts'
-import { type Place, readKept, writeKept } from '../daemon/kept-configuration.ts'
-import { textOf } from '../daemon/last-valid.ts'
+import type { LastGoodConfig } from '../../model/compose.ts'
+import { RetryErrorLogger } from '../daemon/fault-log.ts'
+import { type NamespacedApi, readLastGoodConfigMap, writeLastGoodConfigMap } from '../daemon/kept-configuration.ts'
+import { serializeLastGoodConfig } from '../daemon/last-valid.ts'
 
-export type KeeperOptions = Place & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+export type LastGoodConfigWriterOptions = NamespacedApi & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
 /** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
-const PAUSE_MS = 1000
-const KEY = 'configuration'
+const MIN_WRITE_INTERVAL_MS = 1000
+const QUEUE_KEY = 'configuration'
 
 /** API error codes that are not worth retrying. */
-const REFUSALS: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
+const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
 
 /**
  * Stores the last known good configuration in a ConfigMap, so that a controller can start while the current
  * configuration is invalid.
  */
-export class Keeper {
-  readonly #options: KeeperOptions
+export class LastGoodConfigWriter {
+  readonly #options: LastGoodConfigWriterOptions
   readonly #queue: WorkQueue
   readonly #closing = new AbortController()
-  #valid: Valid | null = null
+  #config: LastGoodConfig | null = null
   /**
    * The serialized configuration stored in the cluster; null if unknown, because another replica may have been the
    * leader.
    */
   #written: string | null = null
 
-  constructor(options: KeeperOptions) {
+  constructor(options: LastGoodConfigWriterOptions) {
     this.#options = options
     const { clock, log } = options
-    const faults = new FaultLog(log, 'the last valid configuration could not be kept for restarts')
+    const errorLog = new RetryErrorLogger(log, 'the last valid configuration could not be kept for restarts')
     this.#queue = new WorkQueue({
       name: 'keeping the last valid configuration',
       workers: 1,
       work: () => this.#write(),
-      onFault: (_, fault) => faults.say(fault),
+      onError: (_, error) => errorLog.report(error),
       clock,
       random: Math.random,
     })
@@ -57,27 +57,27 @@ export class Keeper {
     const { signal } = this.#closing
     for (let failures = 1; !signal.aborted; failures++) {
       try {
-        return await readKept(this.#options)
-      } catch (thrown) {
-        if (!(thrown instanceof Fault)) throw thrown
-        log.warn('the last valid configuration cannot be read', { error: thrown.message })
-        if (!(thrown instanceof KubeFault) || REFUSALS.has(thrown.kind.code)) return null
-        await sleep(clock, pauseMs(failures + 1, thrown.kind.retryAfterMs, Math.random()), signal)
+        return await readLastGoodConfigMap(this.#options)
+      } catch (error) {
+        if (!(error instanceof OperationalError)) throw error
+        log.warn('the last valid configuration cannot be read', { error: error.message })
+        if (!(error instanceof KubeError) || PERMANENT_ERROR_CODES.has(error.kind.code)) return null
+        await sleep(clock, pauseMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
     return null
   }
 
   /** Schedules a write of the given valid configuration if it has changed. */
-  keep(valid: Valid): void {
-    if (valid === this.#valid) return
-    this.#valid = valid
-    this.#queue.add(KEY)
+  save(config: LastGoodConfig): void {
+    if (config === this.#config) return
+    this.#config = config
+    this.#queue.add(QUEUE_KEY)
   }
 
   /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
-  forget(): void {
-    this.#valid = null
+  reset(): void {
+    this.#config = null
     this.#written = null
   }
 
@@ -93,23 +93,23 @@ export class Keeper {
 
   async #write(): Promise<void> {
     const { clock, mayWrite } = this.#options
-    const text = this.#valid && textOf(this.#valid)
+    const text = this.#config && serializeLastGoodConfig(this.#config)
     if (text === null || !mayWrite()) return
-    this.#written ??= await this.#standing()
+    this.#written ??= await this.#readStored()
     if (text === this.#written || !mayWrite()) return
-    await writeKept(this.#options, text)
+    await writeLastGoodConfigMap(this.#options, text)
     this.#written = text
-    await sleep(clock, PAUSE_MS, this.#closing.signal)
+    await sleep(clock, MIN_WRITE_INTERVAL_MS, this.#closing.signal)
   }
 
   /** Returns the configuration that the previous leader stored, or null if it is unreadable and must be rewritten. */
-  async #standing(): Promise<string | null> {
+  async #readStored(): Promise<string | null> {
     try {
-      return await readKept(this.#options)
-    } catch (thrown) {
-      if (thrown instanceof KubeFault && !REFUSALS.has(thrown.kind.code)) throw thrown
-      if (thrown instanceof Fault) return null
-      throw thrown
+      return await readLastGoodConfigMap(this.#options)
+    } catch (error) {
+      if (error instanceof KubeError && !PERMANENT_ERROR_CODES.has(error.kind.code)) throw error
+      if (error instanceof OperationalError) return null
+      throw error
     }
   }
 }

@@ -2,45 +2,50 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { KnownNetworks, LINGER_MS, MAX_TOTAL_INTERFACE_ADDRESSES, MOST_TELLERS } from './known-networks.ts'
+import {
+  MAX_NETWORK_REPORTERS,
+  MAX_TOTAL_INTERFACE_ADDRESSES,
+  NETWORK_RETENTION_MS,
+  NodeNetworkIndex,
+} from './known-networks.ts'
 
-function rig() {
+function createFixture() {
   const clock = new SimClock()
-  const known = new KnownNetworks({ namespace: 'ours', clock, onChange: () => {} })
-  const tell = (type: 'applied' | 'deleted', status: object, name = 'speaker-a') => {
+  const index = new NodeNetworkIndex({ namespace: 'ours', clock, onChange: () => {} })
+  const report = (type: 'applied' | 'deleted', status: object, name = 'speaker-a') => {
     const metadata = { name, namespace: 'ours', labels: {}, annotations: {} }
-    known.take({ type, object: { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata, status } })
+    index.onEvent({ type, object: { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata, status } })
   }
-  return { clock, known, tell, taken: () => [...known.taken(null).keys()] }
+  return { clock, index, report, listExcluded: () => [...index.getExcludedAddresses(null).keys()] }
 }
 
 test('NodeNetworkIndex remembers a network for a while after its report is deleted, but not an external host', async () => {
-  const { clock, tell, taken } = rig()
-  const strangers = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
-  tell('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], externalHosts: strangers })
-  assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255', '192.0.2.9'])
-  tell('deleted', {})
-  assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
-  await clock.advance(LINGER_MS)
-  assert.deepEqual(taken(), [])
+  const { clock, report, listExcluded } = createFixture()
+  const externalHosts = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
+  report('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], externalHosts })
+  assert.deepEqual(listExcluded(), ['192.0.2.1', '192.0.2.0', '192.0.2.255', '192.0.2.9'])
+  report('deleted', {})
+  assert.deepEqual(listExcluded(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
+  await clock.advance(NETWORK_RETENTION_MS)
+  assert.deepEqual(listExcluded(), [])
 })
 
 test('NodeNetworkIndex bounds the number of reports from a compromised speaker', () => {
-  const { tell, taken } = rig()
-  for (let at = 0; at < 2 * MOST_TELLERS; at++) {
+  const { report, listExcluded } = createFixture()
+  for (let at = 0; at < 2 * MAX_NETWORK_REPORTERS; at++) {
     const first = `10.${at >> 8}.${at & 255}.0`
-    tell('applied', { networks: [{ prefix: `${first}/24`, gateways: [first] }] }, `speaker-${at}`)
-    if (at % 2 === 0) tell('deleted', {}, `speaker-${at}`)
+    report('applied', { networks: [{ prefix: `${first}/24`, gateways: [first] }] }, `speaker-${at}`)
+    if (at % 2 === 0) report('deleted', {}, `speaker-${at}`)
   }
-  assert.equal(taken().length, 2 * MOST_TELLERS)
+  assert.equal(listExcluded().length, 2 * MAX_NETWORK_REPORTERS)
 })
 
 test('NodeNetworkIndex limits the addresses in a report from a compromised speaker and drops malformed entries', () => {
-  const { tell, taken } = rig()
+  const { report, listExcluded } = createFixture()
   const gateways = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
   const networks = [{ prefix: '192.0.2.0/24', gateways, nameServers: ['198.51.100.1', 7] }, { prefix: '; rm' }, null]
-  tell('applied', { networks, externalHosts: [{ address: '192.0.2.99', mac: 'run this' }] })
-  assert.deepEqual(taken(), [...gateways.slice(0, 8), '192.0.2.0', '192.0.2.255'])
+  report('applied', { networks, externalHosts: [{ address: '192.0.2.99', mac: 'run this' }] })
+  assert.deepEqual(listExcluded(), [...gateways.slice(0, 8), '192.0.2.0', '192.0.2.255'])
 })
 
 const withNodes = (...names: readonly string[]) => ({
@@ -49,26 +54,26 @@ const withNodes = (...names: readonly string[]) => ({
 })
 
 test('NodeNetworkIndex excludes an interface address while its Node exists and hides an invalid interface name', () => {
-  const { known, tell } = rig()
+  const { index, report } = createFixture()
   const interfaceAddresses = [
     { address: '192.0.2.100', interface: 'eth0' },
     { address: '192.0.2.101', interface: 'run this' },
   ]
-  tell('applied', { interfaceAddresses })
+  report('applied', { interfaceAddresses })
   assert.deepEqual(
-    Array.from(known.taken(withNodes('a')).values(), ({ what }) => what),
+    Array.from(index.getExcludedAddresses(withNodes('a')).values(), ({ description }) => description),
     ['in use on interface eth0 of Node a', 'in use on interface (unknown) of Node a'],
   )
-  assert.equal(known.taken(withNodes('b')).size, 0)
+  assert.equal(index.getExcludedAddresses(withNodes('b')).size, 0)
 })
 
 test('NodeNetworkIndex bounds interface addresses without displacing network reports', () => {
-  const { known, tell } = rig()
-  const names = Array.from({ length: 2 * MOST_TELLERS }, (_, at) => `n${at}`)
+  const { index, report } = createFixture()
+  const names = Array.from({ length: 2 * MAX_NETWORK_REPORTERS }, (_, at) => `n${at}`)
   for (const [at, name] of names.entries()) {
     const addresses = Array.from({ length: 50 }, (_, host) => `10.${at >> 8}.${at & 255}.${host}`)
-    tell('applied', { interfaceAddresses: addresses.map((address) => ({ address })) }, `speaker-${name}`)
+    report('applied', { interfaceAddresses: addresses.map((address) => ({ address })) }, `speaker-${name}`)
   }
-  tell('applied', { networks: [{ prefix: '192.0.2.0/31', gateways: ['192.0.2.1'] }] })
-  assert.equal(known.taken(withNodes(...names)).size, MAX_TOTAL_INTERFACE_ADDRESSES + 1)
+  report('applied', { networks: [{ prefix: '192.0.2.0/31', gateways: ['192.0.2.1'] }] })
+  assert.equal(index.getExcludedAddresses(withNodes(...names)).size, MAX_TOTAL_INTERFACE_ADDRESSES + 1)
 })

@@ -1,65 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
-import { systemClock as clock, sleep, within } from '../../lib/clock.ts'
+import { systemClock as clock, sleep, withTimeout } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
-import { type DaemonBase, DEFAULT_NAMESPACE, FAREWELL_MS, openDaemon, runUntilStopped } from '../daemon/daemon.ts'
-import { whenUsable } from '../daemon/usable-files.ts'
+import {
+  type DaemonContext,
+  DEFAULT_NAMESPACE,
+  initializeDaemon,
+  runUntilStopped,
+  SHUTDOWN_TIMEOUT_MS,
+} from '../daemon/daemon.ts'
+import { waitForUsableFiles } from '../daemon/usable-files.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
-import { tlsSettingsOf } from '../listeners/open-listeners.ts'
-import { openPage, PAGE_PORT } from '../listeners/page-listener.ts'
+import { getTlsSettings } from '../listeners/open-listeners.ts'
+import { DEFAULT_UI_PORT, startUiServer } from '../listeners/page-listener.ts'
 import type { ControllerEnvironment } from './cluster.ts'
 import { Controller } from './controller.ts'
-import { controllerDocuments } from './documents.ts'
+import { createControllerAdminEndpoints } from './documents.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
-import { NO_CLUSTER } from './questions/cluster-reader.ts'
-import { occupiedIn } from './questions/occupied.ts'
-import { runningIn } from './services.ts'
-import { lossesBy, type ObjectChange } from './webhooks/losses.ts'
-import { judgeReservation } from './webhooks/reservations.ts'
+import { NOOP_CLUSTER_READER } from './questions/cluster-reader.ts'
+import { collectExcludedAddresses } from './questions/occupied.ts'
+import { snapshotRunningCluster } from './services.ts'
+import { buildImpactWarnings, type ConfigObjectChange } from './webhooks/losses.ts'
+import { validateReservation } from './webhooks/reservations.ts'
 import type { Webhooks, WebhooksOptions } from './webhooks/webhooks.ts'
 
 /** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
-const DRAIN_MS = 2000
+const WEBHOOK_DRAIN_MS = 2000
 
 /**
  * Runs the controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError for an invalid flag or
  * a port in use.
  */
 export async function main(flags: ControllerFlags, warnings: readonly string[]): Promise<void> {
-  const daemon = await openDaemon('controller', flags, warnings)
-  const { log, isInCluster, shown } = daemon
-  const started = expectStart(flags, daemon)
-  const port = flags['page-port'] ?? (isInCluster ? PAGE_PORT : 0)
-  const page = port === 0 ? null : await openPage({ documents: () => shown.documents, port, clock, log })
-  const environment = await whenUsable(() => openEnvironment(flags, log), daemon)
+  const daemon = await initializeDaemon('controller', flags, warnings)
+  const { log, isInCluster, exposed } = daemon
+  const markStarted = registerReadinessCheck(flags, daemon)
+  const port = flags['page-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
+  const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, log), daemon)
   if (environment) {
-    const { controller, webhooks } = await openController(environment, flags, daemon)
+    const { controller, webhooks } = await createController(environment, flags, daemon)
     const replica = environment.join?.(controller) ?? controller
     await runUntilStopped(daemon, {
       start: async () => {
         await replica.start()
-        started()
+        markStarted()
       },
       stop: async () => {
-        await within(clock, FAREWELL_MS, Promise.all([replica.stop(), drained(webhooks)]))
+        await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
         await webhooks?.close()
         environment.api?.close()
       },
     })
   }
-  await page?.close()
+  await ui?.close()
   await daemon.close()
 }
 
-async function openController(
+async function createController(
   environment: ControllerEnvironment,
   flags: ControllerFlags,
-  daemon: DaemonBase,
+  daemon: DaemonContext,
 ): Promise<Readonly<{ controller: Controller; webhooks: Webhooks | null }>> {
-  const { log, metrics, history, shown } = daemon
+  const { log, metrics, flightRecorder, exposed } = daemon
   const { api, leader, cluster } = environment
   const common = { log, clock, classes: flags['lb-class'] }
   const controller = new Controller({ ...environment, ...common, fillDefaults: api === null, standby: api !== null })
@@ -72,30 +78,37 @@ async function openController(
     const endMs = webhooks?.expiresAtMs() ?? null
     return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
   }
-  const documents = controllerDocuments({ view, history, leader, cluster, certificate, clock })
-  Object.assign(shown, { documents, api })
-  const known = {
-    reservation: (object: KubeObject) => judgeReservation(object, view),
-    losses: (change: ObjectChange) => lossesBy(change, runningIn(view)),
-    occupied: () => occupiedIn(view, cluster),
+  const endpoints = createControllerAdminEndpoints({
+    view,
+    history: flightRecorder,
+    leader,
+    cluster,
+    certificate,
+    clock,
+  })
+  Object.assign(exposed, { adminHandlers: endpoints, api })
+  const webhookChecks = {
+    validateReservation: (object: KubeObject) => validateReservation(object, view),
+    getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, snapshotRunningCluster(view)),
+    getExcludedAddresses: () => collectExcludedAddresses(view, cluster),
   }
-  webhooks = await openWebhooks(flags, environment, { ...daemon, ...known })
+  webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
   return { controller, webhooks }
 }
 
-async function openEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
-  if (flags.manifests === '') return await (await import('./cluster.ts')).openCluster(flags, log)
-  const { openDirectory } = await import('../../manifests/directory.ts')
+async function createEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
+  if (flags.manifests === '') return await (await import('./cluster.ts')).createClusterEnvironment(flags, log)
+  const { createDirectoryStore } = await import('../../manifests/directory.ts')
   const namespace = flags.namespace || DEFAULT_NAMESPACE
-  const directory = openDirectory(flags.manifests, { namespace, log, role: 'controller' })
+  const directory = createDirectoryStore(flags.manifests, { namespace, log, role: 'controller' })
   return {
     api: null,
     namespace,
     source: directory,
     sink: directory,
     leader: () => null,
-    cluster: NO_CLUSTER,
+    cluster: NOOP_CLUSTER_READER,
   }
 }
 
@@ -104,25 +117,29 @@ async function openEnvironment(flags: ControllerFlags, log: Log): Promise<Contro
  * webhooks enabled, readiness depends only on the webhook server, because BGPPeers stored as v1beta1 cannot be listed
  * until a ready controller converts them.
  */
-function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonBase): () => void {
+function registerReadinessCheck(flags: ControllerFlags, { isInCluster, readiness }: DaemonContext): () => void {
   if (isInCluster && flags['webhook-mode'] !== 'disabled') {
-    readiness.waitFor('webhooks', 'is starting')
+    readiness.markNotReady('webhooks', 'is starting')
     return () => {}
   }
-  readiness.waitFor('objects', isInCluster ? 'waits for the API server to say what there is' : 'reads the directory')
-  return () => readiness.met('objects')
+  readiness.markNotReady(
+    'objects',
+    isInCluster ? 'waits for the API server to say what there is' : 'reads the directory',
+  )
+  return () => readiness.markReady('objects')
 }
 
-async function openWebhooks(
+async function createWebhooks(
   flags: ControllerFlags,
   { api, namespace }: ControllerEnvironment,
   {
     log,
     readiness,
-    losses,
-    reservation,
-    occupied,
-  }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'reservation' | 'occupied'>>,
+    getImpactWarnings,
+    validateReservation: reservation,
+    getExcludedAddresses,
+  }: DaemonContext &
+    Required<Pick<WebhooksOptions, 'getImpactWarnings' | 'validateReservation' | 'getExcludedAddresses'>>,
 ): Promise<Webhooks | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/webhooks.ts')
@@ -135,16 +152,16 @@ async function openWebhooks(
     certificate: flags['disable-cert-rotation']
       ? { directory: flags['cert-dir'] }
       : { secretName: flags['webhook-secret'], serviceName: flags['cert-service-name'] },
-    tls: tlsSettingsOf(flags),
+    tls: getTlsSettings(flags),
     port: WEBHOOK_PORT,
     readiness,
-    losses,
-    reservation,
-    occupied,
+    getImpactWarnings,
+    validateReservation: reservation,
+    getExcludedAddresses,
   })
 }
 
 /** Keeps serving webhooks for a short time, so that no admission call fails while the Deployment replaces its Pods. */
-async function drained(webhooks: Webhooks | null): Promise<void> {
-  if (webhooks?.ready() === true) await sleep(clock, DRAIN_MS)
+async function drainWebhooks(webhooks: Webhooks | null): Promise<void> {
+  if (webhooks?.isReady() === true) await sleep(clock, WEBHOOK_DRAIN_MS)
 }

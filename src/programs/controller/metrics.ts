@@ -4,26 +4,26 @@
  * disappear when it is deleted.
  */
 import type { PoolCounters } from '../../ipam/ledger.ts'
-import { REFUSAL_CODES } from '../../ipam/refusal.ts'
-import type { Metrics } from '../../lib/metrics.ts'
-import { SILENCE_REASONS } from '../../plan/silence.ts'
-import { isIntended, UNANNOUNCED_REASONS } from '../../plan/unannounced.ts'
+import { ALLOCATION_ERROR_CODES } from '../../ipam/refusal.ts'
+import type { MetricRegistry } from '../../lib/metrics.ts'
+import { SKIP_REASONS } from '../../plan/silence.ts'
+import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../../plan/unannounced.ts'
 import type { ControllerView } from './controller.ts'
 import type { Webhooks } from './webhooks/webhooks.ts'
 
-type Reading = (pool: PoolCounters) => bigint
-const IPV4_IN_USE: Reading = ({ assignedIPv4 }) => assignedIPv4
-const IPV6_IN_USE: Reading = ({ assignedIPv6 }) => assignedIPv6
-const IPV4_TOTAL: Reading = ({ assignedIPv4, availableIPv4 }) => assignedIPv4 + availableIPv4
-const IPV6_TOTAL: Reading = ({ assignedIPv6, availableIPv6 }) => assignedIPv6 + availableIPv6
-const IN_USE: Reading = (pool) => IPV4_IN_USE(pool) + IPV6_IN_USE(pool)
-const TOTAL: Reading = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
+type PoolStat = (pool: PoolCounters) => bigint
+const IPV4_IN_USE: PoolStat = ({ assignedIPv4 }) => assignedIPv4
+const IPV6_IN_USE: PoolStat = ({ assignedIPv6 }) => assignedIPv6
+const IPV4_TOTAL: PoolStat = ({ assignedIPv4, availableIPv4 }) => assignedIPv4 + availableIPv4
+const IPV6_TOTAL: PoolStat = ({ assignedIPv6, availableIPv6 }) => assignedIPv6 + availableIPv6
+const IN_USE: PoolStat = (pool) => IPV4_IN_USE(pool) + IPV6_IN_USE(pool)
+const TOTAL: PoolStat = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
 
 const IN_USE_HELP = 'Addresses of the pool that Services hold; a shared one counts once.'
 const TOTAL_HELP = 'Addresses that the pool has.'
 
 /** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
-const GAUGES: readonly (readonly [string, string, Reading])[] = [
+const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],
   ['metallb_allocator_ipv4_addresses_in_use_total', 'IPv4 addresses of the pool that Services hold.', IPV4_IN_USE],
@@ -35,26 +35,32 @@ const GAUGES: readonly (readonly [string, string, Reading])[] = [
   ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
 ]
 
-const DARK = 'addressDark'
+const ADDRESS_UNRESPONSIVE = 'addressDark'
 /**
  * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
  * probe.
  */
-const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS, DARK].filter((reason) => !isIntended(reason))
+const UNHEALTHY_REASONS = [...SKIP_REASONS, ...NOT_ANNOUNCED_REASONS, ADDRESS_UNRESPONSIVE].filter(
+  (reason) => !isIntentionallyNotAnnounced(reason),
+)
 
-type Counted = Pick<ControllerView, 'dark'> & Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
+type ServiceHealthView = Pick<ControllerView, 'getUnresponsiveAddresses'> &
+  Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
 
 /** Registers the metrics for unhealthy and unannounced Services. Only the leader exports these series. */
-export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerView, 'leads'> & Counted): void {
+export function registerServiceMetrics(
+  metrics: MetricRegistry,
+  view: Pick<ControllerView, 'isLeader'> & ServiceHealthView,
+): void {
   metrics
     .gauge('metallb_services_unannounced', 'Services whose address no node announces, by reason.', ['reason'])
-    .readFrom(function* () {
-      if (!view.leads()) return
+    .setCollector(function* () {
+      if (!view.isLeader()) return
       const counts = new Map<string, number>()
-      for (const { condition, reason } of troubles(view)) {
+      for (const { condition, reason } of listUnhealthyServices(view)) {
         if (condition === 'Announced') counts.set(reason, (counts.get(reason) ?? 0) + 1)
       }
-      for (const reason of REASONS) yield [{ reason }, counts.get(reason) ?? 0]
+      for (const reason of UNHEALTHY_REASONS) yield [{ reason }, counts.get(reason) ?? 0]
     })
   metrics
     .gauge(
@@ -62,28 +68,31 @@ export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerVi
       'Always 1; the labels name a Service that has no address or that no node announces, its condition and the reason.',
       ['service', 'condition', 'reason'],
     )
-    .readFrom(function* () {
-      if (view.leads()) for (const labels of troubles(view)) yield [labels, 1]
+    .setCollector(function* () {
+      if (view.isLeader()) for (const labels of listUnhealthyServices(view)) yield [labels, 1]
     })
 }
 
-type Trouble = Readonly<Record<'service' | 'condition' | 'reason', string>>
+type UnhealthyServiceLabels = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
 /**
  * Yields the metric labels of each unexpectedly False Service condition. A Service whose address fails the L2 probe is
  * reported as unannounced regardless of its condition.
  */
-function* troubles({ services, dark }: Counted): Generator<Trouble> {
-  const darkOnes = dark?.()
-  for (const { service, held } of services.values()) {
-    const { condition, announced } = held
+function* listUnhealthyServices({
+  services,
+  getUnresponsiveAddresses,
+}: ServiceHealthView): Generator<UnhealthyServiceLabels> {
+  const unresponsive = getUnresponsiveAddresses?.()
+  for (const { service, current } of services.values()) {
+    const { condition, announced } = current
     if (condition?.status === 'False') {
       yield { service: service.key, condition: 'AddressAssigned', reason: condition.reason }
     }
-    if (announced?.status === 'False' && !isIntended(announced.reason)) {
+    if (announced?.status === 'False' && !isIntentionallyNotAnnounced(announced.reason)) {
       yield { service: service.key, condition: 'Announced', reason: announced.reason }
-    } else if (held.ips.some((ip) => darkOnes?.has(ip))) {
-      yield { service: service.key, condition: 'Announced', reason: DARK }
+    } else if (current.ips.some((ip) => unresponsive?.has(ip))) {
+      yield { service: service.key, condition: 'Announced', reason: ADDRESS_UNRESPONSIVE }
     }
   }
 }
@@ -91,9 +100,9 @@ function* troubles({ services, dark }: Counted): Generator<Trouble> {
 /**
  * Registers the expiry time of the webhook serving certificate. No series is exported while there is no certificate.
  */
-export function registerWebhookMetrics(metrics: Metrics, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
+export function registerWebhookMetrics(metrics: MetricRegistry, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
   const help = 'When the certificate that the webhooks show expires, in seconds since 1970.'
-  metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).readFrom(() => {
+  metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).setCollector(() => {
     const expiresAtMs = webhooks.expiresAtMs()
     return expiresAtMs === null ? [] : [[{}, expiresAtMs / 1000]]
   })
@@ -104,28 +113,28 @@ export function registerWebhookMetrics(metrics: Metrics, webhooks: Pick<Webhooks
  * that sums over all replicas are correct.
  */
 export function registerAllocatorMetrics(
-  metrics: Metrics,
-  { counters, allocations }: Pick<ControllerView, 'counters' | 'allocations'>,
+  metrics: MetricRegistry,
+  { getPoolCounters, allocations }: Pick<ControllerView, 'getPoolCounters' | 'allocations'>,
 ): void {
-  for (const [name, help, reading] of GAUGES) {
+  for (const [name, help, stat] of GAUGES) {
     metrics
       .gauge(name, help, ['pool'])
-      .readFrom(() => counters().map((pool) => [{ pool: pool.name }, Number(reading(pool))]))
+      .setCollector(() => getPoolCounters().map((pool) => [{ pool: pool.name }, Number(stat(pool))]))
   }
   metrics
     .counter('metallb_allocator_addresses_allocated_total', 'Addresses that were given to Services.', ['pool'])
-    .readFrom(() => counters().map(({ name }) => [{ pool: name }, allocations.allocated(name)]))
+    .setCollector(() => getPoolCounters().map(({ name }) => [{ pool: name }, allocations.getAllocatedCount(name)]))
   metrics
     .counter(
       'metallb_allocator_allocation_failures_total',
       'Requests that were refused: once when it happens and again every minute while it lasts.',
       ['pool', 'reason'],
     )
-    .readFrom(function* () {
-      const failures = allocations.failures()
-      const known = counters()
-      for (const pool of known.length === 0 ? [] : ['', ...known.map(({ name }) => name)]) {
-        for (const reason of REFUSAL_CODES) yield [{ pool, reason }, failures.of({ pool, reason })]
+    .setCollector(function* () {
+      const failures = allocations.getFailureCounts()
+      const pools = getPoolCounters()
+      for (const pool of pools.length === 0 ? [] : ['', ...pools.map(({ name }) => name)]) {
+        for (const reason of ALLOCATION_ERROR_CODES) yield [{ pool, reason }, failures.get({ pool, reason })]
       }
     })
 }

@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { excludedFrom, nextOldFrrStep, type OldFrrStep, speakerPodOf, withoutNode } from './old-frr.ts'
+import {
+  buildNodeExclusionPatch,
+  type FrrRemovalStep,
+  parseExcludedNodes,
+  parseSpeakerPod,
+  planFrrRemovalStep,
+} from './old-frr.ts'
 
 const SPEAKERS = {
-  old: { isOurs: false, isReady: true },
-  new: { isOurs: true, isReady: false },
-  ready: { isOurs: true, isReady: true },
+  old: { isMetallbTs: false, isReady: true },
+  new: { isMetallbTs: true, isReady: false },
+  ready: { isMetallbTs: true, isReady: true },
 }
-type Row = Readonly<{
+type TestCase = Readonly<{
   name: string
   /** Space-separated nodes that run FRR, and nodes that have been excluded. */
   frr: readonly [string, string]
   speakers: Readonly<Record<string, keyof typeof SPEAKERS>>
-  restedMs?: number
+  sinceLastExclusionMs?: number
   step: string
 }>
 
-const ROWS: readonly Row[] = [
+const CASES: readonly TestCase[] = [
   {
     name: 'waits until a metallb-ts speaker is running',
     frr: ['a b c', ''],
@@ -46,7 +52,7 @@ const ROWS: readonly Row[] = [
     name: 'allows time for the sessions of a speaker that was already ready',
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'ready', c: 'ready' },
-    restedMs: 9_999,
+    sinceLastExclusionMs: 9_999,
     step: 'wait: the last node gets its sessions',
   },
   {
@@ -81,40 +87,45 @@ const ROWS: readonly Row[] = [
   },
 ]
 
-const words = (text: string) => new Set(text.split(' ').filter((word) => word !== ''))
+const toSet = (text: string) => new Set(text.split(' ').filter((word) => word !== ''))
 
-function shown(step: OldFrrStep): string {
-  if (step.type === 'wait') return `wait: ${step.why}`
+function formatStep(step: FrrRemovalStep): string {
+  if (step.type === 'wait') return `wait: ${step.reason}`
   return step.type === 'exclude' ? `exclude ${step.node}` : step.type
 }
 
-for (const { name, frr, speakers, restedMs = 10_000, step } of ROWS) {
+for (const { name, frr, speakers, sinceLastExclusionMs = 10_000, step } of CASES) {
   test(`planFrrRemovalStep ${name}`, () => {
-    const [running, excluded] = frr.map(words)
+    const [running, excluded] = frr.map(toSet)
     assert.ok(running && excluded)
     const pods = new Map(Object.entries(speakers).map(([node, kind]) => [node, SPEAKERS[kind]]))
-    assert.equal(shown(nextOldFrrStep({ running, excluded, speakers: pods, restedMs, pauseMs: 10_000 })), step)
+    assert.equal(
+      formatStep(
+        planFrrRemovalStep({ running, excluded, speakers: pods, sinceLastExclusionMs, sessionSetupMs: 10_000 }),
+      ),
+      step,
+    )
   })
 }
 
 /** Returns the patch that excludes `node` from a DaemonSet with the given affinity. */
-function patched(node: string, affinity: object = {}): object {
+function buildPatch(node: string, affinity: object = {}): object {
   const spec = { template: { spec: { affinity } } }
-  return withoutNode({ metadata: { resourceVersion: '7' }, spec }, node)
+  return buildNodeExclusionPatch({ metadata: { resourceVersion: '7' }, spec }, node)
 }
 
 test('buildNodeExclusionPatch excludes a node by name and keeps earlier exclusions', () => {
-  const first = patched('a')
-  assert.deepEqual(excludedFrom(first), new Set(['a']))
-  assert.deepEqual(excludedFrom(withoutNode(first, 'b')), new Set(['a', 'b']))
-  assert.deepEqual(excludedFrom({}), new Set())
+  const first = buildPatch('a')
+  assert.deepEqual(parseExcludedNodes(first), new Set(['a']))
+  assert.deepEqual(parseExcludedNodes(buildNodeExclusionPatch(first, 'b')), new Set(['a', 'b']))
+  assert.deepEqual(parseExcludedNodes({}), new Set())
 })
 
 test('buildNodeExclusionPatch adds the exclusion to every nodeSelectorTerm and keeps its expressions', () => {
   const zones = ['x', 'y'].map((zone) => ({ matchExpressions: [{ key: 'zone', operator: 'In', values: [zone] }] }))
   const required = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: zones } }
-  const own = { matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }
-  assert.deepEqual(patched('a', { nodeAffinity: required }), {
+  const exclusion = { matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }
+  assert.deepEqual(buildPatch('a', { nodeAffinity: required }), {
     metadata: { resourceVersion: '7' },
     spec: {
       updateStrategy: { type: 'OnDelete', rollingUpdate: null },
@@ -123,7 +134,7 @@ test('buildNodeExclusionPatch adds the exclusion to every nodeSelectorTerm and k
           affinity: {
             nodeAffinity: {
               requiredDuringSchedulingIgnoredDuringExecution: {
-                nodeSelectorTerms: zones.map((zone) => ({ ...zone, ...own })),
+                nodeSelectorTerms: zones.map((zone) => ({ ...zone, ...exclusion })),
               },
             },
           },
@@ -135,6 +146,6 @@ test('buildNodeExclusionPatch adds the exclusion to every nodeSelectorTerm and k
 
 test("parseSpeakerPod recognizes MetalLB's speakers by their termination grace period of 0", () => {
   const status = { conditions: [{ type: 'Ready', status: 'True' }] }
-  assert.deepEqual(speakerPodOf({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
-  assert.deepEqual(speakerPodOf({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)
+  assert.deepEqual(parseSpeakerPod({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
+  assert.deepEqual(parseSpeakerPod({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)
 })

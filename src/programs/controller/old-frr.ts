@@ -4,61 +4,67 @@
  * separate DaemonSet. A router accepts one session per node, so a metallb-ts speaker can only connect after FRR has
  * left its node. Nodes are migrated one at a time, so that the others keep their routes.
  */
-import { conditionOf } from '../../lib/object.ts'
-import { fieldAt, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
+import { findCondition } from '../../lib/object.ts'
+import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unchecked.ts'
 
 /**
  * The FRR and speaker Pods on each node, keyed by node name. This is the input for planning the next FRR removal step.
  */
-export type OldFrrScene = Readonly<{
+export type FrrRemovalState = Readonly<{
   /** Nodes that run a Pod of the FRR DaemonSet. */
   running: ReadonlySet<string>
   /** Nodes that have been excluded from the FRR DaemonSet. */
   excluded: ReadonlySet<string>
   speakers: ReadonlyMap<string, SpeakerPod>
   /** Time since the last node was excluded, in milliseconds. */
-  restedMs: number
+  sinceLastExclusionMs: number
   /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
-  pauseMs: number
+  sessionSetupMs: number
 }>
 
 export type SpeakerPod = Readonly<{
   /** False for an upstream MetalLB speaker, which announces through FRR. */
-  isOurs: boolean
+  isMetallbTs: boolean
   isReady: boolean
 }>
 
-export type OldFrrStep =
+export type FrrRemovalStep =
   | Readonly<{ type: 'exclude'; node: string }>
   /** No node needs the FRR DaemonSet any more. */
   | Readonly<{ type: 'delete' }>
-  | Readonly<{ type: 'wait'; why: string }>
+  | Readonly<{ type: 'wait'; reason: string }>
 
 /** Returns the next step in removing MetalLB's FRR: exclude a node, wait, or delete the DaemonSet. */
-export function nextOldFrrStep({ running, excluded, speakers, restedMs, pauseMs }: OldFrrScene): OldFrrStep {
-  const busy = [...excluded].find((node) => running.has(node))
-  if (busy !== undefined) return wait(`the FRR of ${busy} is ending`)
+export function planFrrRemovalStep({
+  running,
+  excluded,
+  speakers,
+  sinceLastExclusionMs,
+  sessionSetupMs,
+}: FrrRemovalState): FrrRemovalStep {
+  const terminating = [...excluded].find((node) => running.has(node))
+  if (terminating !== undefined) return wait(`the FRR of ${terminating} is ending`)
   // A starting speaker becomes ready when its sessions are established or a router has timed out.
   const unready = [...excluded].find((node) => speakers.get(node)?.isReady === false)
   if (unready !== undefined) return wait(`the speaker of ${unready} is not ready`)
-  if (excluded.size > 0 && restedMs < pauseMs) return wait('the last node gets its sessions')
+  if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs) return wait('the last node gets its sessions')
   if (running.size === 0) return { type: 'delete' }
-  const due = [...running].filter((node) => speakers.get(node)?.isOurs === true).toSorted()
+  const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
-  const [next] = due.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
+  const [next] = candidates.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
   if (next !== undefined) return { type: 'exclude', node: next }
-  const old = [...speakers].find(([, { isOurs }]) => !isOurs)?.[0]
-  if (old !== undefined) return wait(`the speaker of ${old} is still MetalLB's`)
-  const [unserved = ''] = [...running].toSorted()
+  const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
+  if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
+  const [nodeWithoutSpeaker = ''] = [...running].toSorted()
   const isRolledOut = [...speakers.values()].every((speaker) => speaker.isReady)
-  return isRolledOut ? { type: 'exclude', node: unserved } : wait(`${unserved} has no speaker yet`)
+  return isRolledOut ? { type: 'exclude', node: nodeWithoutSpeaker } : wait(`${nodeWithoutSpeaker} has no speaker yet`)
 }
 
-function wait(why: string): OldFrrStep {
-  return { type: 'wait', why }
+function wait(reason: string): FrrRemovalStep {
+  return { type: 'wait', reason }
 }
 
-function isReady(speakers: OldFrrScene['speakers'], node: string): boolean {
+function isReady(speakers: FrrRemovalState['speakers'], node: string): boolean {
   return speakers.get(node)?.isReady === true
 }
 
@@ -66,10 +72,10 @@ function isReady(speakers: OldFrrScene['speakers'], node: string): boolean {
  * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
  * their termination grace period of 0.
  */
-export function speakerPodOf(pod: unknown): SpeakerPod {
+export function parseSpeakerPod(pod: unknown): SpeakerPod {
   return {
-    isOurs: fieldAt(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
-    isReady: conditionOf(pod, 'Ready')['status'] === 'True',
+    isMetallbTs: getNestedField(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
+    isReady: findCondition(pod, 'Ready')['status'] === 'True',
   }
 }
 
@@ -78,10 +84,10 @@ const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 const NAME = 'metadata.name'
 
 /** Returns the nodes that a DaemonSet's node affinity excludes by name. */
-export function excludedFrom(daemonSet: unknown): ReadonlySet<string> {
-  const [term] = termsOf(daemonSet)
-  const fields = listAt(term, 'matchFields').filter((one) => textAt(one, 'operator') === 'NotIn')
-  return new Set(fields.flatMap((one) => listAt(one, 'values')).map(String))
+export function parseExcludedNodes(daemonSet: unknown): ReadonlySet<string> {
+  const [term] = getNodeSelectorTerms(daemonSet)
+  const fields = getNestedList(term, 'matchFields').filter((one) => getNestedString(one, 'operator') === 'NotIn')
+  return new Set(fields.flatMap((one) => getNestedList(one, 'values')).map(String))
 }
 
 /**
@@ -89,18 +95,21 @@ export function excludedFrom(daemonSet: unknown): ReadonlySet<string> {
  * the `OnDelete` update strategy, because the template change would otherwise restart the other Pods. Each node needs a
  * separate `matchFields` entry, which accepts only one value.
  */
-export function withoutNode(daemonSet: unknown, node: string): object {
-  const own = { key: NAME, operator: 'NotIn', values: [node] }
-  const known = termsOf(daemonSet).map(fieldsOf)
-  const terms = known.length === 0 ? [{}] : known
-  const nodeSelectorTerms = terms.map((term) => ({ ...term, matchFields: [...listAt(term, 'matchFields'), own] }))
+export function buildNodeExclusionPatch(daemonSet: unknown, node: string): object {
+  const requirement = { key: NAME, operator: 'NotIn', values: [node] }
+  const existing = getNodeSelectorTerms(daemonSet).map(asRecord)
+  const terms = existing.length === 0 ? [{}] : existing
+  const nodeSelectorTerms = terms.map((term) => ({
+    ...term,
+    matchFields: [...getNestedList(term, 'matchFields'), requirement],
+  }))
   const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } }
   return {
-    metadata: { resourceVersion: textAt(daemonSet, 'metadata', 'resourceVersion') },
+    metadata: { resourceVersion: getNestedString(daemonSet, 'metadata', 'resourceVersion') },
     spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { affinity } } },
   }
 }
 
-function termsOf(daemonSet: unknown): readonly unknown[] {
-  return listAt(daemonSet, 'spec', 'template', 'spec', ...AFFINITY, REQUIRED, 'nodeSelectorTerms')
+function getNodeSelectorTerms(daemonSet: unknown): readonly unknown[] {
+  return getNestedList(daemonSet, 'spec', 'template', 'spec', ...AFFINITY, REQUIRED, 'nodeSelectorTerms')
 }

@@ -3,15 +3,15 @@
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { ObjectSink, ObjectSource } from '../../lib/object.ts'
-import type { Model } from '../../model/model.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import type { Service } from '../../model/service.ts'
-import type { Unannounced } from '../../plan/unannounced.ts'
-import type { Installation } from '../daemon/installation.ts'
+import type { NotAnnouncedStatus } from '../../plan/unannounced.ts'
+import type { CrdPresenceChecker } from '../daemon/installation.ts'
 import type { AddressApprover } from './address-approver.ts'
-import type { AnnouncementWatch, AnnouncerHooks } from './announcers.ts'
-import type { SpeakerWords } from './diagnose.ts'
-import type { Keeper } from './keeper.ts'
-import type { RivalsOptions } from './rivals.ts'
+import type { AnnouncementHooks, AnnouncementWatch } from './announcers.ts'
+import type { SpeakerReports } from './diagnose.ts'
+import type { LastGoodConfigWriter } from './keeper.ts'
+import type { CompetingControllerOptions } from './rivals.ts'
 
 export type ControllerOptions = Readonly<{
   source: ObjectSource
@@ -27,30 +27,30 @@ export type ControllerOptions = Readonly<{
   /** Whether to wait for leader election: nothing is reconciled until `startLeading` is called. */
   standby?: boolean
   /** Persists the last valid configuration across restarts. */
-  keeper?: Pick<Keeper, 'load' | 'keep' | 'forget'>
+  lastGoodWriter?: Pick<LastGoodConfigWriter, 'load' | 'save' | 'reset'>
   /**
    * Approves the addresses of other load balancer classes that speakers may announce. Not needed with a manifest
    * directory, where speakers read the AddressReservations themselves.
    */
   approver?: AddressApprover
   /** Reports what speakers announce. If absent, the condition metallb.io/Announced is not maintained. */
-  announcements?: StatusReaders
+  announcements?: SpeakerStatusReader
   /**
    * Checks whether a pool is missing for a reason other than its deletion, such as the removal of its CRD. Not needed
    * with a manifest directory.
    */
-  installation?: Pick<Installation, 'look'>
+  installation?: Pick<CrdPresenceChecker, 'check'>
   /** Identifies a competing controller that writes the addresses of a Service. Not needed with a manifest directory. */
-  findWriter?: RivalsOptions['findWriter']
+  findWriter?: CompetingControllerOptions['findWriter']
 }>
 
 /** Reads the status objects that speakers write. */
-export type StatusReaders = Readonly<{
+export type SpeakerStatusReader = Readonly<{
   /** Starts watching the status objects of the speakers. Called only while this controller is the leader. */
-  hear(hooks: AnnouncerHooks): AnnouncementWatch
+  startWatch(hooks: AnnouncementHooks): AnnouncementWatch
   /**
    * Resolves with the reason why no node announces a Service, or null if none is known. Rejects with an operational
    * error if the reason cannot be queried at the moment.
    */
-  diagnose(service: Service, model: Model, words: SpeakerWords): Promise<Unannounced | null>
+  diagnose(service: Service, model: ConfigModel, reports: SpeakerReports): Promise<NotAnnouncedStatus | null>
 }>

@@ -1,44 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { cureFor, writerOf } from './other-writer.ts'
+import { findStatusFieldManager, getDisableHint } from './other-writer.ts'
 
 const ADDRESSES = { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } }
-const entry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => ({ manager, time, fieldsV1 })
+const buildEntry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => ({ manager, time, fieldsV1 })
 
 const CASES: readonly (readonly [name: string, managedFields: unknown, writer: string])[] = [
   ['nobody', undefined, ''],
-  ['ourselves', [entry('metallb-controller', '2026-12-20T10:00:00Z')], ''],
+  ['ourselves', [buildEntry('metallb-controller', '2026-12-20T10:00:00Z')], ''],
   [
     'returns the other manager even if this controller wrote later',
-    [entry('k3s', '2026-12-20T10:00:00Z'), entry('metallb-controller', '2026-12-20T10:00:01Z')],
+    [buildEntry('k3s', '2026-12-20T10:00:00Z'), buildEntry('metallb-controller', '2026-12-20T10:00:01Z')],
     'k3s',
   ],
   [
     'returns the latest of several managers',
-    [entry('a', '2026-12-20T10:00:00Z'), entry('b', '2026-12-20T10:00:01Z')],
+    [buildEntry('a', '2026-12-20T10:00:00Z'), buildEntry('b', '2026-12-20T10:00:01Z')],
     'b',
   ],
   [
     'ignores a manager that writes only conditions',
-    [entry('c', '2026-12-20T10:00:00Z', { 'f:status': { 'f:conditions': {} } })],
+    [buildEntry('c', '2026-12-20T10:00:00Z', { 'f:status': { 'f:conditions': {} } })],
     '',
   ],
   ['nonsense', [null, 7, { manager: 7, fieldsV1: ADDRESSES }], ''],
 ]
 for (const [name, managedFields, writer] of CASES) {
   test(`findStatusFieldManager: ${name}`, () => {
-    assert.equal(writerOf({ metadata: { managedFields } }), writer)
+    assert.equal(findStatusFieldManager({ metadata: { managedFields } }), writer)
   })
 }
 
-const CURES = [
+const HINTS = [
   ['k3s-cloud-controller-manager', /--disable=servicelb$/],
   ['rke2', /--enable-servicelb$/],
   ['cilium-operator-generic', /defaultLBServiceIPAM=none/],
   ['kube-vip', /svc_enable=false/],
   ['', /loadBalancerClass/],
 ] as const
-for (const [manager, cure] of CURES)
+for (const [manager, hint] of HINTS)
   test(`getDisableHint explains how to disable the field manager '${manager}'`, () =>
-    assert.match(cureFor(manager), cure))
+    assert.match(getDisableHint(manager), hint))

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies the competing load balancer controller that writes the addresses of a Service, and how to disable it. */
 import type { KubeApi } from '../../kube/api.ts'
-import { pathOf, SERVICES } from '../../kube/resource.ts'
+import { buildResourcePath, SERVICES } from '../../kube/resource.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unchecked.ts'
 
 /** This controller's field manager name, which the API server derives from the User-Agent. */
-const OURS = 'metallb-controller'
+const FIELD_MANAGER = 'metallb-controller'
 
-const CURES: readonly (readonly [manager: RegExp, cure: string])[] = [
+const REMEDIATIONS: readonly (readonly [manager: RegExp, cure: string])[] = [
   [/^k3s/, 'start the servers of k3s with --disable=servicelb'],
   [/^rke2/, 'start the servers of RKE2 without --enable-servicelb'],
   [/^cilium/, 'set defaultLBServiceIPAM=none in the Helm values of Cilium'],
   [/^kube-vip/, 'set svc_enable=false in kube-vip'],
 ]
-const ANY_CURE = 'turn its load balancer for Services off, or give it a loadBalancerClass of its own'
+const DEFAULT_REMEDIATION = 'turn its load balancer for Services off, or give it a loadBalancerClass of its own'
 
 /** Returns a message fragment that explains how to disable the load balancer with the given field manager name. */
-export function cureFor(manager: string): string {
-  return CURES.find(([pattern]) => pattern.test(manager))?.[1] ?? ANY_CURE
+export function getDisableHint(manager: string): string {
+  return REMEDIATIONS.find(([pattern]) => pattern.test(manager))?.[1] ?? DEFAULT_REMEDIATION
 }
 
 /**
@@ -26,22 +26,25 @@ export function cureFor(manager: string): string {
  * request is needed because managedFields are not cached; it is a list because RBAC does not grant `get`. Throws
  * KubeError.
  */
-export async function findWriter(api: Pick<KubeApi, 'request'>, { metadata }: KubeObject): Promise<string> {
-  const path = pathOf(SERVICES, { namespace: metadata.namespace })
+export async function fetchStatusFieldManager(
+  api: Pick<KubeApi, 'request'>,
+  { metadata }: KubeObject,
+): Promise<string> {
+  const path = buildResourcePath(SERVICES, { namespace: metadata.namespace })
   const query = { fieldSelector: `metadata.name=${metadata.name}` }
-  const answer = await api.request({ method: 'GET', path, query })
-  return writerOf(listAt(answer, 'items')[0])
+  const response = await api.request({ method: 'GET', path, query })
+  return findStatusFieldManager(getNestedList(response, 'items')[0])
 }
 
 /**
  * Returns the field manager, other than this controller, that last wrote status.loadBalancer of the Service, or '' if
  * there is none.
  */
-export function writerOf(service: unknown): string {
-  const others = listAt(service, 'metadata', 'managedFields').filter((entry) => {
-    const writes = fieldAt(entry, 'fieldsV1', 'f:status', 'f:loadBalancer') !== undefined
-    return writes && textAt(entry, 'manager') !== OURS
+export function findStatusFieldManager(service: unknown): string {
+  const others = getNestedList(service, 'metadata', 'managedFields').filter((entry) => {
+    const writes = getNestedField(entry, 'fieldsV1', 'f:status', 'f:loadBalancer') !== undefined
+    return writes && getNestedString(entry, 'manager') !== FIELD_MANAGER
   })
-  const [last] = others.toSorted((a, b) => textAt(b, 'time').localeCompare(textAt(a, 'time')))
-  return textAt(last, 'manager')
+  const [last] = others.toSorted((a, b) => getNestedString(b, 'time').localeCompare(getNestedString(a, 'time')))
+  return getNestedString(last, 'manager')
 }

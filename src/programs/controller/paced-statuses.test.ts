@@ -1,41 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NAMESPACE, pool } from '../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { buildPoolObject, NAMESPACE } from '../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { Writer } from '../daemon/writer.ts'
-import { PacedStatuses, poolStatus } from './paced-statuses.ts'
-import { Statuses } from './statuses.ts'
+import { StatusWriteQueue } from '../daemon/writer.ts'
+import { buildPoolStatus, RateLimitedStatusWriter } from './paced-statuses.ts'
+import { StatusCache } from './statuses.ts'
 
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 const A = { name: 'a', assignedIPv4: 1n, availableIPv4: 255n, assignedIPv6: 0n, availableIPv6: 0n }
 
-function rig(counters = A) {
-  const api = new MemoryObjects({ versioned: true })
-  const statuses = new Statuses(NAMESPACE)
-  const writer = new Writer(api.open(), createLog('none'), clock)
-  const status = new PacedStatuses({
-    wanted: () => [poolStatus(counters)],
+function createFixture(counters = A) {
+  const api = new MemoryApiServer({ versioned: true })
+  const statuses = new StatusCache(NAMESPACE)
+  const writer = new StatusWriteQueue(api.createClient(), createLog('none'), clock)
+  const status = new RateLimitedStatusWriter({
+    listDesired: () => [buildPoolStatus(counters)],
     statuses,
     writer,
     clock,
     namespace: NAMESPACE,
   })
-  const settled = async () => {
+  const flush = async () => {
     await new Promise((resolve) => setTimeout(resolve, 5))
-    await writer.flushed()
+    await writer.waitForFlush()
   }
-  return { api, statuses, status, settled }
+  return { api, statuses, status, flush }
 }
 
 test('RateLimitedStatusWriter does not rewrite unchanged pool counters', async () => {
-  const { api, status, settled } = rig()
-  api.apply(pool('a', ['192.0.2.0/24']))
+  const { api, status, flush } = createFixture()
+  api.apply(buildPoolObject('a', ['192.0.2.0/24']))
   for (let times = 3; times > 0; times--) {
-    status.poke()
-    await settled()
+    status.trigger()
+    await flush()
   }
   assert.deepEqual(
     api.statusWrites.map((write) => write.status),
@@ -44,31 +44,31 @@ test('RateLimitedStatusWriter does not rewrite unchanged pool counters', async (
 })
 
 test('RateLimitedStatusWriter writes human-readable used and free counts for each IP family', async () => {
-  const { api, status, settled } = rig({ ...A, assignedIPv6: 2n, availableIPv6: 9_223_372_036_854_775_805n })
-  api.apply(pool('a', ['192.0.2.0/24', '2001:db8::/32']))
-  status.poke()
-  await settled()
+  const { api, status, flush } = createFixture({ ...A, assignedIPv6: 2n, availableIPv6: 9_223_372_036_854_775_805n })
+  api.apply(buildPoolObject('a', ['192.0.2.0/24', '2001:db8::/32']))
+  status.trigger()
+  await flush()
   const written = api.statusWrites[0]?.status
   assert.deepEqual([written?.['inUse'], written?.['free']], ['1 IPv4, 2 IPv6', '255 IPv4, many IPv6'])
 })
 
 test('RateLimitedStatusWriter writes the counters of a pool that is recreated while the configuration is stale', async () => {
-  const { api, status, settled } = rig()
-  status.poke()
-  await settled() // The pool is deleted but still part of the configuration in use.
-  api.apply(pool('a', ['192.0.2.0/24']))
-  status.poke()
-  await settled()
+  const { api, status, flush } = createFixture()
+  status.trigger()
+  await flush() // The pool is deleted but still part of the configuration in use.
+  api.apply(buildPoolObject('a', ['192.0.2.0/24']))
+  status.trigger()
+  await flush()
   assert.ok(api.objects.get(`IPAddressPool/${NAMESPACE}/a`)?.['status'])
 })
 
 for (const end of ['drop', 'close'] as const) {
   test(`RateLimitedStatusWriter neither writes nor caches a status after ${end}()`, async () => {
-    const { api, statuses, status, settled } = rig()
-    api.apply(pool('a', ['192.0.2.0/24']))
+    const { api, statuses, status, flush } = createFixture()
+    api.apply(buildPoolObject('a', ['192.0.2.0/24']))
     status[end]()
-    status.poke()
-    await settled()
+    status.trigger()
+    await flush()
     assert.deepEqual([api.statusWrites, statuses.get('IPAddressPool', 'a')], [[], undefined])
   })
 }

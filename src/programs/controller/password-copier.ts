@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
-import { hasCode, type KubeApi, MERGE_PATCH } from '../../kube/api.ts'
-import { pathOf, SECRETS } from '../../kube/resource.ts'
+import { hasKubeErrorCode, type KubeApi, MERGE_PATCH } from '../../kube/api.ts'
+import { buildResourcePath, SECRETS } from '../../kube/resource.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { fieldsOf } from '../../lib/unchecked.ts'
+import { asRecord } from '../../lib/unchecked.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import { copyPasswords, PASSWORDS } from '../../model/password-copy.ts'
-import { FaultLog } from '../daemon/fault-log.ts'
+import { buildPasswordCopy, PASSWORDS_SECRET_NAME } from '../../model/password-copy.ts'
+import { RetryErrorLogger } from '../daemon/fault-log.ts'
 
-export type CopierOptions = Readonly<{
+export type BgpPasswordCopierOptions = Readonly<{
   api: KubeApi
   /** The namespace in which MetalLB is installed. */
   namespace: string
@@ -25,38 +25,38 @@ export type CopierOptions = Readonly<{
  * Wraps an object source and copies the passwords that BGPPeers reference into one Secret for the speakers
  * (model/password-copy.ts). Nothing is written until a BGPPeer references a Secret.
  */
-export class PasswordCopier implements ObjectSource {
+export class BgpPasswordCopier implements ObjectSource {
   readonly #source: ObjectSource
-  readonly #options: CopierOptions
+  readonly #options: BgpPasswordCopierOptions
   readonly #peers = new Map<string, KubeObject>()
   readonly #secrets = new Map<string, KubeObject>()
   readonly #queue: WorkQueue
   /** Whether the initial list is complete. Before that, a peer whose Secret has not arrived would lose its password. */
-  #isComplete = false
+  #hasSynced = false
 
-  constructor(source: ObjectSource, options: CopierOptions) {
+  constructor(source: ObjectSource, options: BgpPasswordCopierOptions) {
     const { clock, log } = options
     this.#source = source
     this.#options = options
-    const faults = new FaultLog(log, 'the passwords of BGP peers could not be copied for speakers')
+    const errorLog = new RetryErrorLogger(log, 'the passwords of BGP peers could not be copied for speakers')
     this.#queue = new WorkQueue({
       name: 'copying passwords',
       workers: 1,
-      work: () => this.#copy(),
-      onFault: (secret, fault) => faults.say(fault, { object: `Secret/${secret}` }),
+      work: () => this.#reconcile(),
+      onError: (secret, error) => errorLog.report(error, { object: `Secret/${secret}` }),
       clock,
       random: Math.random,
     })
   }
 
   async start({ onEvents, onProblems }: ObjectListener): Promise<void> {
-    const take = (events: readonly ObjectEvent[]) => {
+    const handleEvents = (events: readonly ObjectEvent[]) => {
       onEvents(events)
-      this.#take(events)
+      this.#onEvents(events)
     }
-    await this.#source.start({ onEvents: take, onProblems })
-    this.#isComplete = true
-    this.look()
+    await this.#source.start({ onEvents: handleEvents, onProblems })
+    this.#hasSynced = true
+    this.trigger()
   }
 
   refresh(): Promise<void> {
@@ -73,43 +73,43 @@ export class PasswordCopier implements ObjectSource {
   }
 
   /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
-  look(): void {
-    if (this.#isComplete) this.#queue.add(PASSWORDS)
+  trigger(): void {
+    if (this.#hasSynced) this.#queue.add(PASSWORDS_SECRET_NAME)
   }
 
-  #take(events: readonly ObjectEvent[]): void {
-    let isOurs = false
+  #onEvents(events: readonly ObjectEvent[]): void {
+    let isRelevant = false
     for (const { type, object } of events) {
-      const known = object.kind === 'BGPPeer' ? this.#peers : object.kind === 'Secret' ? this.#secrets : null
-      if (type === 'deleted') known?.delete(object.metadata.name)
-      else known?.set(object.metadata.name, object)
-      isOurs ||= known !== null
+      const cache = object.kind === 'BGPPeer' ? this.#peers : object.kind === 'Secret' ? this.#secrets : null
+      if (type === 'deleted') cache?.delete(object.metadata.name)
+      else cache?.set(object.metadata.name, object)
+      isRelevant ||= cache !== null
     }
-    if (isOurs) this.look()
+    if (isRelevant) this.trigger()
   }
 
-  async #copy(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { api, namespace, mayWrite } = this.#options
-    const known = this.#secrets.get(PASSWORDS)
-    const before = fieldsOf(known?.['data'])
-    const data = copyPasswords(this.#peers.values(), (name) => this.#secrets.get(name))
+    const existing = this.#secrets.get(PASSWORDS_SECRET_NAME)
+    const before = asRecord(existing?.['data'])
+    const data = buildPasswordCopy(this.#peers.values(), (name) => this.#secrets.get(name))
     if (!mayWrite() || isDeepStrictEqual({ ...before }, data)) return
-    const place = { namespace, name: PASSWORDS }
-    const gone = Object.keys(before).filter((name) => !Object.hasOwn(data, name))
+    const ref = { namespace, name: PASSWORDS_SECRET_NAME }
+    const removed = Object.keys(before).filter((name) => !Object.hasOwn(data, name))
     const patch = {
-      metadata: { resourceVersion: known?.metadata.resourceVersion },
-      data: { ...data, ...Object.fromEntries(gone.map((name) => [name, null])) },
+      metadata: { resourceVersion: existing?.metadata.resourceVersion },
+      data: { ...data, ...Object.fromEntries(removed.map((name) => [name, null])) },
     }
-    const fresh = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata: place, data }
+    const created = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata: ref, data }
     try {
       await api.request(
-        known
-          ? { method: 'PATCH', path: pathOf(SECRETS, place), body: patch, contentType: MERGE_PATCH }
-          : { method: 'POST', path: pathOf(SECRETS, { namespace }), body: fresh },
+        existing
+          ? { method: 'PATCH', path: buildResourcePath(SECRETS, ref), body: patch, contentType: MERGE_PATCH }
+          : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), body: created },
       )
-    } catch (thrown) {
+    } catch (error) {
       // The Secret has changed. The watch will deliver the new version, which triggers another reconcile.
-      if (!hasCode(thrown, 'conflict', 'alreadyExists', 'notFound')) throw thrown
+      if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists', 'notFound')) throw error
     }
   }
 }

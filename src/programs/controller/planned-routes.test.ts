@@ -1,36 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, core, host, node, peer, pool } from '../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildHostnameSelector,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+} from '../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { textAt } from '../../lib/unchecked.ts'
+import { getNestedString } from '../../lib/unchecked.ts'
 import { Controller } from './controller.ts'
-import { plannedRoutes } from './planned-routes.ts'
+import { listPlannedRoutes } from './planned-routes.ts'
 
-const service = (name: string, externalTrafficPolicy = 'Cluster') => {
+const buildService = (name: string, externalTrafficPolicy = 'Cluster') => {
   const spec = { type: 'LoadBalancer', externalTrafficPolicy, ports: [{ port: 80 }] }
-  return core('Service', name, { spec }, { namespace: 'default' })
+  return buildCoreObject('Service', name, { spec }, { namespace: 'default' })
 }
-const at = (address: string) => ({ addresses: [{ type: 'InternalIP', address }] })
+const withAddress = (address: string) => ({ addresses: [{ type: 'InternalIP', address }] })
 const ROUTED = [
-  pool('a', ['192.0.2.0/30']),
-  bgp('out', { localPref: 200, communities: ['65535:65281'] }),
-  node('iris1', {}, at('10.0.0.11')),
-  node('iris2', {}, at('fd00::12')),
+  buildPoolObject('a', ['192.0.2.0/30']),
+  buildBgpAdvertisement('out', { localPref: 200, communities: ['65535:65281'] }),
+  buildNodeObject('iris1', {}, withAddress('10.0.0.11')),
+  buildNodeObject('iris2', {}, withAddress('fd00::12')),
 ]
 
-async function planned(...objects: readonly KubeObject[]): Promise<readonly unknown[]> {
-  const api = new MemoryObjects()
+async function planRoutes(...objects: readonly KubeObject[]): Promise<readonly unknown[]> {
+  const api = new MemoryApiServer()
   api.apply(...objects)
-  const client = api.open()
-  const around = { source: client, sink: client, log: createLog('none'), clock: systemClock }
-  const options = { ...around, namespace: 'metallb-system', classes: [], fillDefaults: true }
+  const client = api.createClient()
+  const deps = { source: client, sink: client, log: createLog('none'), clock: systemClock }
+  const options = { ...deps, namespace: 'metallb-system', classes: [], fillDefaults: true }
   const controller = new Controller(options)
   await controller.start()
-  const routes = [...plannedRoutes(controller.view)]
+  const routes = [...listPlannedRoutes(controller.view)]
   await controller.stop()
   return routes
 }
@@ -39,8 +46,8 @@ const common = { prefix: '192.0.2.0/32', origin: 'igp', med: null, communities: 
 const web = { ...common, service: 'default/web' }
 
 test('listPlannedRoutes lists routes from every node to eBGP and iBGP peers, with the next hop if known', async () => {
-  const internal = peer('rr', { peerASN: 64_500, peerAddress: '192.0.2.253', sourceAddress: '10.9.9.9' })
-  const routes = await planned(...ROUTED, peer('tor'), internal, service('web'))
+  const internal = buildPeerObject('rr', { peerASN: 64_500, peerAddress: '192.0.2.253', sourceAddress: '10.9.9.9' })
+  const routes = await planRoutes(...ROUTED, buildPeerObject('tor'), internal, buildService('web'))
   const toRr = { ...web, peer: 'rr', asPath: '', nextHops: ['10.9.9.9'], localPref: 200 }
   const toTor = { ...web, peer: 'tor', asPath: '64500', localPref: null }
   assert.deepEqual(routes, [
@@ -52,26 +59,28 @@ test('listPlannedRoutes lists routes from every node to eBGP and iBGP peers, wit
 })
 
 test('listPlannedRoutes lists only nodes that the peer selects, and uses localASN in the AS path', async () => {
-  const tor = peer('tor', { nodeSelectors: [host('iris2')], localASN: 64_999 })
-  const routes = await planned(...ROUTED, tor, service('web', 'Local'), service('internal'))
+  const tor = buildPeerObject('tor', { nodeSelectors: [buildHostnameSelector('iris2')], localASN: 64_999 })
+  const routes = await planRoutes(...ROUTED, tor, buildService('web', 'Local'), buildService('internal'))
   assert.deepEqual(
-    routes.map((route) => ['service', 'node', 'asPath'].map((field) => textAt(route, field)).join(' ')).toSorted(),
+    routes
+      .map((route) => ['service', 'node', 'asPath'].map((field) => getNestedString(route, field)).join(' '))
+      .toSorted(),
     ['default/internal iris2 64999', 'default/web iris2 64999'],
   )
 })
 
 test('listPlannedRoutes omits a node that is being deleted while other nodes remain', async () => {
-  const leaving = { ...node('iris1'), spec: { taints: [{ key: 'ToBeDeletedByClusterAutoscaler' }] } }
-  const routes = await planned(...ROUTED, leaving, peer('tor'), service('web', 'Local'))
+  const leaving = { ...buildNodeObject('iris1'), spec: { taints: [{ key: 'ToBeDeletedByClusterAutoscaler' }] } }
+  const routes = await planRoutes(...ROUTED, leaving, buildPeerObject('tor'), buildService('web', 'Local'))
   assert.deepEqual(
-    routes.map((route) => textAt(route, 'node')),
+    routes.map((route) => getNestedString(route, 'node')),
     ['iris2'],
   )
 })
 
 test('listPlannedRoutes returns nothing without peers, without addresses, or for non-LoadBalancer Services', async () => {
-  assert.deepEqual(await planned(...ROUTED, service('web')), [])
-  assert.deepEqual(await planned(...ROUTED.slice(1), peer('tor'), service('web')), [])
-  const plain = core('Service', 'plain', { spec: { ports: [{ port: 80 }] } }, { namespace: 'default' })
-  assert.deepEqual(await planned(...ROUTED, peer('tor'), plain), [])
+  assert.deepEqual(await planRoutes(...ROUTED, buildService('web')), [])
+  assert.deepEqual(await planRoutes(...ROUTED.slice(1), buildPeerObject('tor'), buildService('web')), [])
+  const plain = buildCoreObject('Service', 'plain', { spec: { ports: [{ port: 80 }] } }, { namespace: 'default' })
+  assert.deepEqual(await planRoutes(...ROUTED, buildPeerObject('tor'), plain), [])
 })

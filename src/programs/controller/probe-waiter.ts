@@ -6,9 +6,9 @@
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { parseCidr } from '../../lib/prefix.ts'
-import type { Model } from '../../model/model.ts'
-import { identifyPool } from '../../model/network.ts'
-import { isInNetwork, type Pool } from '../../model/pool.ts'
+import type { ConfigModel } from '../../model/model.ts'
+import { getPoolProbeId } from '../../model/network.ts'
+import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
 import type { ProbeProgress } from './known-networks.ts'
 
 /**
@@ -33,7 +33,7 @@ type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
 export class ProbeWaiter {
   readonly #options: ProbeWaiterOptions
   /** The configuration passed to the last `update`; undefined before the first call. */
-  #model: Model | null | undefined
+  #model: ConfigModel | null | undefined
   /** The pools that are announced on Layer 2 or may be shortly, keyed by name. */
   #candidates: ReadonlyMap<string, Candidate> = new Map()
   /** Wait timers of new or changed pools, keyed by name. A further change does not extend the wait. */
@@ -47,10 +47,12 @@ export class ProbeWaiter {
    * Sets the configuration in use and returns the names of the pools to wait for. Pools in the first call are not
    * treated as new, so neither a restart nor a leader change delays allocation.
    */
-  update(model: Model | null): ReadonlySet<string> {
+  update(model: ConfigModel | null): ReadonlySet<string> {
     if (model !== this.#model) this.#configure(model)
     if (this.#timers.size === 0) return new Set()
-    const speakers = this.#options.listProbeProgress().filter(({ node }) => model?.nodes.get(node)?.isLost === false)
+    const speakers = this.#options
+      .listProbeProgress()
+      .filter(({ node }) => model?.nodes.get(node)?.isUnreachable === false)
     return new Set(this.#timers.keys().filter((name) => isProbeExpected(this.#candidates.get(name), speakers)))
   }
 
@@ -59,14 +61,14 @@ export class ProbeWaiter {
     this.#timers.clear()
   }
 
-  #configure(model: Model | null): void {
+  #configure(model: ConfigModel | null): void {
     const [isFirst, before] = [this.#model === undefined, this.#candidates]
     this.#model = model
     this.#candidates = new Map(model ? listCandidates(model).map((one) => [one.pool.name, one]) : [])
     if (isFirst) return
     for (const [name, { id, isAdvertised }] of this.#candidates) {
-      const known = before.get(name)
-      const isNew = known?.id !== id || (isAdvertised && !known.isAdvertised)
+      const previous = before.get(name)
+      const isNew = previous?.id !== id || (isAdvertised && !previous.isAdvertised)
       if (!isNew || this.#timers.has(name)) continue
       const expire = () => {
         this.#timers.delete(name)
@@ -81,11 +83,11 @@ export class ProbeWaiter {
  * Returns the pools that may be announced on Layer 2. This includes pools without any advertisement, because `kubectl
  * apply` creates the L2Advertisement just after the pool.
  */
-function listCandidates({ pools, l2ByPool, bgpByPool }: Model): readonly Candidate[] {
+function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly Candidate[] {
   return pools.flatMap((pool) => {
     const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
     const isBgpOnly = !isAdvertised && (bgpByPool.get(pool.name) ?? []).length > 0
-    return isBgpOnly ? [] : { pool, id: identifyPool(pool), isAdvertised }
+    return isBgpOnly ? [] : { pool, id: getPoolProbeId(pool), isAdvertised }
   })
 }
 
@@ -97,6 +99,6 @@ function isProbeExpected(candidate: Candidate | undefined, speakers: readonly Pr
     if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
   return pending.values().some((prefix) => {
     const network = parseCidr(prefix)
-    return network !== undefined && isInNetwork(candidate.pool, network)
+    return network !== undefined && poolOverlapsNetwork(candidate.pool, network)
   })
 }

@@ -2,21 +2,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { type KubeApi, KubeFault, type KubeRequest } from '../../kube/api.ts'
+import { type KubeApi, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
-import { excludedFrom } from './old-frr.ts'
-import { retireFrr } from './retire-frr.ts'
+import { parseExcludedNodes } from './old-frr.ts'
+import { removeLegacyFrr } from './retire-frr.ts'
 
 const NAME = 'metallb-frr-k8s'
 const NODES = ['a', 'b', 'c']
-const fault = (status: number, code: 'notFound' | 'unavailable') =>
-  new KubeFault({ code, status, retryAfterMs: null }, `answer ${status}`)
+const createError = (status: number, code: 'notFound' | 'unavailable') =>
+  new KubeError({ code, status, retryAfterMs: null }, `answer ${status}`)
 
 /** A fake API server whose DaemonSet controller immediately deletes the Pods of excluded nodes. */
-class Cluster implements KubeApi {
+class FakeCluster implements KubeApi {
   readonly done: string[] = []
   daemonSet: object | null
-  isAway = false
+  isUnavailable = false
 
   constructor(annotations: object = { 'metallb.io/retired-by': 'metallb' }) {
     this.daemonSet = { metadata: { name: NAME, uid: 'u', resourceVersion: '1', annotations }, spec: {} }
@@ -24,8 +24,8 @@ class Cluster implements KubeApi {
 
   async request({ method, path, body }: KubeRequest): Promise<unknown> {
     await Promise.resolve()
-    if (this.isAway) throw fault(503, 'unavailable')
-    if (this.daemonSet === null) throw fault(404, 'notFound')
+    if (this.isUnavailable) throw createError(503, 'unavailable')
+    if (this.daemonSet === null) throw createError(404, 'notFound')
     if (method === 'GET') return this.daemonSet
     this.done.push(`${method} ${path.split('/').at(-1)}`)
     if (method === 'PATCH') this.daemonSet = { ...this.daemonSet, spec: Object(body).spec }
@@ -34,7 +34,7 @@ class Cluster implements KubeApi {
   }
 
   async *stream(): AsyncIterable<Buffer> {
-    const excluded = excludedFrom(this.daemonSet)
+    const excluded = parseExcludedNodes(this.daemonSet)
     const items = NODES.flatMap((nodeName) => {
       const status = { conditions: [{ type: 'Ready', status: 'True' }] }
       // MetalLB's manifests and its Helm chart label the speaker Pods differently.
@@ -49,18 +49,18 @@ class Cluster implements KubeApi {
   close(): void {}
 }
 
-function start(api: Cluster, hasPeers = true) {
-  const [clock, lines, ended] = [new SimClock(), [] as string[], new AbortController()]
+function start(api: FakeCluster, hasPeers = true) {
+  const [clock, lines, abort] = [new SimClock(), [] as string[], new AbortController()]
   const log = createLog('info', (line) => lines.push(line))
   const options = { api, namespace: 'metallb-system', name: NAME, hasPeers: () => hasPeers, clock, log }
-  return { clock, lines, ended, over: retireFrr(options, ended.signal) }
+  return { clock, lines, ended: abort, finished: removeLegacyFrr(options, abort.signal) }
 }
 
 /**
  * The final requests. They include each node's FRRConfiguration, which would otherwise start FRR too early after a
  * rollback.
  */
-const THE_END = [
+const CLEANUP_REQUESTS = [
   'DELETE frr-k8s-validating-webhook-configuration',
   ...NODES.map((node) => `DELETE metallb-${node}`),
   `DELETE ${NAME}-statuscleaner`,
@@ -68,45 +68,45 @@ const THE_END = [
 ]
 
 test('removeLegacyFrr excludes one node at a time, waits for its sessions, and then deletes the FRR resources', async () => {
-  const api = new Cluster()
-  const { clock, over, lines } = start(api)
+  const api = new FakeCluster()
+  const { clock, finished, lines } = start(api)
   await clock.advance(9500)
-  assert.deepEqual(excludedFrom(api.daemonSet), new Set(['a']))
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a']))
   await clock.advance(10_000)
-  assert.deepEqual(excludedFrom(api.daemonSet), new Set(['a', 'b']))
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a', 'b']))
   await clock.advance(25_000)
-  await over
-  assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...THE_END])
+  await finished
+  assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...CLEANUP_REQUESTS])
   assert.match(lines.at(-1) ?? '', /all have left/)
 })
 
 test('removeLegacyFrr does not wait between nodes if there are no BGPPeers', async () => {
-  const api = new Cluster()
-  const { clock, over } = start(api, false)
+  const api = new FakeCluster()
+  const { clock, finished } = start(api, false)
   await clock.advance(5000)
-  await over
+  await finished
   assert.equal(api.daemonSet, null)
 })
 
 test('removeLegacyFrr leaves a DaemonSet without the retired-by annotation alone', async () => {
-  const api = new Cluster({})
-  await start(api).over
+  const api = new FakeCluster({})
+  await start(api).finished
   assert.deepEqual(api.done, [])
 })
 
 test('removeLegacyFrr logs and retries API errors, and resumes under the next leader', async () => {
-  const api = new Cluster()
-  api.isAway = true
+  const api = new FakeCluster()
+  api.isUnavailable = true
   const first = start(api)
   await first.clock.advance(1000)
   assert.match(first.lines.at(-1) ?? '', /will be retried/)
-  api.isAway = false
+  api.isUnavailable = false
   await first.clock.advance(6000)
-  assert.deepEqual(excludedFrom(api.daemonSet), new Set(['a']))
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a']))
   first.ended.abort()
-  await first.over
+  await first.finished
   const next = start(api)
   await next.clock.advance(40_000)
-  await next.over
-  assert.deepEqual(api.done.slice(-THE_END.length), THE_END)
+  await next.finished
+  assert.deepEqual(api.done.slice(-CLEANUP_REQUESTS.length), CLEANUP_REQUESTS)
 })

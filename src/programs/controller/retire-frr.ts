@@ -1,17 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-plan.ts, and then deletes its DaemonSet. */
-import { hasCode, type KubeApi, KubeFault, MERGE_PATCH, orNull } from '../../kube/api.ts'
-import { listAll } from '../../kube/list.ts'
-import { DAEMON_SETS, DEPLOYMENTS, PODS, pathOf, resourceOf } from '../../kube/resource.ts'
-import { Slices } from '../../kube/slices.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH } from '../../kube/api.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/resource.ts'
+import { TimeSlicer } from '../../kube/slices.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unchecked.ts'
 import { isSpeakerPod } from '../daemon/speaker-pods.ts'
-import { excludedFrom, nextOldFrrStep, type OldFrrStep, type SpeakerPod, speakerPodOf, withoutNode } from './old-frr.ts'
+import {
+  buildNodeExclusionPatch,
+  type FrrRemovalStep,
+  parseExcludedNodes,
+  parseSpeakerPod,
+  planFrrRemovalStep,
+  type SpeakerPod,
+} from './old-frr.ts'
 import { WEBHOOK_CONFIGURATIONS } from './webhooks/injection.ts'
 
-export type RetireFrrOptions = Readonly<{
+export type FrrRemovalOptions = Readonly<{
   api: KubeApi
   namespace: string
   /** Name of MetalLB's FRR DaemonSet. */
@@ -26,105 +33,127 @@ export type RetireFrrOptions = Readonly<{
  * Annotation by which the metallb-ts chart marks the FRR DaemonSet for removal. A rollback to MetalLB's chart removes
  * it, and the DaemonSet is then left alone.
  */
-const MARK = 'metallb.io/retired-by'
-const LOOK_MS = 1000
-const AFTER_FAULT_MS = 5000
+const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
+const POLL_INTERVAL_MS = 1000
+const RETRY_DELAY_MS = 5000
 /**
  * Time allowed for a speaker to establish its BGP sessions. It connects within a second after FRR has exited, and
  * retries within this time if the router refuses at first.
  */
-const SESSION_MS = 10_000
+const SESSION_SETUP_MS = 10_000
 /**
  * The frr-k8s webhook configuration. It must be deleted with its backing Deployment, or it would block every change to
  * an FRRConfiguration.
  */
-const WEBHOOKS = 'frr-k8s-validating-webhook-configuration'
+const FRR_WEBHOOK_CONFIGURATION = 'frr-k8s-validating-webhook-configuration'
 /**
  * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. If it remained, FRR would start before
  * the node's speaker is replaced after a rollback to MetalLB. The router would refuse the session, and FRR only retries
  * after two minutes.
  */
-const FRR_CONFIGURATIONS = resourceOf('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
+const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
 
 /**
  * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted or not marked for removal, or when
  * `signal` aborts because leadership was lost.
  */
-export async function retireFrr(options: RetireFrrOptions, ended: AbortSignal): Promise<void> {
+export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortSignal): Promise<void> {
   const { clock, log, name } = options
   let excludedAtMs = clock.monotonicMs()
-  let said = ''
-  while (!ended.aborted) {
+  let lastLogged = ''
+  while (!signal.aborted) {
     try {
-      const daemonSet = await find(options, ended)
+      const daemonSet = await fetchDaemonSet(options, signal)
       if (daemonSet === null) return
-      const restedMs = clock.monotonicMs() - excludedAtMs
-      const pauseMs = options.hasPeers() ? SESSION_MS : 0
-      const step = nextOldFrrStep({ ...(await look(options, daemonSet, ended)), restedMs, pauseMs })
-      const words = wordsOf(step)
-      if (words !== said)
-        log.info(`MetalLB's FRR leaves the nodes: ${words}`, {
+      const sinceLastExclusionMs = clock.monotonicMs() - excludedAtMs
+      const sessionSetupMs = options.hasPeers() ? SESSION_SETUP_MS : 0
+      const step = planFrrRemovalStep({
+        ...(await listNodePods(options, daemonSet, signal)),
+        sinceLastExclusionMs,
+        sessionSetupMs,
+      })
+      const description = describeStep(step)
+      if (description !== lastLogged)
+        log.info(`MetalLB's FRR leaves the nodes: ${description}`, {
           event: 'oldFrr',
           object: `DaemonSet/${options.namespace}/${name}`,
         })
-      said = words
-      if (step.type === 'delete') await remove(options, daemonSet, ended)
+      lastLogged = description
+      if (step.type === 'delete') await deleteFrrResources(options, daemonSet, signal)
       if (step.type === 'exclude') {
-        await exclude(options, withoutNode(daemonSet, step.node), ended)
+        await patchDaemonSet(options, buildNodeExclusionPatch(daemonSet, step.node), signal)
         excludedAtMs = clock.monotonicMs()
       }
-      await sleep(clock, LOOK_MS, ended)
-    } catch (thrown) {
-      if (!(thrown instanceof KubeFault)) throw thrown
-      if (ended.aborted) return
-      log.warn("MetalLB's FRR cannot be taken off the nodes, will be retried", { error: thrown.message })
-      await sleep(clock, AFTER_FAULT_MS, ended)
+      await sleep(clock, POLL_INTERVAL_MS, signal)
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error
+      if (signal.aborted) return
+      log.warn("MetalLB's FRR cannot be taken off the nodes, will be retried", { error: error.message })
+      await sleep(clock, RETRY_DELAY_MS, signal)
     }
   }
 }
 
-function wordsOf(step: OldFrrStep): string {
-  if (step.type === 'wait') return `waiting: ${step.why}`
+function describeStep(step: FrrRemovalStep): string {
+  if (step.type === 'wait') return `waiting: ${step.reason}`
   return step.type === 'exclude' ? `now that of ${step.node}` : 'all have left, and its DaemonSet is deleted'
 }
 
-async function find({ api, namespace, name }: RetireFrrOptions, signal: AbortSignal): Promise<unknown> {
-  const found = await orNull(api.request({ method: 'GET', path: pathOf(DAEMON_SETS, { namespace, name }), signal }))
-  return textAt(found, 'metadata', 'annotations', MARK) === '' ? null : found
+async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signal: AbortSignal): Promise<unknown> {
+  const found = await ignoreNotFound(
+    api.request({ method: 'GET', path: buildResourcePath(DAEMON_SETS, { namespace, name }), signal }),
+  )
+  return getNestedString(found, 'metadata', 'annotations', RETIRED_BY_ANNOTATION) === '' ? null : found
 }
 
-type Looked = Readonly<{
+type NodePods = Readonly<{
   running: ReadonlySet<string>
   excluded: ReadonlySet<string>
   speakers: ReadonlyMap<string, SpeakerPod>
 }>
 
-async function look({ api, namespace }: RetireFrrOptions, daemonSet: unknown, signal: AbortSignal): Promise<Looked> {
-  const uid = textAt(daemonSet, 'metadata', 'uid')
+async function listNodePods(
+  { api, namespace }: FrrRemovalOptions,
+  daemonSet: unknown,
+  signal: AbortSignal,
+): Promise<NodePods> {
+  const uid = getNestedString(daemonSet, 'metadata', 'uid')
   const running = new Set<string>()
   const speakers = new Map<string, SpeakerPod>()
-  const take = (pod: unknown) => {
-    const node = textAt(pod, 'spec', 'nodeName')
+  const onPod = (pod: unknown) => {
+    const node = getNestedString(pod, 'spec', 'nodeName')
     if (node === '') return null
-    if (listAt(pod, 'metadata', 'ownerReferences').some((one) => textAt(one, 'uid') === uid)) running.add(node)
-    else if (isSpeakerPod(pod) && !isLeaving(pod)) speakers.set(node, speakerPodOf(pod))
+    if (getNestedList(pod, 'metadata', 'ownerReferences').some((one) => getNestedString(one, 'uid') === uid))
+      running.add(node)
+    else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPod(pod))
     return null
   }
-  await listAll({ api, slices: new Slices(), signal, path: pathOf(PODS, { namespace }), query: {}, take })
-  return { running, excluded: excludedFrom(daemonSet), speakers }
+  await listAllObjects({
+    api,
+    slicer: new TimeSlicer(),
+    signal,
+    path: buildResourcePath(PODS, { namespace }),
+    query: {},
+    transform: onPod,
+  })
+  return { running, excluded: parseExcludedNodes(daemonSet), speakers }
 }
 
-function isLeaving(pod: unknown): boolean {
-  return fieldAt(pod, 'metadata', 'deletionTimestamp') !== undefined
+function isTerminating(pod: unknown): boolean {
+  return getNestedField(pod, 'metadata', 'deletionTimestamp') !== undefined
 }
 
 /** Patches the FRR DaemonSet. A conflict is ignored, because the next poll reads the new version. */
-async function exclude({ api, namespace, name }: RetireFrrOptions, body: object, signal: AbortSignal): Promise<void> {
-  const path = pathOf(DAEMON_SETS, { namespace, name })
+async function patchDaemonSet(
+  { api, namespace, name }: FrrRemovalOptions,
+  body: object,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = buildResourcePath(DAEMON_SETS, { namespace, name })
   try {
     await api.request({ method: 'PATCH', path, body, contentType: MERGE_PATCH, signal })
-  } catch (thrown) {
-    if (!hasCode(thrown, 'conflict')) throw thrown
+  } catch (error) {
+    if (!hasKubeErrorCode(error, 'conflict')) throw error
   }
 }
 
@@ -132,24 +161,26 @@ async function exclude({ api, namespace, name }: RetireFrrOptions, body: object,
  * Deletes the frr-k8s resources. The DaemonSet is deleted last, so that a failure is retried while it exists, and only
  * if it is unchanged.
  */
-async function remove(
-  { api, namespace, name }: RetireFrrOptions,
+async function deleteFrrResources(
+  { api, namespace, name }: FrrRemovalOptions,
   daemonSet: unknown,
   signal: AbortSignal,
 ): Promise<void> {
-  const [uid, resourceVersion] = ['uid', 'resourceVersion'].map((field) => textAt(daemonSet, 'metadata', field))
-  const written = [...excludedFrom(daemonSet)].map((node) => `metallb-${node}`)
+  const [uid, resourceVersion] = ['uid', 'resourceVersion'].map((field) =>
+    getNestedString(daemonSet, 'metadata', field),
+  )
+  const configNames = [...parseExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
   for (const [path, body] of [
-    [pathOf(WEBHOOK_CONFIGURATIONS, { name: WEBHOOKS }), {}],
-    ...written.map((each) => [pathOf(FRR_CONFIGURATIONS, { namespace, name: each }), {}] as const),
-    [pathOf(DEPLOYMENTS, { namespace, name: `${name}-statuscleaner` }), {}],
-    [pathOf(DAEMON_SETS, { namespace, name }), { preconditions: { uid, resourceVersion } }],
+    [buildResourcePath(WEBHOOK_CONFIGURATIONS, { name: FRR_WEBHOOK_CONFIGURATION }), {}],
+    ...configNames.map((each) => [buildResourcePath(FRR_CONFIGURATIONS, { namespace, name: each }), {}] as const),
+    [buildResourcePath(DEPLOYMENTS, { namespace, name: `${name}-statuscleaner` }), {}],
+    [buildResourcePath(DAEMON_SETS, { namespace, name }), { preconditions: { uid, resourceVersion } }],
   ] as const) {
     try {
       const options = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...body }
       await api.request({ method: 'DELETE', path, body: options, signal })
-    } catch (thrown) {
-      if (!hasCode(thrown, 'notFound', 'conflict')) throw thrown
+    } catch (error) {
+      if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
     }
   }
 }

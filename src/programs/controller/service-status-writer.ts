@@ -2,13 +2,13 @@
 /** Writes the status of Services, and tracks each pending write until the API server accepts or rejects it. */
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject, StatusWrite, WriteOutcome } from '../../lib/object.ts'
-import type { Writer } from '../daemon/writer.ts'
-import { differs, type Holding, writeOf, written } from './holding.ts'
-import type { ServiceEntry, Services } from './services.ts'
+import type { StatusWriteQueue } from '../daemon/writer.ts'
+import { applyStatusWrite, buildStatusWrite, needsStatusUpdate, type ServiceStatusFields } from './holding.ts'
+import type { CachedService, ServiceCache } from './services.ts'
 
 export type ServiceStatusWriterOptions = Readonly<{
-  services: Pick<Services, 'get'>
-  writer: Pick<Writer, 'status'>
+  services: Pick<ServiceCache, 'get'>
+  writer: Pick<StatusWriteQueue, 'enqueueStatus'>
   clock: Clock
   /** Returns whether the leadership term has ended. Results that arrive after that are ignored. */
   isClosed(): boolean
@@ -18,7 +18,7 @@ export type ServiceStatusWriterOptions = Readonly<{
   onWritten(key: string): void
 }>
 
-type Sent = Readonly<{ key: string; base: KubeObject; desired: Holding; write: StatusWrite }>
+type InFlightWrite = Readonly<{ key: string; base: KubeObject; desired: ServiceStatusFields; write: StatusWrite }>
 
 export class ServiceStatusWriter {
   readonly #options: ServiceStatusWriterOptions
@@ -31,34 +31,40 @@ export class ServiceStatusWriter {
    * Writes `desired` if it differs from the pending write or the stored status. Returns whether the desired status has
    * changed.
    */
-  sync(entry: ServiceEntry, desired: Holding): boolean {
-    const isNews = differs(entry.writing ?? entry.held, desired)
-    const isStale = entry.writing !== null && versionOf(entry.base) !== versionOf(entry.object)
-    if (isNews || (isStale && differs(entry.held, desired))) this.write(entry, desired)
-    else if (entry.base === null) entry.writing = null
-    return isNews
+  sync(entry: CachedService, desired: ServiceStatusFields): boolean {
+    const isChanged = needsStatusUpdate(entry.pending ?? entry.current, desired)
+    const isStale = entry.pending !== null && getResourceVersion(entry.base) !== getResourceVersion(entry.object)
+    if (isChanged || (isStale && needsStatusUpdate(entry.current, desired))) this.write(entry, desired)
+    else if (entry.base === null) entry.pending = null
+    return isChanged
   }
 
   /** Queues a write of `desired`, based on the latest cached version of the Service. */
-  write(entry: ServiceEntry, desired: Holding): void {
+  write(entry: CachedService, desired: ServiceStatusFields): void {
     const { key } = entry.service
     const base = entry.object
-    if (entry.writing !== desired) entry.before = entry.writing
-    entry.writing = desired
+    if (entry.pending !== desired) entry.previousPending = entry.pending
+    entry.pending = desired
     entry.base = base
-    const write = writeOf(base, desired, new Date(this.#options.clock.wallMs()).toISOString())
-    const released = [...entry.held.ips, ...(entry.before?.ips ?? [])].filter((ip) => !desired.ips.includes(ip))
-    const acquired = desired.ips.filter((ip) => !entry.held.ips.includes(ip))
-    this.#options.writer.status(write, (outcome) => this.#wrote({ key, base, desired, write }, outcome), {
-      released,
-      acquired,
-    })
+    const write = buildStatusWrite(base, desired, new Date(this.#options.clock.wallMs()).toISOString())
+    const released = [...entry.current.ips, ...(entry.previousPending?.ips ?? [])].filter(
+      (ip) => !desired.ips.includes(ip),
+    )
+    const acquired = desired.ips.filter((ip) => !entry.current.ips.includes(ip))
+    this.#options.writer.enqueueStatus(
+      write,
+      (outcome) => this.#onWriteResult({ key, base, desired, write }, outcome),
+      {
+        released,
+        acquired,
+      },
+    )
   }
 
-  #wrote({ key, base, desired, write }: Sent, outcome: WriteOutcome): void {
+  #onWriteResult({ key, base, desired, write }: InFlightWrite, outcome: WriteOutcome): void {
     const entry = this.#options.services.get(key)
     if (!entry || this.#options.isClosed()) return
-    const isLatest = entry.writing === desired
+    const isLatest = entry.pending === desired
     if (outcome.type === 'outdated') {
       // The newer object will trigger a reconcile. If it has already arrived, that reconcile relied on this write and
       // must be repeated.
@@ -69,19 +75,20 @@ export class ServiceStatusWriter {
     if (outcome.type === 'gone') return
     // An object received in the meantime is newer than this write if it has a resourceVersion. One read from a file may
     // be older.
-    if (entry.object === base || versionOf(base) === undefined) {
-      entry.object = written(entry.object, write, outcome.resourceVersion)
-      if (isLatest) entry.held = desired
+    if (entry.object === base || getResourceVersion(base) === undefined) {
+      entry.object = applyStatusWrite(entry.object, write, outcome.resourceVersion)
+      if (isLatest) entry.current = desired
       this.#options.onWritten(key)
     }
     if (isLatest) {
-      entry.writing = null
-      entry.before = null
-      entry.isWritten = desired.isTheirs !== true
-    } else if (entry.writing && versionOf(entry.base) !== versionOf(entry.object)) this.write(entry, entry.writing)
+      entry.pending = null
+      entry.previousPending = null
+      entry.isWritten = desired.isExternallyManaged !== true
+    } else if (entry.pending && getResourceVersion(entry.base) !== getResourceVersion(entry.object))
+      this.write(entry, entry.pending)
   }
 }
 
-function versionOf(object: KubeObject | null): string | undefined {
+function getResourceVersion(object: KubeObject | null): string | undefined {
   return object?.metadata.resourceVersion
 }

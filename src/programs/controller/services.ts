@@ -5,51 +5,60 @@
  * their addresses are treated as in use, but their status is never written.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { Applicant } from '../../ipam/allocator.ts'
-import { withHolding } from '../../ipam/converge.ts'
+import type { ServiceEntry } from '../../ipam/allocator.ts'
+import { withAssignedAddresses } from '../../ipam/converge.ts'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { handles, parseService, type Service } from '../../model/service.ts'
-import type { Configuration } from '../daemon/configuration.ts'
-import { type Condition, type Holding, holdingOf, standInFor } from './holding.ts'
+import { isHandledClass, parseService, type Service } from '../../model/service.ts'
+import type { ConfigStore } from '../daemon/configuration.ts'
+import {
+  buildPlaceholderService,
+  parseServiceStatus,
+  type ServiceCondition,
+  type ServiceStatusFields,
+} from './holding.ts'
 import type { RunningCluster } from './webhooks/losses.ts'
 
 /**
- * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`standInFor`) and
+ * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildPlaceholderService`) and
  * is never written.
  */
-export type ServiceEntry = Applicant & {
+export type CachedService = ServiceEntry & {
   object: KubeObject
   /** The Service status as stored in the API server. */
-  held: Holding
+  current: ServiceStatusFields
   /** The status whose write is pending. Allocation already treats it as the Service's status. */
-  writing: Holding | null
+  pending: ServiceStatusFields | null
   /** The object version on which the pending write is based; null after a conflict, until a newer version arrives. */
   base: KubeObject | null
   /** The previous pending status, which the watch may still deliver. */
-  before: Holding | null
+  previousPending: ServiceStatusFields | null
   /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
-  announced: Condition | null
+  pendingAnnounced: ServiceCondition | null
   /** Whether the stored addresses come from this controller's last accepted write. */
   isWritten: boolean
 }
 
 /** A LoadBalancer Service whose class this controller does not handle. */
-export type ForeignEntry = Readonly<{ service: Service; uid: string | undefined }>
+export type ForeignService = Readonly<{ service: Service; uid: string | undefined }>
 
 /**
  * The effect of a watch event on the cached Service `key` (`namespace/name`). `same`: the event only echoes this
  * controller's write. `gone`: the Service was deleted or is no longer handled. `foreign`: a Service of another class
  * was changed or deleted. `isOverwritten`: another writer replaced the addresses that this controller wrote.
  */
-export type ServiceChange = Readonly<{ key: string; type: 'changed' | 'same' | 'gone' | 'foreign'; isCorrected?: true }>
+export type ServiceChange = Readonly<{
+  key: string
+  type: 'changed' | 'same' | 'gone' | 'foreign'
+  isOverwritten?: true
+}>
 
 /** Caches Services from watch events and tracks the pending status write of each. */
-export class Services {
+export class ServiceCache {
   readonly #classes: readonly string[]
   readonly #fillDefaults: boolean
-  readonly #entries = new Map<string, ServiceEntry>()
-  readonly #foreign = new Map<string, ForeignEntry>()
+  readonly #entries = new Map<string, CachedService>()
+  readonly #foreign = new Map<string, ForeignService>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
   constructor({ classes, fillDefaults }: { classes: readonly string[]; fillDefaults: boolean }) {
@@ -61,7 +70,7 @@ export class Services {
     return this.#entries.size
   }
 
-  get(key: string): ServiceEntry | undefined {
+  get(key: string): CachedService | undefined {
     return this.#entries.get(key)
   }
 
@@ -69,12 +78,12 @@ export class Services {
     return this.#entries.keys()
   }
 
-  values(): Iterable<ServiceEntry> {
+  values(): Iterable<CachedService> {
     return this.#entries.values()
   }
 
   /** The LoadBalancer Services of other classes, keyed by `namespace/name`. */
-  get foreign(): ReadonlyMap<string, ForeignEntry> {
+  get foreign(): ReadonlyMap<string, ForeignService> {
     return this.#foreign
   }
 
@@ -84,22 +93,29 @@ export class Services {
   }
 
   /** Applies a watch event. Returns the resulting change, or null if the cache is unaffected. */
-  take({ type, object }: ObjectEvent): ServiceChange | null {
+  onEvent({ type, object }: ObjectEvent): ServiceChange | null {
     if (object.kind !== 'Service') return null
     const key = `${object.metadata.namespace}/${object.metadata.name}`
-    if (type === 'deleted') return this.#forget(key)
+    if (type === 'deleted') return this.#remove(key)
     const parsed = parseService(object, { fillDefaults: this.#fillDefaults })
-    if (!parsed.ok) return this.#takeUnreadable(object, key, parsed.problems)
+    if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
     this.#problems.delete(key)
-    const isOurs = parsed.service.type !== 'LoadBalancer' || handles(this.#classes, parsed.service)
-    return isOurs ? this.#remember(object, parsed.service, true) : this.#keepForeign(object, parsed.service)
+    const isHandled = parsed.service.type !== 'LoadBalancer' || isHandledClass(this.#classes, parsed.service)
+    return isHandled ? this.#store(object, parsed.service, true) : this.#storeForeign(object, parsed.service)
   }
 
   /** Discards all pending writes and reverts to the stored statuses. Called when leadership is lost. */
-  dropWrites(): void {
+  discardPendingWrites(): void {
     for (const entry of this.#entries.values()) {
-      Object.assign(entry, { writing: null, base: null, before: null, said: null, announced: null, isWritten: false })
-      entry.service = withHolding(entry.service, entry.held)
+      Object.assign(entry, {
+        pending: null,
+        base: null,
+        previousPending: null,
+        lastEvents: null,
+        pendingAnnounced: null,
+        isWritten: false,
+      })
+      entry.service = withAssignedAddresses(entry.service, entry.current)
     }
   }
 
@@ -107,69 +123,78 @@ export class Services {
    * Handles an unparsable Service. Its last valid version stays in use; without one, a placeholder protects its current
    * addresses.
    */
-  #takeUnreadable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
-    const known = this.#entries.get(key)
-    const service = known?.readable ? null : standInFor(object)
-    const change = service ? this.#keepStandIn(object, service) : known?.readable ? null : this.#forget(key)
+  #onUnparsable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
+    const cached = this.#entries.get(key)
+    const service = cached?.readable ? null : buildPlaceholderService(object)
+    const change = service ? this.#storePlaceholder(object, service) : cached?.readable ? null : this.#remove(key)
     this.#problems.set(key, problems)
     return change
   }
 
-  #keepStandIn(object: KubeObject, service: Service): ServiceChange {
-    return handles(this.#classes, service) ? this.#remember(object, service, false) : this.#keepForeign(object, service)
+  #storePlaceholder(object: KubeObject, service: Service): ServiceChange {
+    return isHandledClass(this.#classes, service)
+      ? this.#store(object, service, false)
+      : this.#storeForeign(object, service)
   }
 
-  #keepForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceChange {
+  #storeForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceChange {
     const { key } = service
     this.#foreign.set(key, { service, uid })
     return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
   }
 
-  #remember(object: KubeObject, service: Service, readable: boolean): ServiceChange {
+  #store(object: KubeObject, service: Service, readable: boolean): ServiceChange {
     const { key } = service
-    const known = this.#sameObject(key, object)
-    const held = holdingOf(object)
-    const isCorrected = known !== undefined && service.type === 'LoadBalancer' && isReplaced(known, held)
-    const writing = known && isOverruled(known, held) ? null : (known?.writing ?? null)
-    const entry: ServiceEntry = {
+    const cached = this.#findSameObject(key, object)
+    const current = parseServiceStatus(object)
+    const isOverwritten = cached !== undefined && service.type === 'LoadBalancer' && isReplaced(cached, current)
+    const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
+    const entry: CachedService = {
       object,
-      service: withHolding(service, writing ?? held),
-      held,
-      writing,
-      base: known?.base ?? null,
-      before: known?.before ?? null,
+      service: withAssignedAddresses(service, pending ?? current),
+      current,
+      pending,
+      base: cached?.base ?? null,
+      previousPending: cached?.previousPending ?? null,
       readable,
-      said: known?.said ?? null,
-      announced: known?.announced ?? null,
-      isWritten: known?.isWritten === true && !isCorrected,
+      lastEvents: cached?.lastEvents ?? null,
+      pendingAnnounced: cached?.pendingAnnounced ?? null,
+      isWritten: cached?.isWritten === true && !isOverwritten,
     }
     this.#entries.set(key, entry)
     this.#foreign.delete(key)
-    return { key, type: known && isEcho(known, entry) ? 'same' : 'changed', ...(isCorrected && { isCorrected }) }
+    return {
+      key,
+      type: cached && isWriteEcho(cached, entry) ? 'same' : 'changed',
+      ...(isOverwritten && { isOverwritten }),
+    }
   }
 
   /** Returns the cached entry, or undefined if the Service was recreated with a new UID. */
-  #sameObject(key: string, { metadata }: KubeObject): ServiceEntry | undefined {
-    const known = this.#entries.get(key)
-    return known?.object.metadata.uid === metadata.uid ? known : undefined
+  #findSameObject(key: string, { metadata }: KubeObject): CachedService | undefined {
+    const cached = this.#entries.get(key)
+    return cached?.object.metadata.uid === metadata.uid ? cached : undefined
   }
 
-  #forget(key: string): ServiceChange | null {
+  #remove(key: string): ServiceChange | null {
     this.#problems.delete(key)
     if (this.#foreign.delete(key)) return { key, type: 'foreign' }
     return this.#entries.delete(key) ? { key, type: 'gone' } : null
   }
 }
 
-type Known = Readonly<{
-  services: Pick<Services, 'values'>
-  configuration: Pick<Configuration, 'objects' | 'namespace'>
+type ClusterView = Readonly<{
+  services: Pick<ServiceCache, 'values'>
+  configuration: Pick<ConfigStore, 'objects' | 'namespace'>
 }>
 
 /**
  * Returns the configuration objects and the handled Services with their addresses, for the webhook's impact warnings.
  */
-export function runningIn({ services, configuration: { objects, namespace } }: Known): RunningCluster {
+export function snapshotRunningCluster({
+  services,
+  configuration: { objects, namespace },
+}: ClusterView): RunningCluster {
   return { objects, namespace, services: Array.from(services.values(), ({ service }) => service) }
 }
 
@@ -177,14 +202,14 @@ export function runningIn({ services, configuration: { objects, namespace } }: K
  * Returns whether an updated Service only repeats the stored or pending state, which makes it the watch echo of this
  * controller's write.
  */
-function isEcho(before: ServiceEntry, now: ServiceEntry): boolean {
+function isWriteEcho(before: CachedService, now: CachedService): boolean {
   const { version } = before.service
   // After a conflict, any event must trigger a reconcile.
-  const isAwaited = before.writing !== null && before.base === null
+  const isAwaited = before.pending !== null && before.base === null
   return (
     !isAwaited &&
     before.readable === now.readable &&
-    isDeepStrictEqual(now.held, before.writing ?? before.held) &&
+    isDeepStrictEqual(now.current, before.pending ?? before.current) &&
     isDeepStrictEqual({ ...now.service, version }, before.service)
   )
 }
@@ -193,16 +218,16 @@ function isEcho(before: ServiceEntry, now: ServiceEntry): boolean {
  * Returns whether another writer, such as a paused former leader, assigned addresses to the Service while a write is
  * pending. Clients may already have seen those addresses, so the next reconcile starts from them.
  */
-function isOverruled(entry: ServiceEntry, now: Holding): boolean {
+function isSuperseded(entry: CachedService, now: ServiceStatusFields): boolean {
   return entry.object.metadata.resourceVersion !== undefined && now.ips.length > 0 && !isExpected(entry, now)
 }
 
 /** Returns whether another writer has replaced or removed the addresses that this controller wrote or is writing. */
-function isReplaced(entry: ServiceEntry, now: Holding): boolean {
-  if (entry.isWritten && now.isMixed) return true
-  return (entry.isWritten || entry.writing !== null) && !isExpected(entry, now)
+function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
+  if (entry.isWritten && now.hasHostnameIngress) return true
+  return (entry.isWritten || entry.pending !== null) && !isExpected(entry, now)
 }
 
-function isExpected({ held, writing, before }: ServiceEntry, now: Holding): boolean {
-  return [held, writing, before].some((known) => known !== null && known.ips.join() === now.ips.join())
+function isExpected({ current, pending, previousPending }: CachedService, now: ServiceStatusFields): boolean {
+  return [current, pending, previousPending].some((cached) => cached !== null && cached.ips.join() === now.ips.join())
 }

@@ -3,34 +3,34 @@
  * Index of the BGP sessions between nodes and routers, built from the BGPSessionStates that speakers write. MetalLB's
  * speakers write none.
  */
-import type { Knowledge } from '../../kube/known.ts'
+import type { ObjectStore } from '../../kube/known.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { fieldAt, textAt } from '../../lib/unchecked.ts'
-import type { SessionDown } from '../../plan/unannounced.ts'
+import { getNestedField, getNestedString } from '../../lib/unchecked.ts'
+import type { DownBgpSession } from '../../plan/unannounced.ts'
 
 const NONE = Object.freeze({})
 
 /** The number of established and of configured sessions of one BGPPeer. */
-export type SessionCount = Readonly<{ up: number; wanted: number }>
+export type BgpSessionCount = Readonly<{ up: number; configured: number }>
 
-type Session = SessionDown & Readonly<{ isDown: boolean }>
+type Session = DownBgpSession & Readonly<{ isDown: boolean }>
 
-export type SessionsHooks = Readonly<{
+export type BgpSessionIndexHooks = Readonly<{
   /** Called when a BGP session of the node goes down or comes up. */
   onChange(node: string): void
   /** Called when the session counts may have changed. */
-  onCount(): void
+  onCountsChanged(): void
 }>
 
 /** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
-export class Sessions implements Knowledge {
+export class BgpSessionIndex implements ObjectStore {
   /** All sessions, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
   readonly #all = new Map<string, Session>()
   /** The sessions that are not established, keyed by BGPSessionState name. */
-  readonly #down = new Map<string, SessionDown>()
-  readonly #hooks: SessionsHooks
+  readonly #down = new Map<string, DownBgpSession>()
+  readonly #hooks: BgpSessionIndexHooks
 
-  constructor(hooks: SessionsHooks) {
+  constructor(hooks: BgpSessionIndexHooks) {
     this.#hooks = hooks
   }
 
@@ -39,7 +39,7 @@ export class Sessions implements Knowledge {
     return this.#down.values().some((session) => session.node === node && session.peer === peer)
   }
 
-  down(): Iterable<SessionDown> {
+  listDown(): Iterable<DownBgpSession> {
     return this.#down.values()
   }
 
@@ -47,11 +47,11 @@ export class Sessions implements Knowledge {
    * Returns the session counts by BGPPeer name. Sessions of unreachable nodes are treated as down regardless of their
    * last report.
    */
-  counts(lost: ReadonlySet<string>): ReadonlyMap<string, SessionCount> {
-    const counts = new Map<string, SessionCount>()
+  countByPeer(lostNodes: ReadonlySet<string>): ReadonlyMap<string, BgpSessionCount> {
+    const counts = new Map<string, BgpSessionCount>()
     for (const { node, peer, isDown } of this.#all.values()) {
-      const { up, wanted } = counts.get(peer) ?? { up: 0, wanted: 0 }
-      counts.set(peer, { up: up + Number(!isDown && !lost.has(node)), wanted: wanted + 1 })
+      const { up, configured } = counts.get(peer) ?? { up: 0, configured: 0 }
+      counts.set(peer, { up: up + Number(!isDown && !lostNodes.has(node)), configured: configured + 1 })
     }
     return counts
   }
@@ -61,24 +61,24 @@ export class Sessions implements Knowledge {
    * name.
    */
   trim(object: unknown): KubeObject | null {
-    const name = textAt(object, 'metadata', 'name')
+    const name = getNestedString(object, 'metadata', 'name')
     if (name === '') return null
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
-    const status = fieldAt(object, 'status')
-    const [node, peer] = [textAt(status, 'node'), textAt(status, 'bgpPeer')]
-    const isDown = textAt(status, 'bgpStatus') !== 'Established'
-    return { apiVersion: '', kind: '', metadata, node, peer, why: textAt(status, 'message'), isDown }
+    const status = getNestedField(object, 'status')
+    const [node, peer] = [getNestedString(status, 'node'), getNestedString(status, 'bgpPeer')]
+    const isDown = getNestedString(status, 'bgpStatus') !== 'Established'
+    return { apiVersion: '', kind: '', metadata, node, peer, why: getNestedString(status, 'message'), isDown }
   }
 
   *replace(objects: readonly KubeObject[]): Generator<null> {
-    const gone = new Set(this.#all.keys()).difference(new Set(objects.map(({ metadata }) => metadata.name)))
-    for (const name of gone) yield this.#set(name, null)
+    const removed = new Set(this.#all.keys()).difference(new Set(objects.map(({ metadata }) => metadata.name)))
+    for (const name of removed) yield this.#set(name, null)
     for (const object of objects) yield this.apply(object)
   }
 
   apply(object: KubeObject): null {
-    const [node, peer] = [textAt(object, 'node'), textAt(object, 'peer')]
-    const session = { node, peer, why: textAt(object, 'why'), isDown: object['isDown'] === true }
+    const [node, peer] = [getNestedString(object, 'node'), getNestedString(object, 'peer')]
+    const session = { node, peer, reason: getNestedString(object, 'why'), isDown: object['isDown'] === true }
     // A newly created object has no status yet.
     return this.#set(object.metadata.name, node !== '' && peer !== '' ? session : null)
   }
@@ -88,7 +88,7 @@ export class Sessions implements Knowledge {
   }
 
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
-  rewind(): void {}
+  resetVersions(): void {}
 
   #set(name: string, session: Session | null): null {
     const before = this.#down.get(name)
@@ -98,7 +98,7 @@ export class Sessions implements Knowledge {
     if (after) this.#down.set(name, after)
     else this.#down.delete(name)
     for (const node of new Set([before?.node, after?.node])) if (node !== undefined) this.#hooks.onChange(node)
-    this.#hooks.onCount()
+    this.#hooks.onCountsChanged()
     return null
   }
 }

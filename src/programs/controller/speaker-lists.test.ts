@@ -2,48 +2,50 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseNameGroups } from '../../lib/name-groups.ts'
-import { textAt } from '../../lib/unchecked.ts'
-import { MOST_CHARACTERS, SpeakerLists } from './speaker-lists.ts'
+import { getNestedString } from '../../lib/unchecked.ts'
+import { MAX_TOTAL_REPORT_CHARS, SpeakerReportIndex } from './speaker-lists.ts'
 
-const parse = (groups: readonly unknown[]) => parseNameGroups(groups, 'names', (group) => textAt(group, 'message'))
+const parse = (groups: readonly unknown[]) =>
+  parseNameGroups(groups, 'names', (group) => getNestedString(group, 'message'))
 
-function rig() {
+function createFixture() {
   const [changed, lost] = [new Array<string>(), new Set<string>()]
   const isLive = (node: string) => !lost.has(node)
-  const lists = new SpeakerLists({
+  const index = new SpeakerReportIndex({
     namespace: 'home',
     path: ['list'],
     parse,
     isLive,
     onChange: (name) => changed.push(name),
   })
-  const say = (node: string, names: readonly string[], message: string) => {
+  const report = (node: string, names: readonly string[], message: string) => {
     const metadata = { name: `speaker-${node}`, namespace: 'home', labels: {}, annotations: {} }
     const status = { list: [{ names, message }] }
-    lists.take({ type: 'applied', object: { apiVersion: '', kind: 'ConfigurationState', metadata, status } })
+    index.onEvent({ type: 'applied', object: { apiVersion: '', kind: 'ConfigurationState', metadata, status } })
     return changed.splice(0)
   }
-  return { lists, say, lost }
+  return { index, report, lost }
 }
 
 test('SpeakerReportIndex returns the latest report of a live speaker and notifies only about changes', () => {
-  const { lists, say, lost } = rig()
+  const { index, report, lost } = createFixture()
   assert.deepEqual(
-    [say('a', ['x', 'y'], 'old'), say('a', ['x', 'z'], 'old'), say('b', ['x'], 'new')],
+    [report('a', ['x', 'y'], 'old'), report('a', ['x', 'z'], 'old'), report('b', ['x'], 'new')],
     [['x', 'y'], ['y', 'z'], ['x']],
   )
-  assert.deepEqual([lists.get('x'), lists.get('y')], ['new', undefined])
+  assert.deepEqual([index.get('x'), index.get('y')], ['new', undefined])
   assert.equal(
-    lists.get('x', (node) => node === 'a'),
+    index.get('x', (node) => node === 'a'),
     'old',
   )
   lost.add('b')
-  assert.deepEqual([lists.get('x'), [...lists.all().keys()]], ['old', ['x', 'z']])
+  assert.deepEqual([index.get('x'), [...index.all().keys()]], ['old', ['x', 'z']])
 })
 
 test('SpeakerReportIndex bounds the total size of reports from a compromised speaker', () => {
-  const { lists, say } = rig()
+  const { index, report } = createFixture()
   const overhead = JSON.stringify([{ names: ['100'], message: '' }]).length
-  for (let at = 100; at < 200; at++) say(`made-up-${at}`, [`${at}`], 'x'.repeat(MOST_CHARACTERS / 80 - overhead))
-  assert.equal(lists.all().size, 80)
+  for (let at = 100; at < 200; at++)
+    report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_TOTAL_REPORT_CHARS / 80 - overhead))
+  assert.equal(index.all().size, 80)
 })

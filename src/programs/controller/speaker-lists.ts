@@ -3,13 +3,13 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectEvent } from '../../lib/object.ts'
-import { listAt } from '../../lib/unchecked.ts'
+import { getNestedList } from '../../lib/unchecked.ts'
 
 /**
  * Maximum total size of the cached speaker reports, five times what 10,000 Services need. Further reports are ignored,
  * because a compromised speaker can create objects with arbitrary names.
  */
-export const MOST_CHARACTERS = 2_000_000
+export const MAX_TOTAL_REPORT_CHARS = 2_000_000
 
 type Options<Value> = Readonly<{
   namespace: string
@@ -27,50 +27,48 @@ type Options<Value> = Readonly<{
 }>
 
 /** Indexes by name the entries of one list that speakers report in their ConfigurationState status. */
-export class SpeakerLists<Value> {
+export class SpeakerReportIndex<Value> {
   readonly #options: Options<Value>
   /** Non-empty reports keyed by node, ordered from least to most recently written. */
-  readonly #lists = new Map<string, Readonly<{ text: string; sentences: ReadonlyMap<string, Value> }>>()
-  #characters = 0
+  readonly #reports = new Map<string, Readonly<{ text: string; values: ReadonlyMap<string, Value> }>>()
+  #totalChars = 0
 
   constructor(options: Options<Value>) {
     this.#options = options
   }
 
   /** Handles a watch event. Ignores all objects except the ConfigurationStates of speakers. */
-  take({ type, object }: ObjectEvent): void {
+  onEvent({ type, object }: ObjectEvent): void {
     const { namespace, path, parse, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
     const [, node] = /^speaker-(.+)/.exec(object.metadata.name) ?? []
     if (node === undefined) return
-    const groups = type === 'applied' ? listAt(object, 'status', ...path) : []
-    const [before, text] = [this.#lists.get(node), groups.length === 0 ? '' : JSON.stringify(groups)]
+    const groups = type === 'applied' ? getNestedList(object, 'status', ...path) : []
+    const [before, text] = [this.#reports.get(node), groups.length === 0 ? '' : JSON.stringify(groups)]
     if (text === (before?.text ?? '')) return
-    this.#lists.delete(node)
-    this.#characters -= before?.text.length ?? 0
-    const sentences = parse(this.#characters + text.length <= MOST_CHARACTERS ? groups : [])
-    if (sentences.size > 0) {
-      this.#lists.set(node, { text, sentences })
-      this.#characters += text.length
+    this.#reports.delete(node)
+    this.#totalChars -= before?.text.length ?? 0
+    const values = parse(this.#totalChars + text.length <= MAX_TOTAL_REPORT_CHARS ? groups : [])
+    if (values.size > 0) {
+      this.#reports.set(node, { text, values })
+      this.#totalChars += text.length
     }
-    for (const name of new Set([...(before?.sentences.keys() ?? []), ...sentences.keys()])) {
-      if (!isDeepStrictEqual(before?.sentences.get(name), sentences.get(name))) onChange?.(name)
+    for (const name of new Set([...(before?.values.keys() ?? []), ...values.keys()])) {
+      if (!isDeepStrictEqual(before?.values.get(name), values.get(name))) onChange?.(name)
     }
   }
 
   /** Returns the most recent report about `name` from a live speaker whose node satisfies `isRunning`. */
-  get(name: string, runs: (node: string) => boolean = () => true): Value | undefined {
+  get(name: string, isRunning: (node: string) => boolean = () => true): Value | undefined {
     let found: Value | undefined
-    for (const [node, { sentences }] of this.#lists) {
-      if (sentences.has(name) && this.#options.isLive(node) && runs(node)) found = sentences.get(name)
+    for (const [node, { values }] of this.#reports) {
+      if (values.has(name) && this.#options.isLive(node) && isRunning(node)) found = values.get(name)
     }
     return found
   }
 
   /** Returns the most recent report from a live speaker for every name. */
   all(): ReadonlyMap<string, Value> {
-    return new Map(
-      [...this.#lists].flatMap(([node, { sentences }]) => (this.#options.isLive(node) ? [...sentences] : [])),
-    )
+    return new Map([...this.#reports].flatMap(([node, { values }]) => (this.#options.isLive(node) ? [...values] : [])))
   }
 }

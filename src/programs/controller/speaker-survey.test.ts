@@ -3,48 +3,63 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { SpeakerSurvey } from './speaker-survey.ts'
+import { SpeakerInventory } from './speaker-survey.ts'
 
-const OURS = { app: 'metallb', component: 'speaker' }
-const CHART = { 'app.kubernetes.io/name': 'metallb', 'app.kubernetes.io/component': 'speaker' }
+const MANIFEST_LABELS = { app: 'metallb', component: 'speaker' }
+const CHART_LABELS = { 'app.kubernetes.io/name': 'metallb', 'app.kubernetes.io/component': 'speaker' }
 const RUNS = { phase: 'Running' }
-const container = (state: object) => ({ ...RUNS, containerStatuses: [{ name: 'speaker', state }] })
-const pod = (nodeName: string, labels: object, status: object = RUNS) => ({
+const withContainerState = (buildState: object) => ({
+  ...RUNS,
+  containerStatuses: [{ name: 'speaker', state: buildState }],
+})
+const buildPod = (nodeName: string, labels: object, status: object = RUNS) => ({
   metadata: { name: `pod-${nodeName}`, labels },
   spec: { nodeName },
   status,
 })
-const state = (name: string) => ({ metadata: { name } })
+const buildState = (name: string) => ({ metadata: { name } })
 
-const ROWS: readonly (readonly [string, readonly object[], readonly string[]])[] = [
-  ['finds speakers with the labels of the manifests', [pod('a', OURS), pod('b', OURS)], ['a', 'b']],
-  ['finds speakers with the labels of the Helm chart', [pod('a', CHART)], ['a']],
-  ['includes a speaker whose container is running', [pod('a', OURS, container({ running: {} }))], ['a']],
-  ['skips a speaker in CrashLoopBackOff', [pod('a', OURS, container({ waiting: { reason: 'CrashLoopBackOff' } }))], []],
-  ['skips a Pending speaker Pod', [pod('a', OURS, { phase: 'Pending' })], []],
-  ['skips Pods of other components', [pod('a', { app: 'metallb', component: 'controller' })], []],
+const CASES: readonly (readonly [string, readonly object[], readonly string[]])[] = [
+  [
+    'finds speakers with the labels of the manifests',
+    [buildPod('a', MANIFEST_LABELS), buildPod('b', MANIFEST_LABELS)],
+    ['a', 'b'],
+  ],
+  ['finds speakers with the labels of the Helm chart', [buildPod('a', CHART_LABELS)], ['a']],
+  [
+    'includes a speaker whose container is running',
+    [buildPod('a', MANIFEST_LABELS, withContainerState({ running: {} }))],
+    ['a'],
+  ],
+  [
+    'skips a speaker in CrashLoopBackOff',
+    [buildPod('a', MANIFEST_LABELS, withContainerState({ waiting: { reason: 'CrashLoopBackOff' } }))],
+    [],
+  ],
+  ['skips a Pending speaker Pod', [buildPod('a', MANIFEST_LABELS, { phase: 'Pending' })], []],
+  ['skips Pods of other components', [buildPod('a', { app: 'metallb', component: 'controller' })], []],
   ['returns no nodes if there are no Pods', [], []],
 ]
 
-function survey(pods: readonly object[], states: readonly object[]) {
-  const asked: string[] = []
+function createInventory(pods: readonly object[], states: readonly object[]) {
+  const requests: string[] = []
   const api: KubeApi = {
     request: () => Promise.reject(new Error('only streaming list requests are expected')),
     async *stream({ path }) {
-      asked.push(path)
+      requests.push(path)
       const items = path.endsWith('/pods') ? pods : states
       yield Buffer.from(JSON.stringify({ kind: 'List', metadata: { resourceVersion: '1' }, items }))
     },
     close: () => {},
   }
   const clock = new SimClock()
-  const speakers = new SpeakerSurvey({ api, namespace: 'metallb-system', clock })
-  return { speakers, asked, clock }
+  const speakers = new SpeakerInventory({ api, namespace: 'metallb-system', clock })
+  return { speakers, requests, clock }
 }
 
-for (const [name, pods, nodes] of ROWS) {
+for (const [name, pods, nodes] of CASES) {
   test(`SpeakerInventory ${name}`, async () => {
-    assert.deepEqual([...(await survey(pods, []).speakers.running()).keys()], nodes)
+    assert.deepEqual([...(await createInventory(pods, []).speakers.listRunning()).keys()], nodes)
   })
 }
 
@@ -56,10 +71,10 @@ test('SpeakerInventory reads --drain-on-cordon from the arguments of the speaker
     d: [],
   }
   const pods = Object.entries(ARGS).map(([name, args]) => {
-    const found = pod(name, OURS)
+    const found = buildPod(name, MANIFEST_LABELS)
     return { ...found, spec: { ...found.spec, containers: [{ name: 'speaker', args }] } }
   })
-  const running = await survey([...pods, pod('e', OURS)], []).speakers.running()
+  const running = await createInventory([...pods, buildPod('e', MANIFEST_LABELS)], []).speakers.listRunning()
   assert.deepEqual(
     [...running].map(([name, { drainsOnCordon }]) => `${name} ${drainsOnCordon}`),
     ['a true', 'b true', 'c false', 'd false', 'e false'],
@@ -67,12 +82,16 @@ test('SpeakerInventory reads --drain-on-cordon from the arguments of the speaker
 })
 
 test('SpeakerInventory detects speakers that treat terminating endpoints as ready, as MetalLB does', async () => {
-  const ours = (name: string, args: readonly string[]) => ({
-    ...pod(name, { ...OURS, ...CHART }),
+  const buildSpeakerPod = (name: string, args: readonly string[]) => ({
+    ...buildPod(name, { ...MANIFEST_LABELS, ...CHART_LABELS }),
     spec: { nodeName: name, containers: [{ name: 'speaker', args }] },
   })
-  const pods = [ours('default', []), ours('flag', ['--prefer-ready-endpoints=false']), pod('metallb', CHART)]
-  const running = await survey(pods, []).speakers.running()
+  const pods = [
+    buildSpeakerPod('default', []),
+    buildSpeakerPod('flag', ['--prefer-ready-endpoints=false']),
+    buildPod('metallb', CHART_LABELS),
+  ]
+  const running = await createInventory(pods, []).speakers.listRunning()
   assert.deepEqual(
     [...running].flatMap(([name, one]) => (one.treatsTerminatingAsReady ? name : [])),
     ['flag', 'metallb'],
@@ -84,22 +103,25 @@ test("SpeakerInventory returns a speaker's interface findings, truncated to 500 
     type: `metallb.io/${code}`,
     message: 'x'.repeat(600),
   }))
-  const running = await survey([pod('a', OURS)], [{ ...state('speaker-a'), status: { conditions } }]).speakers.running()
+  const running = await createInventory(
+    [buildPod('a', MANIFEST_LABELS)],
+    [{ ...buildState('speaker-a'), status: { conditions } }],
+  ).speakers.listRunning()
   assert.deepEqual(running.get('a')?.links, { noCarrier: 'x'.repeat(500) })
 })
 
 test('SpeakerInventory serves 1,000 concurrent callers with one list per resource', async () => {
-  const { speakers, asked } = survey([pod('a', OURS)], [])
-  await Promise.all(Array.from({ length: 1000 }, () => speakers.running()))
-  assert.equal(asked.length, 2)
+  const { speakers, requests } = createInventory([buildPod('a', MANIFEST_LABELS)], [])
+  await Promise.all(Array.from({ length: 1000 }, () => speakers.listRunning()))
+  assert.equal(requests.length, 2)
 })
 
 test('SpeakerInventory sends no request if the caller accepts an older result', async () => {
-  const { speakers, asked, clock } = survey([pod('a', OURS)], [])
-  await speakers.running()
+  const { speakers, requests, clock } = createInventory([buildPod('a', MANIFEST_LABELS)], [])
+  await speakers.listRunning()
   await clock.advance(60_000)
-  await speakers.running(300_000)
-  assert.equal(asked.length, 2)
-  await speakers.running()
-  assert.equal(asked.length, 4)
+  await speakers.listRunning(300_000)
+  assert.equal(requests.length, 2)
+  await speakers.listRunning()
+  assert.equal(requests.length, 4)
 })

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
-import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../../advice/node-codes.ts'
+import { CONDITION_TYPE_PREFIX, GOSSIP_BLOCKED_CODES, type SpeakerFindingCode } from '../../advice/node-codes.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { listAll } from '../../kube/list.ts'
-import { CONFIGURATION_STATES, PODS, pathOf, type Resource } from '../../kube/resource.ts'
-import { Slices } from '../../kube/slices.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../../kube/resource.ts'
+import { TimeSlicer } from '../../kube/slices.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
-import { isSpeakerPod, metallbSpeakerNodes } from '../daemon/speaker-pods.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unchecked.ts'
+import { isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
-const FRESH_MS = 10_000
+const CACHE_TTL_MS = 10_000
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
 const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
-export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
+export type SpeakerInventoryOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
 
 /**
  * Codes of the problems that only a speaker can observe: those that lower its rank in the Layer 2 election, and blocked
@@ -26,9 +26,9 @@ const LINK_CODES = [
   'noCarrier',
   'interfaceMissing',
   'poolOutsideNetworks',
-  ...TORN_CODES,
-] as const satisfies readonly NodeCode[]
-const LONGEST_FINDING = 500
+  ...GOSSIP_BLOCKED_CODES,
+] as const satisfies readonly SpeakerFindingCode[]
+const MAX_FINDING_CHARS = 500
 
 /** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
 export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
@@ -41,54 +41,57 @@ export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], 
  */
 export type RunningSpeakers = ReadonlyMap<
   string,
-  Readonly<{ drainsOnCordon: boolean; calmFlag?: string; treatsTerminatingAsReady?: true; links?: LinkFindings }>
+  Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true; links?: LinkFindings }>
 >
 
-type Survey = Readonly<{ running: RunningSpeakers; stalled: ReadonlyMap<string, string> }>
+type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string> }>
 
 /** Lists the speaker Pods and their ConfigurationStates on demand, and caches the result briefly. */
-export class SpeakerSurvey {
-  readonly #options: SpeakerSurveyOptions
-  readonly #slices = new Slices()
-  #look: Promise<Survey> | null = null
-  #lookedMs = 0
-  #hasAnswer = false
+export class SpeakerInventory {
+  readonly #options: SpeakerInventoryOptions
+  readonly #slicer = new TimeSlicer()
+  #cached: Promise<Inventory> | null = null
+  #fetchedAtMs = 0
+  #hasResult = false
 
-  constructor(options: SpeakerSurveyOptions) {
+  constructor(options: SpeakerInventoryOptions) {
     this.#options = options
   }
 
   /** Returns the nodes with a running speaker, from a list that is at most `maxAgeMs` old. Throws KubeError. */
-  async running(withinMs = FRESH_MS): Promise<RunningSpeakers> {
-    return (await this.#survey(this.#hasAnswer ? withinMs : FRESH_MS)).running
+  async listRunning(maxAgeMs = CACHE_TTL_MS): Promise<RunningSpeakers> {
+    return (await this.#get(this.#hasResult ? maxAgeMs : CACHE_TTL_MS)).running
   }
 
   /**
    * Returns the Pod state, such as CrashLoopBackOff, for each node whose speaker Pod is not running. Throws KubeError.
    */
-  async stalled(): Promise<ReadonlyMap<string, string>> {
-    return (await this.#survey(FRESH_MS)).stalled
+  async listNotRunning(): Promise<ReadonlyMap<string, string>> {
+    return (await this.#get(CACHE_TTL_MS)).notRunning
   }
 
-  #survey(withinMs: number): Promise<Survey> {
+  #get(maxAgeMs: number): Promise<Inventory> {
     const nowMs = this.#options.clock.monotonicMs()
-    if (!this.#look || nowMs - this.#lookedMs >= withinMs) {
-      this.#hasAnswer = false
-      this.#lookedMs = nowMs
-      this.#look = this.#ask()
+    if (!this.#cached || nowMs - this.#fetchedAtMs >= maxAgeMs) {
+      this.#hasResult = false
+      this.#fetchedAtMs = nowMs
+      this.#cached = this.#fetch()
     }
-    return this.#look
+    return this.#cached
   }
 
-  async #ask(): Promise<Survey> {
-    const stalled = new Map<string, string>()
+  async #fetch(): Promise<Inventory> {
+    const notRunning = new Map<string, string>()
     const [pods, states] = await Promise.all([
       this.#collect(PODS, (pod) => {
-        const [node, state] = [isSpeakerPod(pod) ? textAt(pod, 'spec', 'nodeName') : '', stateOf(pod)]
-        if (state !== RUNNING) stalled.set(node, state)
-        return [state === RUNNING ? node : '', flagsOf(pod)]
+        const [node, state] = [isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : '', getPodState(pod)]
+        if (state !== RUNNING) notRunning.set(node, state)
+        return [state === RUNNING ? node : '', parseSpeakerFlags(pod)]
       }),
-      this.#collect(CONFIGURATION_STATES, (state) => [textAt(state, 'metadata', 'name'), linkFindingsIn(state)]),
+      this.#collect(CONFIGURATION_STATES, (state) => [
+        getNestedString(state, 'metadata', 'name'),
+        parseLinkFindings(state),
+      ]),
     ])
     const running: RunningSpeakers = new Map(
       [...pods].map(([node, pod]) => {
@@ -96,9 +99,9 @@ export class SpeakerSurvey {
         return [node, links ? { ...pod, links } : pod]
       }),
     )
-    for (const node of ['', ...running.keys()]) stalled.delete(node)
-    this.#hasAnswer = true
-    return { running, stalled }
+    for (const node of ['', ...running.keys()]) notRunning.delete(node)
+    this.#hasResult = true
+    return { running, notRunning }
   }
 
   /**
@@ -106,18 +109,18 @@ export class SpeakerSurvey {
    * objects.
    */
   async #collect<T>(
-    resource: Resource,
+    resource: ApiResource,
     read: (object: unknown) => readonly [name: string, found: T],
   ): Promise<ReadonlyMap<string, T>> {
     const { api, namespace } = this.#options
     const found = new Map<string, T>()
-    await listAll({
+    await listAllObjects({
       api,
-      slices: this.#slices,
+      slicer: this.#slicer,
       signal: new AbortController().signal, // Closing the API client aborts the request.
-      path: pathOf(resource, { namespace }),
+      path: buildResourcePath(resource, { namespace }),
       query: {},
-      take(object) {
+      transform(object) {
         found.set(...read(object))
         return null
       },
@@ -127,11 +130,11 @@ export class SpeakerSurvey {
   }
 }
 
-function linkFindingsIn(state: unknown): LinkFindings | null {
-  const conditions = listAt(state, 'status', 'conditions')
+function parseLinkFindings(state: unknown): LinkFindings | null {
+  const conditions = getNestedList(state, 'status', 'conditions')
   const found = LINK_CODES.flatMap((code) => {
-    const condition = conditions.find((one) => textAt(one, 'type') === `${CONDITION_PREFIX}${code}`)
-    return condition ? [[code, textAt(condition, 'message').slice(0, LONGEST_FINDING)] as const] : []
+    const condition = conditions.find((one) => getNestedString(one, 'type') === `${CONDITION_TYPE_PREFIX}${code}`)
+    return condition ? [[code, getNestedString(condition, 'message').slice(0, MAX_FINDING_CHARS)] as const] : []
   })
   return found.length === 0 ? null : Object.fromEntries(found)
 }
@@ -140,26 +143,32 @@ function linkFindingsIn(state: unknown): LinkFindings | null {
  * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
  * node can write any text there.
  */
-function stateOf(pod: unknown): string {
-  const own = listAt(pod, 'status', 'containerStatuses').find((one) => textAt(one, 'name') === SPEAKER)
-  const isDown = own !== undefined && fieldAt(own, 'state', 'running') === undefined
-  const phase = textAt(pod, 'status', 'phase')
+function getPodState(pod: unknown): string {
+  const container = getNestedList(pod, 'status', 'containerStatuses').find(
+    (one) => getNestedString(one, 'name') === SPEAKER,
+  )
+  const isDown = container !== undefined && getNestedField(container, 'state', 'running') === undefined
+  const phase = getNestedString(pod, 'status', 'phase')
   if (!isDown && phase === RUNNING) return RUNNING
-  const words = [textAt(own, 'state', 'waiting', 'reason'), textAt(own, 'state', 'terminated', 'reason'), phase]
-  return words.find((word) => word !== RUNNING && /^[A-Za-z]{1,40}$/.test(word)) ?? 'Pending'
+  const candidates = [
+    getNestedString(container, 'state', 'waiting', 'reason'),
+    getNestedString(container, 'state', 'terminated', 'reason'),
+    phase,
+  ]
+  return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
-function flagsOf(
+function parseSpeakerFlags(
   pod: unknown,
-): Readonly<{ drainsOnCordon: boolean; calmFlag?: string; treatsTerminatingAsReady?: true }> {
-  const speaker = listAt(pod, 'spec', 'containers').find((one) => textAt(one, 'name') === SPEAKER)
-  const args = listAt(speaker, 'args').map(String)
+): Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true }> {
+  const speaker = getNestedList(pod, 'spec', 'containers').find((one) => getNestedString(one, 'name') === SPEAKER)
+  const args = getNestedList(speaker, 'args').map(String)
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
-  const waits = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
-  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || metallbSpeakerNodes([pod]).length > 0
+  const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
+  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || listUpstreamSpeakerNodes([pod]).length > 0
   return {
     drainsOnCordon: isOn(DRAIN_ON_CORDON),
-    ...(waits && { calmFlag: '--l2-failback' }),
+    ...(delaysFailback && { failbackFlag: '--l2-failback' }),
     ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
   }
 }

@@ -3,24 +3,34 @@
  * Cache of the AddressReservation objects. Every replica maintains it, and the leader reconciles them
  * (reservation-reconciler.ts).
  */
-import type { Ledger } from '../../ipam/ledger.ts'
-import { isNote, type KubeObject, type ObjectEvent, RESERVATION, refOf } from '../../lib/object.ts'
-import type { Problem } from '../../lib/problem.ts'
-import { type Fields, fieldsOf } from '../../lib/unchecked.ts'
+import type { AllocationTable } from '../../ipam/ledger.ts'
 import {
-  type AddressNote,
-  parseHistory,
-  parseNote,
+  isRetentionRecord,
+  type KubeObject,
+  type ObjectEvent,
+  RESERVATION_KIND,
+  toObjectRef,
+} from '../../lib/object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { asRecord, type UnstructuredObject } from '../../lib/unchecked.ts'
+import {
   parseReservation,
+  parseReservationHistory,
+  parseRetentionRecord,
+  parseRetentionRecordName,
   type Reservation,
-  reservationProblems,
-  serviceOfNote,
+  type RetentionRecord,
+  validateReservationObject,
 } from '../../model/reservation.ts'
 
-export type StoredReservation = Readonly<{ reservation: Reservation; status: Fields; uid: string | undefined }>
+export type StoredReservation = Readonly<{
+  reservation: Reservation
+  status: UnstructuredObject
+  uid: string | undefined
+}>
 
 /** What a watch event has changed: the named AddressReservation, or the retention record of a Service. */
-export type PromiseChange =
+export type ReservationChange =
   | Readonly<{ reservation: string }>
   | Readonly<{ service: string; type: 'created' | 'changed' | 'deleted' }>
 
@@ -28,9 +38,9 @@ export type PromiseChange =
  * Caches AddressReservations from watch events, separated into user-created reservations and the controller's retention
  * records.
  */
-export class StoredPromises {
+export class ReservationStore {
   /** Retention records keyed by Service; null if the object is not a valid record. */
-  readonly notes = new Map<string, AddressNote | null>()
+  readonly retentionRecords = new Map<string, RetentionRecord | null>()
   /** User-created reservations, keyed by name. */
   readonly reservations = new Map<string, StoredReservation>()
   readonly #namespace: string
@@ -47,18 +57,18 @@ export class StoredPromises {
    * Applies a watch event. Returns what changed, or null if the event is not about an AddressReservation in this
    * namespace.
    */
-  take({ type, object }: ObjectEvent): PromiseChange | null {
-    if (object.kind !== RESERVATION) return null
+  onEvent({ type, object }: ObjectEvent): ReservationChange | null {
+    if (object.kind !== RESERVATION_KIND) return null
     const { name, namespace } = object.metadata
-    const isBare = object['spec'] === undefined && object['status'] !== undefined
-    const problems = type === 'deleted' || isBare ? [] : reservationProblems(object, this.#namespace)
+    const isStatusOnly = object['spec'] === undefined && object['status'] !== undefined
+    const problems = type === 'deleted' || isStatusOnly ? [] : validateReservationObject(object, this.#namespace)
     if (problems.length === 0) this.#problems.delete(`${namespace}/${name}`)
     else this.#problems.set(`${namespace}/${name}`, problems)
     if (namespace !== this.#namespace) return null
-    if (isNote(refOf(object))) return this.#takeNote({ type, object })
+    if (isRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
     if (type === 'deleted') this.reservations.delete(name)
-    else if (isBare && object.metadata.resourceVersion === undefined) this.#statuses.set(name, object['status'])
-    else this.#takeReservation(object)
+    else if (isStatusOnly && object.metadata.resourceVersion === undefined) this.#statuses.set(name, object['status'])
+    else this.#onReservation(object)
     return { reservation: name }
   }
 
@@ -68,36 +78,36 @@ export class StoredPromises {
   }
 
   /** Copies all reservations and retention records into an allocation table that is used only for queries. */
-  bookIn({ promises }: Ledger): void {
-    for (const [name, { reservation }] of this.reservations) promises.setReservation(name, reservation)
-    for (const [service, note] of this.notes) promises.setNote(service, note)
+  copyTo({ reservations }: AllocationTable): void {
+    for (const [name, { reservation }] of this.reservations) reservations.setReservation(name, reservation)
+    for (const [service, record] of this.retentionRecords) reservations.setRecord(service, record)
   }
 
   /** Applies a status write to the store. A manifest directory emits no watch event for it. */
-  wrote(name: string, status: Fields): void {
-    const known = this.reservations.get(name)
-    if (isNote({ kind: RESERVATION, name })) {
-      const note = parseNote(name, status)
-      if (note) this.notes.set(note.service, note)
-      else this.notes.delete(serviceOfNote(name))
-    } else if (known) {
-      const reservation = { ...known.reservation, ...parseHistory(status) }
-      this.reservations.set(name, { ...known, reservation, status })
+  onStatusWritten(name: string, status: UnstructuredObject): void {
+    const stored = this.reservations.get(name)
+    if (isRetentionRecord({ kind: RESERVATION_KIND, name })) {
+      const record = parseRetentionRecord(name, status)
+      if (record) this.retentionRecords.set(record.service, record)
+      else this.retentionRecords.delete(parseRetentionRecordName(name))
+    } else if (stored) {
+      const reservation = { ...stored.reservation, ...parseReservationHistory(status) }
+      this.reservations.set(name, { ...stored, reservation, status })
     }
   }
 
-  #takeNote({ type, object }: ObjectEvent): PromiseChange {
-    const service = serviceOfNote(object.metadata.name)
-    const isNew = !this.notes.has(service)
-    if (type === 'deleted') this.notes.delete(service)
-    else this.notes.set(service, parseNote(object.metadata.name, object['status']))
+  #onRetentionRecord({ type, object }: ObjectEvent): ReservationChange {
+    const service = parseRetentionRecordName(object.metadata.name)
+    const isNew = !this.retentionRecords.has(service)
+    if (type === 'deleted') this.retentionRecords.delete(service)
+    else this.retentionRecords.set(service, parseRetentionRecord(object.metadata.name, object['status']))
     return { service, type: type === 'deleted' ? type : isNew ? 'created' : 'changed' }
   }
 
-  #takeReservation(object: KubeObject): void {
+  #onReservation(object: KubeObject): void {
     const { name, uid, resourceVersion } = object.metadata
     const before = resourceVersion === undefined ? this.reservations.get(name)?.status : undefined
-    const status = fieldsOf(before ?? this.#statuses.get(name) ?? object['status'])
+    const status = asRecord(before ?? this.#statuses.get(name) ?? object['status'])
     this.#statuses.delete(name)
     this.reservations.set(name, { reservation: parseReservation({ ...object, status }), status, uid })
   }

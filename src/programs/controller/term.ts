@@ -7,171 +7,180 @@
  * them. If a write fails with a conflict, the newer object is reconciled again.
  */
 
-import { Allocator, type Decision, type Notice } from '../../ipam/allocator.ts'
-import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
+import { type AllocationDecision, Allocator, type ConflictWarning } from '../../ipam/allocator.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../../ipam/converge.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
-import { type ServiceEvent, warning } from '../../ipam/review.ts'
-import type { TakenAddresses } from '../../ipam/taken.ts'
-import type { Family, Ip } from '../../lib/ip.ts'
+import { createWarningEvent, type ServiceEvent } from '../../ipam/review.ts'
+import type { ExcludedAddresses } from '../../ipam/taken.ts'
+import type { Ip, IpFamily } from '../../lib/ip.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
-import { type KubeObject, refOf } from '../../lib/object.ts'
+import { type KubeObject, toObjectRef } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
-import type { Model } from '../../model/model.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import type { Service } from '../../model/service.ts'
-import { isIntended } from '../../plan/unannounced.ts'
-import { Writer } from '../daemon/writer.ts'
-import type { Allocations } from './allocations.ts'
-import { reportConfiguration } from './configuration-status.ts'
-import { HalfApplied } from './half-applied.ts'
-import { HeldBackEvents } from './held-back-events.ts'
-import { type Condition, desiredOf, type Holding, holdingOf } from './holding.ts'
+import { isIntentionallyNotAnnounced } from '../../plan/unannounced.ts'
+import { StatusWriteQueue } from '../daemon/writer.ts'
+import type { AllocationCounters } from './allocations.ts'
+import { writeConfigurationState } from './configuration-status.ts'
+import { PoolChangeGrace } from './half-applied.ts'
+import { ConfigErrorEventRecorder } from './held-back-events.ts'
+import { buildDesiredStatus, parseServiceStatus, type ServiceCondition, type ServiceStatusFields } from './holding.ts'
 import type { ControllerOptions } from './options.ts'
-import { Orphans } from './orphans.ts'
-import { type PacedStatus, PacedStatuses, poolStatuses } from './paced-statuses.ts'
-import { PromiseWriter } from './promise-writer.ts'
-import { Rivals } from './rivals.ts'
-import { ServiceLog } from './service-log.ts'
+import { MissingPoolGrace } from './orphans.ts'
+import { buildPoolStatuses, type DesiredObjectStatus, RateLimitedStatusWriter } from './paced-statuses.ts'
+import { ReservationReconciler } from './promise-writer.ts'
+import { CompetingControllerGuard } from './rivals.ts'
+import { ServiceEventLogger } from './service-log.ts'
 import { ServiceStatusWriter } from './service-status-writer.ts'
-import type { ForeignEntry, ServiceChange, ServiceEntry, Services } from './services.ts'
-import type { Statuses } from './statuses.ts'
-import type { PromiseChange, StoredPromises } from './stored-promises.ts'
+import type { CachedService, ForeignService, ServiceCache, ServiceChange } from './services.ts'
+import type { StatusCache } from './statuses.ts'
+import type { ReservationChange, ReservationStore } from './stored-promises.ts'
 
-export type TermOptions = Pick<
+export type ServiceReconcilerOptions = Pick<
   ControllerOptions,
   'sink' | 'log' | 'clock' | 'namespace' | 'installation' | 'findWriter'
 > &
   Readonly<{
-    services: Services
-    statuses: Statuses
-    promises: StoredPromises
+    services: ServiceCache
+    statuses: StatusCache
+    reservationStore: ReservationStore
     /** Metric counters that record every allocation result. */
-    allocations: Allocations
+    allocations: AllocationCounters
     /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
-    peerStatuses(): Iterable<PacedStatus>
+    listPeerStatuses(): Iterable<DesiredObjectStatus>
     /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
-    uidOf(object: ObjectRef): string | undefined
+    getUid(object: ObjectRef): string | undefined
     /** Schedules a sync of the controller. */
-    poke(): void
+    trigger(): void
   }>
 
 /** Reason of the event that is recorded when a Service loses its addresses. */
-const CLEARED = 'ClearAssignment'
+const CLEAR_ASSIGNMENT = 'ClearAssignment'
 
 /** Reconciles Services, reservations and status counters for the duration of one leadership term. */
-export class Term {
-  readonly #options: TermOptions
-  readonly #allocator: Allocator<ServiceEntry>
-  readonly #writer: Writer
+export class ServiceReconciler {
+  readonly #options: ServiceReconcilerOptions
+  readonly #allocator: Allocator<CachedService>
+  readonly #writer: StatusWriteQueue
   readonly #statusWriter: ServiceStatusWriter
-  readonly #promises: PromiseWriter
-  readonly #pacedStatuses: PacedStatuses
-  readonly #heldBack: HeldBackEvents
-  readonly #orphans: Orphans | null
-  readonly #rivals: Rivals | null
-  readonly #halfApplied: HalfApplied | null
-  readonly #log: ServiceLog
-  #ended = false
+  readonly #reservationReconciler: ReservationReconciler
+  readonly #counterWriter: RateLimitedStatusWriter
+  readonly #configErrorEvents: ConfigErrorEventRecorder
+  readonly #missingPoolGrace: MissingPoolGrace | null
+  readonly #competingControllerGuard: CompetingControllerGuard | null
+  readonly #poolChangeGrace: PoolChangeGrace | null
+  readonly #log: ServiceEventLogger
+  #isClosed = false
 
-  constructor(options: TermOptions) {
+  constructor(options: ServiceReconcilerOptions) {
     const { services, statuses, sink, log, clock, namespace, installation } = options
     this.#options = options
-    this.#log = new ServiceLog(log, clock)
-    const isHeldBack = (service: Service) =>
-      this.#rivals?.has(service.key) || this.#orphans?.has(service) || this.#halfApplied?.has(service) || false
-    this.#allocator = new Allocator(services, isHeldBack)
-    for (const { service } of services.foreign.values()) this.#allocator.foreign(service)
-    this.#promises = new PromiseWriter(this.#allocator, options)
-    const { ledger } = this.#allocator
-    const release = (keys: Iterable<string>) => {
-      for (const key of keys) this.touch(key)
+    this.#log = new ServiceEventLogger(log, clock)
+    const shouldDefer = (service: Service) =>
+      this.#competingControllerGuard?.isYielded(service.key) ||
+      this.#missingPoolGrace?.shouldDefer(service) ||
+      this.#poolChangeGrace?.shouldDefer(service) ||
+      false
+    this.#allocator = new Allocator(services, shouldDefer)
+    for (const { service } of services.foreign.values()) this.#allocator.onForeignService(service)
+    this.#reservationReconciler = new ReservationReconciler(this.#allocator, options)
+    const { table } = this.#allocator
+    const requeueAll = (keys: Iterable<string>) => {
+      for (const key of keys) this.requeue(key)
     }
-    this.#orphans = installation ? new Orphans({ ledger, installation, clock, log, release }) : null
-    this.#halfApplied = installation ? new HalfApplied({ ledger, clock, release: (key) => this.touch(key) }) : null
-    this.#writer = new Writer(sink, log, clock)
+    this.#missingPoolGrace = installation
+      ? new MissingPoolGrace({ table, installation, clock, log, requeue: requeueAll })
+      : null
+    this.#poolChangeGrace = installation
+      ? new PoolChangeGrace({ table, clock, requeue: (key) => this.requeue(key) })
+      : null
+    this.#writer = new StatusWriteQueue(sink, log, clock)
     this.#statusWriter = new ServiceStatusWriter({
       services,
       writer: this.#writer,
       clock,
-      isClosed: () => this.#ended,
-      requeue: (key) => this.touch(key),
-      onWritten: (key) => this.#promises.onServiceWritten(key),
+      isClosed: () => this.#isClosed,
+      requeue: (key) => this.requeue(key),
+      onWritten: (key) => this.#reservationReconciler.onServiceWritten(key),
     })
     const common = { statuses, writer: this.#writer, clock, namespace }
-    const wanted = () => [...poolStatuses(ledger, statuses), ...options.peerStatuses()]
-    this.#pacedStatuses = new PacedStatuses({ ...common, wanted })
-    const event = this.#writer.event.bind(this.#writer)
-    this.#heldBack = new HeldBackEvents({ clock, event, uidOf: options.uidOf })
-    const tell = (key: string, condition: Condition) => this.#leave(key, condition)
+    const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
+    this.#counterWriter = new RateLimitedStatusWriter({ ...common, listDesired })
+    const event = this.#writer.enqueueEvent.bind(this.#writer)
+    this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent: event, getUid: options.getUid })
+    const writeCondition = (key: string, condition: ServiceCondition) => this.#writeYieldedCondition(key, condition)
     const { findWriter } = options
-    const rivalry = { clock, log, event, tell, release: (key: string) => this.touch(key) }
-    this.#rivals = findWriter ? new Rivals({ ...rivalry, findWriter }) : null
+    const guardOptions = { clock, log, recordEvent: event, writeCondition, requeue: (key: string) => this.requeue(key) }
+    this.#competingControllerGuard = findWriter ? new CompetingControllerGuard({ ...guardOptions, findWriter }) : null
   }
 
   /** Returns the address counters of each pool. */
-  counters(): readonly PoolCounters[] {
-    return this.#allocator.ledger.counters()
+  getPoolCounters(): readonly PoolCounters[] {
+    return this.#allocator.table.getCounters()
   }
 
-  freeIn(pool: string, family: Family): Iterable<Ip> {
-    const { ledger } = this.#allocator
-    return ledger.pool(pool) ? ledger.freeIn(pool, family) : []
+  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip> {
+    const { table } = this.#allocator
+    return table.pool(pool) ? table.listFree(pool, family) : []
   }
 
   /** Handles a change of a cached Service. */
-  take({ key, type, isCorrected }: ServiceChange, object: KubeObject): void {
-    if (isCorrected) this.#rivals?.corrected(key, object)
-    if (type === 'changed') this.#allocator.changed(key)
+  onServiceChange({ key, type, isOverwritten }: ServiceChange, object: KubeObject): void {
+    if (isOverwritten) this.#competingControllerGuard?.onOverwritten(key, object)
+    if (type === 'changed') this.#allocator.onServiceChanged(key)
     this.#allocator.reservations.onServiceStored(key)
-    if (type === 'gone') this.#forget(key, object)
+    if (type === 'gone') this.#onServiceRemoved(key, object)
     const foreign = this.#options.services.foreign.get(key)
-    if (foreign) this.#allocator.foreign(foreign.service)
-    else if (type === 'foreign') this.#allocator.gone(key)
+    if (foreign) this.#allocator.onForeignService(foreign.service)
+    else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
   }
 
   /** Handles a change of an AddressReservation. */
-  takePromise(change: PromiseChange): void {
-    this.#promises.take(change)
+  onReservationChange(change: ReservationChange): void {
+    this.#reservationReconciler.onChange(change)
   }
 
-  #forget(key: string, object: KubeObject): void {
-    this.#promises.advance()
-    this.#rivals?.forget(key)
-    this.#halfApplied?.forget(key)
-    this.#allocator.gone(key)
-    this.#log.released(key, holdingOf(object))
-    this.#options.allocations.onGone(key)
-    this.#writer.forget(refOf(object))
+  #onServiceRemoved(key: string, object: KubeObject): void {
+    this.#reservationReconciler.advanceClock()
+    this.#competingControllerGuard?.forget(key)
+    this.#poolChangeGrace?.forget(key)
+    this.#allocator.onServiceDeleted(key)
+    this.#log.logRelease(key, parseServiceStatus(object))
+    this.#options.allocations.onServiceRemoved(key)
+    this.#writer.forget(toObjectRef(object))
   }
 
   /** Schedules a write of the Service's new metallb.io/Announced condition, and records an event if it is False. */
-  announced(key: string, condition: Condition): void {
+  setAnnouncedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
     const { status, reason, message } = condition
     // The watch event of an earlier write can arrive while this condition is pending, which causes it to be set a
     // second time.
-    const isRepeated = entry.announced?.reason === reason && entry.announced.message === message
-    entry.announced = condition
+    const isRepeated = entry.pendingAnnounced?.reason === reason && entry.pendingAnnounced.message === message
+    entry.pendingAnnounced = condition
     if (status === 'False' && !isRepeated) {
-      const event = warning('notAnnounced', `${message} (${reason})`)
-      this.#tell(entry, isIntended(reason) ? { ...event, type: 'Normal' } : event, { code: reason })
+      const event = createWarningEvent('notAnnounced', `${message} (${reason})`)
+      this.#recordEvent(entry, isIntentionallyNotAnnounced(reason) ? { ...event, type: 'Normal' } : event, {
+        code: reason,
+      })
     }
-    this.touch(key)
+    this.requeue(key)
   }
 
   /** Requeues the Service because a part of its status other than the addresses must change. */
-  touch(key: string): void {
-    this.#allocator.touch(key)
-    this.#options.poke()
+  requeue(key: string): void {
+    this.#allocator.requeue(key)
+    this.#options.trigger()
   }
 
   /**
    * Sets the configuration in use, and requeues all Services if its pools have changed. `error` is the configuration
    * error that blocks pool changes, or '' if there is none.
    */
-  configure(model: Pick<Model, 'pools' | 'heldPools'>, error: string): void {
+  configure(model: Pick<ConfigModel, 'pools' | 'heldPools'>, error: string): void {
     if (!this.#allocator.configure(model, error)) return
-    this.#orphans?.configured()
+    this.#missingPoolGrace?.onPoolsChanged()
     const { services, log } = this.#options
     log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
   }
@@ -179,126 +188,139 @@ export class Term {
   /**
    * Sets the addresses that are excluded from allocation, and the pools whose free addresses are still being probed.
    */
-  avoid(taken: TakenAddresses, probingPools: ReadonlySet<string>): void {
-    this.#allocator.avoid(taken)
-    this.#allocator.awaitProbes(probingPools)
+  setExcludedAddresses(excluded: ExcludedAddresses, probingPools: ReadonlySet<string>): void {
+    this.#allocator.setExcludedAddresses(excluded)
+    this.#allocator.setProbingPools(probingPools)
   }
 
   /** Reports the blocking error to the pending Services while there is no valid configuration. */
-  *postpone(obstacle: string): Generator<void> {
-    yield* this.#carryOutAll(this.#allocator.postpone(obstacle))
-    this.#pacedStatuses.poke()
+  *reportBlocked(blockingError: string): Generator<void> {
+    yield* this.#applyAll(this.#allocator.reportNotConfigured(blockingError))
+    this.#counterWriter.trigger()
   }
 
   /**
    * Reports configuration problems: all of them as events, and `controllerProblems` in the controller's
    * ConfigurationState.
    */
-  report(problems: readonly Problem[], own: readonly Problem[]): void {
-    reportConfiguration(own, { ...this.#options, writer: this.#writer })
-    this.#heldBack.report(problems)
+  reportProblems(problems: readonly Problem[], controllerProblems: readonly Problem[]): void {
+    writeConfigurationState(controllerProblems, { ...this.#options, writer: this.#writer })
+    this.#configErrorEvents.report(problems)
   }
 
   /** Reconciles all queued Services and reservations. May be interrupted at each yield. */
-  *work(): Generator<void> {
-    this.#promises.advance()
-    yield* this.#carryOutAll(this.#allocator.work())
-    if (!this.#ended) yield* this.#promises.write()
-    for (const notice of this.#allocator.notices()) {
-      if (this.#ended) break
+  *reconcile(): Generator<void> {
+    this.#reservationReconciler.advanceClock()
+    yield* this.#applyAll(this.#allocator.reconcile())
+    if (!this.#isClosed) yield* this.#reservationReconciler.write()
+    for (const notice of this.#allocator.reportConflicts()) {
+      if (this.#isClosed) break
       if (notice) this.#warn(notice)
       yield
     }
-    if (!this.#ended) this.#orphans?.complete()
-    this.#pacedStatuses.poke()
+    if (!this.#isClosed) this.#missingPoolGrace?.onPassComplete()
+    this.#counterWriter.trigger()
   }
 
   /** Resolves when all pending writes have completed. */
   async flushed(): Promise<void> {
-    await Promise.all([this.#writer.flushed(), this.#promises.flushed()])
+    await Promise.all([this.#writer.waitForFlush(), this.#reservationReconciler.flushed()])
   }
 
   /** Flushes the pending writes and ends the leadership term. */
   async close(): Promise<void> {
-    this.#pacedStatuses.close()
+    this.#counterWriter.close()
     await this.flushed()
-    this.drop()
+    this.abort()
   }
 
   /**
    * Ends the leadership term immediately and drops pending writes, because another replica may already be the leader.
    */
-  drop(): void {
-    this.#ended = true
-    this.#orphans?.close()
-    this.#halfApplied?.close()
-    this.#heldBack.close()
-    this.#rivals?.close()
+  abort(): void {
+    this.#isClosed = true
+    this.#missingPoolGrace?.close()
+    this.#poolChangeGrace?.close()
+    this.#configErrorEvents.close()
+    this.#competingControllerGuard?.close()
     this.#options.allocations.onTermEnd()
-    this.#pacedStatuses.drop()
-    this.#promises.close()
+    this.#counterWriter.drop()
+    this.#reservationReconciler.close()
     this.#writer.close()
   }
 
-  *#carryOutAll(decisions: Iterable<Decision<ServiceEntry> | null>): Generator<void> {
+  *#applyAll(decisions: Iterable<AllocationDecision<CachedService> | null>): Generator<void> {
     for (const decision of decisions) {
-      if (decision) this.#settle(decision)
+      if (decision) this.#apply(decision)
       yield
-      if (this.#ended) return
+      if (this.#isClosed) return
     }
   }
 
-  #settle({ applicant: entry, service, verdict, news, isFirst }: Decision<ServiceEntry>): void {
-    this.#options.allocations.onVerdict(service, verdict, this.#allocator.ledger)
-    if (!verdict.lease) entry.announced = null
-    const isNews = this.#statusWriter.sync(entry, desiredOf(verdict, entry.announced ?? entry.held.announced))
+  #apply({ entry, service, result, newEvents, isFirst }: AllocationDecision<CachedService>): void {
+    this.#options.allocations.recordResult(service, result, this.#allocator.table)
+    if (!result.allocation) entry.pendingAnnounced = null
+    const isChanged = this.#statusWriter.sync(
+      entry,
+      buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced),
+    )
     // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
     // this replica has a separate log.
-    const isTold = isFirst && !isNews
-    const lost = lostBy(service, verdict)
-    if (!isTold && !news.some(({ reason }) => reason === CLEARED)) this.#log.released(service.key, lost)
-    for (const event of news) {
-      const more = event.reason === CLEARED ? lost : fieldsOfVerdict(verdict)
-      if (!isTold) this.#tell(entry, event, more)
-      else if (event.type === 'Warning') this.#log.say(event, service.key, more)
+    const isAlreadyRecorded = isFirst && !isChanged
+    const released = getReleasedAddresses(service, result)
+    if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT))
+      this.#log.logRelease(service.key, released)
+    for (const event of newEvents) {
+      const logFields = event.reason === CLEAR_ASSIGNMENT ? released : toLogFields(result)
+      if (!isAlreadyRecorded) this.#recordEvent(entry, event, logFields)
+      else if (event.type === 'Warning') this.#log.logEvent(event, service.key, logFields)
     }
   }
 
-  #warn({ key, event }: Notice): void {
+  #warn({ key, event }: ConflictWarning): void {
     const { services } = this.#options
-    const [ours, foreign] = [services.get(key), services.foreign.get(key)]
-    if (ours) this.#tell(ours, event, {})
-    else if (foreign) this.#tellOf(foreign, event, {})
+    const [handled, foreign] = [services.get(key), services.foreign.get(key)]
+    if (handled) this.#recordEvent(handled, event, {})
+    else if (foreign) this.#emitEvent(foreign, event, {})
   }
 
-  #tell({ object, service }: ServiceEntry, event: ServiceEvent, more: LogFields): void {
-    this.#tellOf({ service, uid: object.metadata.uid }, event, more)
+  #recordEvent({ object, service }: CachedService, event: ServiceEvent, logFields: LogFields): void {
+    this.#emitEvent({ service, uid: object.metadata.uid }, event, logFields)
   }
 
-  #tellOf({ service, uid }: ForeignEntry, event: ServiceEvent, more: LogFields): void {
+  #emitEvent({ service, uid }: ForeignService, event: ServiceEvent, logFields: LogFields): void {
     const object = { kind: 'Service', namespace: service.namespace, name: service.name }
-    this.#writer.event({ object, ...event, ...(uid === undefined ? {} : { uid }) })
-    this.#log.say(event, service.key, more)
+    this.#writer.enqueueEvent({ object, ...event, ...(uid === undefined ? {} : { uid }) })
+    this.#log.logEvent(event, service.key, logFields)
   }
 
   /**
    * Writes the condition that explains why the Service is yielded to a competing controller, without changing its
    * addresses.
    */
-  #leave(key: string, condition: Condition): void {
+  #writeYieldedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
-    this.#statusWriter.write(entry, { ips: entry.held.ips, pool: null, condition, announced: null, isTheirs: true })
+    this.#statusWriter.write(entry, {
+      ips: entry.current.ips,
+      pool: null,
+      condition,
+      announced: null,
+      isExternallyManaged: true,
+    })
   }
 }
 
 /** Returns the addresses that the Service had before the allocation result and does not keep, with their pool. */
-function lostBy({ ingress, annotations }: Service, { lease }: Verdict): Pick<Holding, 'ips' | 'pool'> {
-  const ips = ingress.flatMap(({ ip }) => (ip === '' || lease?.ips.includes(ip) ? [] : [ip]))
-  return { ips, pool: annotations[ALLOCATED_FROM_POOL] ?? null }
+function getReleasedAddresses(
+  { ingress, annotations }: Service,
+  { allocation }: ConvergeResult,
+): Pick<ServiceStatusFields, 'ips' | 'pool'> {
+  const ips = ingress.flatMap(({ ip }) => (ip === '' || allocation?.ips.includes(ip) ? [] : [ip]))
+  return { ips, pool: annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null }
 }
 
 /** Returns the addresses, pool and error code of an allocation result as log fields. */
-function fieldsOfVerdict({ lease, refusal }: Pick<Verdict, 'lease' | 'refusal'>): LogFields {
-  return { ...(lease && { ips: lease.ips, pool: lease.pool }), ...(refusal && { code: refusal.code }) }
+function toLogFields({ allocation, error }: Pick<ConvergeResult, 'allocation' | 'error'>): LogFields {
+  return { ...(allocation && { ips: allocation.ips, pool: allocation.pool }), ...(error && { code: error.code }) }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats BGP values as text, using the notation of router CLIs. */
-import type { Capability, Open, Segment } from '../../bgp/codec/message.ts'
+import type { AsPathSegment, BgpCapability, OpenMessage } from '../../bgp/codec/message.ts'
 import { formatIp } from '../../lib/ip.ts'
 
 /** Names of the well-known BGP communities 65535:x in the IANA registry, keyed by x. */
-const WELL_KNOWN: ReadonlyMap<number, string> = new Map([
+const WELL_KNOWN_COMMUNITIES: ReadonlyMap<number, string> = new Map([
   [0, 'graceful-shutdown'],
   [1, 'accept-own'],
   [6, 'llgr-stale'],
@@ -17,13 +17,13 @@ const WELL_KNOWN: ReadonlyMap<number, string> = new Map([
 ])
 
 /** Formats a BGP community as `65000:100`, or as its name if it is well known (RFC 1997). */
-export function communityText(value: number): string {
+export function formatCommunity(value: number): string {
   const [high, low] = [value >>> 16, value & 0xffff]
-  return (high === 65_535 ? WELL_KNOWN.get(low) : undefined) ?? `${high}:${low}`
+  return (high === 65_535 ? WELL_KNOWN_COMMUNITIES.get(low) : undefined) ?? `${high}:${low}`
 }
 
 /** Formats a BGP router ID in the dotted notation of an IPv4 address. */
-export function routerIdText(id: number): string {
+export function formatRouterId(id: number): string {
   return formatIp({ family: 'ipv4', bits: BigInt(id) })
 }
 
@@ -31,19 +31,19 @@ export function routerIdText(id: number): string {
  * Returns the AS number of the sender of an OPEN message, preferring the four-octet AS capability if present (RFC
  * 6793).
  */
-export function asnOf({ asn, capabilities }: Open): number {
-  return capabilities.find((one) => one.type === 'fourOctetAs')?.asn ?? asn
+export function getSenderAsn({ asn, capabilities }: OpenMessage): number {
+  return capabilities.find((capability) => capability.type === 'fourOctetAs')?.asn ?? asn
 }
 
 /**
  * Formats an AS_PATH, for example as `65000 65000 {65001,65002}`. Sets are in braces, and confederation segments in
  * parentheses or brackets. Returns '' for an empty path.
  */
-export function asPathText(segments: readonly Segment[]): string {
-  return segments.map(segmentText).join(' ')
+export function formatAsPath(segments: readonly AsPathSegment[]): string {
+  return segments.map(formatAsPathSegment).join(' ')
 }
 
-function segmentText({ type, asns }: Segment): string {
+function formatAsPathSegment({ type, asns }: AsPathSegment): string {
   switch (type) {
     case 'sequence':
       return asns.join(' ')
@@ -57,7 +57,7 @@ function segmentText({ type, asns }: Segment): string {
 }
 
 /** Formats a capability of a BGP OPEN message as its name followed by its values. */
-export function capabilityText(capability: Capability): string {
+export function formatCapability(capability: BgpCapability): string {
   switch (capability.type) {
     case 'multiprotocol':
       return `multiprotocol ${capability.family} unicast`
@@ -72,7 +72,7 @@ export function capabilityText(capability: Capability): string {
     case 'extendedMessage':
       return 'extended message'
     case 'gracefulRestart':
-      return restartText(capability)
+      return formatGracefulRestart(capability)
     case 'fourOctetAs':
       return `4-octet AS ${capability.asn}`
     case 'hostname':
@@ -84,13 +84,13 @@ export function capabilityText(capability: Capability): string {
   }
 }
 
-function restartText(restart: Extract<Capability, { type: 'gracefulRestart' }>): string {
+function formatGracefulRestart(restart: Extract<BgpCapability, { type: 'gracefulRestart' }>): string {
   const { restarting, notification, restartSeconds, families } = restart
-  const kept = families.map(({ family, preserved }) => `${family}${preserved ? ' preserved' : ''}`)
-  const notes = [
-    ...(families.length === 0 ? ['as helper'] : [`${restartSeconds} s`, ...kept]),
+  const familyTexts = families.map(({ family, preserved }) => `${family}${preserved ? ' preserved' : ''}`)
+  const details = [
+    ...(families.length === 0 ? ['as helper'] : [`${restartSeconds} s`, ...familyTexts]),
     ...(restarting ? ['restarting'] : []),
     ...(notification ? ['over notifications'] : []),
   ]
-  return `graceful restart (${notes.join(', ')})`
+  return `graceful restart (${details.join(', ')})`
 }

@@ -3,13 +3,13 @@
  * Exports the metallb_k8s_client_* metrics of the controller and the speaker under MetalLB's names. They describe the
  * Kubernetes objects that the daemon receives.
  */
-import type { Metrics } from '../../lib/metrics.ts'
-import type { Configuration } from './configuration.ts'
+import type { MetricRegistry } from '../../lib/metrics.ts'
+import type { ConfigStore } from './configuration.ts'
 
-export type ClientReadings = Readonly<{
+export type ClientMetricsSource = Readonly<{
   /** Returns the cumulative number of errors in the received objects. Each error is counted when it first appears. */
-  errors(): number
-  configuration: Pick<Configuration, 'model' | 'problems' | 'problemsOf' | 'updates'>
+  getErrorCount(): number
+  configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
   /**
    * The node name, for a speaker, which reports only the errors of its ConfigurationState. The controller omits it and
    * reports all errors, so that the alert covers them.
@@ -21,18 +21,21 @@ export type ClientReadings = Readonly<{
  * Registers the metallb_k8s_client_* metrics. An alert on `config_stale_bool` fires while the last valid configuration
  * is used instead of an invalid one.
  */
-export function registerClientMetrics(metrics: Metrics, { errors, configuration, node }: ClientReadings): void {
-  const problems = () => (node === undefined ? configuration.problems : configuration.problemsOf(node))
+export function registerClientMetrics(
+  metrics: MetricRegistry,
+  { getErrorCount, configuration, node }: ClientMetricsSource,
+): void {
+  const listProblems = () => (node === undefined ? configuration.problems : configuration.listReportedProblems(node))
   metrics
     .counter('metallb_k8s_client_updates_total', 'Changes of Kubernetes objects that were taken.')
-    .readFrom(() => [[{}, configuration.updates]])
+    .setCollector(() => [[{}, configuration.updates]])
   metrics
     .counter('metallb_k8s_client_update_errors_total', 'Errors that changes of Kubernetes objects brought.')
-    .readFrom(() => [[{}, errors()]])
+    .setCollector(() => [[{}, getErrorCount()]])
   metrics
     .gauge('metallb_k8s_client_config_loaded_bool', '1 once a valid configuration was loaded.')
-    .readFrom(() => [[{}, Number(configuration.model !== null)]])
+    .setCollector(() => [[{}, Number(configuration.model !== null)]])
   metrics
     .gauge('metallb_k8s_client_config_stale_bool', '1 while the configuration there is has errors and is not in use.')
-    .readFrom(() => [[{}, Number(problems().some(({ severity }) => severity === 'error'))]])
+    .setCollector(() => [[{}, Number(listProblems().some(({ severity }) => severity === 'error'))]])
 }

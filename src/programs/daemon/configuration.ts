@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
-import { type KubeObject, keyOf, keyOfObject, type ObjectEvent } from '../../lib/object.ts'
+import { buildObjectKey, getObjectKey, type KubeObject, type ObjectEvent } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
-import { type Structure, validateStructure } from '../../manifests/schema.ts'
-import { type Composition, composeModel, NOTHING, type Valid } from '../../model/compose.ts'
-import { isConfiguration } from '../../model/inventory.ts'
-import type { Scope } from '../../model/load.ts'
-import type { Model } from '../../model/model.ts'
+import { type SchemaValidationResult, validateStructure } from '../../manifests/schema.ts'
+import { EMPTY_MERGED_CONFIG, type LastGoodConfig, type MergedConfig, mergeLastGood } from '../../model/compose.ts'
+import { isConfigObject } from '../../model/inventory.ts'
+import type { LoadConfigOptions } from '../../model/load.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import { parseNode } from '../../model/node.ts'
-import { type Held, type ModelPart, nodesOf, PARTS, partOf } from '../../model/reach.ts'
-import { readAnnotations } from '../../model/replaces.ts'
-import { heldBack, obstacleTo } from './held-back.ts'
-import { validFrom } from './last-valid.ts'
-import { HELD_BACK } from './problem-log.ts'
+import {
+  CONFIG_PARTS,
+  type ConfigPart,
+  getAffectedNodes,
+  getConfigPart,
+  type StaleConfigPart,
+} from '../../model/reach.ts'
+import { pickConfigAnnotations } from '../../model/replaces.ts'
+import { buildStaleConfigWarnings, formatBlockingError } from './held-back.ts'
+import { parseLastGoodConfig } from './last-valid.ts'
+import { STALE_CONFIG_CODE } from './problem-log.ts'
 
 /**
  * Stores the configuration objects and builds the model that is in use. An error affects only the part of the
@@ -23,35 +29,35 @@ import { HELD_BACK } from './problem-log.ts'
  * MetalLB's, or not at all. This class therefore validates every object against the schema regardless of its source,
  * and the model relies on that.
  */
-export class Configuration {
-  readonly #objects = new Map<string, Structure>()
-  readonly #scope: Scope
-  #stale = true
-  #inUse: Composition = NOTHING
+export class ConfigStore {
+  readonly #objects = new Map<string, SchemaValidationResult>()
+  readonly #loadOptions: LoadConfigOptions
+  #needsReload = true
+  #merged: MergedConfig = EMPTY_MERGED_CONFIG
   #problems: readonly Problem[] = []
   /** The cached result of `listReportedProblems`, which a daemon calls on every sync. */
-  #own: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
+  #cachedProblems: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
   #updates = 0
 
   /**
    * Creates an empty store. Only metallb.io objects in `namespace`, usually metallb-system, take effect. `options` are
    * the remaining options for loading the configuration.
    */
-  constructor(namespace: string, here: Omit<Scope, 'namespace'> = {}) {
-    this.#scope = { namespace, ...here }
+  constructor(namespace: string, options: Omit<LoadConfigOptions, 'namespace'> = {}) {
+    this.#loadOptions = { namespace, ...options }
   }
 
   /** Applies a watch event to the store. Returns false if the object is not part of the configuration. */
   apply({ type, object }: ObjectEvent): boolean {
     this.#updates++
-    if (!isConfiguration(object, this.#scope.namespace)) return false
-    const key = keyOfObject(object)
+    if (!isConfigObject(object, this.#loadOptions.namespace)) return false
+    const key = getObjectKey(object)
     const before = this.#objects.get(key)
-    const after = type === 'deleted' ? undefined : this.#check(object)
+    const after = type === 'deleted' ? undefined : this.#validate(object)
     if (after) this.#objects.set(key, after)
     else this.#objects.delete(key)
-    if (before && after && isDeepStrictEqual(essenceOf(before), essenceOf(after))) return true
-    this.#stale = true
+    if (before && after && isDeepStrictEqual(extractRelevantFields(before), extractRelevantFields(after))) return true
+    this.#needsReload = true
     return true
   }
 
@@ -61,13 +67,13 @@ export class Configuration {
   }
 
   /** Whether a field that the model reads has changed since the last reload. */
-  get stale(): boolean {
-    return this.#stale
+  get needsReload(): boolean {
+    return this.#needsReload
   }
 
   /** The current configuration objects that pass schema validation. */
   get objects(): readonly KubeObject[] {
-    return [...this.#objects.values()].flatMap((structure) => (structure.ok ? structure.object : []))
+    return [...this.#objects.values()].flatMap((result) => (result.ok ? result.object : []))
   }
 
   /**
@@ -83,42 +89,49 @@ export class Configuration {
    * is null. As in MetalLB, a speaker omits errors in BGP objects that select only other nodes, and the controller
    * reports only on pools and Communities.
    */
-  problemsOf(node: string | null): readonly Problem[] {
-    if (this.#own?.node === node) return this.#own.problems
-    const held = this.held.filter(({ part, nodes }) =>
+  listReportedProblems(node: string | null): readonly Problem[] {
+    if (this.#cachedProblems?.node === node) return this.#cachedProblems.problems
+    const staleParts = this.staleParts.filter(({ part, nodes }) =>
       node === null ? part === 'pools' : (nodes?.includes(node) ?? true),
     )
-    const others = this.#problems.filter(({ code, object }) => code !== HELD_BACK && this.#concerns(object, node))
-    this.#own = { node, problems: [...heldBack(held), ...others] }
-    return this.#own.problems
+    const others = this.#problems.filter(
+      ({ code, object }) => code !== STALE_CONFIG_CODE && this.#isRelevant(object, node),
+    )
+    this.#cachedProblems = { node, problems: [...buildStaleConfigWarnings(staleParts), ...others] }
+    return this.#cachedProblems.problems
   }
 
-  #concerns(ref: ObjectRef, node: string | null): boolean {
-    const part = partOf(ref)
+  #isRelevant(ref: ObjectRef, node: string | null): boolean {
+    const part = getConfigPart(ref)
     if (node === null) return part === null || part === 'pools' || ref.kind === 'Community'
-    const [object, own] = [this.#objectAt(ref), this.#objectAt({ kind: 'Node', namespace: '', name: node })]
-    return part !== 'bgp' || !object || !own || nodesOf(object, new Map([[node, parseNode(own)]])).has(node)
+    const [object, nodeObject] = [this.#findObject(ref), this.#findObject({ kind: 'Node', namespace: '', name: node })]
+    return (
+      part !== 'bgp' ||
+      !object ||
+      !nodeObject ||
+      getAffectedNodes(object, new Map([[node, parseNode(nodeObject)]])).has(node)
+    )
   }
 
   /** Returns the current object, or its readable remainder if it failed schema validation. */
-  #objectAt({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
-    const structure = this.#objects.get(keyOf(kind, namespace, name))
-    return structure && (structure.ok ? structure.object : structure.rest)
+  #findObject({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
+    const result = this.#objects.get(buildObjectKey(kind, namespace, name))
+    return result && (result.ok ? result.object : result.rest)
   }
 
   /** The configuration model in use; null until the pools have been valid once. */
-  get model(): Model | null {
-    return this.#inUse.model
+  get model(): ConfigModel | null {
+    return this.#merged.model
   }
 
   /** The parts of the configuration that do not reflect the current objects because of errors. */
-  get held(): readonly Held[] {
-    return this.#inUse.held
+  get staleParts(): readonly StaleConfigPart[] {
+    return this.#merged.staleParts
   }
 
   /** The last valid version of each part of the configuration. */
-  get valid(): Valid {
-    return this.#inUse.valid
+  get lastGood(): LastGoodConfig {
+    return this.#merged.lastGood
   }
 
   /**
@@ -126,58 +139,62 @@ export class Configuration {
    * result is the message of the first error, or '' before the first load. Returns null if every part has a usable
    * version, which may be its last valid one.
    */
-  obstacle(node: string | null, parts: readonly ModelPart[] = PARTS): string | null {
-    const lacking = this.#inUse.held.find(({ part, nodes, hasStandIn }) => {
+  getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_PARTS): string | null {
+    const unavailable = this.#merged.staleParts.find(({ part, nodes, hasStandIn }) => {
       return !hasStandIn && parts.includes(part) && (nodes === null || node === null || nodes.includes(node))
     })
-    return lacking ? obstacleTo(lacking.part, this.#problems) : null
+    return unavailable ? formatBlockingError(unavailable.part, this.#problems) : null
   }
 
   /** The namespace whose metallb.io objects take effect. */
   get namespace(): string {
-    return this.#scope.namespace
+    return this.#loadOptions.namespace
   }
 
   /**
    * Returns the configuration that would be in use if the `changed` objects were created or updated. Does not modify
    * the store.
    */
-  composedWith(changed: readonly KubeObject[]): Composition {
-    const keys = new Set(changed.map(keyOfObject))
-    const kept = this.objects.filter((object) => !keys.has(keyOfObject(object)))
-    const unusable = [...this.#objects.values()].flatMap((structure) => (structure.ok ? [] : structure.rest))
-    return composeModel({ objects: [...kept, ...changed], unusable }, this.#inUse.valid, this.#scope)
+  previewMerge(changed: readonly KubeObject[]): MergedConfig {
+    const keys = new Set(changed.map(getObjectKey))
+    const unchanged = this.objects.filter((object) => !keys.has(getObjectKey(object)))
+    const unusable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))
+    return mergeLastGood({ objects: [...unchanged, ...changed], unusable }, this.#merged.lastGood, this.#loadOptions)
   }
 
   /** Returns the uid of a configuration object, or undefined if it does not exist or was loaded from a file. */
-  uidOf(ref: ObjectRef): string | undefined {
-    return this.#objectAt(ref)?.metadata.uid
+  getUid(ref: ObjectRef): string | undefined {
+    return this.#findObject(ref)?.metadata.uid
   }
 
   /**
    * Restores the last valid configuration that an earlier process saved with `serializeLastGoodConfig`. It applies only
    * to parts that have not been valid since this process started. Call it after the initial sync of all objects.
    */
-  recall(text: string): void {
-    const kept = validFrom(text, this.objects, this.#scope)
-    const { pools, layer2, bgp } = this.#inUse.valid
-    const valid = {
-      pools: pools ?? kept.pools,
-      layer2: layer2 ?? kept.layer2,
-      bgp: bgp.sound ? bgp : { newer: [...bgp.newer, ...kept.bgp.newer], sound: kept.bgp.sound },
+  restoreLastGood(text: string): void {
+    const saved = parseLastGoodConfig(text, this.objects, this.#loadOptions)
+    const { pools, layer2, bgp } = this.#merged.lastGood
+    const lastGood = {
+      pools: pools ?? saved.pools,
+      layer2: layer2 ?? saved.layer2,
+      bgp: bgp.sound ? bgp : { newer: [...bgp.newer, ...saved.bgp.newer], sound: saved.bgp.sound },
     }
-    this.#inUse = { ...this.#inUse, valid }
-    this.#stale = true
+    this.#merged = { ...this.#merged, lastGood }
+    this.#needsReload = true
   }
 
   /** Rebuilds the model from all current objects and returns the model in use. */
-  reload(): Model | null {
-    const structures = [...this.#objects.values()]
-    this.#inUse = this.composedWith([])
-    const { model, problems, held } = this.#inUse
-    this.#stale = false
-    this.#own = null
-    this.#problems = [...heldBack(held), ...structures.flatMap((structure) => structure.problems), ...problems]
+  reload(): ConfigModel | null {
+    const results = [...this.#objects.values()]
+    this.#merged = this.previewMerge([])
+    const { model, problems, staleParts } = this.#merged
+    this.#needsReload = false
+    this.#cachedProblems = null
+    this.#problems = [
+      ...buildStaleConfigWarnings(staleParts),
+      ...results.flatMap((result) => result.problems),
+      ...problems,
+    ]
     return model
   }
 
@@ -185,35 +202,37 @@ export class Configuration {
    * Validates an object against its schema. Ignores the status, which the daemons write, and the errors of objects in
    * the wrong namespace.
    */
-  #check(object: KubeObject): Structure {
+  #validate(object: KubeObject): SchemaValidationResult {
     if (!object.apiVersion.startsWith('metallb.io/')) return { ok: true, object, problems: [] }
-    const { status: _, ...said } = object
-    const structure = validateStructure(said)
-    if (object.metadata.namespace === this.#scope.namespace)
-      return structure.ok ? structure : identified(structure, object)
-    return { ok: true, object: structure.ok ? structure.object : structure.rest, problems: [] }
+    const { status: _, ...withoutStatus } = object
+    const result = validateStructure(withoutStatus)
+    if (object.metadata.namespace === this.#loadOptions.namespace) return result.ok ? result : attachUid(result, object)
+    return { ok: true, object: result.ok ? result.object : result.rest, problems: [] }
   }
 }
 
 /** Copies the uid into an invalid object, so that an Event can refer to it. */
-function identified(structure: Structure & { ok: false }, { metadata: { uid } }: KubeObject): Structure {
-  const { rest } = structure
-  return uid === undefined ? structure : { ...structure, rest: { ...rest, metadata: { ...rest.metadata, uid } } }
+function attachUid(
+  result: SchemaValidationResult & { ok: false },
+  { metadata: { uid } }: KubeObject,
+): SchemaValidationResult {
+  const { rest } = result
+  return uid === undefined ? result : { ...result, rest: { ...rest, metadata: { ...rest.metadata, uid } } }
 }
 
 /**
  * Extracts the fields of an object that the model reads. Every pool counter that the controller writes and every
  * kubelet heartbeat comes back as a watch event, and those events must not make a daemon reconcile all Services again.
  */
-function essenceOf(structure: Structure): unknown {
-  if (!structure.ok) return [structure.problems, structure.rest]
-  if (structure.object.kind === 'Node') return parseNode(structure.object)
-  const { metadata, ...sections } = structure.object
+function extractRelevantFields(result: SchemaValidationResult): unknown {
+  if (!result.ok) return [result.problems, result.rest]
+  if (result.object.kind === 'Node') return parseNode(result.object)
+  const { metadata, ...sections } = result.object
   return {
     labels: metadata.labels,
     truncated: metadata.truncated,
-    annotations: readAnnotations(metadata.annotations),
-    problems: structure.problems,
+    annotations: pickConfigAnnotations(metadata.annotations),
+    problems: result.problems,
     ...sections,
   }
 }

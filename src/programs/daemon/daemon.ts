@@ -6,18 +6,18 @@
 import { once } from 'node:events'
 import { setFlagsFromString } from 'node:v8'
 import type { KubeApi } from '../../kube/api.ts'
-import { type Clock, systemClock as clock, within } from '../../lib/clock.ts'
+import { type Clock, systemClock as clock, withTimeout } from '../../lib/clock.ts'
 import { createLog, type Log } from '../../lib/log.ts'
-import { Metrics } from '../../lib/metrics.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
-import type { Documents } from '../listeners/documents.ts'
-import { History } from '../listeners/history.ts'
-import { openListeners } from '../listeners/open-listeners.ts'
-import type { Orders } from '../listeners/orders.ts'
+import type { AdminApiHandlers } from '../listeners/documents.ts'
+import { FlightRecorder } from '../listeners/history.ts'
+import { startDaemonServers } from '../listeners/open-listeners.ts'
+import type { AdminCommands } from '../listeners/orders.ts'
 import { registerProcessMetrics } from '../listeners/process-metrics.ts'
-import { Readiness } from '../listeners/readiness.ts'
-import { openRunDirectory, type RunDirectory } from '../listeners/run-directory.ts'
+import { ReadinessChecks } from '../listeners/readiness.ts'
+import { prepareRunDirectory, type RunDirectory } from '../listeners/run-directory.ts'
 
 /** The name of a daemon, as used in socket names, metrics and Kubernetes objects. `fleet` is the fleet controller. */
 export type DaemonName = 'controller' | 'speaker' | 'fleet'
@@ -28,28 +28,28 @@ export const DEFAULT_NAMESPACE = 'metallb-system'
  * Timeout in milliseconds for the whole shutdown of a daemon, even if the API server is unavailable. The Pod's
  * termination grace period is 10 s.
  */
-export const FAREWELL_MS = 8000
+export const SHUTDOWN_TIMEOUT_MS = 8000
 
 /**
  * Warm-up time of each daemon in milliseconds, after which low-memory mode is enabled. By then the daemon has read and
  * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
  * uses a third less CPU time.
  */
-const STARTED_MS: Readonly<Record<DaemonName, number>> = { controller: 5000, speaker: 5000, fleet: 30_000 }
+const WARM_UP_MS: Readonly<Record<DaemonName, number>> = { controller: 5000, speaker: 5000, fleet: 30_000 }
 
 /** The shared infrastructure of a daemon: logging, metrics, readiness and HTTP servers. */
-export type DaemonBase = Readonly<{
+export type DaemonContext = Readonly<{
   clock: Clock
   /** The logger. Its entries are also written to the flight recorder. */
   log: Log
-  history: History
-  metrics: Metrics
-  readiness: Readiness
+  flightRecorder: FlightRecorder
+  metrics: MetricRegistry
+  readiness: ReadinessChecks
   directory: RunDirectory
   /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
   /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
-  shown: { documents: Documents | null; orders: Orders | null; api: KubeApi | null }
+  exposed: { adminHandlers: AdminApiHandlers | null; adminCommands: AdminCommands | null; api: KubeApi | null }
   /** Returns one message for each TCP port of a speaker that another process is using. */
   portConflicts: () => readonly string[]
   /** Resolves on the first SIGTERM or SIGINT. */
@@ -66,40 +66,40 @@ export type Startable = Readonly<{ start(): Promise<void>; stop(): Promise<void>
  * daemon even while a required file is unusable. Throws an OperationalError for an invalid flag, for a port in use
  * (except in a speaker), or with code `noAddon`.
  */
-export async function openDaemon(
-  program: DaemonName,
+export async function initializeDaemon(
+  component: DaemonName,
   flags: CommonFlags & Readonly<{ manifests?: string }>,
   warnings: readonly string[],
-): Promise<DaemonBase> {
+): Promise<DaemonContext> {
   const plainLog = createLog(flags['log-level'])
-  plainLog.info('starting', { program, version: VERSION })
+  plainLog.info('starting', { program: component, version: VERSION })
   for (const warning of warnings) plainLog.warn(warning)
   logProcessWarnings(plainLog)
-  const stopped = stopSignal(plainLog)
-  const directory = openRunDirectory(flags['run-dir'])
-  if (!directory.usable) plainLog.info(`what happens is kept in memory alone: ${directory.why}`)
-  const history = new History({ program, directory, clock })
-  const metrics = new Metrics()
-  registerProcessMetrics(metrics, program, clock)
-  clock.after(STARTED_MS[program], saveMemory)
-  const readiness = new Readiness()
-  readiness.waitFor('files', 'are being read')
+  const stopped = waitForStopSignal(plainLog)
+  const directory = prepareRunDirectory(flags['run-dir'])
+  if (!directory.usable) plainLog.info(`what happens is kept in memory alone: ${directory.reason}`)
+  const flightRecorder = new FlightRecorder({ component, directory, clock })
+  const metrics = new MetricRegistry()
+  registerProcessMetrics(metrics, component, clock)
+  clock.after(WARM_UP_MS[component], enableLowMemoryMode)
+  const readiness = new ReadinessChecks()
+  readiness.markNotReady('files', 'are being read')
   const isInCluster = (flags.manifests ?? '') === ''
-  const base = { clock, log: history.recording(plainLog), metrics, readiness, directory }
-  const shown: DaemonBase['shown'] = { documents: null, orders: null, api: null }
-  const listeners = await openListeners({
+  const base = { clock, log: flightRecorder.wrapLog(plainLog), metrics, readiness, directory }
+  const exposed: DaemonContext['exposed'] = { adminHandlers: null, adminCommands: null, api: null }
+  const servers = await startDaemonServers({
     ...base,
-    program,
+    component,
     flags,
-    documents: () => shown.documents,
-    orders: () => shown.orders,
-    api: isInCluster ? () => shown.api : null,
+    adminHandlers: () => exposed.adminHandlers,
+    adminCommands: () => exposed.adminCommands,
+    api: isInCluster ? () => exposed.api : null,
   })
   const close = async () => {
-    await within(clock, FAREWELL_MS, listeners.close())
-    await history.close()
+    await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
+    await flightRecorder.close()
   }
-  return { ...base, history, isInCluster, shown, portConflicts: listeners.portConflicts, stopped, close }
+  return { ...base, flightRecorder, isInCluster, exposed, portConflicts: servers.portConflicts, stopped, close }
 }
 
 /**
@@ -115,26 +115,26 @@ function logProcessWarnings(log: Log): void {
  * Starts a daemon's main component and stops it on SIGTERM or SIGINT. A signal also interrupts a start that is still
  * waiting for the API server.
  */
-export async function runUntilStopped({ stopped, readiness }: DaemonBase, part: Startable): Promise<void> {
-  await Promise.race([part.start(), stopped])
+export async function runUntilStopped({ stopped, readiness }: DaemonContext, service: Startable): Promise<void> {
+  await Promise.race([service.start(), stopped])
   await stopped
-  readiness.waitFor('running', 'is stopping')
-  await part.stop()
+  readiness.markNotReady('running', 'is stopping')
+  await service.stop()
 }
 
 /**
  * Resolves on the first SIGTERM or SIGINT and removes the handlers, so that a second signal terminates the process
  * immediately.
  */
-async function stopSignal(log: Log): Promise<void> {
+async function waitForStopSignal(log: Log): Promise<void> {
   const abort = new AbortController()
-  const asked = (['SIGTERM', 'SIGINT'] as const).map(async (name) => {
+  const signalWaits = (['SIGTERM', 'SIGINT'] as const).map(async (name) => {
     await once(process, name, { signal: abort.signal })
     return name
   })
-  const signal = await Promise.race(asked)
+  const signal = await Promise.race(signalWaits)
   abort.abort()
-  await Promise.allSettled(asked)
+  await Promise.allSettled(signalWaits)
   log.info(`stopping, after ${signal}`)
 }
 
@@ -142,7 +142,7 @@ async function stopSignal(log: Log): Promise<void> {
  * Disables V8's optimizing compilers and makes it collect garbage sooner. Code that is already compiled stays
  * optimized. A daemon that keeps compiling uses more memory every hour.
  */
-export function saveMemory(): void {
+export function enableLowMemoryMode(): void {
   for (const compiler of ['turbofan', 'maglev']) setFlagsFromString(`--no-${compiler}`)
   setFlagsFromString('--optimize-for-size')
 }

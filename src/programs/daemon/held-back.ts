@@ -1,30 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the messages that describe which parts of the configuration are stale because of an error. */
-import { generalProblem, type Problem } from '../../lib/problem.ts'
-import { type Held, type ModelPart, partOf } from '../../model/reach.ts'
-import { list } from '../../model/wording.ts'
-import { firstErrorOf, HELD_BACK } from './problem-log.ts'
+import { createGeneralProblem, type Problem } from '../../lib/problem.ts'
+import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../../model/reach.ts'
+import { formatList } from '../../model/wording.ts'
+import { formatFirstError, STALE_CONFIG_CODE } from './problem-log.ts'
 
 /** Messages for a part whose last valid version stays in use. `nodeSuffix` is ` on node-1`, or '' for all nodes. */
-const STAYS: Readonly<Record<ModelPart, (on: string) => string>> = {
+const LAST_GOOD_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
   pools: () => 'the pools stay as they were',
   layer2: () => 'Layer 2 stays as it was',
-  bgp: (on) => `BGP${on} stays as it was`,
+  bgp: (nodeSuffix) => `BGP${nodeSuffix} stays as it was`,
 }
 /** Messages for a part that has never had a valid version. */
-const LACKS: Readonly<Record<ModelPart, (on: string) => string>> = {
+const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
   pools: () => 'no pools are in use',
   layer2: () => 'nothing is announced on Layer 2',
-  bgp: (on) => `nothing is announced by BGP${on}`,
+  bgp: (nodeSuffix) => `nothing is announced by BGP${nodeSuffix}`,
 }
 
 /**
  * Returns one warning for each part of the configuration that is stale. The warnings are shown wherever the errors are.
  */
-export function heldBack(held: readonly Held[]): readonly Problem[] {
-  return held.map(({ part, nodes, hasStandIn }) => {
-    const words = (hasStandIn ? STAYS : LACKS)[part](nodes === null ? '' : ` on ${list(nodes)}`)
-    return generalProblem('warning', HELD_BACK, `${words}, because of an error`)
+export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[]): readonly Problem[] {
+  return staleParts.map(({ part, nodes, hasStandIn }) => {
+    const effect = (hasStandIn ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
+      nodes === null ? '' : ` on ${formatList(nodes)}`,
+    )
+    return createGeneralProblem('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)
   })
 }
 
@@ -33,9 +35,9 @@ export function heldBack(held: readonly Held[]): readonly Problem[] {
  * part has none. Selector details are redacted, because tenants read the result in the Events and conditions of their
  * Services.
  */
-export function obstacleTo(part: ModelPart, problems: readonly Problem[]): string {
+export function formatBlockingError(part: ConfigPart, problems: readonly Problem[]): string {
   const redacted = problems.map(redactLabels)
-  return firstErrorOf(redacted.filter(({ object }) => partOf(object) === part)) || firstErrorOf(redacted)
+  return formatFirstError(redacted.filter(({ object }) => getConfigPart(object) === part)) || formatFirstError(redacted)
 }
 
 /**

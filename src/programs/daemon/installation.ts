@@ -3,21 +3,21 @@
  * Checks that the CRDs of the configuration objects and the daemon's namespace still exist. Deleting one of them
  * cascades to its objects one by one, although no user chose to delete those objects.
  */
-import { type KubeApi, KubeFault } from '../../kube/api.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { pauseMs } from '../../kube/backoff.ts'
 import {
-  CONFIGURATION,
+  type ApiResource,
+  buildResourcePath,
+  CONFIG_RESOURCES,
   CUSTOM_RESOURCE_DEFINITIONS,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NAMESPACES,
-  pathOf,
-  type Resource,
 } from '../../kube/resource.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import { textAt } from '../../lib/unchecked.ts'
+import { getNestedString } from '../../lib/unchecked.ts'
 
-export type InstallationOptions = Readonly<{
+export type CrdPresenceOptions = Readonly<{
   api: KubeApi
   namespace: string
   clock: Clock
@@ -27,127 +27,140 @@ export type InstallationOptions = Readonly<{
 
 /**
  * Returns the cause of a cascading deletion of an object of this kind, or null if the object was deleted deliberately.
- * `createdAt` is the object's creationTimestamp, or '' if unknown.
+ * `encodeCacheInfo` is the object's creationTimestamp, or '' if unknown.
  */
-export type Judge = (kind: string, madeAt: string) => string | null
+export type DeletionCauseLookup = (kind: string, createdAt: string) => string | null
 
 /** A CRD or namespace whose deletion cascades to configuration objects. */
-type Ground = Readonly<{ what: string; path: string }>
+type Dependency = Readonly<{ description: string; path: string }>
 /**
  * The observed state of a CRD or namespace. `reason` describes why it is no longer usable, or is null if it is intact.
  */
-type Finding = Readonly<{ what: string; why: string | null; since: string }>
+type DependencyState = Readonly<{ description: string; reason: string | null; creationTimestamp: string }>
 
-const POOLS = groundOf(IP_ADDRESS_POOLS)
-const DEFINITIONS: ReadonlyMap<string, Ground> = new Map(
-  [...CONFIGURATION, GLOBAL_SERVICES].map((resource) => [resource.kind, groundOf(resource)]),
+const POOLS_CRD = buildCrdDependency(IP_ADDRESS_POOLS)
+const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
+  [...CONFIG_RESOURCES, GLOBAL_SERVICES].map((resource) => [resource.kind, buildCrdDependency(resource)]),
 )
 /** Timeout of one API request in milliseconds. */
-const PATIENCE_MS = 2000
+const REQUEST_TIMEOUT_MS = 2000
 /**
  * Number of consecutive denials after which a permission is considered missing. An API server that has just started
  * denies all requests for a second or two.
  */
-const PASSING_REFUSALS = 5
-const PASSING_MS = 1000
+const MAX_TRANSIENT_DENIALS = 5
+const DENIAL_RETRY_MS = 1000
 /**
  * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
  * older than that.
  */
-const SKEW_MS = 60_000
-const BARRED = 'may not be read any more'
-const GONE: Readonly<Record<string, string>> = {
+const MAX_CLOCK_SKEW_MS = 60_000
+const FORBIDDEN_REASON = 'may not be read any more'
+const REASON_BY_ERROR_CODE: Readonly<Record<string, string>> = {
   notFound: 'is gone',
-  forbidden: BARRED,
-  unauthorized: BARRED,
+  forbidden: FORBIDDEN_REASON,
+  unauthorized: FORBIDDEN_REASON,
 }
 
 /** Returns whether objects of this kind are part of the configuration and are deleted together with their CRD. */
-export function isDefined(kind: string): boolean {
-  return DEFINITIONS.has(kind)
+export function isConfigCrdKind(kind: string): boolean {
+  return CRDS_BY_KIND.has(kind)
 }
 
 /** Determines whether configuration objects disappeared because their CRD or namespace was deleted. */
-export class Installation {
-  readonly #options: InstallationOptions
-  readonly #home: Ground
+export class CrdPresenceChecker {
+  readonly #options: CrdPresenceOptions
+  readonly #namespaceDependency: Dependency
   /**
    * The dependencies that this daemon never had permission to read. A later denial for one of them does not indicate an
    * uninstallation.
    */
-  #barred: Promise<ReadonlySet<Ground>> | null = null
+  #forbidden: Promise<ReadonlySet<Dependency>> | null = null
 
-  constructor(options: InstallationOptions) {
+  constructor(options: CrdPresenceOptions) {
     const { namespace } = options
     this.#options = options
-    this.#home = { what: `the namespace ${namespace}`, path: pathOf(NAMESPACES, { name: namespace }) }
+    this.#namespaceDependency = {
+      description: `the namespace ${namespace}`,
+      path: buildResourcePath(NAMESPACES, { name: namespace }),
+    }
   }
 
   /** Starts determining which CRDs and namespace this daemon has permission to read. */
-  begin(): void {
-    this.#barred ??= this.#findBarred()
+  start(): void {
+    this.#forbidden ??= this.#findForbidden()
   }
 
   /**
    * Reads the namespace and the CRDs of the given kinds once, and returns a function that classifies deletions based on
    * that snapshot. Retries while the API server is unavailable.
    */
-  async look(kinds: Iterable<string>): Promise<Judge> {
-    const barred = await (this.#barred ??= this.#findBarred())
-    const definitions = [...new Set(kinds)].flatMap((kind) => DEFINITIONS.get(kind) ?? [])
-    const grounds = [...(barred.has(POOLS) ? [] : definitions), ...(barred.has(this.#home) ? [] : [this.#home])]
-    const found = new Map(await Promise.all(grounds.map(async (ground) => [ground, await this.#read(ground)] as const)))
-    return (kind, madeAt) => {
-      const definition = DEFINITIONS.get(kind)
-      return reasonOf(found.get(this.#home), madeAt) ?? reasonOf(definition && found.get(definition), madeAt)
+  async check(kinds: Iterable<string>): Promise<DeletionCauseLookup> {
+    const forbidden = await (this.#forbidden ??= this.#findForbidden())
+    const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
+    const dependencies = [
+      ...(forbidden.has(POOLS_CRD) ? [] : crds),
+      ...(forbidden.has(this.#namespaceDependency) ? [] : [this.#namespaceDependency]),
+    ]
+    const states = new Map(
+      await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
+    )
+    return (kind, createdAt) => {
+      const crd = CRDS_BY_KIND.get(kind)
+      return (
+        getDeletionCause(states.get(this.#namespaceDependency), createdAt) ??
+        getDeletionCause(crd && states.get(crd), createdAt)
+      )
     }
   }
 
-  async #findBarred(): Promise<ReadonlySet<Ground>> {
-    const grounds = [POOLS, this.#home] // One RBAC rule covers all CRDs.
-    const answers = await Promise.all(grounds.map((ground) => this.#isBarred(ground)))
-    return new Set(grounds.filter((_, index) => answers[index]))
+  async #findForbidden(): Promise<ReadonlySet<Dependency>> {
+    const dependencies = [POOLS_CRD, this.#namespaceDependency] // One RBAC rule covers all CRDs.
+    const results = await Promise.all(dependencies.map((dependency) => this.#isForbidden(dependency)))
+    return new Set(dependencies.filter((_, index) => results[index]))
   }
 
-  async #isBarred(ground: Ground): Promise<boolean> {
+  async #isForbidden(dependency: Dependency): Promise<boolean> {
     const { clock, signal } = this.#options
-    for (let times = 0; times < PASSING_REFUSALS; times++) {
-      if ((await this.#read(ground)).why !== BARRED) return false
-      await sleep(clock, PASSING_MS, signal)
+    for (let attempt = 0; attempt < MAX_TRANSIENT_DENIALS; attempt++) {
+      if ((await this.#read(dependency)).reason !== FORBIDDEN_REASON) return false
+      await sleep(clock, DENIAL_RETRY_MS, signal)
     }
     return true
   }
 
-  async #read({ what, path }: Ground): Promise<Finding> {
+  async #read({ description, path }: Dependency): Promise<DependencyState> {
     const { api, clock, signal } = this.#options
     for (let failures = 1; !signal.aborted; failures++) {
       try {
-        const object = await api.request({ method: 'GET', path, timeoutMs: PATIENCE_MS, signal })
-        const isGoing = textAt(object, 'metadata', 'deletionTimestamp') !== ''
+        const object = await api.request({ method: 'GET', path, timeoutMs: REQUEST_TIMEOUT_MS, signal })
+        const isTerminating = getNestedString(object, 'metadata', 'deletionTimestamp') !== ''
         return {
-          what,
-          why: isGoing ? 'is being deleted' : null,
-          since: textAt(object, 'metadata', 'creationTimestamp'),
+          description,
+          reason: isTerminating ? 'is being deleted' : null,
+          creationTimestamp: getNestedString(object, 'metadata', 'creationTimestamp'),
         }
-      } catch (thrown) {
-        if (!(thrown instanceof KubeFault)) throw thrown
-        const why = GONE[thrown.kind.code]
-        if (why !== undefined) return { what, why, since: '' }
-        await sleep(clock, pauseMs(failures, thrown.kind.retryAfterMs, Math.random()), signal)
+      } catch (error) {
+        if (!(error instanceof KubeError)) throw error
+        const reason = REASON_BY_ERROR_CODE[error.kind.code]
+        if (reason !== undefined) return { description, reason, creationTimestamp: '' }
+        await sleep(clock, pauseMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
-    return { what, why: 'is not looked at any more', since: '' }
+    return { description, reason: 'is not looked at any more', creationTimestamp: '' }
   }
 }
 
-function reasonOf(finding: Finding | undefined, madeAt: string): string | null {
-  if (!finding) return null
-  const { what, why, since } = finding
-  if (why !== null) return `${what} ${why}`
-  return Date.parse(since) - Date.parse(madeAt) > SKEW_MS ? `${what} was made anew` : null
+function getDeletionCause(state: DependencyState | undefined, createdAt: string): string | null {
+  if (!state) return null
+  const { description, reason, creationTimestamp } = state
+  if (reason !== null) return `${description} ${reason}`
+  return Date.parse(creationTimestamp) - Date.parse(createdAt) > MAX_CLOCK_SKEW_MS
+    ? `${description} was made anew`
+    : null
 }
 
-function groundOf({ plural, group }: Resource): Ground {
+function buildCrdDependency({ plural, group }: ApiResource): Dependency {
   const name = `${plural}.${group}`
-  return { what: `the definition ${name}`, path: pathOf(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
+  return { description: `the definition ${name}`, path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
 }

@@ -5,38 +5,43 @@
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
-import { APPLY_PATCH, type KubeApi, orNull } from '../../kube/api.ts'
-import { CONFIG_MAPS, pathOf } from '../../kube/resource.ts'
-import { Fault, reasonOf } from '../../lib/fault.ts'
-import { textAt } from '../../lib/unchecked.ts'
+import { APPLY_PATCH, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../kube/resource.ts'
+import { getErrorMessage, OperationalError } from '../../lib/fault.ts'
+import { getNestedString } from '../../lib/unchecked.ts'
 
-export type Place = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
+export type NamespacedApi = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
-export type UnreadableFault = Readonly<{ code: 'unreadableConfiguration' }>
+export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
 
-const NAME = 'metallb-last-valid'
-const KEY = 'configuration.json.gz'
+const CONFIG_MAP_NAME = 'metallb-last-valid'
+const DATA_KEY = 'configuration.json.gz'
 /**
  * Maximum size of the decompressed configuration in bytes. A user who can write the ConfigMap must not be able to
  * exhaust the daemon's memory.
  */
-const MOST_BYTES = 64 * 1024 * 1024
+const MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024
 
 /**
  * Reads the serialized last valid configuration from its ConfigMap. Returns null if the ConfigMap does not exist.
  * Throws a KubeError if the request fails, or an OperationalError with code `unreadableConfiguration` if the content
  * cannot be decompressed.
  */
-export async function readKept({ api, namespace }: Place, timeoutMs?: number): Promise<string | null> {
-  const path = pathOf(CONFIG_MAPS, { namespace, name: NAME })
-  const found = await orNull(api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }))
-  if (found === null) return null
+export async function readLastGoodConfigMap(
+  { api, namespace }: NamespacedApi,
+  timeoutMs?: number,
+): Promise<string | null> {
+  const path = buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME })
+  const configMap = await ignoreNotFound(
+    api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }),
+  )
+  if (configMap === null) return null
   try {
-    const bytes = Buffer.from(textAt(found, 'binaryData', KEY), 'base64')
-    return (await promisify(gunzip)(bytes, { maxOutputLength: MOST_BYTES })).toString()
-  } catch (thrown) {
-    const message = `the ConfigMap ${NAME} cannot be read: ${reasonOf(thrown)}`
-    throw new Fault<UnreadableFault>({ code: 'unreadableConfiguration' }, message, thrown)
+    const bytes = Buffer.from(getNestedString(configMap, 'binaryData', DATA_KEY), 'base64')
+    return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()
+  } catch (error) {
+    const message = `the ConfigMap ${CONFIG_MAP_NAME} cannot be read: ${getErrorMessage(error)}`
+    throw new OperationalError<UnreadableConfigErrorDetails>({ code: 'unreadableConfiguration' }, message, error)
   }
 }
 
@@ -44,13 +49,13 @@ export async function readKept({ api, namespace }: Place, timeoutMs?: number): P
  * Compresses the serialized last valid configuration and applies it to its ConfigMap. Throws a KubeError on failure,
  * including when the data exceeds the API server's limit of 1 MiB (roughly ten thousand objects).
  */
-export async function writeKept({ api, namespace }: Place, text: string): Promise<void> {
-  const binaryData = { [KEY]: (await promisify(gzip)(text)).toString('base64') }
+export async function writeLastGoodConfigMap({ api, namespace }: NamespacedApi, text: string): Promise<void> {
+  const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
   await api.request({
     method: 'PATCH',
-    path: pathOf(CONFIG_MAPS, { namespace, name: NAME }),
+    path: buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME }),
     query: { fieldManager: 'metallb-controller', force: 'true' },
     contentType: APPLY_PATCH,
-    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: NAME, namespace }, binaryData },
+    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: CONFIG_MAP_NAME, namespace }, binaryData },
   })
 }

@@ -11,14 +11,22 @@
  * metallb.io/replaces. If a part that an older version wrote is invalid for this version, it is treated as if it had
  * never been valid.
  */
-import { type KubeObject, keyOfObject } from '../../lib/object.ts'
-import { type Fields, fieldsOf, isRecord, listAt, parsedJson, textAt, textsOf } from '../../lib/unchecked.ts'
+import { getObjectKey, type KubeObject } from '../../lib/object.ts'
+import {
+  asRecord,
+  getNestedList,
+  getNestedString,
+  isRecord,
+  toStringMap,
+  tryParseJson,
+  type UnstructuredObject,
+} from '../../lib/unchecked.ts'
 import { validateStructure } from '../../manifests/schema.ts'
-import type { Valid } from '../../model/compose.ts'
-import type { Generation } from '../../model/compose-bgp.ts'
-import { draftModel } from '../../model/load.ts'
-import { culpritsOf } from '../../model/reach.ts'
-import { readAnnotations } from '../../model/replaces.ts'
+import type { LastGoodConfig } from '../../model/compose.ts'
+import type { BgpConfigSnapshot } from '../../model/compose-bgp.ts'
+import { loadConfig } from '../../model/load.ts'
+import { findInvalidObjects } from '../../model/reach.ts'
+import { pickConfigAnnotations } from '../../model/replaces.ts'
 
 type Objects = readonly KubeObject[]
 
@@ -29,29 +37,33 @@ const REDACTED = ''
  * Serializes the last valid configuration as JSON without passwords. Equal configurations produce the same text
  * regardless of the order of their objects.
  */
-export function textOf({ pools, layer2, bgp }: Valid): string {
+export function serializeLastGoodConfig({ pools, layer2, bgp }: LastGoodConfig): string {
   return JSON.stringify({
-    pools: pools && oursOf(pools),
-    layer2: layer2 && oursOf(layer2),
-    newer: bgp.newer.map(fieldsOfGeneration),
-    sound: bgp.sound && fieldsOfGeneration(bgp.sound),
+    pools: pools && serializeMetallbObjects(pools),
+    layer2: layer2 && serializeMetallbObjects(layer2),
+    newer: bgp.newer.map(serializeSnapshot),
+    sound: bgp.sound && serializeSnapshot(bgp.sound),
   })
 }
 
-function fieldsOfGeneration({ objects, unusable, around }: Generation): Fields {
-  return { objects: oursOf(objects), unusable: oursOf(unusable), pools: oursOf(around) }
+function serializeSnapshot({ objects, unusable, around }: BgpConfigSnapshot): UnstructuredObject {
+  return {
+    objects: serializeMetallbObjects(objects),
+    unusable: serializeMetallbObjects(unusable),
+    pools: serializeMetallbObjects(around),
+  }
 }
 
-function oursOf(objects: Objects): readonly Fields[] {
-  const ours = objects.filter(({ apiVersion }) => apiVersion.startsWith('metallb.io/'))
-  return ours.toSorted((a, b) => (keyOfObject(a) < keyOfObject(b) ? -1 : 1)).map(trimmed)
+function serializeMetallbObjects(objects: Objects): readonly UnstructuredObject[] {
+  const metallbObjects = objects.filter(({ apiVersion }) => apiVersion.startsWith('metallb.io/'))
+  return metallbObjects.toSorted((a, b) => (getObjectKey(a) < getObjectKey(b) ? -1 : 1)).map(trimAndRedact)
 }
 
-function trimmed({ apiVersion, kind, metadata, spec }: KubeObject): Fields {
+function trimAndRedact({ apiVersion, kind, metadata, spec }: KubeObject): UnstructuredObject {
   const { name, namespace, labels } = metadata
-  const { password = '', ...said } = fieldsOf(spec)
-  const redacted = password === '' ? said : { ...said, password: REDACTED }
-  const annotations = readAnnotations(metadata.annotations)
+  const { password = '', ...otherFields } = asRecord(spec)
+  const redacted = password === '' ? otherFields : { ...otherFields, password: REDACTED }
+  const annotations = pickConfigAnnotations(metadata.annotations)
   const annotated = Object.keys(annotations).length > 0 && { annotations }
   return { apiVersion, kind, metadata: { name, namespace, labels, ...annotated }, spec: redacted }
 }
@@ -60,59 +72,66 @@ function trimmed({ apiVersion, kind, metadata, spec }: KubeObject): Fields {
  * Parses the output of `serializeLastGoodConfig`, and tolerates any other text. Nodes and passwords are taken from the
  * current objects.
  */
-export function validFrom(text: string, now: Objects, scope: { namespace: string }): Valid {
-  const kept = fieldsOf(parsedJson(text))
-  const generation = (from: unknown): Generation[] => {
-    const [objects, pools] = [objectsIn(from, 'objects'), objectsIn(from, 'pools')]
+export function parseLastGoodConfig(
+  text: string,
+  currentObjects: Objects,
+  options: { namespace: string },
+): LastGoodConfig {
+  const saved = asRecord(tryParseJson(text))
+  const parseSnapshot = (from: unknown): BgpConfigSnapshot[] => {
+    const [objects, pools] = [parseObjectList(from, 'objects'), parseObjectList(from, 'pools')]
     if (!objects || !pools) return []
-    const secrets = now.filter(({ kind }) => kind === 'Secret')
+    const secrets = currentObjects.filter(({ kind }) => kind === 'Secret')
     return [
       {
-        objects: [...secrets, ...objects.flatMap((object) => unlocked(object, now))],
-        unusable: listAt(from, 'unusable').flatMap((value) => unusableFrom(value)),
-        around: [...now.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
+        objects: [...secrets, ...objects.flatMap((object) => restorePassword(object, currentObjects))],
+        unusable: getNestedList(from, 'unusable').flatMap((value) => parseUnusableObject(value)),
+        around: [...currentObjects.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
       },
     ]
   }
-  const [sound = null] = generation(kept['sound'])
+  const [sound = null] = parseSnapshot(saved['sound'])
   return {
-    pools: objectsIn(kept, 'pools'),
-    layer2: objectsIn(kept, 'layer2'),
-    bgp: { newer: listAt(kept, 'newer').flatMap(generation), sound: sound && mended(sound, scope) },
+    pools: parseObjectList(saved, 'pools'),
+    layer2: parseObjectList(saved, 'layer2'),
+    bgp: {
+      newer: getNestedList(saved, 'newer').flatMap(parseSnapshot),
+      sound: sound && dropInvalidObjects(sound, options),
+    },
   }
 }
 
 /**
  * Parses the list of saved objects under `key`. Returns null if the list is missing or any of its objects is invalid.
  */
-function objectsIn(from: unknown, key: string): Objects | null {
-  const values = fieldsOf(from)[key]
+function parseObjectList(from: unknown, key: string): Objects | null {
+  const values = asRecord(from)[key]
   if (!Array.isArray(values)) return null
   const objects = values.flatMap((value: unknown) => {
-    const structure = structureOf(value)
-    return structure?.ok ? structure.object : []
+    const result = validateSavedObject(value)
+    return result?.ok ? result.object : []
   })
   return objects.length === values.length ? objects : null
 }
 
-function unusableFrom(value: unknown): Objects {
-  const structure = structureOf(value)
-  return structure ? [structure.ok ? structure.object : structure.rest] : []
+function parseUnusableObject(value: unknown): Objects {
+  const result = validateSavedObject(value)
+  return result ? [result.ok ? result.object : result.rest] : []
 }
 
-function structureOf(value: unknown): ReturnType<typeof validateStructure> | null {
-  const { metadata, spec } = fieldsOf(value)
-  const [apiVersion, kind] = [textAt(value, 'apiVersion'), textAt(value, 'kind')]
+function validateSavedObject(value: unknown): ReturnType<typeof validateStructure> | null {
+  const { metadata, spec } = asRecord(value)
+  const [apiVersion, kind] = [getNestedString(value, 'apiVersion'), getNestedString(value, 'kind')]
   if (!apiVersion.startsWith('metallb.io/') || !isRecord(metadata)) return null
-  const [name, namespace] = [textAt(metadata, 'name'), textAt(metadata, 'namespace')]
+  const [name, namespace] = [getNestedString(metadata, 'name'), getNestedString(metadata, 'namespace')]
   return validateStructure({
     apiVersion,
     kind,
     metadata: {
       name,
       namespace,
-      labels: textsOf(metadata['labels']),
-      annotations: readAnnotations(textsOf(metadata['annotations'])),
+      labels: toStringMap(metadata['labels']),
+      annotations: pickConfigAnnotations(toStringMap(metadata['annotations'])),
     },
     spec,
   })
@@ -122,10 +141,13 @@ function structureOf(value: unknown): ReturnType<typeof validateStructure> | nul
  * Restores the redacted password of a saved BGPPeer from the current object with the same name. Drops the BGPPeer if
  * there is no such password.
  */
-function unlocked(object: KubeObject, now: Objects): Objects {
-  const spec = fieldsOf(object.spec)
+function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
+  const spec = asRecord(object.spec)
   if (spec['password'] !== REDACTED) return [object]
-  const password = textAt(now.find((one) => keyOfObject(one) === keyOfObject(object))?.spec, 'password')
+  const password = getNestedString(
+    currentObjects.find((candidate) => getObjectKey(candidate) === getObjectKey(object))?.spec,
+    'password',
+  )
   return password === '' ? [] : [{ ...object, spec: { ...spec, password } }]
 }
 
@@ -133,8 +155,8 @@ function unlocked(object: KubeObject, now: Objects): Objects {
  * Removes the objects of a saved BGP snapshot that have become invalid, because their password is gone or they conflict
  * on the current Nodes.
  */
-function mended(generation: Generation, scope: { namespace: string }): Generation {
-  const { objects, around } = generation
-  const culprits = new Set(culpritsOf(draftModel([...around, ...objects], scope).problems, objects))
-  return { ...generation, objects: objects.filter((object) => !culprits.has(object)) }
+function dropInvalidObjects(snapshot: BgpConfigSnapshot, options: { namespace: string }): BgpConfigSnapshot {
+  const { objects, around } = snapshot
+  const invalidObjects = new Set(findInvalidObjects(loadConfig([...around, ...objects], options).problems, objects))
+  return { ...snapshot, objects: objects.filter((object) => !invalidObjects.has(object)) }
 }

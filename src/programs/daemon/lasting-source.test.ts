@@ -2,22 +2,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { LastingSource } from './lasting-source.ts'
+import { ConfigDeletionGuard } from './lasting-source.ts'
 
-const metadata = (name: string, namespace = 'metallb-system') => ({ name, namespace, labels: {}, annotations: {} })
-const pool = (name: string, last = 9): KubeObject => ({
+const buildMetadata = (name: string, namespace = 'metallb-system') => ({ name, namespace, labels: {}, annotations: {} })
+const buildPool = (name: string, last = 9): KubeObject => ({
   apiVersion: 'metallb.io/v1beta1',
   kind: 'IPAddressPool',
-  metadata: metadata(name),
+  metadata: buildMetadata(name),
   spec: { addresses: [`192.0.2.1-192.0.2.${last}`] },
 })
-const service = (name: string): KubeObject => ({
+const buildService = (name: string): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: metadata(name, 'default'),
+  metadata: buildMetadata(name, 'default'),
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
 })
 
@@ -25,116 +25,125 @@ const service = (name: string): KubeObject => ({
  * Creates a started guard with a listener and a fake CRD checker, which reports deliberate deletions until
  * `presence.cause` is set.
  */
-async function rig(...objects: readonly KubeObject[]) {
-  const api = new MemoryObjects()
+async function createFixture(...objects: readonly KubeObject[]) {
+  const api = new MemoryApiServer()
   api.apply(...objects)
   const clock = new SimClock()
-  const ground: { why: string | null; looks: number; answered: Promise<void> } = {
-    why: null,
-    looks: 0,
-    answered: Promise.resolve(),
+  const presence: { cause: string | null; checks: number; responded: Promise<void> } = {
+    cause: null,
+    checks: 0,
+    responded: Promise.resolve(),
   }
-  const installation = {
-    begin: () => {},
-    look: async () => {
-      ground.looks++
-      await ground.answered
-      const { why } = ground
-      return () => why
+  const crdPresence = {
+    start: () => {},
+    check: async () => {
+      presence.checks++
+      await presence.responded
+      const { cause } = presence
+      return () => cause
     },
   }
   const lines: string[] = []
   const log = createLog('info', (line) => lines.push(line))
-  const source = new LastingSource(api.open(), { installation, clock, log })
-  const known = new Set<string>()
+  const source = new ConfigDeletionGuard(api.createClient(), { crdPresence, clock, log })
+  const objectNames = new Set<string>()
   await source.start({
     onEvents: (events) => {
       for (const { type, object } of events) {
-        if (type === 'applied') known.add(object.metadata.name)
-        else known.delete(object.metadata.name)
+        if (type === 'applied') objectNames.add(object.metadata.name)
+        else objectNames.delete(object.metadata.name)
       }
     },
     onProblems: () => {},
   })
-  const remove = (...names: readonly string[]) => {
-    for (const name of names) api.delete('IPAddressPool', 'metallb-system', name)
+  const remove = (...poolNames: readonly string[]) => {
+    for (const name of poolNames) api.delete('IPAddressPool', 'metallb-system', name)
   }
-  const names = async (passedMs = 0) => {
-    await clock.advance(passedMs)
-    return [...known].toSorted((a, b) => (a < b ? -1 : 1)).join(' ')
+  const listNames = async (elapsedMs = 0) => {
+    await clock.advance(elapsedMs)
+    return [...objectNames].toSorted((a, b) => (a < b ? -1 : 1)).join(' ')
   }
-  return { api, ground, source, remove, names, lines }
+  return { api, presence, source, remove, listNames, lines }
 }
 
 test('ConfigDeletionGuard forwards deliberate deletions after checking the CRD', async () => {
-  const { api, remove, names, ground } = await rig(pool('a'), pool('b'), pool('c'), service('web'))
+  const { api, remove, listNames, presence } = await createFixture(
+    buildPool('a'),
+    buildPool('b'),
+    buildPool('c'),
+    buildService('web'),
+  )
   remove('a', 'b')
-  assert.equal(await names(), 'c web')
-  assert.ok(ground.looks <= 2, `${ground.looks} checks`)
-  const { looks } = ground
+  assert.equal(await listNames(), 'c web')
+  assert.ok(presence.checks <= 2, `${presence.checks} checks`)
+  const { checks } = presence
   api.delete('Service', 'default', 'web')
-  assert.equal(await names(), 'c')
-  assert.equal(ground.looks, looks, 'the deletion of a Service is not checked')
+  assert.equal(await listNames(), 'c')
+  assert.equal(presence.checks, checks, 'the deletion of a Service is not checked')
 })
 
 test('ConfigDeletionGuard suppresses cascading deletions, warns once and forwards other events', async () => {
-  const { api, remove, names, ground, lines } = await rig(pool('a'), pool('b'), service('web'))
-  ground.why = 'the definition is being deleted'
+  const { api, remove, listNames, presence, lines } = await createFixture(
+    buildPool('a'),
+    buildPool('b'),
+    buildService('web'),
+  )
+  presence.cause = 'the definition is being deleted'
   remove('a')
-  assert.equal(await names(), 'a b web')
+  assert.equal(await listNames(), 'a b web')
   remove('b')
-  api.apply(service('late'))
+  api.apply(buildService('late'))
   api.delete('Service', 'default', 'web')
-  assert.equal(await names(60_000), 'a b late')
+  assert.equal(await listNames(60_000), 'a b late')
   assert.equal(lines.length, 1)
   assert.match(lines[0] ?? '', /stays in use as it was.*the definition is being deleted/)
 })
 
 test('ConfigDeletionGuard discards a deletion if the object is recreated before the check completes', async () => {
-  const { api, remove, names, ground } = await rig(pool('a'))
-  const answer = Promise.withResolvers<void>()
-  ground.answered = answer.promise
+  const { api, remove, listNames, presence } = await createFixture(buildPool('a'))
+  const response = Promise.withResolvers<void>()
+  presence.responded = response.promise
   remove('a')
-  await names()
-  api.apply(pool('a', 5))
-  answer.resolve()
-  assert.equal(await names(), 'a')
+  await listNames()
+  api.apply(buildPool('a', 5))
+  response.resolve()
+  assert.equal(await listNames(), 'a')
   remove('a')
-  assert.equal(await names(), '')
+  assert.equal(await listNames(), '')
 })
 
 test('ConfigDeletionGuard drops objects that are still missing 10 s after the last object was recreated', async () => {
-  const { api, remove, names, ground } = await rig(pool('a'), pool('b'), pool('c'))
-  ground.why = 'the definition is gone'
+  const { api, remove, listNames, presence } = await createFixture(buildPool('a'), buildPool('b'), buildPool('c'))
+  presence.cause = 'the definition is gone'
   remove('a', 'b', 'c')
-  assert.equal(await names(3_600_000), 'a b c')
-  ground.why = null
-  api.apply(pool('a'))
-  assert.equal(await names(9000), 'a b c')
-  api.apply(pool('a', 5)) // An update does not count as a new object.
-  api.apply(pool('b'))
-  assert.equal(await names(9000), 'a b c')
-  assert.equal(await names(1000), 'a b')
+  assert.equal(await listNames(3_600_000), 'a b c')
+  presence.cause = null
+  api.apply(buildPool('a'))
+  assert.equal(await listNames(9000), 'a b c')
+  api.apply(buildPool('a', 5)) // An update does not count as a new object.
+  api.apply(buildPool('b'))
+  assert.equal(await listNames(9000), 'a b c')
+  assert.equal(await listNames(1000), 'a b')
   remove('a')
-  assert.equal(await names(), 'b')
+  assert.equal(await listNames(), 'b')
 })
 
 test('ConfigDeletionGuard keeps all objects if the CRD is deleted again while the configuration is being recreated', async () => {
-  const { api, remove, names, ground } = await rig(pool('a'), pool('b'))
-  ground.why = 'the definition is gone'
+  const { api, remove, listNames, presence } = await createFixture(buildPool('a'), buildPool('b'))
+  presence.cause = 'the definition is gone'
   remove('a', 'b')
-  await names()
-  api.apply(pool('a'))
+  await listNames()
+  api.apply(buildPool('a'))
   remove('a')
-  assert.equal(await names(20_000), 'a b')
+  assert.equal(await listNames(20_000), 'a b')
 })
 
 test('ConfigDeletionGuard forwards no events after stop', async () => {
-  const { source, remove, names, ground } = await rig(pool('a'))
-  const answer = Promise.withResolvers<void>()
-  ground.answered = answer.promise
+  const { source, remove, listNames, presence } = await createFixture(buildPool('a'))
+  const response = Promise.withResolvers<void>()
+  presence.responded = response.promise
   remove('a')
   await source.stop()
-  answer.resolve()
-  assert.equal(await names(), 'a')
+  response.resolve()
+  assert.equal(await listNames(), 'a')
 })

@@ -7,47 +7,51 @@
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { keyOfObject, type ObjectEvent, type ObjectListener, type ObjectSource } from '../../lib/object.ts'
+import { getObjectKey, type ObjectEvent, type ObjectListener, type ObjectSource } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { supervise } from '../../lib/supervise.ts'
-import { type Installation, isDefined } from './installation.ts'
+import { runInBackground } from '../../lib/supervise.ts'
+import { type CrdPresenceChecker, isConfigCrdKind } from './installation.ts'
 
 /**
  * Time in milliseconds after the last new object at which a recreated configuration is considered complete. Objects
  * that are still missing then are dropped.
  */
-const COMPLETE_MS = 10_000
+const RECREATE_GRACE_MS = 10_000
 
-export type LastingOptions = Readonly<{ installation: Pick<Installation, 'begin' | 'look'>; clock: Clock; log: Log }>
+export type ConfigDeletionGuardOptions = Readonly<{
+  crdPresence: Pick<CrdPresenceChecker, 'start' | 'check'>
+  clock: Clock
+  log: Log
+}>
 
 /**
  * Wraps an object source and suppresses the delete events that result from deleting a CRD or the daemon's namespace.
  */
-export class LastingSource implements ObjectSource {
+export class ConfigDeletionGuard implements ObjectSource {
   readonly #source: ObjectSource
-  readonly #options: LastingOptions
+  readonly #options: ConfigDeletionGuardOptions
   /** The creationTimestamp of each configuration object, by key. */
-  readonly #madeAt = new Map<string, string>()
+  readonly #createdAt = new Map<string, string>()
   /** Delete events whose CRD and namespace have not been checked yet. */
-  readonly #doubted = new Map<string, ObjectEvent>()
+  readonly #pendingDeletions = new Map<string, ObjectEvent>()
   /** Delete events caused by the deletion of a CRD or the namespace. Their objects stay in use. */
-  readonly #kept = new Map<string, ObjectEvent>()
-  #isJudging = false
+  readonly #suppressedDeletions = new Map<string, ObjectEvent>()
+  #isChecking = false
   #timer: Timer | null = null
   #listener: ObjectListener | null = null
 
-  constructor(source: ObjectSource, options: LastingOptions) {
+  constructor(source: ObjectSource, options: ConfigDeletionGuardOptions) {
     this.#source = source
     this.#options = options
   }
 
   start(listener: ObjectListener): Promise<void> {
     this.#listener = listener
-    this.#options.installation.begin()
+    this.#options.crdPresence.start()
     return this.#source.start({
       onEvents: (events) => {
-        const told = events.filter((event) => this.#admits(event))
-        if (told.length > 0 || events.length === 0) listener.onEvents(told)
+        const forwarded = events.filter((event) => this.#shouldForward(event))
+        if (forwarded.length > 0 || events.length === 0) listener.onEvents(forwarded)
       },
       onProblems: (problems) => listener.onProblems(problems),
     })
@@ -71,60 +75,60 @@ export class LastingSource implements ObjectSource {
    * Records a watch event and returns whether it can be forwarded immediately. Deletions of configuration objects are
    * deferred until they are checked.
    */
-  #admits(event: ObjectEvent): boolean {
+  #shouldForward(event: ObjectEvent): boolean {
     const { type, object } = event
-    if (!isDefined(object.kind)) return true
-    const key = keyOfObject(object)
+    if (!isConfigCrdKind(object.kind)) return true
+    const key = getObjectKey(object)
     if (type === 'applied') {
-      const isNew = this.#kept.delete(key) || !this.#madeAt.has(key)
-      this.#doubted.delete(key)
-      this.#madeAt.set(key, object.metadata.creationTimestamp ?? '')
-      if (isNew && this.#kept.size > 0) this.#completeLater()
+      const isNew = this.#suppressedDeletions.delete(key) || !this.#createdAt.has(key)
+      this.#pendingDeletions.delete(key)
+      this.#createdAt.set(key, object.metadata.creationTimestamp ?? '')
+      if (isNew && this.#suppressedDeletions.size > 0) this.#restartGraceTimer()
       return true
     }
-    this.#doubted.set(key, event)
-    if (!this.#isJudging) supervise('looking why objects are gone', this.#judge())
+    this.#pendingDeletions.set(key, event)
+    if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
     return false
   }
 
-  async #judge(): Promise<void> {
-    this.#isJudging = true
-    while (this.#doubted.size > 0) {
-      const asked = new Map(this.#doubted)
-      const judge = await this.#options.installation.look([...asked.values()].map(({ object }) => object.kind))
-      const told: ObjectEvent[] = []
-      for (const [key, event] of asked) {
-        if (this.#doubted.get(key) !== event) continue // The object was recreated in the meantime.
-        this.#doubted.delete(key)
-        const why = judge(event.object.kind, this.#madeAt.get(key) ?? '')
-        if (why === null) told.push(event)
-        else this.#keep(key, event, why)
+  async #checkPendingDeletions(): Promise<void> {
+    this.#isChecking = true
+    while (this.#pendingDeletions.size > 0) {
+      const batch = new Map(this.#pendingDeletions)
+      const lookUpCause = await this.#options.crdPresence.check([...batch.values()].map(({ object }) => object.kind))
+      const forwarded: ObjectEvent[] = []
+      for (const [key, event] of batch) {
+        if (this.#pendingDeletions.get(key) !== event) continue // The object was recreated in the meantime.
+        this.#pendingDeletions.delete(key)
+        const cause = lookUpCause(event.object.kind, this.#createdAt.get(key) ?? '')
+        if (cause === null) forwarded.push(event)
+        else this.#suppressDeletion(key, event, cause)
       }
-      for (const { object } of told) this.#madeAt.delete(keyOfObject(object))
-      if (told.length > 0) this.#listener?.onEvents(told)
+      for (const { object } of forwarded) this.#createdAt.delete(getObjectKey(object))
+      if (forwarded.length > 0) this.#listener?.onEvents(forwarded)
     }
-    this.#isJudging = false
+    this.#isChecking = false
   }
 
-  #keep(key: string, event: ObjectEvent, why: string): void {
-    if (this.#kept.size === 0) {
+  #suppressDeletion(key: string, event: ObjectEvent, cause: string): void {
+    if (this.#suppressedDeletions.size === 0) {
       this.#options.log.warn('the configuration vanishes, which nobody decided: it stays in use as it was', {
-        error: why,
+        error: cause,
       })
     }
-    this.#kept.set(key, event)
+    this.#suppressedDeletions.set(key, event)
   }
 
-  #completeLater(): void {
+  #restartGraceTimer(): void {
     this.#timer?.cancel()
-    this.#timer = this.#options.clock.after(COMPLETE_MS, () => {
+    this.#timer = this.#options.clock.after(RECREATE_GRACE_MS, () => {
       this.#options.log.info('the configuration was made anew; what it lacks is given up')
-      for (const [key, event] of this.#kept) {
-        this.#madeAt.delete(key) // The creation time under the previous CRD no longer applies.
-        this.#doubted.set(key, event)
+      for (const [key, event] of this.#suppressedDeletions) {
+        this.#createdAt.delete(key) // The creation time under the previous CRD no longer applies.
+        this.#pendingDeletions.set(key, event)
       }
-      this.#kept.clear()
-      if (!this.#isJudging) supervise('looking why objects are gone', this.#judge())
+      this.#suppressedDeletions.clear()
+      if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
     })
   }
 }

@@ -4,43 +4,48 @@
  * speaker watch.
  */
 import type { KubeApi } from '../../kube/api.ts'
-import { openClient } from '../../kube/client.ts'
-import { inClusterConfig } from '../../kube/config.ts'
-import { CONFIG_MAPS, CONFIGURATION, NODES } from '../../kube/resource.ts'
+import { createKubeClient } from '../../kube/client.ts'
+import { loadInClusterConfig } from '../../kube/config.ts'
+import { CONFIG_MAPS, CONFIG_RESOURCES, NODES } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
 import { VERSION } from '../../lib/version.ts'
-import { APPROVED_ADDRESSES } from '../../model/approved-addresses.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/approved-addresses.ts'
 import type { DaemonName } from './daemon.ts'
 
 /** A Kubernetes API client together with the namespace whose metallb.io objects take effect. */
-export type OpenApi = Readonly<{ api: KubeApi; namespace: string }>
+export type DaemonKubeClient = Readonly<{ api: KubeApi; namespace: string }>
 
 /**
  * Creates the API client from --kubeconfig and --namespace, falling back to the in-cluster credentials and namespace of
  * the Pod. Throws an OperationalError if the credentials cannot be read.
  */
-export async function openApi(
-  program: DaemonName,
+export async function createDaemonKubeClient(
+  component: DaemonName,
   flags: Readonly<{ kubeconfig: string; namespace: string }>,
-): Promise<OpenApi> {
-  const access =
+): Promise<DaemonKubeClient> {
+  const credentials =
     flags.kubeconfig === ''
-      ? inClusterConfig()
+      ? loadInClusterConfig()
       : await (await import('../../kube/kubeconfig.ts')).readKubeconfig(flags.kubeconfig)
-  const api = openClient(access, { userAgent: `metallb-${program}/${VERSION}` })
-  return { api, namespace: flags.namespace || access.namespace }
+  const api = createKubeClient(credentials, { userAgent: `metallb-${component}/${VERSION}` })
+  return { api, namespace: flags.namespace || credentials.namespace }
 }
 
 /**
  * Returns the resources to watch for the configuration model, plus the approved-addresses ConfigMap. Secrets are
  * excluded, because each daemon may read different ones.
  */
-export function configurationIn(namespace: string): readonly WatchedResource[] {
+export function listWatchedConfigResources(namespace: string): readonly WatchedResource[] {
   return [
     { resource: NODES },
     { resource: CONFIG_MAPS, namespace, fieldSelector: 'metadata.name=bgpextras' },
     // Only spec.announceClasses needs this ConfigMap, so a missing RBAC permission must not block anything else.
-    { resource: CONFIG_MAPS, namespace, fieldSelector: `metadata.name=${APPROVED_ADDRESSES}`, optional: true },
-    ...CONFIGURATION.map((resource) => ({ resource, namespace })),
+    {
+      resource: CONFIG_MAPS,
+      namespace,
+      fieldSelector: `metadata.name=${APPROVED_ADDRESSES_CONFIG_MAP}`,
+      optional: true,
+    },
+    ...CONFIG_RESOURCES.map((resource) => ({ resource, namespace })),
   ]
 }

@@ -5,17 +5,17 @@
  */
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import { type KubeApi, KubeFault } from '../../kube/api.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { pauseMs } from '../../kube/backoff.ts'
-import type { Candidate } from '../../kube/lease-state.ts'
-import { PODS, pathOf } from '../../kube/resource.ts'
-import type { Owner } from '../../kube/sink.ts'
+import type { LeaseCandidate } from '../../kube/lease-state.ts'
+import { buildResourcePath, PODS } from '../../kube/resource.ts'
+import type { OwnerReference } from '../../kube/sink.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { listAt, textAt } from '../../lib/unchecked.ts'
+import { getNestedList, getNestedString } from '../../lib/unchecked.ts'
 import { isSpeakerPod } from './speaker-pods.ts'
 
-export type OwnPodOptions = Readonly<{
+export type SelfPodOptions = Readonly<{
   api: KubeApi
   namespace: string
   /**
@@ -33,65 +33,66 @@ export type OwnPodOptions = Readonly<{
 }>
 
 /** API error codes for which a retry would fail in the same way. */
-const REFUSALS: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
+const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
 /**
  * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
  * this lookup.
  */
-const LONGEST_AFTER = 4
+const MAX_BACKOFF_STEP = 4
 
 /**
  * Returns an owner reference to the Pod in which this daemon runs, retrying until the API server responds or the signal
  * aborts. If the Pod cannot be found, returns null and warns that the objects this daemon writes will not be garbage
  * collected with the Pod.
  */
-export async function findOwnPod(options: OwnPodOptions, signal: AbortSignal): Promise<Owner | null> {
+export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal): Promise<OwnerReference | null> {
   const { podName, search, clock, log } = options
   if (podName === '' && !search) return null
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      const pod = ownerOf(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
-      if (!pod) log.warn(`${UNKNOWN}: none, or more than one, has the labels`, { details: { ...search } })
+      const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
+      if (!pod) log.warn(`${POD_NOT_FOUND_MESSAGE}: none, or more than one, has the labels`, { details: { ...search } })
       return pod
     } catch (thrown) {
-      if (!(thrown instanceof KubeFault)) throw thrown
+      if (!(thrown instanceof KubeError)) throw thrown
       if (signal.aborted) break
       const { message: error, kind } = thrown
-      if (REFUSALS.has(kind.code)) {
-        log.warn(UNKNOWN, { object: `Pod/${podName}`, error })
+      if (PERMANENT_ERROR_CODES.has(kind.code)) {
+        log.warn(POD_NOT_FOUND_MESSAGE, { object: `Pod/${podName}`, error })
         return null
       }
       if (failures === 1) log.warn('the API server does not answer yet', { error })
-      await sleep(clock, pauseMs(Math.min(failures + 1, LONGEST_AFTER), kind.retryAfterMs, Math.random()), signal)
+      await sleep(clock, pauseMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()), signal)
     }
   }
   return null
 }
 
-const UNKNOWN = 'the Pod of this process was not found, so objects written here will not be deleted with it'
+const POD_NOT_FOUND_MESSAGE =
+  'the Pod of this process was not found, so objects written here will not be deleted with it'
 
-function getPod({ api, namespace, podName: name }: OwnPodOptions, signal: AbortSignal): Promise<unknown> {
-  return api.request({ method: 'GET', path: pathOf(PODS, { namespace, name }), signal })
+function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
+  return api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name }), signal })
 }
 
 /**
  * Returns the only matching Pod on the node, or null. Ignores a terminating Pod, which is this Pod's predecessor, and
  * evicted Pods, which remain for some time.
  */
-async function searchPod({ api, namespace, search }: OwnPodOptions, signal: AbortSignal): Promise<unknown> {
+async function searchPod({ api, namespace, search }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
   const labelSelector = search?.labels ?? ''
   const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
-  const answer = await api.request({ method: 'GET', path: pathOf(PODS, { namespace }), query, signal })
-  const running = listAt(answer, 'items').filter((pod) => {
-    const hasEnded = ['Failed', 'Succeeded'].includes(textAt(pod, 'status', 'phase'))
-    const isWanted = labelSelector !== '' || isSpeakerPod(pod)
-    return isWanted && !hasEnded && textAt(pod, 'metadata', 'deletionTimestamp') === ''
+  const response = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace }), query, signal })
+  const running = getNestedList(response, 'items').filter((pod) => {
+    const hasEnded = ['Failed', 'Succeeded'].includes(getNestedString(pod, 'status', 'phase'))
+    const isMatch = labelSelector !== '' || isSpeakerPod(pod)
+    return isMatch && !hasEnded && getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
   })
   return running.length === 1 ? running[0] : null
 }
 
-function ownerOf(pod: unknown): Owner | null {
-  const [name, uid] = [textAt(pod, 'metadata', 'name'), textAt(pod, 'metadata', 'uid')]
+function toOwnerReference(pod: unknown): OwnerReference | null {
+  const [name, uid] = [getNestedString(pod, 'metadata', 'name'), getNestedString(pod, 'metadata', 'uid')]
   return name === '' || uid === '' ? null : { apiVersion: 'v1', kind: 'Pod', name, uid }
 }
 
@@ -99,12 +100,12 @@ function ownerOf(pod: unknown): Owner | null {
  * Builds the leader election identity of this process. The identity is unique per process, and starts with the name and
  * uid of the Pod if the Pod is known.
  */
-export function candidateOf(podName: string, pod: Owner | null): Candidate {
-  const kin = pod ? `${pod.name}_${pod.uid}_` : ''
-  return { identity: `${kin || `${podName || hostname()}_`}${randomUUID()}`, pod: kin }
+export function buildElectionCandidate(podName: string, pod: OwnerReference | null): LeaseCandidate {
+  const podPrefix = pod ? `${pod.name}_${pod.uid}_` : ''
+  return { identity: `${podPrefix || `${podName || hostname()}_`}${randomUUID()}`, pod: podPrefix }
 }
 
 /** Extracts the Pod name from a leader election identity. Returns null if there is no leader. */
-export function podOf(leader: string | null): string | null {
+export function getLeaderPodName(leader: string | null): string | null {
   return leader?.split('_', 1)[0] || null
 }

@@ -8,38 +8,48 @@
  * written to its checkpoint.
  */
 import { APPLY_PATCH } from '../../kube/api.ts'
-import { CONFIG_MAPS, pathOf } from '../../kube/resource.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
-import { textAt } from '../../lib/unchecked.ts'
-import type { Place } from './kept-configuration.ts'
+import { getNestedString } from '../../lib/unchecked.ts'
+import type { NamespacedApi } from './kept-configuration.ts'
 
-export const ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
+export const PERMIT_ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
 
 /**
  * Returns the watch specification for the permit issuer ConfigMap. The watch is optional: only strict GlobalServices
  * need it, so a missing RBAC permission does not prevent a daemon from starting.
  */
-export function watchIssuer(namespace: string): WatchedResource {
-  return { resource: CONFIG_MAPS, namespace, fieldSelector: `metadata.name=${ISSUER_CONFIG_MAP}`, optional: true }
+export function buildPermitIssuerWatch(namespace: string): WatchedResource {
+  return {
+    resource: CONFIG_MAPS,
+    namespace,
+    fieldSelector: `metadata.name=${PERMIT_ISSUER_CONFIG_MAP}`,
+    optional: true,
+  }
 }
 
 /**
- * Extracts the permit issuer from a watch event, in the format of `issuerText`. Returns '' if the ConfigMap was
+ * Extracts the permit issuer from a watch event, in the format of `formatPermitIssuer`. Returns '' if the ConfigMap was
  * deleted, and null for an event about another object.
  */
-export function readIssuer({ type, object }: ObjectEvent, namespace: string): string | null {
+export function readPermitIssuer({ type, object }: ObjectEvent, namespace: string): string | null {
   const { kind, metadata } = object
-  if (kind !== CONFIG_MAPS.kind || metadata.namespace !== namespace || metadata.name !== ISSUER_CONFIG_MAP) return null
-  return type === 'applied' ? textAt(object['data'], 'issuer') : ''
+  if (kind !== CONFIG_MAPS.kind || metadata.namespace !== namespace || metadata.name !== PERMIT_ISSUER_CONFIG_MAP)
+    return null
+  return type === 'applied' ? getNestedString(object['data'], 'issuer') : ''
 }
 
 /** Creates or updates the permit issuer ConfigMap. Throws a KubeError on failure. */
-export async function writeIssuer({ api, namespace }: Place, issuer: string, signal: AbortSignal): Promise<void> {
-  const metadata = { name: ISSUER_CONFIG_MAP, namespace }
+export async function writePermitIssuer(
+  { api, namespace }: NamespacedApi,
+  issuer: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const metadata = { name: PERMIT_ISSUER_CONFIG_MAP, namespace }
   await api.request({
     method: 'PATCH',
-    path: pathOf(CONFIG_MAPS, metadata),
+    path: buildResourcePath(CONFIG_MAPS, metadata),
     query: { fieldManager: 'metallb-fleet', force: 'true' },
     contentType: APPLY_PATCH,
     body: { apiVersion: 'v1', kind: CONFIG_MAPS.kind, metadata, data: { issuer } },

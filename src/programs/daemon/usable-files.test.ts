@@ -2,35 +2,41 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import { createLog } from '../../lib/log.ts'
-import { Readiness } from '../listeners/readiness.ts'
-import { whenUsable } from './usable-files.ts'
+import { ReadinessChecks } from '../listeners/readiness.ts'
+import { waitForUsableFiles } from './usable-files.ts'
 
-const badFile = (message: string) => new Fault({ code: 'badExcludeFile' }, message)
+const buildFileError = (message: string) => new OperationalError({ code: 'badExcludeFile' }, message)
 
 /**
  * Starts `waitForUsableFiles` with a reader that throws or returns the next of `results` on each attempt, every 2 s.
  */
-function rig(readings: readonly unknown[], stopped = new Promise<void>(() => {})) {
+function createFixture(results: readonly unknown[], stopped = new Promise<void>(() => {})) {
   const clock = new SimClock()
-  const readiness = new Readiness()
+  const readiness = new ReadinessChecks()
   const lines: string[] = []
-  const lacks: string[] = []
+  const reasons: string[] = []
   const log = createLog('info', (line) => lines.push(String(JSON.parse(line).msg)))
-  const left = [...readings]
+  const remaining = [...results]
   const read = async () => {
-    const next = left.length > 1 ? left.shift() : left[0]
+    const next = remaining.length > 1 ? remaining.shift() : remaining[0]
     if (next instanceof Error) throw next
     return next
   }
-  const result = whenUsable(read, { clock, log, readiness, stopped, onLack: (why) => lacks.push(why) })
-  return { clock, readiness, lines, lacks, result }
+  const result = waitForUsableFiles(read, {
+    clock,
+    log,
+    readiness,
+    stopped,
+    onNotReady: (reason) => reasons.push(reason),
+  })
+  return { clock, readiness, lines, reasons, result }
 }
 
 test('waitForUsableFiles logs each error once and reports not ready until the file is fixed', async () => {
-  const [first, second] = [badFile('a is bad'), badFile('b is bad')]
-  const { clock, readiness, lines, lacks, result } = rig([first, first, first, second, 'content'])
+  const [first, second] = [buildFileError('a is bad'), buildFileError('b is bad')]
+  const { clock, readiness, lines, reasons, result } = createFixture([first, first, first, second, 'content'])
   await clock.advance(5000)
   assert.equal(readiness.describe(), '[-]files a is bad\n')
   await clock.advance(5000)
@@ -38,21 +44,21 @@ test('waitForUsableFiles logs each error once and reports not ready until the fi
   assert.equal(readiness.ready, true)
   const suffix = '; nothing is done until this is repaired'
   assert.deepEqual(lines, [`a is bad${suffix}`, `b is bad${suffix}`, 'the files can be used now'])
-  assert.deepEqual(lacks, ['a is bad', 'b is bad'])
+  assert.deepEqual(reasons, ['a is bad', 'b is bad'])
 })
 
 test('waitForUsableFiles logs nothing if the files are usable immediately', async () => {
-  const { lines, result } = rig(['content'])
+  const { lines, result } = createFixture(['content'])
   assert.equal(await result, 'content')
   assert.deepEqual(lines, [])
 })
 
 test('waitForUsableFiles returns null if the daemon is stopped while waiting', async () => {
-  const { clock, result } = rig([badFile('a is bad')], Promise.resolve())
+  const { clock, result } = createFixture([buildFileError('a is bad')], Promise.resolve())
   await clock.advance(0)
   assert.equal(await result, null)
 })
 
 test('waitForUsableFiles rethrows an error that is caused by a flag instead of a file', async () => {
-  await assert.rejects(rig([new Fault({ code: 'badRingConfig' }, 'a flag')]).result, /a flag/)
+  await assert.rejects(createFixture([new OperationalError({ code: 'badRingConfig' }, 'a flag')]).result, /a flag/)
 })

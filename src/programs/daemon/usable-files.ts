@@ -4,27 +4,27 @@
  * updated in place. Exiting instead would only put the Pod into CrashLoopBackOff and hide the reason.
  */
 import { type Clock, sleep } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 
 /**
  * Interval in milliseconds between attempts to read the files. The kubelet itself needs up to a minute to update a
  * mounted file.
  */
-const AGAIN_MS = 2000
-const CONDITION = 'files'
+const RETRY_INTERVAL_MS = 2000
+const READINESS_CONDITION = 'files'
 /** Codes of the errors that changing a file can fix. Any other error terminates the daemon. */
-const IN_FILES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badRingFile'])
+const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badRingFile'])
 
-export type WhileUnusable = Readonly<{
+export type WaitForFilesOptions = Readonly<{
   clock: Clock
   log: Log
   /** The readiness state of the daemon. */
-  readiness: Readonly<{ waitFor(condition: string, reason: string): void; met(condition: string): void }>
+  readiness: Readonly<{ markNotReady(condition: string, reason: string): void; markReady(condition: string): void }>
   /** Resolves when the daemon is stopped, which ends the wait. */
   stopped: Promise<void>
   /** Called with each new error message, so that it can be reported outside the log. */
-  onLack?: ((why: string) => void) | undefined
+  onNotReady?: ((reason: string) => void) | undefined
 }>
 
 /**
@@ -32,24 +32,24 @@ export type WhileUnusable = Readonly<{
  * logs each new reason. Returns null if the daemon is stopped first. Rethrows errors that are not caused by file
  * contents.
  */
-export async function whenUsable<T>(read: () => Promise<T>, around: WhileUnusable): Promise<T | null> {
-  const { clock, log, readiness, stopped, onLack } = around
+export async function waitForUsableFiles<T>(read: () => Promise<T>, options: WaitForFilesOptions): Promise<T | null> {
+  const { clock, log, readiness, stopped, onNotReady } = options
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
-  for (let said = ''; !stopping.signal.aborted; await sleep(clock, AGAIN_MS, stopping.signal)) {
+  for (let lastLogged = ''; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
     try {
-      const usable = await read()
-      if (said !== '') log.info('the files can be used now')
-      readiness.met(CONDITION)
-      return usable
-    } catch (thrown) {
-      if (!(thrown instanceof Fault) || !IN_FILES.has(String(thrown.kind.code))) throw thrown
-      const { message } = thrown
-      if (message === said) continue
-      said = message
+      const result = await read()
+      if (lastLogged !== '') log.info('the files can be used now')
+      readiness.markReady(READINESS_CONDITION)
+      return result
+    } catch (error) {
+      if (!(error instanceof OperationalError) || !FILE_ERROR_CODES.has(String(error.kind.code))) throw error
+      const { message } = error
+      if (message === lastLogged) continue
+      lastLogged = message
       log.error(`${message}; nothing is done until this is repaired`, { event: 'unusableFile' })
-      readiness.waitFor(CONDITION, message)
-      onLack?.(message)
+      readiness.markNotReady(READINESS_CONDITION, message)
+      onNotReady?.(message)
     }
   }
   return null

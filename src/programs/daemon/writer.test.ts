@@ -1,29 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { ObjectSink } from '../../lib/object.ts'
-import { MAX_EVENT_BACKLOG_PER_NAMESPACE, MAX_EVENTS_PER_OBJECT, Writer } from './writer.ts'
+import { MAX_EVENT_BACKLOG_PER_NAMESPACE, MAX_EVENTS_PER_OBJECT, StatusWriteQueue } from './writer.ts'
 
 const object = { kind: 'Service', namespace: 'default', name: 'web' }
-const write = (text: string) => ({ object, status: { text }, annotations: {} })
-const hurried = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
+const buildStatusWrite = (text: string) => ({ object, status: { text }, annotations: {} })
+const immediateClock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 
-function rig() {
-  const sink = new MemoryObjects()
-  return { sink, writer: new Writer(sink.open(), createLog('none'), hurried) }
+function createFixture() {
+  const sink = new MemoryApiServer()
+  return { sink, writer: new StatusWriteQueue(sink.createClient(), createLog('none'), immediateClock) }
 }
 
 test('StatusWriteQueue replaces a pending status with the latest one and reports the outcome of sent writes only', async () => {
-  const { sink, writer } = rig()
+  const { sink, writer } = createFixture()
   const gate = Promise.withResolvers<void>()
-  sink.gate = gate.promise
+  sink.writeBarrier = gate.promise
   const written: string[] = []
-  for (const text of ['first', 'second', 'third']) writer.status(write(text), () => written.push(text))
+  for (const text of ['first', 'second', 'third'])
+    writer.enqueueStatus(buildStatusWrite(text), () => written.push(text))
   gate.resolve()
-  await writer.flushed()
+  await writer.waitForFlush()
   assert.equal(sink.statusWrites.at(-1)?.status['text'], 'third')
   assert.ok(sink.statusWrites.length <= 2)
   assert.deepEqual(
@@ -33,11 +34,11 @@ test('StatusWriteQueue replaces a pending status with the latest one and reports
 })
 
 test('StatusWriteQueue retries a failed status write and then writes the Event once', async () => {
-  const { sink, writer } = rig()
-  sink.faults = 3
-  writer.event({ object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
-  writer.status(write('only'))
-  await writer.flushed()
+  const { sink, writer } = createFixture()
+  sink.writesToFail = 3
+  writer.enqueueEvent({ object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
+  writer.enqueueStatus(buildStatusWrite('only'))
+  await writer.waitForFlush()
   assert.deepEqual(
     sink.statusWrites.map(({ status }) => status['text']),
     ['only'],
@@ -49,17 +50,17 @@ test('StatusWriteQueue retries a failed status write and then writes the Event o
 })
 
 test('StatusWriteQueue deduplicates pending Events while the API server is unavailable', async () => {
-  const { sink, writer } = rig()
-  const said = { object, type: 'Warning', reason: 'addressConflict' } as const
+  const { sink, writer } = createFixture()
+  const warning = { object, type: 'Warning', reason: 'addressConflict' } as const
   const gate = Promise.withResolvers<void>()
-  sink.gate = gate.promise
-  writer.status(write('only'))
+  sink.writeBarrier = gate.promise
+  writer.enqueueStatus(buildStatusWrite('only'))
   for (let minute = 0; minute < 50; minute++) {
-    writer.event({ ...said, message: 'by one host' })
-    writer.event({ ...said, message: 'by another' })
+    writer.enqueueEvent({ ...warning, message: 'by one host' })
+    writer.enqueueEvent({ ...warning, message: 'by another' })
   }
   gate.resolve()
-  await writer.flushed()
+  await writer.waitForFlush()
   assert.deepEqual(
     sink.eventWrites.map(({ message }) => message),
     ['by one host', 'by another'],
@@ -67,23 +68,23 @@ test('StatusWriteQueue deduplicates pending Events while the API server is unava
 })
 
 test('StatusWriteQueue.forget discards the pending status of an object', async () => {
-  const { sink, writer } = rig()
-  sink.faults = 1
-  writer.status(write('gone'))
+  const { sink, writer } = createFixture()
+  sink.writesToFail = 1
+  writer.enqueueStatus(buildStatusWrite('gone'))
   writer.forget(object)
-  await writer.flushed()
+  await writer.waitForFlush()
   assert.ok(sink.statusWrites.length === 0)
 })
 
 test('StatusWriteQueue.dropPending discards queued writes but accepts later ones', async () => {
-  const { sink, writer } = rig()
-  sink.faults = 2
-  writer.status(write('old'))
-  writer.event({ object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
-  writer.status({ ...write('old'), object: { ...object, name: 'other' } })
-  writer.drop()
-  writer.status(write('new'))
-  await writer.flushed()
+  const { sink, writer } = createFixture()
+  sink.writesToFail = 2
+  writer.enqueueStatus(buildStatusWrite('old'))
+  writer.enqueueEvent({ object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
+  writer.enqueueStatus({ ...buildStatusWrite('old'), object: { ...object, name: 'other' } })
+  writer.dropPending()
+  writer.enqueueStatus(buildStatusWrite('new'))
+  await writer.waitForFlush()
   assert.deepEqual(
     sink.statusWrites.map(({ status }) => status['text']),
     ['new'],
@@ -102,38 +103,38 @@ test('StatusWriteQueue writes statuses while Event writes hang', async () => {
       return Promise.resolve({ type: 'written' })
     },
   }
-  const writer = new Writer(sink, createLog('none'), hurried)
+  const writer = new StatusWriteQueue(sink, createLog('none'), immediateClock)
   const names = Array.from({ length: 100 }, (_, index) => `web-${index}`)
   for (const name of [...names, 'last']) {
-    writer.status({ ...write(''), object: { ...object, name } })
-    writer.event({ object: { ...object, name }, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
+    writer.enqueueStatus({ ...buildStatusWrite(''), object: { ...object, name } })
+    writer.enqueueEvent({ object: { ...object, name }, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
   }
   await promise
   assert.deepEqual(written, [...names, 'last'])
 })
 
-const serviceIn = (namespace: string, name: string | number) => ({ kind: 'Service', namespace, name: `s${name}` })
+const buildServiceRef = (namespace: string, name: string | number) => ({ kind: 'Service', namespace, name: `s${name}` })
 
 for (const type of ['status', 'event'] as const) {
   test(`StatusWriteQueue does not let a busy namespace delay the ${type} write of another namespace`, async () => {
     const order: string[] = []
-    const add = (to: typeof object) => {
-      if (type === 'status') writer.status({ ...write(''), object: to })
-      else writer.event({ object: to, type: 'Normal', reason: 'Changed', message: `${order.length}` })
+    const add = (target: typeof object) => {
+      if (type === 'status') writer.enqueueStatus({ ...buildStatusWrite(''), object: target })
+      else writer.enqueueEvent({ object: target, type: 'Normal', reason: 'Changed', message: `${order.length}` })
     }
-    const send = async (to: typeof object) => {
+    const send = async (target: typeof object) => {
       await Promise.resolve()
-      order.push(to.namespace)
-      if (order.length === 50) add(serviceIn('bank', 0))
-      if (to.namespace === 'tenant' && order.length < 500) add(to)
+      order.push(target.namespace)
+      if (order.length === 50) add(buildServiceRef('bank', 0))
+      if (target.namespace === 'tenant' && order.length < 500) add(target)
     }
     const sink: ObjectSink = {
       writeEvent: (event) => send(event.object),
       writeStatus: (status) => send(status.object).then(() => ({ type: 'written' })),
     }
-    const writer: Writer = new Writer(sink, createLog('none'), hurried)
-    for (let at = 0; at < 200; at++) add(serviceIn('tenant', at))
-    await writer.flushed()
+    const writer: StatusWriteQueue = new StatusWriteQueue(sink, createLog('none'), immediateClock)
+    for (let index = 0; index < 200; index++) add(buildServiceRef('tenant', index))
+    await writer.waitForFlush()
     const waited = order.indexOf('bank') - 50
     assert.ok(waited >= 0 && waited <= 20, `${waited} other writes were sent first`)
   })
@@ -146,14 +147,15 @@ test('StatusWriteQueue limits the pending Events per object and per namespace wi
     writeEvent: (event) => gate.promise.then(() => void sent.push(`${event.object.namespace} ${event.message}`)),
     writeStatus: () => assert.fail(),
   }
-  const writer = new Writer(sink, createLog('none'), hurried)
-  const add = (to: typeof object, message = '') => writer.event({ object: to, type: 'Normal', reason: 'R', message })
-  for (let at = 0; at < MAX_EVENT_BACKLOG_PER_NAMESPACE + 100; at++) add(serviceIn('tenant', at))
-  for (let at = 0; at < 100; at++) add(serviceIn('bank', 0), `${at}`)
+  const writer = new StatusWriteQueue(sink, createLog('none'), immediateClock)
+  const add = (target: typeof object, message = '') =>
+    writer.enqueueEvent({ object: target, type: 'Normal', reason: 'R', message })
+  for (let index = 0; index < MAX_EVENT_BACKLOG_PER_NAMESPACE + 100; index++) add(buildServiceRef('tenant', index))
+  for (let index = 0; index < 100; index++) add(buildServiceRef('bank', 0), `${index}`)
   await new Promise(setImmediate)
   gate.resolve()
-  await writer.flushed()
-  const ofBank = sent.filter((line) => line.startsWith('bank'))
-  assert.deepEqual([ofBank.length, ofBank.at(-1)], [MAX_EVENTS_PER_OBJECT, 'bank 99'])
-  assert.ok(sent.length - ofBank.length < MAX_EVENT_BACKLOG_PER_NAMESPACE + 10)
+  await writer.waitForFlush()
+  const bankEvents = sent.filter((line) => line.startsWith('bank'))
+  assert.deepEqual([bankEvents.length, bankEvents.at(-1)], [MAX_EVENTS_PER_OBJECT, 'bank 99'])
+  assert.ok(sent.length - bankEvents.length < MAX_EVENT_BACKLOG_PER_NAMESPACE + 10)
 })

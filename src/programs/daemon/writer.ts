@@ -5,16 +5,16 @@
  * object and never delays a status, because a Service needs its address but nothing depends on an Event.
  */
 import type { Clock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import { type EventWrite, keyOfRef, type ObjectSink, type StatusWrite, type WriteOutcome } from '../../lib/object.ts'
+import { type EventWrite, getRefKey, type ObjectSink, type StatusWrite, type WriteOutcome } from '../../lib/object.ts'
 import type { ObjectRef } from '../../lib/problem.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 
 /**
  * Number of concurrent status writes: enough to hide the API server's latency, and few enough to avoid being throttled.
  */
-const WORKERS = 16
+const STATUS_WORKERS = 16
 /**
  * Number of concurrent Event writes. After a start with thousands of Services, the Events take longer than the
  * statuses.
@@ -24,7 +24,7 @@ const EVENT_WORKERS = 4
  * Minimum interval in milliseconds between warnings about failed writes. While the API server is unavailable, every
  * write fails repeatedly.
  */
-const SAY_AGAIN_MS = 60_000
+const WARNING_INTERVAL_MS = 60_000
 /**
  * Maximum number of pending Events per object, and of objects with queued Events per namespace and kind. Further Events
  * are dropped.
@@ -36,39 +36,39 @@ export const MAX_EVENT_BACKLOG_PER_NAMESPACE = 10_000
 export type AddressChange = Readonly<{ released: readonly string[]; acquired: readonly string[] }>
 
 type OnOutcome = (outcome: WriteOutcome) => void
-type Pending = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome; released?: Set<string> }
+type PendingWrites = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome; released?: Set<string> }
 
 /** Writes object statuses and Events asynchronously, coalescing statuses per object and retrying failures. */
-export class Writer {
+export class StatusWriteQueue {
   readonly #sink: ObjectSink
-  readonly #pending = new Map<string, Pending>()
+  readonly #pending = new Map<string, PendingWrites>()
   /** Maps each address to the keys of the objects whose pending status releases it. */
   readonly #releasing = new Map<string, Set<string>>()
-  readonly #queue: WorkQueue
-  readonly #events: WorkQueue
+  readonly #statusQueue: WorkQueue
+  readonly #eventQueue: WorkQueue
   #closed = false
 
   constructor(sink: ObjectSink, log: Log, clock: Clock) {
     this.#sink = sink
-    const queue = (name: string, workers: number, work: (key: string) => Promise<void>) => {
-      let saidMs = Number.NEGATIVE_INFINITY
+    const createQueue = (name: string, workers: number, work: (key: string) => Promise<void>) => {
+      let lastWarnedMs = Number.NEGATIVE_INFINITY
       return new WorkQueue({
         name,
         workers,
         work,
-        onFault: (key, fault) => {
-          const isExpected = fault instanceof Fault && fault.kind.code === 'notLeading'
-          const isNews = !isExpected && clock.monotonicMs() - saidMs >= SAY_AGAIN_MS
-          if (isNews) saidMs = clock.monotonicMs()
-          const at = isNews ? log.warn : log.debug
-          at?.(`${name} failed, will be retried`, { object: key, error: fault.message })
+        onError: (key, error) => {
+          const isExpected = error instanceof OperationalError && error.kind.code === 'notLeading'
+          const shouldWarn = !isExpected && clock.monotonicMs() - lastWarnedMs >= WARNING_INTERVAL_MS
+          if (shouldWarn) lastWarnedMs = clock.monotonicMs()
+          const logAtLevel = shouldWarn ? log.warn : log.debug
+          logAtLevel?.(`${name} failed, will be retried`, { object: key, error: error.message })
         },
         clock,
         random: Math.random,
       })
     }
-    this.#queue = queue('status write', WORKERS, (key) => this.#write(key))
-    this.#events = queue('event write', EVENT_WORKERS, (key) => this.#tell(key))
+    this.#statusQueue = createQueue('status write', STATUS_WORKERS, (key) => this.#writeStatus(key))
+    this.#eventQueue = createQueue('event write', EVENT_WORKERS, (key) => this.#writeEvent(key))
   }
 
   /**
@@ -76,10 +76,10 @@ export class Writer {
    * sent. Namespaces are served round-robin, so the write that releases an acquired address is expedited. Otherwise two
    * Services would show the address until the backlog of the previous holder's namespace is written.
    */
-  status(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
-    const key = keyOfRef(write.object)
+  enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
+    const key = getRefKey(write.object)
     for (const address of addresses?.acquired ?? []) {
-      for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#queue.expedite(holder)
+      for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#statusQueue.expedite(holder)
     }
     this.#add(write.object, (pending) => {
       pending.status = write
@@ -95,30 +95,30 @@ export class Writer {
    * Queues an Event unless an identical one is pending, so that Events do not pile up while the API server is
    * unavailable.
    */
-  event(event: EventWrite): void {
-    const says = ({ reason, message, uid }: EventWrite) =>
+  enqueueEvent(event: EventWrite): void {
+    const isDuplicate = ({ reason, message, uid }: EventWrite) =>
       reason === event.reason && message === event.message && uid === event.uid
     this.#add(event.object, ({ events }) => {
       // The first Event may be in flight, and the latest one describes the current state, so the second one is dropped.
-      if (!events.some(says) && events.push(event) > MAX_EVENTS_PER_OBJECT) events.splice(1, 1)
+      if (!events.some(isDuplicate) && events.push(event) > MAX_EVENTS_PER_OBJECT) events.splice(1, 1)
     })
   }
 
   /** Drops the pending writes of a deleted object. */
   forget(object: ObjectRef): void {
-    const key = keyOfRef(object)
+    const key = getRefKey(object)
     this.#clearReleased(key)
     this.#pending.delete(key)
   }
 
   /** Resolves when all statuses and Events queued so far have been written. */
-  async flushed(): Promise<void> {
-    await this.#queue.idle()
-    await this.#events.idle()
+  async waitForFlush(): Promise<void> {
+    await this.#statusQueue.idle()
+    await this.#eventQueue.idle()
   }
 
   /** Drops all writes that have not been sent yet. In-flight writes still report their outcome. */
-  drop(): void {
+  dropPending(): void {
     for (const pending of this.#pending.values()) {
       pending.status = null
       pending.events.length = 0
@@ -130,25 +130,25 @@ export class Writer {
   /** Drops all writes that have not been sent yet and ignores any further ones. */
   close(): void {
     this.#closed = true
-    this.drop()
-    this.#queue.close()
-    this.#events.close()
+    this.dropPending()
+    this.#statusQueue.close()
+    this.#eventQueue.close()
   }
 
-  #add(object: ObjectRef, change: (pending: Pending) => void): void {
+  #add(object: ObjectRef, change: (pending: PendingWrites) => void): void {
     if (this.#closed) return
-    const key = keyOfRef(object)
+    const key = getRefKey(object)
     const pending = this.#pending.get(key) ?? { status: null, events: [], onOutcome: () => {} }
     change(pending)
     this.#pending.set(key, pending)
-    this.#queue.add(key)
+    this.#statusQueue.add(key)
   }
 
   /**
    * Writes the pending status of one object. If the status was replaced in the meantime, its key is queued again behind
    * those of other namespaces.
    */
-  async #write(key: string): Promise<void> {
+  async #writeStatus(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     if (!pending) return
     const { status, onOutcome } = pending
@@ -159,12 +159,12 @@ export class Writer {
     }
     if (pending.status || this.#pending.get(key) !== pending) return
     this.#clearReleased(key)
-    if (this.#events.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE) pending.events.length = 0
+    if (this.#eventQueue.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE) pending.events.length = 0
     this.#queueEvents(key, pending)
   }
 
   /** Writes the next Event of an object whose status has been written. */
-  async #tell(key: string): Promise<void> {
+  async #writeEvent(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     const event = pending?.events[0]
     if (!pending || !event || pending.status) return
@@ -183,9 +183,9 @@ export class Writer {
   }
 
   /** Queues the remaining Events of an object, or removes its entry if everything has been written. */
-  #queueEvents(key: string, pending: Pending): void {
+  #queueEvents(key: string, pending: PendingWrites): void {
     if (pending.status || this.#pending.get(key) !== pending) return
-    if (pending.events.length > 0) this.#events.add(key)
+    if (pending.events.length > 0) this.#eventQueue.add(key)
     else this.#pending.delete(key)
   }
 }

@@ -7,230 +7,246 @@ import { parseDuration } from '../../model/duration.ts'
 export type Flag<T> = Readonly<{
   /** The description in --help. It starts in lower case and has no final period. */
   help: string
-  initial: T
+  defaultValue: T
   /** The default value as a user would write it, if that differs from the stored value. */
-  shown?: string
+  defaultText?: string
   /** The environment variable that is read if the flag is not given. */
   env?: string
   /** The one-letter form of the flag in CLI commands, such as `-o` for `--output`. */
-  letter?: string
+  shorthand?: string
   /**
    * Parses the flag's text. Returns undefined if it is invalid. `previous` is the value from an earlier occurrence of
    * the same flag.
    */
-  parse(text: string, before?: T): T | undefined
+  parse(text: string, previous?: T): T | undefined
   /** A description of what `parse` accepts, used in error messages: `a port from 0 to 65535`. */
   expected: string
   /** Whether the value may be omitted: `--webhook-http2` means `--webhook-http2=true`. */
-  isSwitch: boolean
+  isBoolean: boolean
   /** The reason why the flag has no effect. It is logged when the flag is given. */
-  idle?: string
+  noEffectReason?: string
 }>
 
-type About<T> = Readonly<{ help: string; initial: T; env?: string; letter?: string; idle?: string }>
+type FlagOptions<T> = Readonly<{
+  help: string
+  defaultValue: T
+  env?: string
+  shorthand?: string
+  noEffectReason?: string
+}>
 
 /** Defines a flag that accepts any string. */
-export function text(about: About<string>): Flag<string> {
-  return { ...about, parse: (value) => value, expected: 'a text', isSwitch: false }
+export function defineStringFlag(options: FlagOptions<string>): Flag<string> {
+  return { ...options, parse: (value) => value, expected: 'a text', isBoolean: false }
 }
 
 /** Defines a string flag that may be repeated and collects all of its values. */
-export function texts(about: Omit<About<readonly string[]>, 'initial'>): Flag<readonly string[]> {
-  return { ...text({ ...about, initial: '' }), initial: [], parse: (value, before = []) => [...before, value] }
+export function defineRepeatedStringFlag(
+  options: Omit<FlagOptions<readonly string[]>, 'defaultValue'>,
+): Flag<readonly string[]> {
+  return {
+    ...defineStringFlag({ ...options, defaultValue: '' }),
+    defaultValue: [],
+    parse: (value, previous = []) => [...previous, value],
+  }
 }
 
 /** Defines a flag that accepts an integer from `min` to `max`, inclusive. */
-export function integer(about: About<number> & Readonly<{ least: number; most: number }>): Flag<number> {
-  const { least, most, ...rest } = about
+export function defineIntegerFlag(options: FlagOptions<number> & Readonly<{ min: number; max: number }>): Flag<number> {
+  const { min, max, ...rest } = options
   const parse = (value: string) => {
     const number = /^-?\d{1,10}$/.test(value) ? Number(value) : Number.NaN
-    return number >= least && number <= most ? number : undefined
+    return number >= min && number <= max ? number : undefined
   }
-  return { ...rest, parse, expected: `a whole number from ${least} to ${most}`, isSwitch: false }
+  return { ...rest, parse, expected: `a whole number from ${min} to ${max}`, isBoolean: false }
 }
 
 /** Maximum failback delay in milliseconds (7 days). A timer cannot wait longer than 24 days. */
-const LONGEST_FAILBACK_MS = 7 * 24 * 3_600_000
+const MAX_FAILBACK_MS = 7 * 24 * 3_600_000
 
 /**
  * Defines a flag that accepts the same values as a GlobalService's `failback` field. The value is `manual` or a delay
  * in milliseconds, with 0 for `immediate`.
  */
-export function failbackTime(about: Readonly<{ help: string }>): Flag<number | 'manual'> {
+export function defineFailbackFlag(options: Readonly<{ help: string }>): Flag<number | 'manual'> {
   const expected = 'immediate, manual, or a duration from 1s to 168h, such as 10m'
-  return { ...about, initial: 0, shown: 'immediate', parse: parseFailback, expected, isSwitch: false }
+  return { ...options, defaultValue: 0, defaultText: 'immediate', parse: parseFailback, expected, isBoolean: false }
 }
 
 function parseFailback(value: string): number | 'manual' | undefined {
   if (value === 'immediate' || value === 'manual') return value === 'manual' ? value : 0
   const ms = parseDuration(value) ?? 0
-  return ms >= 1000 && ms <= LONGEST_FAILBACK_MS ? ms : undefined
+  return ms >= 1000 && ms <= MAX_FAILBACK_MS ? ms : undefined
 }
 
 /**
  * Defines a flag that accepts a Go duration (`100ms`) and yields milliseconds. 0 is always accepted and disables the
  * feature. The bounds and the default are duration strings.
  */
-export function duration(
-  about: Readonly<{ help: string; initial: string; least: string; most: string; env?: string }>,
+export function defineDurationFlag(
+  options: Readonly<{ help: string; defaultValue: string; min: string; max: string; env?: string }>,
 ): Flag<number> {
-  const { initial, least, most, ...rest } = about
-  const [initialMs = 0, leastMs = 0, mostMs = 0] = [initial, least, most].map(parseDuration)
+  const { defaultValue, min, max, ...rest } = options
+  const [defaultMs = 0, minMs = 0, maxMs = 0] = [defaultValue, min, max].map(parseDuration)
   const parse = (value: string) => {
     const ms = parseDuration(value)
-    return ms === undefined || (ms !== 0 && (ms < leastMs || ms > mostMs)) ? undefined : ms
+    return ms === undefined || (ms !== 0 && (ms < minMs || ms > maxMs)) ? undefined : ms
   }
-  const expected = `0 or a duration from ${least} to ${most}, such as ${initial}`
-  return { ...rest, initial: initialMs, shown: initial, parse, expected, isSwitch: false }
+  const expected = `0 or a duration from ${min} to ${max}, such as ${defaultValue}`
+  return { ...rest, defaultValue: defaultMs, defaultText: defaultValue, parse, expected, isBoolean: false }
 }
 
 /**
  * Defines a duration flag whose default depends on other settings, so its value is null if it is not given. `example`
  * appears in the error message.
  */
-export function optionalDuration(
-  about: Readonly<{ help: string; example: string; least: string; most: string }>,
+export function defineOptionalDurationFlag(
+  options: Readonly<{ help: string; example: string; min: string; max: string }>,
 ): Flag<number | null> {
-  const { example, ...rest } = about
-  const { shown: _, ...flag } = duration({ ...rest, initial: example })
-  return { ...flag, initial: null }
+  const { example, ...rest } = options
+  const { defaultText: _, ...flag } = defineDurationFlag({ ...rest, defaultValue: example })
+  return { ...flag, defaultValue: null }
 }
 
 /**
  * Defines a port flag for a listener that cannot be disabled. Its default depends on other settings, so its value is
  * null if it is not given.
  */
-export function optionalListeningPort(about: Readonly<{ help: string }>): Flag<number | null> {
-  return { ...listeningPort({ ...about, initial: 1 }), initial: null }
+export function defineOptionalListenPortFlag(options: Readonly<{ help: string }>): Flag<number | null> {
+  return { ...defineListenPortFlag({ ...options, defaultValue: 1 }), defaultValue: null }
 }
 
 /** Defines a TCP or UDP port flag (1 to 65535) for a listener that cannot be disabled. */
-export function listeningPort(about: About<number>): Flag<number> {
-  return integer({ ...about, least: 1, most: 65_535 })
+export function defineListenPortFlag(options: FlagOptions<number>): Flag<number> {
+  return defineIntegerFlag({ ...options, min: 1, max: 65_535 })
 }
 
 /**
  * Defines a TCP or UDP port flag for which 0 disables the listener. Its default depends on other settings, so its value
  * is null if it is not given.
  */
-export function optionalPort(about: Readonly<{ help: string; env?: string }>): Flag<number | null> {
-  return { ...integer({ ...about, initial: 0, least: 0, most: 65_535 }), initial: null }
+export function defineOptionalPortFlag(options: Readonly<{ help: string; env?: string }>): Flag<number | null> {
+  return { ...defineIntegerFlag({ ...options, defaultValue: 0, min: 0, max: 65_535 }), defaultValue: null }
 }
 
 /**
  * The address and port to listen on. A null `address` means all local addresses, and a null value means not to listen.
  */
-export type ListeningPlace = Readonly<{ address: Ip | null; port: number }> | null
+export type ListenAddress = Readonly<{ address: Ip | null; port: number }> | null
 
 /**
  * Defines a flag that accepts a TCP port or `address:port` to listen on. The default is empty, which means not to
  * listen.
  */
-export function listeningPlace(about: Readonly<{ help: string; env?: string }>): Flag<ListeningPlace> {
+export function defineListenAddressFlag(options: Readonly<{ help: string; env?: string }>): Flag<ListenAddress> {
   const expected = 'a port, or an IP address and a port, such as :179, 192.0.2.1:179 or [2001:db8::1]:179'
-  return { ...about, initial: null, parse: placeOf, expected, isSwitch: false }
+  return { ...options, defaultValue: null, parse: parseListenAddress, expected, isBoolean: false }
 }
 
 /**
  * Parses `port`, `:port`, `ipv4:port` or `[ipv6]:port`. Returns null for an empty string and undefined for invalid
  * input.
  */
-export function placeOf(value: string): ListeningPlace | undefined {
+export function parseListenAddress(value: string): ListenAddress | undefined {
   if (value === '') return null
-  const [, inner, plain = '', digits = ''] = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value) ?? []
+  const [, bracketed, plain = '', digits = ''] = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value) ?? []
   const number = Number(digits)
   if (number < 1 || number > 65_535) return undefined
-  if (inner === undefined && plain === '') return { address: null, port: number }
-  const address = parseIp(inner ?? plain)
-  const isBracketed = inner !== undefined
+  if (bracketed === undefined && plain === '') return { address: null, port: number }
+  const address = parseIp(bracketed ?? plain)
+  const isBracketed = bracketed !== undefined
   return address && isBracketed === (address.family === 'ipv6') ? { address, port: number } : undefined
 }
 
 /** The IP address and TCP port of a remote host; null if none is configured. */
-export type RemotePlace = Readonly<{ address: Ip; port: number }> | null
+export type RemoteEndpoint = Readonly<{ address: Ip; port: number }> | null
 
 /**
  * Defines a flag that accepts the IP address of a remote host with an optional port, which defaults to `port`. The flag
  * is unset by default.
  */
-export function remotePlace(about: Readonly<{ help: string; port: number; env?: string }>): Flag<RemotePlace> {
-  const { port: usual, ...rest } = about
-  const parse = (value: string): RemotePlace | undefined => {
-    const alone = parseIp(value)
-    if (alone) return { address: alone, port: usual }
-    const place = placeOf(value)
-    if (place === null) return null
-    return place?.address ? { address: place.address, port: place.port } : undefined
+export function defineRemoteEndpointFlag(
+  options: Readonly<{ help: string; port: number; env?: string }>,
+): Flag<RemoteEndpoint> {
+  const { port: defaultPort, ...rest } = options
+  const parse = (value: string): RemoteEndpoint | undefined => {
+    const bareAddress = parseIp(value)
+    if (bareAddress) return { address: bareAddress, port: defaultPort }
+    const endpoint = parseListenAddress(value)
+    if (endpoint === null) return null
+    return endpoint?.address ? { address: endpoint.address, port: endpoint.port } : undefined
   }
   const expected = 'an IP address, or one with a port, such as 192.0.2.1, 192.0.2.1:179 or [2001:db8::1]:179'
-  return { ...rest, initial: null, parse, expected, isSwitch: false }
+  return { ...rest, defaultValue: null, parse, expected, isBoolean: false }
 }
 
-const addressOrNone = (value: string) => (value === '' ? null : parseIp(value))
+const parseOptionalAddress = (value: string) => (value === '' ? null : parseIp(value))
 
 /** Defines a flag that accepts an IP address. Its value is null if it is empty or not given. */
-export function optionalAddress(about: Readonly<{ help: string; env?: string }>): Flag<Ip | null> {
+export function defineOptionalAddressFlag(options: Readonly<{ help: string; env?: string }>): Flag<Ip | null> {
   return {
-    ...about,
-    initial: null,
-    parse: addressOrNone,
+    ...options,
+    defaultValue: null,
+    parse: parseOptionalAddress,
     expected: 'an IP address, such as 192.0.2.1',
-    isSwitch: false,
+    isBoolean: false,
   }
 }
 
-const TRUE: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
-const FALSE: ReadonlySet<string> = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
+const TRUE_VALUES: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
+const FALSE_VALUES: ReadonlySet<string> = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 
 /**
  * Parses the boolean spellings of Go's flag package, which existing manifests use. Returns undefined for any other
  * text.
  */
-function truth(value: string): boolean | undefined {
-  if (TRUE.has(value)) return true
-  return FALSE.has(value) ? false : undefined
+function parseBoolean(value: string): boolean | undefined {
+  if (TRUE_VALUES.has(value)) return true
+  return FALSE_VALUES.has(value) ? false : undefined
 }
 
 /** Defines a boolean flag. */
-export function toggle(about: About<boolean>): Flag<boolean> {
-  return { ...about, parse: truth, expected: 'true or false', isSwitch: true }
+export function defineBooleanFlag(options: FlagOptions<boolean>): Flag<boolean> {
+  return { ...options, parse: parseBoolean, expected: 'true or false', isBoolean: true }
 }
 
 /** Defines a boolean flag whose default depends on other settings, so its value is null if it is not given. */
-export function optionalToggle(about: Readonly<{ help: string; env?: string }>): Flag<boolean | null> {
-  return { ...about, initial: null, parse: truth, expected: 'true or false', isSwitch: true }
+export function defineOptionalBooleanFlag(options: Readonly<{ help: string; env?: string }>): Flag<boolean | null> {
+  return { ...options, defaultValue: null, parse: parseBoolean, expected: 'true or false', isBoolean: true }
 }
 
 /** Defines a flag that accepts one of the strings in `choices`. */
-export function choice<T extends string>(about: About<T> & Readonly<{ words: readonly T[] }>): Flag<T> {
-  const { words, ...rest } = about
-  const parse = (value: string) => words.find((word) => word === value)
-  return { ...rest, parse, expected: `one of ${words.join(', ')}`, isSwitch: false }
+export function defineEnumFlag<T extends string>(
+  options: FlagOptions<T> & Readonly<{ choices: readonly T[] }>,
+): Flag<T> {
+  const { choices, ...rest } = options
+  const parse = (value: string) => choices.find((item) => item === value)
+  return { ...rest, parse, expected: `one of ${choices.join(', ')}`, isBoolean: false }
 }
 
 /** Defines a flag that accepts a comma-separated list of strings. Spaces around the items are ignored. */
-export function wordList(about: About<readonly string[]>): Flag<readonly string[]> {
-  return { ...about, parse: byCommas, expected: 'words separated by commas', isSwitch: false }
+export function defineStringListFlag(options: FlagOptions<readonly string[]>): Flag<readonly string[]> {
+  return { ...options, parse: splitCommaList, expected: 'words separated by commas', isBoolean: false }
 }
 
 /** Defines a flag that accepts a comma-separated list of strings. Its value is null if it is not given. */
-export function optionalWordList(about: Readonly<{ help: string }>): Flag<readonly string[] | null> {
-  return { ...wordList({ ...about, initial: [] }), initial: null, parse: byCommas }
+export function defineOptionalStringListFlag(options: Readonly<{ help: string }>): Flag<readonly string[] | null> {
+  return { ...defineStringListFlag({ ...options, defaultValue: [] }), defaultValue: null, parse: splitCommaList }
 }
 
 /**
  * Defines a flag that accepts comma-separated domain names and normalizes them to lower case without a trailing dot.
  */
-export function domainList(about: About<readonly string[]>): Flag<readonly string[]> {
+export function defineDomainListFlag(options: FlagOptions<readonly string[]>): Flag<readonly string[]> {
   const expected = 'domains separated by commas, such as lb.example.com'
-  return { ...about, parse: domainsIn, expected, isSwitch: false }
+  return { ...options, parse: parseDomainList, expected, isBoolean: false }
 }
 
-const DOMAIN = /^(?=.{1,253}$)[a-z\d_][-\w]{0,62}(?:\.[a-z\d_][-\w]{0,62})*$/
+const DOMAIN_PATTERN = /^(?=.{1,253}$)[a-z\d_][-\w]{0,62}(?:\.[a-z\d_][-\w]{0,62})*$/
 
-function domainsIn(value: string): readonly string[] | undefined {
-  const domains = byCommas(value.toLowerCase()).map((word) => word.replace(/\.$/, ''))
-  return domains.every((domain) => DOMAIN.test(domain)) ? domains : undefined
+function parseDomainList(value: string): readonly string[] | undefined {
+  const domains = splitCommaList(value.toLowerCase()).map((item) => item.replace(/\.$/, ''))
+  return domains.every((domain) => DOMAIN_PATTERN.test(domain)) ? domains : undefined
 }
 
 /** A value with a name, parsed from `NAME=VALUE`. */
@@ -239,34 +255,38 @@ export type NamedAddress = Named<Ip>
 export type NamedNetwork = Named<Cidr>
 
 /** Defines a flag that accepts comma-separated `NAME=IP` pairs. A name may have several addresses. */
-export function namedAddressList(about: About<readonly NamedAddress[]>): Flag<readonly NamedAddress[]> {
+export function defineNamedAddressListFlag(
+  options: FlagOptions<readonly NamedAddress[]>,
+): Flag<readonly NamedAddress[]> {
   const expected = 'names with their addresses, such as a=192.0.2.53,b=198.51.100.53'
-  return { ...about, parse: (value) => namedIn(value, parseIp), expected, isSwitch: false }
+  return { ...options, parse: (value) => parseNamedList(value, parseIp), expected, isBoolean: false }
 }
 
 /** Defines a flag that accepts comma-separated `NAME=CIDR` pairs. A name may have several prefixes. */
-export function namedNetworkList(about: About<readonly NamedNetwork[]>): Flag<readonly NamedNetwork[]> {
+export function defineNamedNetworkListFlag(
+  options: FlagOptions<readonly NamedNetwork[]>,
+): Flag<readonly NamedNetwork[]> {
   const expected = 'names with their networks, such as b=198.51.100.0/24,b=2001:db8::/32'
-  return { ...about, parse: (value) => namedIn(value, parseCidr), expected, isSwitch: false }
+  return { ...options, parse: (value) => parseNamedList(value, parseCidr), expected, isBoolean: false }
 }
 
-function namedIn<T>(list: string, parse: (value: string) => T | undefined): readonly Named<T>[] | undefined {
-  const words = byCommas(list)
-  const found = words.flatMap((word) => {
-    const [name = '', rest = ''] = word.split('=', 2)
+function parseNamedList<T>(list: string, parse: (value: string) => T | undefined): readonly Named<T>[] | undefined {
+  const items = splitCommaList(list)
+  const parsed = items.flatMap((item) => {
+    const [name = '', rest = ''] = item.split('=', 2)
     const value = parse(rest)
     return value && name !== '' ? { name, value } : []
   })
-  return found.length === words.length ? found : undefined
+  return parsed.length === items.length ? parsed : undefined
 }
 
 /**
  * Splits a comma-separated list such as `a, b` into trimmed items. Returns no items for an empty string, which is how
  * charts leave a flag unset.
  */
-export function byCommas(value: string): readonly string[] {
+export function splitCommaList(value: string): readonly string[] {
   return value
     .split(',')
-    .map((word) => word.trim())
-    .filter((word) => word !== '')
+    .map((item) => item.trim())
+    .filter((item) => item !== '')
 }

@@ -1,86 +1,97 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements what all subcommands of `metallb` share: `--help` and the handling of invalid arguments. */
-import { Fault } from '../../lib/fault.ts'
-import { writeText } from '../../lib/output.ts'
+import { OperationalError } from '../../lib/fault.ts'
+import { writeEscaped } from '../../lib/output.ts'
 import type { Flag } from './flag.ts'
-import { type Arguments, type Flags, readFlags } from './read-flags.ts'
+import { type FlagSet, type ParsedArguments, parseFlags } from './read-flags.ts'
 
-export type Program = Readonly<{
+export type CliCommand = Readonly<{
   /** A one-line description for `--help`. */
-  about: string
+  description: string
   /** The usage of the positional arguments, such as `KIND NAME`. */
-  words: string
+  argsUsage: string
   /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
   start(name: string, args: readonly string[]): Promise<void>
 }>
 
-type Plan<F extends Flags> = Readonly<{
-  about: string
+type CommandSpec<F extends FlagSet> = Readonly<{
+  description: string
   /** The usage of the positional arguments; see `parseFlags`. Absent for a daemon. */
-  words?: string
+  argsUsage?: string
   flags: F
   /** Text that is appended to `--help`, such as examples. */
-  notes?: string
-  run(given: Arguments<F>, args: readonly string[]): Promise<void>
+  helpFooter?: string
+  run(parsed: ParsedArguments<F>, args: readonly string[]): Promise<void>
 }>
 
 /** Exit status for invalid arguments, as in shells and Go programs. CLI commands also use it for unusable files. */
-const UNUSABLE = 2
+const EXIT_USAGE = 2
 /** Exit status of a daemon that cannot run. */
-const FAILED = 1
-const HELP: ReadonlySet<string> = new Set(['--help', '-help', '-h', '--h'])
+const EXIT_FAILURE = 1
+const HELP_FLAGS: ReadonlySet<string> = new Set(['--help', '-help', '-h', '--h'])
 
 /**
  * Defines a subcommand that parses its arguments and runs. If it throws an OperationalError, the message is printed to
  * stderr and the exit status is set.
  */
-export function program<F extends Flags>(plan: Plan<F>): Program {
-  const { about, words = '', flags, run } = plan
+export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): CliCommand {
+  const { description, argsUsage = '', flags, run } = spec
   const start = async (name: string, args: readonly string[]): Promise<void> => {
-    if (args.some(isHelp)) {
-      writeText(helpOf(name, plan))
+    if (args.some(isHelpFlag)) {
+      writeEscaped(formatHelp(name, spec))
       return
     }
     try {
-      await run(readFlags(flags, args, process.env, plan.words), args)
-    } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      const isFlag = thrown.kind.code === 'badFlag'
-      const hint = isFlag ? `(metallb ${name} --help lists what there is)\n` : ''
-      writeText(`metallb ${name}: ${thrown.message}\n${hint}`, process.stderr)
-      process.exitCode = isFlag || plan.words !== undefined ? UNUSABLE : FAILED
+      await run(parseFlags(flags, args, process.env, spec.argsUsage), args)
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      const isFlagError = error.kind.code === 'badFlag'
+      const hint = isFlagError ? `(metallb ${name} --help lists what there is)\n` : ''
+      writeEscaped(`metallb ${name}: ${error.message}\n${hint}`, process.stderr)
+      process.exitCode = isFlagError || spec.argsUsage !== undefined ? EXIT_USAGE : EXIT_FAILURE
     }
   }
-  return { about, words, start }
+  return { description, argsUsage, start }
 }
 
 /** Returns whether the argument is `--help`, `-h` or another spelling of them. */
-export function isHelp(arg: string): boolean {
-  return HELP.has(arg)
+export function isHelpFlag(arg: string): boolean {
+  return HELP_FLAGS.has(arg)
 }
 
 /** Formats the --help output of a subcommand. */
-export function helpOf(name: string, { about, words = '', flags, notes = '' }: Omit<Plan<Flags>, 'run'>): string {
-  const rows = Object.entries(flags).map(([flag, kind]) => [leftOf(flag, kind), describe(kind)] as const)
-  return `Usage: metallb ${name} [flags] ${words}`.trimEnd() + `\n\n${about}\n\n${columns(rows)}${notes}`
+export function formatHelp(
+  name: string,
+  { description, argsUsage = '', flags, helpFooter = '' }: Omit<CommandSpec<FlagSet>, 'run'>,
+): string {
+  const rows = Object.entries(flags).map(
+    ([flag, definition]) => [formatFlagSyntax(flag, definition), describeFlag(definition)] as const,
+  )
+  return (
+    `Usage: metallb ${name} [flags] ${argsUsage}`.trimEnd() +
+    `\n\n${description}\n\n${formatHelpColumns(rows)}${helpFooter}`
+  )
 }
 
 /** Formats rows of help text as two aligned, indented columns. */
-export function columns(rows: readonly (readonly [left: string, right: string])[]): string {
+export function formatHelpColumns(rows: readonly (readonly [left: string, right: string])[]): string {
   const width = Math.max(...rows.map(([left]) => left.length)) + 2
   return rows.map(([left, right]) => `  ${left.padEnd(width)}${right}\n`).join('')
 }
 
-function leftOf(name: string, { letter, isSwitch }: Flag<unknown>): string {
-  return `${letter === undefined ? '' : `-${letter}, `}--${name}${isSwitch ? '' : ' VALUE'}`
+function formatFlagSyntax(name: string, { shorthand, isBoolean }: Flag<unknown>): string {
+  return `${shorthand === undefined ? '' : `-${shorthand}, `}--${name}${isBoolean ? '' : ' VALUE'}`
 }
 
-function describe({ help, initial, env, idle, shown }: Flag<unknown>): string {
-  const isShown = (typeof initial === 'string' && initial !== '') || typeof initial === 'number' || initial === true
-  const notes = [
-    ...(idle === undefined ? [] : ['no effect here']),
-    ...(isShown ? [`default ${shown ?? initial}`] : []),
+function describeFlag({ help, defaultValue, env, noEffectReason, defaultText }: Flag<unknown>): string {
+  const showsDefault =
+    (typeof defaultValue === 'string' && defaultValue !== '') ||
+    typeof defaultValue === 'number' ||
+    defaultValue === true
+  const annotations = [
+    ...(noEffectReason === undefined ? [] : ['no effect here']),
+    ...(showsDefault ? [`default ${defaultText ?? defaultValue}`] : []),
     ...(env === undefined ? [] : [`env ${env}`]),
   ]
-  return notes.length === 0 ? help : `${help} (${notes.join(', ')})`
+  return annotations.length === 0 ? help : `${help} (${annotations.join(', ')})`
 }

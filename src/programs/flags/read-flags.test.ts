@@ -5,38 +5,38 @@ import { formatIp } from '../../lib/ip.ts'
 import { formatCidr } from '../../lib/prefix.ts'
 import { CONTROLLER_FLAGS, SPEAKER_FLAGS } from './daemon-flags.ts'
 import {
-  domainList,
-  duration,
-  integer,
-  listeningPlace,
-  listeningPort,
-  namedAddressList,
-  namedNetworkList,
-  optionalToggle,
-  remotePlace,
-  text,
-  toggle,
-  wordList,
+  defineBooleanFlag,
+  defineDomainListFlag,
+  defineDurationFlag,
+  defineIntegerFlag,
+  defineListenAddressFlag,
+  defineListenPortFlag,
+  defineNamedAddressListFlag,
+  defineNamedNetworkListFlag,
+  defineOptionalBooleanFlag,
+  defineRemoteEndpointFlag,
+  defineStringFlag,
+  defineStringListFlag,
 } from './flag.ts'
-import { helpOf } from './program.ts'
-import { readFlags } from './read-flags.ts'
+import { formatHelp } from './program.ts'
+import { parseFlags } from './read-flags.ts'
 
 const FLAGS = {
-  name: text({ help: 'a name', initial: 'nobody', env: 'NAME' }),
-  count: integer({ help: 'how many', initial: 3, least: 1, most: 9, env: 'COUNT' }),
-  loud: toggle({ help: 'say it loudly', initial: false, env: 'LOUD' }),
-  secure: optionalToggle({ help: 'by HTTPS' }),
-  classes: wordList({ help: 'classes', initial: [] }),
-  old: text({ help: 'of old', initial: '', env: 'OLD', idle: 'nothing needs it' }),
-  pause: duration({ help: 'how long', initial: '1.5s', least: '10ms', most: '1m', env: 'PAUSE' }),
-  door: listeningPort({ help: 'where', initial: 80 }),
+  name: defineStringFlag({ help: 'a name', defaultValue: 'nobody', env: 'NAME' }),
+  count: defineIntegerFlag({ help: 'how many', defaultValue: 3, min: 1, max: 9, env: 'COUNT' }),
+  loud: defineBooleanFlag({ help: 'say it loudly', defaultValue: false, env: 'LOUD' }),
+  secure: defineOptionalBooleanFlag({ help: 'by HTTPS' }),
+  classes: defineStringListFlag({ help: 'classes', defaultValue: [] }),
+  old: defineStringFlag({ help: 'of old', defaultValue: '', env: 'OLD', noEffectReason: 'nothing needs it' }),
+  pause: defineDurationFlag({ help: 'how long', defaultValue: '1.5s', min: '10ms', max: '1m', env: 'PAUSE' }),
+  door: defineListenPortFlag({ help: 'where', defaultValue: 80 }),
 }
 const DEFAULTS = { name: 'nobody', count: 3, loud: false, secure: null, classes: [], old: '', pause: 1500, door: 80 }
 
-const ignored = (name: string) => `--${name} is ignored: there is no such flag here`
+const formatIgnoredWarning = (name: string) => `--${name} is ignored: there is no such flag here`
 
-type Row = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
-const READ: readonly Row[] = [
+type ParseCase = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
+const PARSE_CASES: readonly ParseCase[] = [
   ['nothing', [], {}, {}, []],
   ['--flag=value', ['--name=x'], {}, { name: 'x' }, []],
   ['-flag=value', ['-name=x'], {}, { name: 'x' }, []],
@@ -82,21 +82,39 @@ const READ: readonly Row[] = [
     { old: 'x' },
     ['OLD is accepted and has no effect: nothing needs it'],
   ],
-  ['an unknown flag, with a warning', ['--newer=x=y', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['an unknown flag without a value', ['-newer', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['an unknown flag followed by its value', ['--newer', 'x', '--name', 'y'], {}, { name: 'y' }, [ignored('newer')]],
-  ['an unknown flag followed by an empty value', ['--newer', '', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['a repeated unknown flag, with one warning', ['--newer=1', '--newer'], {}, {}, [ignored('newer')]],
-  ['a flag named after an Object.prototype property as unknown', ['--constructor=x'], {}, {}, [ignored('constructor')]],
+  ['an unknown flag, with a warning', ['--newer=x=y', '--name=x'], {}, { name: 'x' }, [formatIgnoredWarning('newer')]],
+  ['an unknown flag without a value', ['-newer', '--name=x'], {}, { name: 'x' }, [formatIgnoredWarning('newer')]],
+  [
+    'an unknown flag followed by its value',
+    ['--newer', 'x', '--name', 'y'],
+    {},
+    { name: 'y' },
+    [formatIgnoredWarning('newer')],
+  ],
+  [
+    'an unknown flag followed by an empty value',
+    ['--newer', '', '--name=x'],
+    {},
+    { name: 'x' },
+    [formatIgnoredWarning('newer')],
+  ],
+  ['a repeated unknown flag, with one warning', ['--newer=1', '--newer'], {}, {}, [formatIgnoredWarning('newer')]],
+  [
+    'a flag named after an Object.prototype property as unknown',
+    ['--constructor=x'],
+    {},
+    {},
+    [formatIgnoredWarning('constructor')],
+  ],
 ]
-for (const [name, argv, env, expected, warnings] of READ) {
+for (const [name, argv, env, expected, warnings] of PARSE_CASES) {
   test(`parseFlags accepts ${name}`, () => {
-    const read = readFlags(FLAGS, argv, env)
-    assert.deepEqual([read.values, read.warnings], [{ ...DEFAULTS, ...expected }, warnings])
+    const parsed = parseFlags(FLAGS, argv, env)
+    assert.deepEqual([parsed.values, parsed.warnings], [{ ...DEFAULTS, ...expected }, warnings])
   })
 }
 
-const REFUSED: readonly [string, readonly string[], RegExp][] = [
+const REJECTED_CASES: readonly [string, readonly string[], RegExp][] = [
   ['a misspelled flag', ['--nane=x'], /^there is no flag --nane; did you mean --name\?$/],
   [
     'a misspelled flag that follows an unknown flag',
@@ -122,14 +140,14 @@ const REFUSED: readonly [string, readonly string[], RegExp][] = [
   ],
   ['an invalid boolean', ['--loud=yes'], /^--loud is "yes", which is not true or false$/],
 ]
-for (const [name, argv, message] of REFUSED) {
+for (const [name, argv, message] of REJECTED_CASES) {
   test(`parseFlags rejects ${name}`, () => {
-    assert.throws(() => readFlags(FLAGS, argv, {}), { kind: { code: 'badFlag' }, message })
+    assert.throws(() => parseFlags(FLAGS, argv, {}), { kind: { code: 'badFlag' }, message })
   })
 }
 
 const IPV6 = { family: 'ipv6', bits: 0x2001_0db8_0000_0000_0000_0000_0000_0001n } as const
-const PLACES: readonly (readonly [string, unknown])[] = [
+const LISTEN_ADDRESS_CASES: readonly (readonly [string, unknown])[] = [
   ['', null],
   [':179', { address: null, port: 179 }],
   ['179', { address: null, port: 179 }],
@@ -155,13 +173,13 @@ const PLACES: readonly (readonly [string, unknown])[] = [
   [' :179', undefined],
   [':179 ', undefined],
 ]
-for (const [value, expected] of PLACES) {
+for (const [value, expected] of LISTEN_ADDRESS_CASES) {
   test(`a listen address flag parses or rejects ${JSON.stringify(value)}`, () => {
-    assert.deepEqual(listeningPlace({ help: 'where' }).parse(value), expected)
+    assert.deepEqual(defineListenAddressFlag({ help: 'where' }).parse(value), expected)
   })
 }
 
-const REMOTE: readonly (readonly [string, unknown])[] = [
+const REMOTE_ENDPOINT_CASES: readonly (readonly [string, unknown])[] = [
   ['', null],
   ['192.0.2.1', { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 179 }],
   ['192.0.2.1:22', { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 22 }],
@@ -171,14 +189,14 @@ const REMOTE: readonly (readonly [string, unknown])[] = [
   ['179', undefined],
   ['router.example.com', undefined],
 ]
-for (const [value, expected] of REMOTE) {
+for (const [value, expected] of REMOTE_ENDPOINT_CASES) {
   test(`a remote endpoint flag parses or rejects ${JSON.stringify(value)}`, () => {
-    assert.deepEqual(remotePlace({ help: 'where', port: 179 }).parse(value), expected)
+    assert.deepEqual(defineRemoteEndpointFlag({ help: 'where', port: 179 }).parse(value), expected)
   })
 }
 
 test('parseFlags lists the accepted formats when --bgp-listen is invalid', () => {
-  assert.throws(() => readFlags(SPEAKER_FLAGS, ['--bgp-listen=bgp'], {}), {
+  assert.throws(() => parseFlags(SPEAKER_FLAGS, ['--bgp-listen=bgp'], {}), {
     message:
       '--bgp-listen is "bgp", which is not a port, or an IP address and a port, such as :179, 192.0.2.1:179 or ' +
       '[2001:db8::1]:179',
@@ -186,7 +204,7 @@ test('parseFlags lists the accepted formats when --bgp-listen is invalid', () =>
 })
 
 test('formatHelp shows defaults and environment variables, and marks flags that have no effect', () => {
-  const help = helpOf('teller', { about: 'Tells.', flags: FLAGS })
+  const help = formatHelp('teller', { description: 'Tells.', flags: FLAGS })
   assert.match(help, /^Usage: metallb teller \[flags\]\n/)
   assert.match(help, /--count VALUE {2,}how many \(default 3, env COUNT\)\n/)
   assert.match(help, /--pause VALUE {2,}how long \(default 1\.5s, env PAUSE\)\n/)
@@ -194,7 +212,7 @@ test('formatHelp shows defaults and environment variables, and marks flags that 
 })
 
 /** Arguments that appear in the manifests and charts of MetalLB 0.13 to 0.16 and in third-party guides. */
-const METALLB: readonly [string, 'controller' | 'speaker', readonly string[]][] = [
+const METALLB_ARGUMENTS: readonly [string, 'controller' | 'speaker', readonly string[]][] = [
   ['the MetalLB 0.13 to 0.15 manifests', 'controller', ['--port=7472', '--log-level=info']],
   ['the MetalLB 0.13 to 0.15 manifests', 'speaker', ['--port=7472', '--log-level=info']],
   ['the MetalLB 0.16 manifests', 'controller', ['--port=9120', '--log-level=info']],
@@ -239,31 +257,31 @@ const METALLB: readonly [string, 'controller' | 'speaker', readonly string[]][] 
     ['--pprof-bind-address=:6060', '--pod-name=p', '--namespace=n', '--kubeconfig=/k'],
   ],
 ]
-for (const [name, program, argv] of METALLB) {
-  test(`the ${program} accepts the flags for ${name}`, () => {
-    const flags = program === 'controller' ? CONTROLLER_FLAGS : SPEAKER_FLAGS
-    assert.doesNotThrow(() => readFlags(flags, argv, {}))
+for (const [name, component, argv] of METALLB_ARGUMENTS) {
+  test(`the ${component} accepts the flags for ${name}`, () => {
+    const flags = component === 'controller' ? CONTROLLER_FLAGS : SPEAKER_FLAGS
+    assert.doesNotThrow(() => parseFlags(flags, argv, {}))
   })
 }
 
 test('a domain list flag normalizes case and trailing dots and rejects invalid domains', () => {
-  const { parse } = domainList({ help: '', initial: [] })
+  const { parse } = defineDomainListFlag({ help: '', defaultValue: [] })
   assert.deepEqual(parse('LB.example.com., internal'), ['lb.example.com', 'internal'])
-  for (const wrong of ['*.example.com', 'a..b', 'a b']) assert.equal(parse(wrong), undefined, wrong)
+  for (const invalid of ['*.example.com', 'a..b', 'a b']) assert.equal(parse(invalid), undefined, invalid)
 })
 
 test('a named address list flag allows several addresses per name and rejects malformed pairs', () => {
-  const { parse } = namedAddressList({ help: '', initial: [] })
-  const shown = parse('a=192.0.2.53, b=198.51.100.53,a=2001:db8::53')?.map(
+  const { parse } = defineNamedAddressListFlag({ help: '', defaultValue: [] })
+  const formatted = parse('a=192.0.2.53, b=198.51.100.53,a=2001:db8::53')?.map(
     ({ name, value }) => `${name} ${formatIp(value)}`,
   )
-  assert.deepEqual(shown, ['a 192.0.2.53', 'b 198.51.100.53', 'a 2001:db8::53'])
-  for (const wrong of ['a', '=192.0.2.1', 'a=b']) assert.equal(parse(wrong), undefined, wrong)
+  assert.deepEqual(formatted, ['a 192.0.2.53', 'b 198.51.100.53', 'a 2001:db8::53'])
+  for (const invalid of ['a', '=192.0.2.1', 'a=b']) assert.equal(parse(invalid), undefined, invalid)
 })
 
 test('a named network list flag parses NAME=CIDR pairs and rejects a bare address', () => {
-  const { parse } = namedNetworkList({ help: '', initial: [] })
-  const shown = parse('b=198.51.100.0/24,b=2001:db8::/32')?.map(({ name, value }) => `${name} ${formatCidr(value)}`)
-  assert.deepEqual(shown, ['b 198.51.100.0/24', 'b 2001:db8::/32'])
+  const { parse } = defineNamedNetworkListFlag({ help: '', defaultValue: [] })
+  const formatted = parse('b=198.51.100.0/24,b=2001:db8::/32')?.map(({ name, value }) => `${name} ${formatCidr(value)}`)
+  assert.deepEqual(formatted, ['b 198.51.100.0/24', 'b 2001:db8::/32'])
   assert.equal(parse('b=198.51.100.1'), undefined)
 })

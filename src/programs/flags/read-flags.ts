@@ -8,92 +8,95 @@
  * resembles a known flag. A CLI command also accepts positional arguments and one-letter flags (`-o json`), but rejects
  * unknown flags.
  */
-import { Fault } from '../../lib/fault.ts'
-import { nearest } from '../../lib/nearest.ts'
+import { OperationalError } from '../../lib/fault.ts'
+import { findClosestMatch } from '../../lib/nearest.ts'
 import type { Flag } from './flag.ts'
 
 // The types of the individual flag values do not matter here.
-export type Flags = Readonly<Record<string, Flag<unknown>>>
-export type Values<F extends Flags> = { readonly [Name in keyof F]: F[Name] extends Flag<infer T> ? T : never }
+export type FlagSet = Readonly<Record<string, Flag<unknown>>>
+export type FlagValues<F extends FlagSet> = { readonly [Name in keyof F]: F[Name] extends Flag<infer T> ? T : never }
 type Environment = Readonly<Record<string, string | undefined>>
 
-export type Arguments<F extends Flags> = Readonly<{
-  values: Values<F>
+export type ParsedArguments<F extends FlagSet> = Readonly<{
+  values: FlagValues<F>
   /** The positional arguments, in order. */
-  words: readonly string[]
+  positionals: readonly string[]
   warnings: readonly string[]
 }>
 
 /**
  * Parses flags from `argv` (without the command name) and `env`, modifying neither. `argsUsage` describes the
  * positional arguments of a CLI command, such as `KIND [NAME]` or `PATH...`, and is null for a daemon. Throws an
- * OperationalError with code `badFlag` for invalid arguments.
+ * OperationalError with code `createFlagError` for invalid arguments.
  */
-export function readFlags<F extends Flags>(
+export function parseFlags<F extends FlagSet>(
   flags: F,
   argv: readonly string[],
   env: Environment,
-  expected?: string | null,
-): Arguments<F>
+  argsUsage?: string | null,
+): ParsedArguments<F>
 /**
  * Implements the overload above without value types. Each value has the type of its flag's `parse` and `defaultValue`,
  * which is known only at the call site.
  */
-export function readFlags(
-  flags: Flags,
+export function parseFlags(
+  flags: FlagSet,
   argv: readonly string[],
   env: Environment,
-  expected: string | null = null,
-): Arguments<Flags> {
-  const isCommand = expected !== null
-  const words: string[] = []
+  argsUsage: string | null = null,
+): ParsedArguments<FlagSet> {
+  const isCommand = argsUsage !== null
+  const positionals: string[] = []
   const unknown = new Set<string>()
   const given = new Map<string, unknown>()
   const rest = [...argv]
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
     if (isCommand && (arg === '--' || !arg.startsWith('-') || arg === '-')) {
       // All arguments after `--` are positional.
-      words.push(...(arg === '--' ? rest.splice(0) : [arg]))
+      positionals.push(...(arg === '--' ? rest.splice(0) : [arg]))
       continue
     }
-    const [name, text] = partsOf(arg, flags)
+    const [name, text] = splitFlagArgument(arg, flags)
     const flag = Object.hasOwn(flags, name) ? flags[name] : undefined
     if (flag) {
-      given.set(name, valueOf(flag, { name, text: text ?? (flag.isSwitch ? 'true' : rest.shift()) }, given.get(name)))
+      given.set(
+        name,
+        parseFlagValue(flag, { name, text: text ?? (flag.isBoolean ? 'true' : rest.shift()) }, given.get(name)),
+      )
       continue
     }
-    refuse(arg, name, { flags, isCommand })
+    checkUnknownFlag(arg, name, { flags, isCommand })
     unknown.add(name)
     // An unknown flag may or may not take a value. A daemon has no positional arguments, so a following non-flag
     // argument must be its value.
     if (text === undefined && rest[0]?.startsWith('-') === false) rest.shift()
   }
-  if (isCommand) checkNumber(words, expected)
+  if (isCommand) checkPositionalCount(positionals, argsUsage)
   const warnings = [
     ...[...unknown].map((name) => `--${name} is ignored: there is no such flag here`),
-    ...[...given.keys()].flatMap((name) => idleWarning(`--${name}`, flags[name])),
+    ...[...given.keys()].flatMap((name) => buildNoEffectWarning(`--${name}`, flags[name])),
   ]
   const values = Object.entries(flags).map(([name, flag]): [string, unknown] => {
-    return [name, given.has(name) ? given.get(name) : fromEnvironment(flag, env, warnings)]
+    return [name, given.has(name) ? given.get(name) : readFromEnvironment(flag, env, warnings)]
   })
-  return { values: Object.fromEntries(values), words, warnings }
+  return { values: Object.fromEntries(values), positionals, warnings }
 }
 
 /** Splits an argument into the flag name and its value, if the value is in the same argument. */
-function partsOf(arg: string, flags: Flags): readonly [name: string, text?: string] {
-  const [, letter, behind] = /^-([a-z])=?([\s\S]*)$/.exec(arg) ?? []
-  const meant = Object.keys(flags).find((name) => letter !== undefined && flags[name]?.letter === letter)
-  if (meant !== undefined) return behind ? [meant, behind] : [meant]
+function splitFlagArgument(arg: string, flags: FlagSet): readonly [name: string, text?: string] {
+  const [, shorthand, attachedValue] = /^-([a-z])=?([\s\S]*)$/.exec(arg) ?? []
+  const match = Object.keys(flags).find((name) => shorthand !== undefined && flags[name]?.shorthand === shorthand)
+  if (match !== undefined) return attachedValue ? [match, attachedValue] : [match]
   const [, name = '', text] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? []
   return text === undefined ? [name] : [name, text]
 }
 
-type Given = Readonly<{ name: string; text: string | undefined }>
+type FlagOccurrence = Readonly<{ name: string; text: string | undefined }>
 
-function valueOf(flag: Flag<unknown>, { name, text }: Given, before: unknown): unknown {
-  if (text === undefined) throw badFlag(`--${name} needs a value: ${flag.expected}`)
-  const value = flag.parse(text, before)
-  if (value === undefined) throw badFlag(misread(`--${name}`, text, flag))
+function parseFlagValue(flag: Flag<unknown>, { name, text }: FlagOccurrence, previous: unknown): unknown {
+  if (text === undefined) throw createFlagError(`--${name} needs a value: ${flag.expected}`)
+  const value = flag.parse(text, previous)
+  if (value === undefined) throw createFlagError(formatInvalidValue(`--${name}`, text, flag))
   return value
 }
 
@@ -101,39 +104,45 @@ function valueOf(flag: Flag<unknown>, { name, text }: Given, before: unknown): u
  * Throws for an unknown flag unless it is safe to ignore. Ignoring a typo such as `--lb-clas` would take over the
  * Services of other load balancers.
  */
-function refuse(arg: string, name: string, { flags, isCommand }: Readonly<{ flags: Flags; isCommand: boolean }>): void {
-  if (name === '') throw badFlag(`${JSON.stringify(arg)} is no flag; this program takes flags only`)
-  const meant = nearest(name, Object.keys(flags))
-  if (meant !== undefined) throw badFlag(`there is no flag --${name}; did you mean --${meant}?`)
-  if (isCommand) throw badFlag(`there is no flag ${arg}`)
+function checkUnknownFlag(
+  arg: string,
+  name: string,
+  { flags, isCommand }: Readonly<{ flags: FlagSet; isCommand: boolean }>,
+): void {
+  if (name === '') throw createFlagError(`${JSON.stringify(arg)} is no flag; this program takes flags only`)
+  const match = findClosestMatch(name, Object.keys(flags))
+  if (match !== undefined) throw createFlagError(`there is no flag --${name}; did you mean --${match}?`)
+  if (isCommand) throw createFlagError(`there is no flag ${arg}`)
 }
 
-function checkNumber(words: readonly string[], expected: string): void {
-  const names = expected.split(' ').filter((name) => name !== '')
-  const least = names.filter((name) => !name.startsWith('[')).length
-  const most = expected.endsWith('...') ? Infinity : names.length
-  if (words.length < least || words.length > most)
-    throw badFlag(`expected ${expected || 'no argument'}, got ${words.join(' ') || 'none'}`)
+function checkPositionalCount(positionals: readonly string[], argsUsage: string): void {
+  const names = argsUsage.split(' ').filter((name) => name !== '')
+  const min = names.filter((name) => !name.startsWith('[')).length
+  const max = argsUsage.endsWith('...') ? Infinity : names.length
+  if (positionals.length < min || positionals.length > max)
+    throw createFlagError(`expected ${argsUsage || 'no argument'}, got ${positionals.join(' ') || 'none'}`)
 }
 
-function badFlag(message: string): Fault<{ code: 'badFlag' }> {
-  return new Fault({ code: 'badFlag' }, message)
+function createFlagError(message: string): OperationalError<{ code: 'badFlag' }> {
+  return new OperationalError({ code: 'badFlag' }, message)
 }
 
-function fromEnvironment(flag: Flag<unknown>, env: Environment, warnings: string[]): unknown {
+function readFromEnvironment(flag: Flag<unknown>, env: Environment, warnings: string[]): unknown {
   const text = flag.env === undefined ? undefined : env[flag.env]
-  if (flag.env === undefined || text === undefined || text === '') return flag.initial
-  warnings.push(...idleWarning(flag.env, flag))
+  if (flag.env === undefined || text === undefined || text === '') return flag.defaultValue
+  warnings.push(...buildNoEffectWarning(flag.env, flag))
   const parsed = flag.parse(text)
   if (parsed !== undefined) return parsed
-  warnings.push(`${misread(flag.env, text, flag)}; using ${flag.shown ?? JSON.stringify(flag.initial)}`)
-  return flag.initial
+  warnings.push(
+    `${formatInvalidValue(flag.env, text, flag)}; using ${flag.defaultText ?? JSON.stringify(flag.defaultValue)}`,
+  )
+  return flag.defaultValue
 }
 
-function idleWarning(name: string, flag: Flag<unknown> | undefined): string[] {
-  return flag?.idle === undefined ? [] : [`${name} is accepted and has no effect: ${flag.idle}`]
+function buildNoEffectWarning(name: string, flag: Flag<unknown> | undefined): string[] {
+  return flag?.noEffectReason === undefined ? [] : [`${name} is accepted and has no effect: ${flag.noEffectReason}`]
 }
 
-function misread(name: string, text: string, { expected }: Flag<unknown>): string {
+function formatInvalidValue(name: string, text: string, { expected }: Flag<unknown>): string {
   return `${name} is ${JSON.stringify(text)}, which is not ${expected}`
 }

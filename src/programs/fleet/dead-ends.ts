@@ -5,12 +5,12 @@
  * other clusters.
  */
 
-import type { FleetOutcome } from '../../fleet/outcome-types.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/outcome-types.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { LEADS_TO } from '../../model/fleet.ts'
-import { isVisibleTo } from '../../model/tenancy.ts'
+import { LEADS_TO_ANNOTATION } from '../../model/fleet.ts'
+import { isInSameNamespace } from '../../model/tenancy.ts'
 
-export class DeadEnds {
+export class UnreachableBackendTracker {
   /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
   readonly #unknown = new Set<string>()
   /** `namespace/name` of the GlobalServices that expose a balancer. */
@@ -30,9 +30,10 @@ export class DeadEnds {
    * Records the evaluation of a GlobalService, or its deletion if null. Returns the balancers that must be reconciled
    * again.
    */
-  take(key: string, outcome: Pick<FleetOutcome, 'choices' | 'targets'> | null): readonly string[] {
-    if (!outcome) this.#balancers.delete(key)
-    const isUnknown = outcome?.choices.find(({ name }) => name === outcome.targets[0]?.cluster)?.flaw === 'unknown'
+  update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
+    if (!evaluation) this.#balancers.delete(key)
+    const isUnknown =
+      evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)?.impairment === 'unknown'
     if (isUnknown === this.#unknown.has(key)) return []
     if (isUnknown) this.#unknown.add(key)
     else this.#unknown.delete(key)
@@ -43,11 +44,11 @@ export class DeadEnds {
    * Returns why the balancer exposed by this GlobalService should receive no clients, or '' if it is healthy or the
    * GlobalService does not expose a balancer.
    */
-  whyNot(key: string, { metadata }: KubeObject): string {
-    const services = metadata.annotations[LEADS_TO]?.split(',')
+  checkBalancer(key: string, { metadata }: KubeObject): string {
+    const services = metadata.annotations[LEADS_TO_ANNOTATION]?.split(',')
     if (services) this.#balancers.add(key)
-    const mayRead = (service: string) => metadata.namespace === this.#namespace || isVisibleTo(key, service)
-    const lost = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
-    return lost === undefined ? '' : `its balancer reaches no cluster that serves ${lost}`
+    const mayRead = (service: string) => metadata.namespace === this.#namespace || isInSameNamespace(key, service)
+    const unreachable = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
+    return unreachable === undefined ? '' : `its balancer reaches no cluster that serves ${unreachable}`
   }
 }

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Types of the fleet controller's response to GET /api/v1/fleet. Times are Unix milliseconds. */
-import type { MemberFlaw } from '../../fleet/flaws.ts'
-import type { MemberCode } from '../../fleet/problems.ts'
+import type { MemberImpairment } from '../../fleet/flaws.ts'
+import type { MemberProblemCode } from '../../fleet/problems.ts'
 import type { MemberHealth } from '../../fleet/sighting.ts'
 
-export type FleetDocument = Readonly<{
+export type FleetStatusResponse = Readonly<{
   /** Name of the local cluster. */
   cluster: string
   /** Address and reachability of the witness, or null if there is none. */
   witness: Readonly<{ address: string; isReached: boolean }> | null
-  clusters: readonly FleetClusterDocument[]
-  services: readonly FleetServiceDocument[]
+  clusters: readonly FleetClusterSummary[]
+  services: readonly GlobalServiceSummary[]
   /** Zones that the clusters' DNS servers serve. Empty if there are no DNS servers. */
-  dns: readonly DnsZoneDocument[]
+  dns: readonly DnsZoneSummary[]
 }>
 
-export type DnsZoneDocument = Readonly<{
+export type DnsZoneSummary = Readonly<{
   zone: string
   /** NS and glue records for the zone file of the parent zone. */
   delegation: readonly string[]
@@ -23,7 +23,7 @@ export type DnsZoneDocument = Readonly<{
   forward: string
 }>
 
-export type FleetClusterDocument = Readonly<{
+export type FleetClusterSummary = Readonly<{
   name: string
   isReached: boolean
   sinceMs: number
@@ -33,7 +33,7 @@ export type FleetClusterDocument = Readonly<{
   pools: readonly string[]
 }>
 
-export type FleetServiceDocument = Readonly<{
+export type GlobalServiceSummary = Readonly<{
   namespace: string
   name: string
   /** The shared address, or '' if each cluster has a separate address. */
@@ -50,21 +50,21 @@ export type FleetServiceDocument = Readonly<{
   warnings?: readonly string[]
   /** The `lastHeartbeatTime` of the status in the local API server, present only if it is overdue. */
   staleSinceMs?: number
-  members: readonly FleetMemberDocument[]
+  members: readonly FleetMemberSummary[]
 }>
 
-export type FleetMemberDocument = Readonly<{
+export type FleetMemberSummary = Readonly<{
   cluster: string
   health: MemberHealth
   sinceMs: number
-  flaw: MemberFlaw
+  flaw: MemberImpairment
   announces: boolean
   /** The member's addresses. Empty if all clusters share one address. */
   addresses: readonly string[]
   /** Number of endpoints that can serve, or null if the cluster is unreachable. */
   endpoints: number | null
   /** Code of the member's problem, if it has one. */
-  code?: MemberCode | undefined
+  code?: MemberProblemCode | undefined
   /** The member's problem or the reason for its last probe failure, or '' if there is neither. */
   problem: string
 }>

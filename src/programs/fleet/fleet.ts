@@ -5,56 +5,61 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { FleetMemory } from '../../fleet/decide.ts'
-import { type Fingerprints, fingerprintOf, fingerprintsOf } from '../../fleet/fingerprint.ts'
+import type { RouteRankState } from '../../fleet/decide.ts'
+import { computeFingerprint, computeSpecFingerprints, type SpecFingerprints } from '../../fleet/fingerprint.ts'
 import type { GlobalService } from '../../fleet/global-service.ts'
-import type { Borders } from '../../fleet/named-addresses.ts'
-import { conclude } from '../../fleet/outcome.ts'
-import type { FleetOutcome, FleetSituation } from '../../fleet/outcome-types.ts'
+import type { AddressAllowlist } from '../../fleet/named-addresses.ts'
+import { evaluateGlobalService } from '../../fleet/outcome.ts'
+import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../../fleet/outcome-types.ts'
 import { parseGlobalService } from '../../fleet/parse-global-service.ts'
 import { chooseRemoteCopy, collectRemoteHostnames, restrictRemoteSpec } from '../../fleet/remote-spec.ts'
-import { reportOf } from '../../fleet/report.ts'
-import { type Seen, type Sight, seenNow, unseen } from '../../fleet/sighting.ts'
-import { wishOf } from '../../fleet/strict.ts'
+import { parseGlobalServiceStatus } from '../../fleet/report.ts'
+import {
+  createProbeHistory,
+  type HealthObservationInput,
+  type ObservedHealth,
+  observeMemberHealth,
+} from '../../fleet/sighting.ts'
+import { decideLeaseIntent } from '../../fleet/strict.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { getTenant } from '../../lib/fair-share.ts'
 import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { findTruncated } from '../../lib/object-limits.ts'
+import { findTruncatedField } from '../../lib/object-limits.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { FLEET_ADDRESS, fleetRouteOf, isDrainedBy } from '../../model/fleet.ts'
-import type { ClusterStates } from './cluster-states.ts'
-import { DeadEnds } from './dead-ends.ts'
-import { hear, listRemoteCopies } from './others/hear.ts'
-import type { RemoteClusters } from './others/other-clusters.ts'
-import type { OwnCluster } from './own-cluster.ts'
-import type { PoolWatch } from './pool-watch.ts'
-import type { ProbedMember, Prober } from './probing/prober.ts'
-import type { Publisher } from './publisher.ts'
-import type { Results } from './results.ts'
-import type { Strict } from './strict/strict.ts'
+import { FLEET_ADDRESS_ANNOTATION, isClusterDrained, parseFleetRoute } from '../../model/fleet.ts'
+import type { ClusterConnectivityTracker } from './cluster-states.ts'
+import { UnreachableBackendTracker } from './dead-ends.ts'
+import { listRemoteCopies, readRemoteMemberStatuses } from './others/hear.ts'
+import type { RemoteClusterReader } from './others/other-clusters.ts'
+import type { LocalClusterCache } from './own-cluster.ts'
+import type { PoolOverlapChecker } from './pool-watch.ts'
+import type { MemberHealthProber, ProbedMember } from './probing/prober.ts'
+import type { TrafficPublisher } from './publisher.ts'
+import type { GlobalServiceStatusWriter } from './results.ts'
+import type { SingleActiveCoordinator } from './strict/strict.ts'
 import { ThrottledTask } from './throttled-task.ts'
 
-export type FleetOptions = Readonly<{
+export type GlobalServiceReconcilerOptions = Readonly<{
   /** Name of the local cluster. */
   self: string
   /** Namespace in which the fleet controller runs. */
   namespace: string
-  own: OwnCluster
-  others: RemoteClusters
+  local: LocalClusterCache
+  remotes: RemoteClusterReader
   /** Addresses that remote clusters are allowed to report. */
-  borders: Borders
-  states: ClusterStates
-  pools: PoolWatch
-  prober: Pick<Prober, 'set' | 'sighting'>
+  allowlist: AddressAllowlist
+  connectivity: ClusterConnectivityTracker
+  poolChecker: PoolOverlapChecker
+  prober: Pick<MemberHealthProber, 'set' | 'getHistory'>
   /** The witness probe, or null if no witness is configured. */
   witness: Readonly<{ isReached: boolean }> | null
-  strict: Pick<Strict, 'view' | 'want' | 'forget'>
-  results: Results
-  publishers: readonly Publisher[]
+  singleActive: Pick<SingleActiveCoordinator, 'getQuorumState' | 'setIntent' | 'forget'>
+  statusWriter: GlobalServiceStatusWriter
+  publishers: readonly TrafficPublisher[]
   /** Returns whether this replica is the leader and may write. */
-  leads(): boolean
+  isLeader(): boolean
   clock: Clock
   log: Log
 }>
@@ -62,16 +67,16 @@ export type FleetOptions = Readonly<{
 /** Cached state of one GlobalService. */
 type Entry = {
   /** Whether the GlobalService exists in the local cluster. If not, it is tracked only for its hostnames. */
-  isOurs: boolean
+  isLocal: boolean
   /** Hash of the raw spec. `fingerprints` has the hashes of its parsed fields. */
   fingerprint: string
-  fingerprints: Fingerprints
+  fingerprints: SpecFingerprints
   /** The last valid version of the spec. */
   service: GlobalService
   /** Validation errors of the current version. */
   problems: readonly Problem[]
-  outcome: FleetOutcome | null
-  seen: ReadonlyMap<string, Seen>
+  evaluation: GlobalServiceEvaluation | null
+  observedHealth: ReadonlyMap<string, ObservedHealth>
   /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }
@@ -86,28 +91,30 @@ const TICK_MS = 1000
  * Reconciles all GlobalServices of the fleet. Every replica evaluates them, and only the leader writes to the API
  * server.
  */
-export class Fleet {
-  readonly #options: FleetOptions
+export class GlobalServiceReconciler {
+  readonly #options: GlobalServiceReconcilerOptions
   readonly #entries = new Map<string, Entry>()
   /** Probed members, keyed by GlobalService and then by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
-  readonly #deadEnds: DeadEnds
+  readonly #unreachableBackends: UnreachableBackendTracker
   #dirty = new Set<string>()
   /** Whether the next sync must reconcile all GlobalServices and compare the pools. */
-  #isWide = false
+  #needsFullSync = false
   readonly #task: ThrottledTask
   #isStarted = false
 
-  constructor(options: FleetOptions) {
+  constructor(options: GlobalServiceReconcilerOptions) {
     this.#options = options
-    this.#deadEnds = new DeadEnds(options.namespace)
-    this.#task = new ThrottledTask(options.clock, () => this.#turn())
+    this.#unreachableBackends = new UnreachableBackendTracker(options.namespace)
+    this.#task = new ThrottledTask(options.clock, () => this.#sync())
   }
 
   /** Latest evaluations of the local GlobalServices, keyed by `namespace/name`. */
-  get outcomes(): ReadonlyMap<string, FleetOutcome> {
+  get evaluations(): ReadonlyMap<string, GlobalServiceEvaluation> {
     return new Map(
-      [...this.#entries].flatMap(([key, { outcome, isOurs }]) => (outcome && isOurs ? [[key, outcome]] : [])),
+      [...this.#entries].flatMap(([key, { evaluation, isLocal }]) =>
+        evaluation && isLocal ? [[key, evaluation]] : [],
+      ),
     )
   }
 
@@ -118,7 +125,7 @@ export class Fleet {
   start(): void {
     this.#isStarted = true
     this.#tick()
-    this.change(null)
+    this.enqueue(null)
   }
 
   stop(): void {
@@ -129,25 +136,25 @@ export class Fleet {
    * Discards evaluations that were never written, so that the state stored on the Services takes precedence. Call it
    * when this replica becomes the leader.
    */
-  begin(): void {
-    this.#options.results.begin()
-    this.#options.pools.begin()
-    for (const entry of this.#entries.values()) entry.outcome = null
-    this.change(null)
+  onStartedLeading(): void {
+    this.#options.statusWriter.onStartedLeading()
+    this.#options.poolChecker.onStartedLeading()
+    for (const entry of this.#entries.values()) entry.evaluation = null
+    this.enqueue(null)
   }
 
   /**
    * Records that the local objects have been relisted since this replica became the leader. `leaderSince` is the
    * `acquireTime` of its Lease.
    */
-  confirm(leaderSince: string): void {
-    this.#options.results.confirm(leaderSince)
-    this.change(null)
+  confirmLeadership(leaderSince: string): void {
+    this.#options.statusWriter.confirmLeadership(leaderSince)
+    this.enqueue(null)
   }
 
   /** Schedules a reconcile of the GlobalService `namespace/name`, or of all GlobalServices if `key` is null. */
-  change(key: string | null): void {
-    if (key === null) this.#isWide = true
+  enqueue(key: string | null): void {
+    if (key === null) this.#needsFullSync = true
     else this.#dirty.add(key)
     this.#task.schedule()
   }
@@ -155,198 +162,210 @@ export class Fleet {
   #tick(): void {
     if (!this.#isStarted) return
     for (const [key, { service }] of this.#entries) {
-      if (service.failbackMs !== 0) this.change(key)
+      if (service.failbackMs !== 0) this.enqueue(key)
     }
     this.#options.clock.after(TICK_MS, () => this.#tick())
   }
 
-  #turn(): void {
+  #sync(): void {
     if (!this.#isStarted) return
-    const { own, others, states, pools, prober } = this.#options
-    states.compare(others)
-    if (!others.isSettled) return
-    if (this.#isWide) {
-      const theirs = others.names.map((name) => [name, others.get(name)?.pools ?? []] as const)
-      pools.compare([...own.pools.values()], new Map(theirs))
-      const all = [own.globalServices.keys(), own.orphans, others.services, this.#entries.keys()]
+    const { local, remotes, connectivity, poolChecker, prober } = this.#options
+    connectivity.update(remotes)
+    if (!remotes.hasSynced) return
+    if (this.#needsFullSync) {
+      const remotePools = remotes.names.map((name) => [name, remotes.get(name)?.pools ?? []] as const)
+      poolChecker.checkOverlaps([...local.pools.values()], new Map(remotePools))
+      const all = [local.globalServices.keys(), local.orphanedServices, remotes.services, this.#entries.keys()]
       for (const keys of all) for (const key of keys) this.#dirty.add(key)
     }
-    this.#isWide = false
+    this.#needsFullSync = false
     const dirty = this.#dirty
     this.#dirty = new Set()
     let isProbingChanged = false
     for (const key of dirty) isProbingChanged = this.#reconcile(key) || isProbingChanged
-    for (const publisher of this.#options.publishers) publisher.settled?.()
-    if (isProbingChanged) prober.set(this.#allProbed())
+    for (const publisher of this.#options.publishers) publisher.onSyncComplete?.()
+    if (isProbingChanged) prober.set(this.#listAllProbed())
   }
 
   /** Reconciles one GlobalService. Returns whether the set of probed members has changed. */
   #reconcile(key: string): boolean {
-    const { own, others, publishers } = this.#options
-    const copies = listRemoteCopies(others, key)
+    const { local, remotes, publishers } = this.#options
+    const copies = listRemoteCopies(remotes, key)
     // A resolver may query any of the DNS servers, including that of a cluster without the GlobalService.
-    const object = own.globalServices.get(key) ?? chooseRemoteCopy(copies)
-    const isProbingChanged = !own.unread.has(key) && (object ? this.#decide(key, object) : this.#forget(key))
+    const object = local.globalServices.get(key) ?? chooseRemoteCopy(copies)
+    const isProbingChanged =
+      !local.pendingFetch.has(key) && (object ? this.#reconcileExisting(key, object) : this.#reconcileDeleted(key))
     const entry = this.#entries.get(key)
-    const remote = collectRemoteHostnames(copies, entry?.isOurs ? entry.fingerprints : null)
-    for (const publisher of publishers) publisher.takeRemote?.(key, remote, entry?.outcome ?? null)
+    const remote = collectRemoteHostnames(copies, entry?.isLocal ? entry.fingerprints : null)
+    for (const publisher of publishers) publisher.publishRemote?.(key, remote, entry?.evaluation ?? null)
     return isProbingChanged
   }
 
   /** Cleans up after a deleted GlobalService. Returns whether the set of probed members has changed. */
-  #forget(key: string): boolean {
+  #reconcileDeleted(key: string): boolean {
     this.#entries.delete(key)
-    this.#options.strict.forget(key)
+    this.#options.singleActive.forget(key)
     this.#publish(key, null)
-    this.#options.results.release(key, this.#options.own.service(key))
-    return this.#probe(key, new Map())
+    this.#options.statusWriter.release(key, this.#options.local.service(key))
+    return this.#setProbed(key, new Map())
   }
 
   /**
    * Evaluates a GlobalService, then publishes and writes the result. Returns whether the set of probed members has
    * changed.
    */
-  #decide(key: string, object: KubeObject): boolean {
-    const { results, own, leads } = this.#options
-    const { entry, problems } = this.#read(key, object)
+  #reconcileExisting(key: string, object: KubeObject): boolean {
+    const { statusWriter, local, isLeader } = this.#options
+    const { entry, problems } = this.#updateEntry(key, object)
     if (!entry) {
       this.#entries.delete(key)
-      this.#options.strict.forget(key)
+      this.#options.singleActive.forget(key)
       this.#publish(key, null)
-      if (own.globalServices.has(key)) results.refuse(key, object, problems)
-      return this.#probe(key, new Map())
+      if (local.globalServices.has(key)) statusWriter.writeInvalid(key, object, problems)
+      return this.#setProbed(key, new Map())
     }
-    const { scene, probed } = this.#gather(key, entry, object)
-    const outcome = this.#conclude(key, entry, scene)
-    if (leads() && entry.isOurs) this.#say(key, entry.outcome?.status.serving ?? servingIn(object), outcome)
-    entry.outcome = outcome
-    entry.seen = scene.sightings
-    entry.addresses = scene.addresses
-    this.#publish(key, entry.isOurs ? outcome : null)
+    const { input, probed } = this.#buildInput(key, entry, object)
+    const evaluation = this.#evaluate(key, entry, input)
+    if (isLeader() && entry.isLocal)
+      this.#logTrafficChange(key, entry.evaluation?.status.serving ?? readServingClusters(object), evaluation)
+    entry.evaluation = evaluation
+    entry.observedHealth = input.observedHealth
+    entry.addresses = input.addresses
+    this.#publish(key, entry.isLocal ? evaluation : null)
     const { publishers, prober, self } = this.#options
-    if (!entry.isOurs) {
-      results.release(key, own.service(key))
-      return this.#probe(key, probed)
+    if (!entry.isLocal) {
+      statusWriter.release(key, local.service(key))
+      return this.#setProbed(key, probed)
     }
-    const unpublished = publishers.flatMap((publisher) => publisher.problemOf(key) ?? [])
-    const isConfirmed = !probed.has(self) || (prober.sighting(memberKey(key, self))?.health ?? 'unknown') !== 'unknown'
-    results.write(key, { outcome, object, service: own.service(key), problems, unpublished, isConfirmed })
-    return this.#probe(key, probed)
+    const publishProblems = publishers.flatMap((publisher) => publisher.getProblem(key) ?? [])
+    const isConfirmed =
+      !probed.has(self) || (prober.getHistory(formatMemberKey(key, self))?.health ?? 'unknown') !== 'unknown'
+    statusWriter.write(key, { evaluation, object, service: local.service(key), problems, publishProblems, isConfirmed })
+    return this.#setProbed(key, probed)
   }
 
-  #conclude(key: string, { isOurs, service }: Entry, scene: FleetSituation): FleetOutcome {
-    const { strict, own } = this.#options
-    if (!isOurs || !service.isStrict) {
-      strict.forget(key)
-      return conclude(scene)
+  #evaluate(key: string, { isLocal, service }: Entry, input: GlobalServiceEvaluationInput): GlobalServiceEvaluation {
+    const { singleActive, local } = this.#options
+    if (!isLocal || !service.isStrict) {
+      singleActive.forget(key)
+      return evaluateGlobalService(input)
     }
-    const outcome = conclude({ ...scene, leases: strict.view(key), withdrawal: own.findWithdrawalProblem(key) })
-    strict.want(key, scene.members, wishOf(outcome, scene))
-    return outcome
+    const evaluation = evaluateGlobalService({
+      ...input,
+      leases: singleActive.getQuorumState(key),
+      withdrawal: local.findWithdrawalProblem(key),
+    })
+    singleActive.setIntent(key, input.members, decideLeaseIntent(evaluation, input))
+    return evaluation
   }
 
-  #publish(key: string, outcome: FleetOutcome | null): void {
-    for (const publisher of this.#options.publishers) publisher.take(key, outcome)
-    for (const balancer of this.#deadEnds.take(key, outcome)) this.change(balancer)
+  #publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    for (const publisher of this.#options.publishers) publisher.publish(key, evaluation)
+    for (const balancer of this.#unreachableBackends.update(key, evaluation)) this.enqueue(balancer)
   }
 
   /** Parses a GlobalService into its cache entry. While the object is invalid, its last valid version stays in use. */
-  #read(key: string, object: KubeObject): Readonly<{ entry: Entry | null; problems: readonly Problem[] }> {
-    const { self, own, others } = this.#options
-    const isOurs = own.globalServices.has(key)
+  #updateEntry(key: string, object: KubeObject): Readonly<{ entry: Entry | null; problems: readonly Problem[] }> {
+    const { self, local, remotes } = this.#options
+    const isLocal = local.globalServices.has(key)
     const before = this.#entries.get(key)
-    const known = before?.isOurs === isOurs ? before : null
-    const truncated = findTruncated(object.metadata, 'spec', 'metadata.annotations')
-    const fingerprint = fingerprintOf([object['spec'], isOurs ? truncated : others.names])
-    if (known?.fingerprint === fingerprint) return { entry: known, problems: known.problems }
-    const read = parseGlobalService(object)
-    const fingerprints = fingerprintsOf(object)
-    if (!read.ok) {
-      if (known) Object.assign(known, { fingerprint, fingerprints, problems: read.problems })
-      return { entry: known, problems: read.problems }
+    const existing = before?.isLocal === isLocal ? before : null
+    const truncated = findTruncatedField(object.metadata, 'spec', 'metadata.annotations')
+    const fingerprint = computeFingerprint([object['spec'], isLocal ? truncated : remotes.names])
+    if (existing?.fingerprint === fingerprint) return { entry: existing, problems: existing.problems }
+    const parsed = parseGlobalService(object)
+    const fingerprints = computeSpecFingerprints(object)
+    if (!parsed.ok) {
+      if (existing) Object.assign(existing, { fingerprint, fingerprints, problems: parsed.problems })
+      return { entry: existing, problems: parsed.problems }
     }
-    const said = reportOf(object['status'])
-    const seen = said?.report.sightings ?? new Map<string, Seen>()
+    const storedStatus = parseGlobalServiceStatus(object['status'])
+    const observedHealth = storedStatus?.report.observedHealth ?? new Map<string, ObservedHealth>()
     const entry = {
-      outcome: null,
-      seen,
-      addresses: said?.addresses ?? new Map<string, readonly Ip[]>(),
-      ...known,
+      evaluation: null,
+      observedHealth,
+      addresses: storedStatus?.addresses ?? new Map<string, readonly Ip[]>(),
+      ...existing,
       fingerprint,
       fingerprints,
-      isOurs,
-      service: isOurs ? read.service : restrictRemoteSpec(read.service, self, others.names),
+      isLocal,
+      service: isLocal ? parsed.service : restrictRemoteSpec(parsed.service, self, remotes.names),
       problems: [],
     }
     this.#entries.set(key, entry)
     return { entry, problems: [] }
   }
 
-  #gather(key: string, entry: Entry, object: KubeObject) {
-    const { self, own, others, witness, clock, leads } = this.#options
-    const { service, fingerprints, outcome } = entry
-    const members = service.clusters ?? [self, ...others.names].toSorted()
-    const strangers = members.filter((name) => name !== self)
-    const { member, endpoints } = entry.isOurs ? own.member(key, service) : { member: null, endpoints: 0 }
+  #buildInput(key: string, entry: Entry, object: KubeObject) {
+    const { self, local, remotes, witness, clock, isLeader } = this.#options
+    const { service, fingerprints, evaluation } = entry
+    const members = service.clusters ?? [self, ...remotes.names].toSorted()
+    const remoteMembers = members.filter((name) => name !== self)
+    const { member, endpoints } = entry.isLocal ? local.member(key, service) : { member: null, endpoints: 0 }
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
-    const asked = { key, fingerprints, shared, addresses: entry.addresses }
-    const { places, addresses, ...heard } = hear(this.#options, asked, strangers)
-    const probeAt = new Map([...places, [self, member?.probeAt ?? []]])
-    const probed = probedMembers(service, probeAt, getTenant(key))
-    const scene: FleetSituation = {
+    const query = { key, fingerprints, shared, addresses: entry.addresses }
+    const { probeAddresses, addresses, ...remote } = readRemoteMemberStatuses(this.#options, query, remoteMembers)
+    const probeAt = new Map([...probeAddresses, [self, member?.probeAt ?? []]])
+    const probed = buildProbedMembers(service, probeAt, getTenant(key))
+    const input: GlobalServiceEvaluationInput = {
       service,
       self,
       members,
-      own: { member, endpoints, isDrained: isDrainedBy(object.metadata.annotations, self) },
-      ...heard,
-      sightings: new Map(
+      local: { member, endpoints, isDrained: isClusterDrained(object.metadata.annotations, self) },
+      ...remote,
+      observedHealth: new Map(
         members.map((name) => {
-          const report = name === self ? { endpoints } : heard.said.get(name)?.report
+          const report = name === self ? { endpoints } : remote.remoteStatuses.get(name)?.report
           return [
             name,
-            this.#see(memberKey(key, name), {
-              isOwn: name === self,
+            this.#observeHealth(formatMemberKey(key, name), {
+              isLocal: name === self,
               isProbed: probed.has(name),
-              why: name === self ? this.#deadEnds.whyNot(key, object) : '',
+              reason: name === self ? this.#unreachableBackends.checkBalancer(key, object) : '',
               report,
-              before: entry.seen.get(name),
+              previous: entry.observedHealth.get(name),
             }),
           ]
         }),
       ),
       addresses: new Map([...addresses, [self, member?.ips ?? []] as const]),
-      isConnected: (witness?.isReached ?? false) || strangers.some((name) => this.#reaches(key, name)),
+      isConnected: (witness?.isReached ?? false) || remoteMembers.some((name) => this.#isReachable(key, name)),
       hasWitness: witness !== null,
-      before: (leads() ? outcome?.memory : null) ?? restored(service, own.service(key), object),
+      previous: (isLeader() ? evaluation?.decision : null) ?? restoreRouteState(service, local.service(key), object),
       nowMs: clock.monotonicMs(),
     }
-    return { scene, probed }
+    return { input, probed }
   }
 
   /** Returns the observed health of a member. A non-empty `reason` marks it as down regardless of the probes. */
-  #see(
+  #observeHealth(
     member: string,
     {
       isProbed,
-      why,
-      ...sight
-    }: Pick<Sight, 'isOwn' | 'report' | 'before'> & Readonly<{ isProbed: boolean; why: string }>,
-  ): Seen {
+      reason,
+      ...observation
+    }: Pick<HealthObservationInput, 'isLocal' | 'report' | 'previous'> &
+      Readonly<{ isProbed: boolean; reason: string }>,
+  ): ObservedHealth {
     const { prober, clock } = this.#options
     const nowMs = clock.wallMs()
-    const probed = isProbed ? (prober.sighting(member) ?? unseen(nowMs)) : undefined
-    return seenNow({ ...sight, probed: why === '' ? probed : { ...unseen(nowMs), health: 'down', why }, nowMs })
+    const probed = isProbed ? (prober.getHistory(member) ?? createProbeHistory(nowMs)) : undefined
+    return observeMemberHealth({
+      ...observation,
+      probeHistory: reason === '' ? probed : { ...createProbeHistory(nowMs), health: 'down', reason },
+      nowMs,
+    })
   }
 
   /** Returns whether a member's API server responds or its last probe succeeded. */
-  #reaches(key: string, cluster: string): boolean {
-    const { others, prober } = this.#options
-    if (others.get(cluster)?.isAnswering) return true
-    return (prober.sighting(memberKey(key, cluster))?.inRow ?? 0) > 0
+  #isReachable(key: string, cluster: string): boolean {
+    const { remotes, prober } = this.#options
+    if (remotes.get(cluster)?.isResponding) return true
+    return (prober.getHistory(formatMemberKey(key, cluster))?.streak ?? 0) > 0
   }
 
   /** Replaces the probed members of a GlobalService, keyed by cluster. Returns whether they have changed. */
-  #probe(key: string, probed: ReadonlyMap<string, ProbedMember>): boolean {
+  #setProbed(key: string, probed: ReadonlyMap<string, ProbedMember>): boolean {
     if (isDeepStrictEqual(this.#probed.get(key) ?? new Map(), probed)) return false
     if (probed.size > 0) this.#probed.set(key, probed)
     else this.#probed.delete(key)
@@ -354,26 +373,30 @@ export class Fleet {
   }
 
   /** Returns the probed members of all GlobalServices, keyed as the prober expects. */
-  #allProbed(): ReadonlyMap<string, ProbedMember> {
+  #listAllProbed(): ReadonlyMap<string, ProbedMember> {
     const all = new Map<string, ProbedMember>()
     for (const [key, members] of this.#probed) {
-      for (const [cluster, member] of members) all.set(memberKey(key, cluster), member)
+      for (const [cluster, member] of members) all.set(formatMemberKey(key, cluster), member)
     }
     return all
   }
 
-  #say(service: string, before: readonly string[], { status: { serving, message, report } }: FleetOutcome): void {
+  #logTrafficChange(
+    service: string,
+    before: readonly string[],
+    { status: { serving, message, report } }: GlobalServiceEvaluation,
+  ): void {
     if (isDeepStrictEqual(before, serving)) return
     // The move is attributed to the latest health transition among the clusters that started or stopped serving.
     const moved = new Set(before).symmetricDifference(new Set(serving))
-    const sinceMs = Math.max(0, ...[...moved].map((cluster) => report.sightings.get(cluster)?.sinceMs ?? 0))
+    const sinceMs = Math.max(0, ...[...moved].map((cluster) => report.observedHealth.get(cluster)?.sinceMs ?? 0))
     const details = { from: before, to: serving, since: new Date(sinceMs).toISOString() }
     this.#options.log.info(`traffic: ${message}`, { event: 'trafficMoved', service, details })
   }
 }
 
 /** Returns the prober's key for one member of a GlobalService. */
-function memberKey(service: string, cluster: string): string {
+function formatMemberKey(service: string, cluster: string): string {
   return `${service}/${cluster}`
 }
 
@@ -381,31 +404,35 @@ function memberKey(service: string, cluster: string): string {
  * Returns the members to probe, keyed by cluster. The tenant combines the namespace and the cluster, because either can
  * make a probe hang.
  */
-function probedMembers(
+function buildProbedMembers(
   { healthCheck: check }: GlobalService,
-  places: ReadonlyMap<string, readonly string[]>,
+  probeAddresses: ReadonlyMap<string, readonly string[]>,
   namespace: string,
 ): ReadonlyMap<string, ProbedMember> {
   if (!check) return new Map()
-  const probed = [...places].filter(([, at]) => at.length > 0)
-  return new Map(probed.map(([name, at]) => [name, { check, places: at, tenant: `${namespace}/${name}` }]))
+  const probed = [...probeAddresses].filter(([, at]) => at.length > 0)
+  return new Map(probed.map(([name, at]) => [name, { check, probeAddresses: at, tenant: `${namespace}/${name}` }]))
 }
 
 /**
  * Restores the route that a previous process or another replica decided. With a shared address it is read from the
  * Service annotations, which the speakers act on, and otherwise from the status.
  */
-function restored({ address }: GlobalService, service: KubeObject | null, { status }: KubeObject): FleetMemory | null {
-  const memory = { fineSinceMs: new Map<string, number>(), isRestored: true } as const
+function restoreRouteState(
+  { address }: GlobalService,
+  service: KubeObject | null,
+  { status }: KubeObject,
+): RouteRankState | null {
+  const state = { healthySinceMs: new Map<string, number>(), isRestored: true } as const
   if (!address) {
-    const rank = reportOf(status)?.report.rank
+    const rank = parseGlobalServiceStatus(status)?.report.rank
     if (rank === undefined) return null
-    return { ...memory, route: rank === null ? { announces: false } : { announces: true, rank } }
+    return { ...state, route: rank === null ? { announces: false } : { announces: true, rank } }
   }
-  if (service?.metadata.annotations[FLEET_ADDRESS] === undefined) return null
-  return { ...memory, route: fleetRouteOf(service.metadata) }
+  if (service?.metadata.annotations[FLEET_ADDRESS_ANNOTATION] === undefined) return null
+  return { ...state, route: parseFleetRoute(service.metadata) }
 }
 
-function servingIn({ status }: KubeObject): readonly string[] {
-  return reportOf(status)?.serving ?? []
+function readServingClusters({ status }: KubeObject): readonly string[] {
+  return parseGlobalServiceStatus(status)?.serving ?? []
 }

@@ -7,58 +7,63 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { type SimController, SimFleet, ZONE } from '../../../test/sim/fleet-controllers.ts'
+import { SIM_DNS_ZONE, SimFleet, type SimFleetController } from '../../../test/sim/fleet-controllers.ts'
 import { streamList } from '../../../test/sim/list-stream.ts'
 import { GLOBAL_SERVICE_LABEL } from '../../fleet/dns-rivals.ts'
-import { KubeFault } from '../../kube/api.ts'
+import { KubeError } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
 import type { StatusWrite } from '../../lib/object.ts'
-import { LEADS_TO } from '../../model/fleet.ts'
-import { DnsEndpoints } from './external-dns/dns-endpoints.ts'
+import { LEADS_TO_ANNOTATION } from '../../model/fleet.ts'
+import { ExternalDnsPublisher } from './external-dns/dns-endpoints.ts'
 
 const MARK = 'secret'
 const TENANT = 'tenant'
 const FOREIGN = `${MARK}-namespace`
 const CLUSTERS = ['a', 'b']
 /** A hostname that both namespaces claim. */
-const CONTESTED = `www.${ZONE}`
+const SHARED_HOSTNAME = `www.${SIM_DNS_ZONE}`
 
-type World = { fleet: SimFleet; dnsEndpoints: readonly object[]; isListBroken: boolean; writes: StatusWrite[] }
-type Step = (world: World) => void
+type Fixture = { fleet: SimFleet; dnsEndpoints: readonly object[]; isListBroken: boolean; writes: StatusWrite[] }
+type Step = (fixture: Fixture) => void
 
-function addExternalDns(world: World, { own, fleet, publishers }: SimController): void {
+function addExternalDns(fixture: Fixture, { localCluster, fleet, publishers }: SimFleetController): void {
   // The API server's error message includes the name of the object that it cannot decode.
   const message = `cannot decode /registry/externaldns.k8s.io/dnsendpoints/${FOREIGN}/${MARK}`
   const stream = () => {
-    if (world.isListBroken) throw new KubeFault({ code: 'unavailable', status: 500, retryAfterMs: null }, message)
-    return streamList(world.dnsEndpoints)
+    if (fixture.isListBroken) throw new KubeError({ code: 'unavailable', status: 500, retryAfterMs: null }, message)
+    return streamList(fixture.dnsEndpoints)
   }
   const api = { request: () => Promise.resolve({}), stream, close() {} }
-  const common = { api, own, clock: world.fleet.clock, log: createLog('none'), leads: () => true }
-  const onChange = (key: string) => fleet.change(key)
-  publishers.push(new DnsEndpoints({ ...common, annotationPrefix: '', hasWitness: false, onChange }))
+  const common = { api, local: localCluster, clock: fixture.fleet.clock, log: createLog('none'), isLeader: () => true }
+  const onChange = (key: string) => fleet.enqueue(key)
+  publishers.push(new ExternalDnsPublisher({ ...common, annotationPrefix: '', hasWitness: false, onChange }))
 }
 
-function createWorld(): World {
-  const world: World = { fleet: new SimFleet(CLUSTERS), dnsEndpoints: [], isListBroken: false, writes: [] }
-  for (const controller of world.fleet.controllers.values()) {
-    controller.onWrite = (write) => world.writes.push(write)
-    addExternalDns(world, controller)
+function createFixture(): Fixture {
+  const fixture: Fixture = { fleet: new SimFleet(CLUSTERS), dnsEndpoints: [], isListBroken: false, writes: [] }
+  for (const controller of fixture.fleet.controllers.values()) {
+    controller.onWrite = (write) => fixture.writes.push(write)
+    addExternalDns(fixture, controller)
   }
-  return world
+  return fixture
 }
 
 /**
  * Generates steps that apply GlobalServices in a namespace. Every string in them contains `prefix`, except
- * SHARED_HOSTNAME and the tenant's guess in `LEADS_TO`.
+ * SHARED_HOSTNAME and the tenant's guess in `LEADS_TO_ANNOTATION`.
  */
 function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   const choices = fc.record({
     clusters: fc.constantFrom(CLUSTERS, CLUSTERS, ['a'], ['b']),
     name: fc.constantFrom(`${prefix}-a`, `${prefix}-b`),
-    hostnames: fc.subarray([CONTESTED, `${prefix}.${ZONE}`, `*.${prefix}.${ZONE}`], { minLength: 1 }),
+    hostnames: fc.subarray([SHARED_HOSTNAME, `${prefix}.${SIM_DNS_ZONE}`, `*.${prefix}.${SIM_DNS_ZONE}`], {
+      minLength: 1,
+    }),
     extra: fc.constantFrom({}, {}, {}, { address: '192.0.2.50' }, { policy: prefix }, null),
-    annotations: fc.constantFrom({ [prefix]: prefix }, { [LEADS_TO]: `${FOREIGN}/${MARK}-a,${FOREIGN}/${MARK}-b` }),
+    annotations: fc.constantFrom(
+      { [prefix]: prefix },
+      { [LEADS_TO_ANNOTATION]: `${FOREIGN}/${MARK}-a,${FOREIGN}/${MARK}-b` },
+    ),
     endpoints: fc.constantFrom(0, 1),
   })
   return choices.map(({ clusters, name, hostnames, extra, ...options }) => ({ fleet }) => {
@@ -67,9 +72,9 @@ function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   })
 }
 
-const RIVAL = {
+const FOREIGN_DNS_ENDPOINT = {
   metadata: { namespace: FOREIGN, name: MARK, labels: { [GLOBAL_SERVICE_LABEL]: MARK } },
-  spec: { endpoints: [CONTESTED, `${MARK}.${ZONE}`].map((dnsName) => ({ dnsName, targets: [MARK] })) },
+  spec: { endpoints: [SHARED_HOSTNAME, `${MARK}.${SIM_DNS_ZONE}`].map((dnsName) => ({ dnsName, targets: [MARK] })) },
 }
 const steps = fc.oneof(
   { arbitrary: generateSteps(TENANT, 'own'), weight: 3 },
@@ -77,11 +82,11 @@ const steps = fc.oneof(
   fc.boolean().map(
     (isCut): Step =>
       ({ fleet }) =>
-        fleet.setCut('a', 'b', isCut),
+        fleet.setPartitioned('a', 'b', isCut),
   ),
   fc.constantFrom<Step>(
-    (world) => void (world.dnsEndpoints = [RIVAL]),
-    (world) => void (world.isListBroken = !world.isListBroken),
+    (fixture) => void (fixture.dnsEndpoints = [FOREIGN_DNS_ENDPOINT]),
+    (fixture) => void (fixture.isListBroken = !fixture.isListBroken),
   ),
 )
 
@@ -100,12 +105,12 @@ const EXPECTED = [
 test("the fleet controller leaks no string of another namespace into a tenant's statuses or annotations", async () => {
   const missing = new Set(EXPECTED)
   const property = fc.asyncProperty(fc.array(steps, { minLength: 15, maxLength: 20 }), async (history) => {
-    const world = createWorld()
+    const fixture = createFixture()
     for (const step of history) {
-      step(world)
-      await world.fleet.settle()
+      step(fixture)
+      await fixture.fleet.settle()
     }
-    for (const write of world.writes.filter(({ object }) => object.namespace === TENANT)) {
+    for (const write of fixture.writes.filter(({ object }) => object.namespace === TENANT)) {
       const text = JSON.stringify(write)
       assert.ok(!text.includes(MARK), text)
       for (const part of missing) if (text.includes(part)) missing.delete(part)
@@ -115,21 +120,27 @@ test("the fleet controller leaks no string of another namespace into a tenant's 
   assert.deepEqual([...missing], [])
 })
 
-for (const [namespace, isTold] of [
+for (const [namespace, isRevealed] of [
   [TENANT, false],
   [FOREIGN, true],
   ['metallb-system', true],
 ] as const) {
-  test(`a balancer annotated with ${LEADS_TO} in ${namespace} ${isTold ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
-    const { fleet, writes } = createWorld()
-    const [key, spec] = [`${FOREIGN}/shop`, { hostnames: [CONTESTED] }]
+  test(`a balancer annotated with ${LEADS_TO_ANNOTATION} in ${namespace} ${isRevealed ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
+    const { fleet, writes } = createFixture()
+    const [key, spec] = [`${FOREIGN}/shop`, { hostnames: [SHARED_HOSTNAME] }]
     for (const cluster of CLUSTERS) fleet.get(cluster).apply(key, spec)
-    fleet.get('a').apply(`${namespace}/balancer`, { hostnames: [`lb.${ZONE}`] }, { annotations: { [LEADS_TO]: key } })
+    fleet
+      .get('a')
+      .apply(
+        `${namespace}/balancer`,
+        { hostnames: [`lb.${SIM_DNS_ZONE}`] },
+        { annotations: { [LEADS_TO_ANNOTATION]: key } },
+      )
     await fleet.settle()
-    fleet.setCut('a', 'b', true)
+    fleet.setPartitioned('a', 'b', true)
     fleet.get('a').apply(key, spec, { endpoints: 0 })
     await fleet.settle()
     const written = JSON.stringify(writes.filter(({ object }) => object.name === 'balancer'))
-    assert.equal(written.includes(`reaches no cluster that serves ${key}`), isTold, written)
+    assert.equal(written.includes(`reaches no cluster that serves ${key}`), isRevealed, written)
   })
 }

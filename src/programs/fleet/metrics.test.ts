@@ -1,33 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { conclude } from '../../fleet/outcome.ts'
+import { evaluateGlobalService } from '../../fleet/outcome.ts'
 import { parseGlobalService } from '../../fleet/parse-global-service.ts'
-import { Metrics } from '../../lib/metrics.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
 import { registerFleetMetrics } from './metrics.ts'
 
 /** Returns the evaluation of a GlobalService whose Service is missing in cluster a. */
-function outcome() {
+function buildEvaluation() {
   const metadata = { namespace: 'default', name: 'shop', labels: {}, annotations: {} }
-  const read = parseGlobalService({
+  const parsed = parseGlobalService({
     apiVersion: 'fleet.metallb.io/v1alpha1',
     kind: 'GlobalService',
     metadata,
     spec: {},
   })
-  assert.ok(read.ok)
-  return conclude({
-    service: read.service,
+  assert.ok(parsed.ok)
+  return evaluateGlobalService({
+    service: parsed.service,
     self: 'a',
     members: ['a'],
-    own: { member: null, endpoints: 0, isDrained: false },
-    said: new Map(),
+    local: { member: null, endpoints: 0, isDrained: false },
+    remoteStatuses: new Map(),
     problems: new Map(),
-    sightings: new Map(),
+    observedHealth: new Map(),
     addresses: new Map(),
     isConnected: true,
     hasWitness: false,
-    before: null,
+    previous: null,
     nowMs: 0,
   })
 }
@@ -37,15 +37,15 @@ const CASES: readonly (readonly [boolean, readonly string[]])[] = [
   [true, ['memberMissing', 'dnsUnreachable']],
   [false, ['dnsUnreachable']],
 ]
-for (const [leads, expected] of CASES) {
-  test(`metallb_fleet_problems on a replica that ${leads ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, () => {
-    const metrics = new Metrics()
+for (const [isLeader, expected] of CASES) {
+  test(`metallb_fleet_problems on a replica that ${isLeader ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, () => {
+    const metrics = new MetricRegistry()
     registerFleetMetrics(metrics, {
-      leads: () => leads,
-      fleet: { outcomes: new Map([['default/shop', outcome()]]) },
+      isLeader: () => isLeader,
+      fleet: { evaluations: new Map([['default/shop', buildEvaluation()]]) },
       states: { all: new Map() },
       pools: { problems: [] },
-      publishers: [{ problemOf: () => ({ code: 'dnsUnreachable', message: 'the DNS server is down' }) }],
+      publishers: [{ getProblem: () => ({ code: 'dnsUnreachable', message: 'the DNS server is down' }) }],
     })
     const found = [...metrics.render().matchAll(/^metallb_fleet_problems{code="(\w+)"} 1$/gm)].map(([, code]) => code)
     assert.deepEqual(found, expected)

@@ -5,38 +5,38 @@
  * while there is no leader.
  */
 
-import type { FleetOutcome } from '../../fleet/outcome-types.ts'
-import type { Sample } from '../../lib/metric.ts'
-import type { Metrics } from '../../lib/metrics.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/outcome-types.ts'
+import type { MetricSample } from '../../lib/metric.ts'
+import type { MetricRegistry } from '../../lib/metrics.ts'
 import type { Problem } from '../../lib/problem.ts'
-import type { Publisher } from './publisher.ts'
+import type { TrafficPublisher } from './publisher.ts'
 
-export type FleetReadings = Readonly<{
-  leads(): boolean
-  fleet: Readonly<{ outcomes: ReadonlyMap<string, FleetOutcome> }>
+export type FleetMetricSources = Readonly<{
+  isLeader(): boolean
+  fleet: Readonly<{ evaluations: ReadonlyMap<string, GlobalServiceEvaluation> }>
   /** Connectivity of the remote clusters. */
   states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReached: boolean }>> }>
   /** Problems of the local pools. */
   pools: Readonly<{ problems: readonly Problem[] }>
-  publishers: readonly Pick<Publisher, 'problemOf'>[]
+  publishers: readonly Pick<TrafficPublisher, 'getProblem'>[]
 }>
 
-const MEMBER = ['namespace', 'name', 'cluster'] as const
-type Member = (typeof MEMBER)[number]
+const MEMBER_LABELS = ['namespace', 'name', 'cluster'] as const
+type MemberLabel = (typeof MEMBER_LABELS)[number]
 
 /** Registers the metallb_fleet_* gauges, which are computed from the given sources on each scrape. */
 export function registerFleetMetrics(
-  metrics: Metrics,
-  { leads, fleet, states, pools, publishers }: FleetReadings,
+  metrics: MetricRegistry,
+  { isLeader, fleet, states, pools, publishers }: FleetMetricSources,
 ): void {
-  const ofMembers = (value: (outcome: FleetOutcome, cluster: string) => boolean | null) => {
-    return function* (): Generator<Sample<Member>> {
-      if (!leads()) return
-      for (const outcome of fleet.outcomes.values()) {
-        const { namespace, name } = outcome.service
-        for (const cluster of outcome.members) {
-          const is = value(outcome, cluster)
-          if (is !== null) yield [{ namespace, name, cluster }, Number(is)]
+  const collectPerMember = (value: (evaluation: GlobalServiceEvaluation, cluster: string) => boolean | null) => {
+    return function* (): Generator<MetricSample<MemberLabel>> {
+      if (!isLeader()) return
+      for (const evaluation of fleet.evaluations.values()) {
+        const { namespace, name } = evaluation.service
+        for (const cluster of evaluation.members) {
+          const result = value(evaluation, cluster)
+          if (result !== null) yield [{ namespace, name, cluster }, Number(result)]
         }
       }
     }
@@ -45,30 +45,30 @@ export function registerFleetMetrics(
     .gauge('metallb_fleet_cluster_up', '1 for each other cluster whose fleet controller can be read, else 0.', [
       'cluster',
     ])
-    .readFrom(() =>
-      leads() ? [...states.all].map(([cluster, { isReached }]) => [{ cluster }, Number(isReached)] as const) : [],
+    .setCollector(() =>
+      isLeader() ? [...states.all].map(([cluster, { isReached }]) => [{ cluster }, Number(isReached)] as const) : [],
     )
   metrics
-    .gauge('metallb_fleet_member_up', '1 for each cluster of a GlobalService that can serve, else 0.', MEMBER)
-    .readFrom(
-      ofMembers(({ status }, cluster) => {
-        const health = status.report.sightings.get(cluster)?.health ?? 'unknown'
+    .gauge('metallb_fleet_member_up', '1 for each cluster of a GlobalService that can serve, else 0.', MEMBER_LABELS)
+    .setCollector(
+      collectPerMember(({ status }, cluster) => {
+        const health = status.report.observedHealth.get(cluster)?.health ?? 'unknown'
         return health === 'unknown' ? null : health === 'up'
       }),
     )
   metrics
-    .gauge('metallb_fleet_serving', '1 for each cluster that clients of a GlobalService reach, else 0.', MEMBER)
-    .readFrom(ofMembers(({ status }, cluster) => status.serving.includes(cluster)))
+    .gauge('metallb_fleet_serving', '1 for each cluster that clients of a GlobalService reach, else 0.', MEMBER_LABELS)
+    .setCollector(collectPerMember(({ status }, cluster) => status.serving.includes(cluster)))
   metrics
     .gauge('metallb_fleet_problems', 'Problems of GlobalServices and clusters, by code.', ['code'])
-    .readFrom(() => {
+    .setCollector(() => {
       const counts = new Map<string, number>()
-      const members = [...fleet.outcomes.values()].flatMap(({ status }) => [...status.problems.values()])
-      const shared = leads() ? [...members, ...pools.problems] : []
-      const unpublished = [...fleet.outcomes.keys()].flatMap((key) =>
-        publishers.flatMap((one) => one.problemOf(key) ?? []),
+      const members = [...fleet.evaluations.values()].flatMap(({ status }) => [...status.problems.values()])
+      const shared = isLeader() ? [...members, ...pools.problems] : []
+      const publishProblems = [...fleet.evaluations.keys()].flatMap((key) =>
+        publishers.flatMap((one) => one.getProblem(key) ?? []),
       )
-      for (const { code } of [...shared, ...unpublished]) counts.set(code, (counts.get(code) ?? 0) + 1)
+      for (const { code } of [...shared, ...publishProblems]) counts.set(code, (counts.get(code) ?? 0) + 1)
       return [...counts].map(([code, count]) => [{ code }, count] as const)
     })
 }

@@ -4,43 +4,44 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject, StatusWrite } from '../../lib/object.ts'
-import { PoolWatch } from './pool-watch.ts'
+import { PoolOverlapChecker } from './pool-watch.ts'
 
-function rig() {
+function createFixture() {
   const writes: StatusWrite[] = []
-  const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const place = { self: 'a', namespace: 'metallb-system', clock: new SimClock(), log: createLog('none') }
-  return { writes, watch: new PoolWatch({ ...place, writer, leads: () => true }) }
+  const writer = { enqueueStatus: (write: StatusWrite) => writes.push(write) }
+  const options = { self: 'a', namespace: 'metallb-system', clock: new SimClock(), log: createLog('none') }
+  return { writes, checker: new PoolOverlapChecker({ ...options, writer, isLeader: () => true }) }
 }
 
-function pool(addresses: readonly string[], fields: object = {}): KubeObject {
+function buildPool(addresses: readonly string[], fields: object = {}): KubeObject {
   const metadata = { name: 'lan', namespace: 'metallb-system', labels: {}, annotations: {} }
   return { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses }, ...fields }
 }
 
 test('PoolOverlapChecker recomputes overlaps only when pool addresses change', () => {
-  const { watch } = rig()
-  const others = new Map([['b', [pool(['192.0.2.0/25'])]]])
-  watch.compare([pool(['192.0.2.0/24'])], others)
-  const { problems } = watch
+  const { checker } = createFixture()
+  const remotePools = new Map([['b', [buildPool(['192.0.2.0/25'])]]])
+  checker.checkOverlaps([buildPool(['192.0.2.0/24'])], remotePools)
+  const { problems } = checker
   assert.equal(problems.length, 1)
-  watch.compare([pool(['192.0.2.0/24'], { status: { assignedIPv4: 1 } })], others)
-  assert.equal(watch.problems, problems)
-  watch.compare([pool(['192.0.2.128/25'])], others)
-  assert.deepEqual(watch.problems, [])
+  checker.checkOverlaps([buildPool(['192.0.2.0/24'], { status: { assignedIPv4: 1 } })], remotePools)
+  assert.equal(checker.problems, problems)
+  checker.checkOverlaps([buildPool(['192.0.2.128/25'])], remotePools)
+  assert.deepEqual(checker.problems, [])
 })
 
 test('PoolOverlapChecker rewrites its result after regaining leadership, unless the ConfigurationState is up to date', () => {
-  const { watch, writes } = rig()
-  const compare = () => watch.compare([pool(['192.0.2.0/24'])], new Map([['b', [pool(['192.0.2.0/25'])]]]))
+  const { checker, writes } = createFixture()
+  const compare = () =>
+    checker.checkOverlaps([buildPool(['192.0.2.0/24'])], new Map([['b', [buildPool(['192.0.2.0/25'])]]]))
   compare()
   compare()
   assert.equal(writes.length, 1)
-  watch.begin()
+  checker.onStartedLeading()
   compare()
   assert.equal(writes.length, 2)
-  watch.take(writes[1]?.status ?? null)
-  watch.begin()
+  checker.setStoredStatus(writes[1]?.status ?? null)
+  checker.onStartedLeading()
   compare()
   assert.equal(writes.length, 2)
 })

@@ -3,44 +3,44 @@
  * Compares the local pools with those of the remote clusters, and reports overlaps in the ConfigurationState `fleet`.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type ClusterPools, fleetProblems } from '../../fleet/overlaps.ts'
+import { type ClusterPools, findCrossClusterPoolProblems } from '../../fleet/overlaps.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject, StatusWrite } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import type { Fields } from '../../lib/unchecked.ts'
-import { nextConfigurationState } from '../daemon/configuration-state.ts'
-import { ProblemLog, summaryOf } from '../daemon/problem-log.ts'
+import type { UnstructuredObject } from '../../lib/unchecked.ts'
+import { buildConfigurationStateStatus } from '../daemon/configuration-state.ts'
+import { formatErrorSummary, ProblemLogger } from '../daemon/problem-log.ts'
 
-export type PoolWatchOptions = Readonly<{
+export type PoolOverlapCheckerOptions = Readonly<{
   self: string
   namespace: string
-  writer: Readonly<{ status(write: StatusWrite): void }>
+  writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
   /** Returns whether this replica is the leader and may write. */
-  leads(): boolean
+  isLeader(): boolean
   clock: Clock
   log: Log
 }>
 
 /** Name of the fleet controller's ConfigurationState. */
-const NAME = 'fleet'
-const CONDITION = 'fleetPoolsValid'
+const STATE_NAME = 'fleet'
+const CONDITION_TYPE = 'fleetPoolsValid'
 
 /** Reports local IPAddressPools that overlap the pools of remote clusters. */
-export class PoolWatch {
-  readonly #options: PoolWatchOptions
-  readonly #log: ProblemLog
+export class PoolOverlapChecker {
+  readonly #options: PoolOverlapCheckerOptions
+  readonly #log: ProblemLogger
   #problems: readonly Problem[] = []
   /** The fields that determine overlaps, from the pools that were compared last. */
   #compared: readonly unknown[] = []
   /** Status of the ConfigurationState in the API server, or null if it does not exist. */
-  #found: Fields | null = null
+  #storedStatus: UnstructuredObject | null = null
   /** The stored status, or the status queued for writing since then. */
-  #said: Fields | null = null
+  #latestStatus: UnstructuredObject | null = null
 
-  constructor(options: PoolWatchOptions) {
+  constructor(options: PoolOverlapCheckerOptions) {
     this.#options = options
-    this.#log = new ProblemLog(options.log, (problem) => problem)
+    this.#log = new ProblemLogger(options.log, (problem) => problem)
   }
 
   /** Overlaps between the local pools and those of remote clusters. */
@@ -49,39 +49,48 @@ export class PoolWatch {
   }
 
   /** Records the status of the ConfigurationState from a watch event. */
-  take(status: Fields | null): void {
-    this.#found = this.#said = status
+  setStoredStatus(status: UnstructuredObject | null): void {
+    this.#storedStatus = this.#latestStatus = status
   }
 
   /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */
-  begin(): void {
-    this.#said = this.#found
+  onStartedLeading(): void {
+    this.#latestStatus = this.#storedStatus
   }
 
   /**
    * Checks the local pools for overlaps with the remote pools, which are keyed by cluster. The leader also updates the
    * ConfigurationState.
    */
-  compare(own: readonly KubeObject[], others: ReadonlyMap<string, readonly KubeObject[]>): void {
-    const { self, namespace, writer, leads, clock } = this.#options
-    const clusters = [...others].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
-    const all = [...clusters, { name: self, pools: own }]
-    const compared = all.map(({ name, pools }) => [name, ...pools.map(comparedOf)])
+  checkOverlaps(localPools: readonly KubeObject[], remotePools: ReadonlyMap<string, readonly KubeObject[]>): void {
+    const { self, namespace, writer, isLeader, clock } = this.#options
+    const clusters = [...remotePools].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
+    const all = [...clusters, { name: self, pools: localPools }]
+    const compared = all.map(({ name, pools }) => [name, ...pools.map(extractComparedFields)])
     if (!isDeepStrictEqual(compared, this.#compared)) {
       this.#compared = compared
-      this.#problems = overlapsOfLast(all)
+      this.#problems = findLastClusterOverlaps(all)
     }
-    if (!leads()) return
+    if (!isLeader()) return
     this.#log.report(this.#problems)
-    const summary = summaryOf(this.#problems)
-    const status = nextConfigurationState({ type: CONDITION, summary, said: this.#said, wallMs: clock.wallMs() })
+    const summary = formatErrorSummary(this.#problems)
+    const status = buildConfigurationStateStatus({
+      type: CONDITION_TYPE,
+      summary,
+      currentStatus: this.#latestStatus,
+      wallMs: clock.wallMs(),
+    })
     if (!status) return
-    this.#said = status
-    writer.status({ object: { kind: 'ConfigurationState', namespace, name: NAME }, status, annotations: {} })
+    this.#latestStatus = status
+    writer.enqueueStatus({
+      object: { kind: 'ConfigurationState', namespace, name: STATE_NAME },
+      status,
+      annotations: {},
+    })
   }
 }
 
-function comparedOf({ metadata: { name, annotations }, spec }: KubeObject): readonly unknown[] {
+function extractComparedFields({ metadata: { name, annotations }, spec }: KubeObject): readonly unknown[] {
   return [name, annotations, spec]
 }
 
@@ -89,8 +98,8 @@ function comparedOf({ metadata: { name, annotations }, spec }: KubeObject): read
  * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
  * clusters, so none is missed.
  */
-function overlapsOfLast(clusters: readonly ClusterPools[]): readonly Problem[] {
-  return fleetProblems(clusters).flatMap(({ cluster, problem }) => {
+function findLastClusterOverlaps(clusters: readonly ClusterPools[]): readonly Problem[] {
+  return findCrossClusterPoolProblems(clusters).flatMap(({ cluster, problem }) => {
     return cluster === clusters.length - 1 && problem.code === 'poolOverlapsCluster' ? problem : []
   })
 }

@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type DnsSetup, withJoined } from '../../fleet/name-servers.ts'
-import { admit, type Borders } from '../../fleet/named-addresses.ts'
-import type { FleetOutcome } from '../../fleet/outcome-types.ts'
-import type { ServiceProblem } from '../../fleet/service-problems.ts'
+import { type FleetDnsConfig, mergeJoinedNameServers } from '../../fleet/name-servers.ts'
+import { type AddressAllowlist, filterAllowedAddresses } from '../../fleet/named-addresses.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/outcome-types.ts'
+import type { GlobalServiceProblem } from '../../fleet/service-problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
-import { Balancer } from './balancer/balancer.ts'
-import { DnsEndpoints } from './external-dns/dns-endpoints.ts'
-import { NamesPublisher } from './names/names-publisher.ts'
-import type { OtherClusters } from './others/other-clusters.ts'
-import type { OwnCluster } from './own-cluster.ts'
-import type { Publisher } from './publisher.ts'
+import { HaproxyPublisher } from './balancer/balancer.ts'
+import { ExternalDnsPublisher } from './external-dns/dns-endpoints.ts'
+import { PowerDnsPublisher } from './names/names-publisher.ts'
+import type { RemoteClusterManager } from './others/other-clusters.ts'
+import type { LocalClusterCache } from './own-cluster.ts'
+import type { TrafficPublisher } from './publisher.ts'
 import type { ServerPod } from './servers/server-pods.ts'
 
 export type PublishersOptions = Readonly<{
   /** Name of the local cluster. */
   self: string
   api: KubeApi
-  own: OwnCluster
-  others: Pick<OtherClusters, 'get' | 'names'>
+  local: LocalClusterCache
+  remotes: Pick<RemoteClusterManager, 'get' | 'names'>
   /** DNS configuration, or null if this cluster has no DNS server. */
-  dns: DnsSetup | null
+  dns: FleetDnsConfig | null
   /** Returns whether this replica is the leader. */
-  leads(): boolean
+  isLeader(): boolean
   /** Returns the PowerDNS or HAProxy Pods, or null if another replica configures them or they are not known yet. */
-  podsOf(server: 'dns' | 'balancer'): readonly ServerPod[] | null
+  listServerPods(server: 'dns' | 'balancer'): readonly ServerPod[] | null
   clock: Clock
   log: Log
   /**
@@ -42,72 +42,90 @@ export type PublishersOptions = Readonly<{
  * Creates the publishers that the flags enable: PowerDNS, ExternalDNS and HAProxy. Throws OperationalError for
  * conflicting flags.
  */
-export function openPublishers(flags: FleetFlags, options: PublishersOptions): readonly Publisher[] {
-  return [...openNames(flags, options), ...openExternalDns(flags, options), ...openBalancer(flags, options)]
+export function createTrafficPublishers(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
+  return [
+    ...createDnsPublisher(flags, options),
+    ...createExternalDnsPublisher(flags, options),
+    ...createHaproxyPublisher(flags, options),
+  ]
 }
 
-function openExternalDns(flags: FleetFlags, options: PublishersOptions): readonly Publisher[] {
+function createExternalDnsPublisher(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
   if (!flags['external-dns']) return []
   const annotationPrefix = flags['external-dns-annotation-prefix']
-  return [new DnsEndpoints({ ...options, annotationPrefix, hasWitness: flags.witness !== null })]
+  return [new ExternalDnsPublisher({ ...options, annotationPrefix, hasWitness: flags.witness !== null })]
 }
 
-function openBalancer(flags: FleetFlags, { podsOf, clock, log, onChange }: PublishersOptions): readonly Publisher[] {
-  const servers = { pods: () => podsOf('balancer'), keyDirectory: flags['control-keys'] }
-  return flags.balancer ? [new Balancer({ servers, clock, log, onChange: () => onChange(null) })] : []
+function createHaproxyPublisher(
+  flags: FleetFlags,
+  { listServerPods, clock, log, onChange }: PublishersOptions,
+): readonly TrafficPublisher[] {
+  const servers = { pods: () => listServerPods('balancer'), keyDirectory: flags['control-keys'] }
+  return flags.balancer ? [new HaproxyPublisher({ servers, clock, log, onChange: () => onChange(null) })] : []
 }
 
-function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publisher[] {
+function createDnsPublisher(flags: FleetFlags, common: PublishersOptions): readonly TrafficPublisher[] {
   const setup = common.dns
-  if (!setup) return flags['external-dns'] ? [] : [new NoDnsServer()]
-  const place = flags['dns-resolver']
-  const resolver = place && (place.address.family === 'ipv6' ? `[${formatIp(place.address)}]` : formatIp(place.address))
-  const isRead = (cluster: string) => cluster === common.self || common.others.get(cluster)?.isFullyRead === true
-  const names = new NamesPublisher({
+  if (!setup) return flags['external-dns'] ? [] : [new MissingDnsPublisher()]
+  const resolverAddress = flags['dns-resolver']
+  const resolver =
+    resolverAddress &&
+    (resolverAddress.address.family === 'ipv6'
+      ? `[${formatIp(resolverAddress.address)}]`
+      : formatIp(resolverAddress.address))
+  const isRead = (cluster: string) => cluster === common.self || common.remotes.get(cluster)?.isFullyRead === true
+  const publisher = new PowerDnsPublisher({
     ...common,
-    setup,
-    servers: { pods: () => common.podsOf('dns'), keyDirectory: flags['control-keys'] },
+    config: setup,
+    servers: { pods: () => common.listServerPods('dns'), keyDirectory: flags['control-keys'] },
     isEveryClusterRead: () =>
-      [...common.others.names, ...setup.nameServers.map(({ cluster }) => cluster)].every(isRead),
-    resolver: place && `${resolver}:${place.port}`,
+      [...common.remotes.names, ...setup.nameServers.map(({ cluster }) => cluster)].every(isRead),
+    resolver: resolverAddress && `${resolver}:${resolverAddress.port}`,
     hasExternalDns: flags['external-dns'],
     random: Math.random,
   })
-  return [names]
+  return [publisher]
 }
 
 /**
  * Builds the DNS configuration from the flags, or returns null if this cluster has no DNS server. Its name servers are
  * updated as clusters join and leave. Throws OperationalError if zones are set without name servers.
  */
-export function dnsSetupOf(
+export function buildFleetDnsConfig(
   flags: Pick<FleetFlags, 'dns-zones' | 'dns-name-servers'>,
-  { others, borders, log }: Readonly<{ others: Pick<OtherClusters, 'nameServers'>; borders: Borders; log: Log }>,
-): DnsSetup | null {
+  {
+    remotes,
+    allowlist,
+    log,
+  }: Readonly<{ remotes: Pick<RemoteClusterManager, 'nameServers'>; allowlist: AddressAllowlist; log: Log }>,
+): FleetDnsConfig | null {
   const zones = flags['dns-zones']
   if (zones.length === 0) return null
   const byCluster = Map.groupBy(flags['dns-name-servers'], ({ name }) => name)
   if (byCluster.size === 0) {
     const message = 'the zones of --dns-zones need name servers; give their addresses with --dns-name-servers'
-    throw new Fault({ code: 'badFlag' }, message)
+    throw new OperationalError({ code: 'badFlag' }, message)
   }
-  const known = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
+  const configured = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
   const logged = new Set<string>()
   const isAllowed = (cluster: string, ip: Ip) => {
-    const { refused } = admit({ cluster, addresses: [ip], places: [], shared: [] }, borders)
-    if (refused && !logged.has(refused.message)) {
-      logged.add(refused.message)
-      log.warn(`a DNS server is left out of our zones: ${refused.message}`, {
-        code: refused.code,
+    const { violation } = filterAllowedAddresses(
+      { cluster, addresses: [ip], probeAddresses: [], shared: [] },
+      allowlist,
+    )
+    if (violation && !logged.has(violation.message)) {
+      logged.add(violation.message)
+      log.warn(`a DNS server is left out of our zones: ${violation.message}`, {
+        code: violation.code,
         details: { cluster },
       })
     }
-    return refused === null
+    return violation === null
   }
   return {
     zones,
     get nameServers() {
-      return withJoined(known, others.nameServers, isAllowed)
+      return mergeJoinedNameServers(configured, remotes.nameServers, isAllowed)
     },
   }
 }
@@ -116,17 +134,17 @@ export function dnsSetupOf(
  * Placeholder publisher for a cluster without a DNS server. It reports a problem for each GlobalService that has
  * hostnames.
  */
-class NoDnsServer implements Publisher {
+class MissingDnsPublisher implements TrafficPublisher {
   /** The first hostname of each GlobalService that has any. */
   readonly #names = new Map<string, string>()
 
-  take(key: string, outcome: FleetOutcome | null): void {
-    const [name] = outcome?.service.hostnames ?? []
+  publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    const [name] = evaluation?.service.hostnames ?? []
     if (name === undefined) this.#names.delete(key)
     else this.#names.set(key, name)
   }
 
-  problemOf(key: string): ServiceProblem | null {
+  getProblem(key: string): GlobalServiceProblem | null {
     const name = this.#names.get(key)
     if (name === undefined) return null
     const message = `nothing answers for ${name}: switch on fleet.dns or fleet.externalDNS in the values of the chart, or remove spec.hostnames`

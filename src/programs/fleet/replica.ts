@@ -17,174 +17,214 @@ import {
   SERVICES,
 } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
-import { bootMs, type Clock, within } from '../../lib/clock.ts'
+import { type Clock, getBootTimeMs, withTimeout } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
-import { supervise } from '../../lib/supervise.ts'
-import { fieldsOf } from '../../lib/unchecked.ts'
-import type { DaemonBase, Startable } from '../daemon/daemon.ts'
-import type { OpenApi } from '../daemon/open-api.ts'
-import { podOf } from '../daemon/own-pod.ts'
-import { watchIssuer } from '../daemon/permit-issuer.ts'
-import { Replica } from '../daemon/replica.ts'
-import { Writer } from '../daemon/writer.ts'
+import { runInBackground } from '../../lib/supervise.ts'
+import { asRecord } from '../../lib/unchecked.ts'
+import type { DaemonContext, Startable } from '../daemon/daemon.ts'
+import type { DaemonKubeClient } from '../daemon/open-api.ts'
+import { getLeaderPodName } from '../daemon/own-pod.ts'
+import { buildPermitIssuerWatch } from '../daemon/permit-issuer.ts'
+import { LeaderElectedReplica } from '../daemon/replica.ts'
+import { StatusWriteQueue } from '../daemon/writer.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
-import type { Documents } from '../listeners/documents.ts'
-import { ClusterStates } from './cluster-states.ts'
-import { fleetDocuments } from './documents.ts'
-import { Fleet } from './fleet.ts'
+import type { AdminApiHandlers } from '../listeners/documents.ts'
+import { ClusterConnectivityTracker } from './cluster-states.ts'
+import { createFleetAdminEndpoints } from './documents.ts'
+import { GlobalServiceReconciler } from './fleet.ts'
 import { registerFleetMetrics } from './metrics.ts'
-import { LEASE } from './others/other-cluster.ts'
-import { CLUSTER_LABEL, OtherClusters } from './others/other-clusters.ts'
-import { OwnCluster } from './own-cluster.ts'
-import { PoolWatch } from './pool-watch.ts'
-import { Prober } from './probing/prober.ts'
-import { Witness } from './probing/witness.ts'
-import { dnsSetupOf, openPublishers, type PublishersOptions } from './publishers.ts'
-import { Results } from './results.ts'
-import { SERVER_LABEL, ServerPods } from './servers/server-pods.ts'
-import { IssuerPublisher } from './strict/issuer-publisher.ts'
-import { isForLeases, LeaseServers } from './strict/lease-servers.ts'
-import { Strict } from './strict/strict.ts'
+import { FLEET_LEASE_NAME } from './others/other-cluster.ts'
+import { CLUSTER_SECRET_LABEL, RemoteClusterManager } from './others/other-clusters.ts'
+import { LocalClusterCache } from './own-cluster.ts'
+import { PoolOverlapChecker } from './pool-watch.ts'
+import { MemberHealthProber } from './probing/prober.ts'
+import { WitnessProbe } from './probing/witness.ts'
+import { buildFleetDnsConfig, createTrafficPublishers, type PublishersOptions } from './publishers.ts'
+import { GlobalServiceStatusWriter } from './results.ts'
+import { SERVER_POD_LABEL, ServerPodCache } from './servers/server-pods.ts'
+import { PermitIssuerPublisher } from './strict/issuer-publisher.ts'
+import { isLeaseSecret, LeaseApiServerSet } from './strict/lease-servers.ts'
+import { SingleActiveCoordinator } from './strict/strict.ts'
 
 /** Time allowed at shutdown for flushing pending writes. The next leader recomputes whatever remains. */
-const MOMENT_MS = 300
+const FLUSH_TIMEOUT_MS = 300
 
-type Around = OpenApi & Pick<DaemonBase, 'log' | 'metrics' | 'history' | 'clock'>
+type ReplicaDeps = DaemonKubeClient & Pick<DaemonContext, 'log' | 'metrics' | 'flightRecorder' | 'clock'>
 
 /**
  * Creates a fleet controller replica and its admin API endpoints. It sends no requests until it is started, and leaves
  * the API client open when it stops.
  */
-export function openReplica(flags: FleetFlags, around: Around): Startable & Readonly<{ documents: Documents }> {
-  const { log, metrics, history, api, namespace, clock } = around
-  const place = { api, namespace, clock, log }
-  const wanted = wantedIn(namespace)
-  const replica = new Replica({ ...place, component: 'fleet', lease: LEASE, flags, wanted })
-  const writer = new Writer(replica.sink, log, clock)
-  const leads = () => !replica.signal.aborted && replica.mayWrite()
-  const pods = new ServerPods()
+export function createFleetReplica(
+  flags: FleetFlags,
+  deps: ReplicaDeps,
+): Startable & Readonly<{ documents: AdminApiHandlers }> {
+  const { log, metrics, flightRecorder, api, namespace, clock } = deps
+  const baseDeps = { api, namespace, clock, log }
+  const resources = listWatchedResources(namespace)
+  const replica = new LeaderElectedReplica({
+    ...baseDeps,
+    component: 'fleet',
+    lease: FLEET_LEASE_NAME,
+    flags,
+    resources,
+  })
+  const writer = new StatusWriteQueue(replica.sink, log, clock)
+  const isLeader = () => !replica.signal.aborted && replica.mayWrite()
+  const pods = new ServerPodCache()
   let isInitial = true
   // Without an API server there is no leader, but DNS and the balancer must still be kept up to date.
-  const podsOf: Common['podsOf'] = (server) => (isInitial || replica.follows() ? null : pods.of(server))
+  const listServerPods: ComponentDeps['listServerPods'] = (server) =>
+    isInitial || replica.isFollower() ? null : pods.list(server)
   // In that case the last leader keeps renewing the Leases of strict GlobalServices.
   let hasLed = false
-  const ledLast = () => {
+  const wasLastLeader = () => {
     hasLed ||= replica.isNamedHolder
-    return hasLed && !replica.follows()
+    return hasLed && !replica.isFollower()
   }
-  const parts = openParts(flags, { ...place, writer, leads, podsOf, ledLast })
-  const { own, others, leaseServers, fleet, pools, issuer } = parts
+  const components = createComponents(flags, { ...baseDeps, writer, isLeader, listServerPods, wasLastLeader })
+  const { local, remotes, leaseServers, fleet, pools, issuer } = components
   const sources = {
-    ...parts,
+    ...components,
     self: flags.cluster,
     startedMs: clock.wallMs(),
-    leads,
+    isLeader,
     leader: () => replica.leader,
     witnessAddress: flags.witness ? formatIp(flags.witness.address) : '',
   }
   registerFleetMetrics(metrics, sources)
 
   const onEvents = (events: readonly ObjectEvent[]) => {
-    pods.take(events)
+    pods.applyEvents(events)
     const secrets = events.filter(({ object }) => object.kind === SECRETS.kind)
-    others.take(secrets.filter(({ object }) => !isForLeases(object)))
-    for (const event of secrets) leaseServers.take(event)
+    remotes.applyEvents(secrets.filter(({ object }) => !isLeaseSecret(object)))
+    for (const event of secrets) leaseServers.applyEvents(event)
     for (const { type, object } of events) {
       if (object.kind !== CONFIGURATION_STATES.kind) continue
-      pools.take(type === 'applied' ? fieldsOf(object['status']) : null)
+      pools.setStoredStatus(type === 'applied' ? asRecord(object['status']) : null)
       // The ConfigurationState is garbage-collected with the Pod that created it, and must then be recreated.
-      fleet.change(null)
+      fleet.enqueue(null)
     }
-    own.take(events, isInitial)
+    local.applyEvents(events, isInitial)
     issuer.apply(events)
     isInitial = false
   }
   const start = async () => {
-    await replica.stand({
-      onLead() {
-        log.info('leading', { leader: podOf(replica.leader) })
+    await replica.joinElection({
+      onStartedLeading() {
+        log.info('leading', { leader: getLeaderPodName(replica.leader) })
         hasLed = true
-        fleet.begin()
+        fleet.onStartedLeading()
         issuer.reconcile()
         // After an API server outage, the watches may back off for longer than the Lease duration.
         const { leaderSince, source } = replica
-        supervise(
+        runInBackground(
           'reading our own cluster again',
-          source.refresh().then(() => fleet.confirm(leaderSince)),
+          source.refresh().then(() => fleet.confirmLeadership(leaderSince)),
         )
       },
       // Another replica is the leader now. Pending writes would be stale if this replica became the leader again.
-      onFollow: () => writer.drop(),
+      onStoppedLeading: () => writer.dropPending(),
     })
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
     fleet.start()
   }
   const stop = async () => {
-    replica.beginToStop()
-    parts.close()
+    replica.beginShutdown()
+    components.close()
     await replica.source.stop()
-    await within(clock, MOMENT_MS, writer.flushed())
+    await withTimeout(clock, FLUSH_TIMEOUT_MS, writer.waitForFlush())
     writer.close()
-    await replica.leave()
+    await replica.resign()
   }
-  return { documents: fleetDocuments({ ...sources, history }), start, stop }
+  return { documents: createFleetAdminEndpoints({ ...sources, history: flightRecorder }), start, stop }
 }
 
-type Common = Omit<Around, 'metrics' | 'history'> &
-  Pick<PublishersOptions, 'podsOf'> &
-  Readonly<{ writer: Writer; leads(): boolean; ledLast(): boolean }>
+type ComponentDeps = Omit<ReplicaDeps, 'metrics' | 'flightRecorder'> &
+  Pick<PublishersOptions, 'listServerPods'> &
+  Readonly<{ writer: StatusWriteQueue; isLeader(): boolean; wasLastLeader(): boolean }>
 
 /**
  * Creates the components that watch, probe and evaluate. They notify the reconciler of changes, and it updates the
  * other components.
  */
-function openParts(flags: FleetFlags, place: Common) {
-  const { clock, log } = place
-  const common = { ...place, self: flags.cluster }
-  const onChange = (service: string | null) => fleet.change(service)
-  const states = new ClusterStates(clock, log)
-  const pools = new PoolWatch(common)
-  const own = new OwnCluster({ ...place, onChange })
-  const others = new OtherClusters({ ...common, onChange })
-  const onSight = (member: string) => onChange(member.slice(0, member.lastIndexOf('/')))
-  const prober = new Prober({ clock, random: Math.random, onChange: onSight })
-  const witness = openWitness(flags, clock, onChange)
-  const leaseServers = new LeaseServers()
-  const strict: Strict = new Strict({
+function createComponents(flags: FleetFlags, baseDeps: ComponentDeps) {
+  const { clock, log } = baseDeps
+  const common = { ...baseDeps, self: flags.cluster }
+  const onChange = (service: string | null) => fleet.enqueue(service)
+  const connectivity = new ClusterConnectivityTracker(clock, log)
+  const pools = new PoolOverlapChecker(common)
+  const local = new LocalClusterCache({ ...baseDeps, onChange })
+  const remotes = new RemoteClusterManager({ ...common, onChange })
+  const onHealthChange = (member: string) => onChange(member.slice(0, member.lastIndexOf('/')))
+  const prober = new MemberHealthProber({ clock, random: Math.random, onChange: onHealthChange })
+  const witness = createWitnessProbe(flags, clock, onChange)
+  const leaseServers = new LeaseApiServerSet()
+  const singleActive: SingleActiveCoordinator = new SingleActiveCoordinator({
     ...common,
     servers: leaseServers,
     // While the local API server is slow, a new leader may be unable to redirect the speakers. The replica that they
     // request permits from keeps renewing.
-    writes: () => place.ledLast() || issuer.isPublished,
+    mayWrite: () => baseDeps.wasLastLeader() || issuer.isPublished,
     podIp: flags['pod-ip'],
-    bootMs,
+    bootMs: getBootTimeMs,
     onChange,
   })
-  const issuer = new IssuerPublisher({ ...place, issuer: strict.issuer })
-  const results = new Results({ ...common, onDue: onChange })
+  const issuer = new PermitIssuerPublisher({ ...baseDeps, issuer: singleActive.issuer })
+  const statusWriter = new GlobalServiceStatusWriter({ ...common, onDue: onChange })
   const { 'cluster-networks': services, 'cluster-node-networks': nodes } = flags
-  const borders = { services, nodes, around: (ip: Ip) => own.around(ip) }
-  const dns = dnsSetupOf(flags, { others, borders, log })
-  const publishers = openPublishers(flags, { ...common, own, others, dns, onChange })
-  const parts = { own, others, borders, states, pools, prober, witness, strict, results, publishers }
-  const fleet: Fleet = new Fleet({ ...common, ...parts })
+  const allowlist = { services, nodes, findProtectedNetworks: (ip: Ip) => local.findProtectedNetworks(ip) }
+  const dns = buildFleetDnsConfig(flags, { remotes, allowlist, log })
+  const publishers = createTrafficPublishers(flags, { ...common, local, remotes, dns, onChange })
+  const components = {
+    local,
+    remotes,
+    allowlist,
+    connectivity,
+    poolChecker: pools,
+    prober,
+    witness,
+    singleActive,
+    statusWriter,
+    publishers,
+  }
+  const fleet: GlobalServiceReconciler = new GlobalServiceReconciler({ ...common, ...components })
   const close = () => {
     fleet.stop()
-    for (const part of [own, others, prober, witness, strict, issuer, leaseServers, results, ...publishers])
+    for (const part of [
+      local,
+      remotes,
+      prober,
+      witness,
+      singleActive,
+      issuer,
+      leaseServers,
+      statusWriter,
+      ...publishers,
+    ])
       part?.close()
   }
-  return { own, others, leaseServers, states, pools, witness, publishers, dns, fleet, issuer, close }
+  return { local, remotes, leaseServers, states: connectivity, pools, witness, publishers, dns, fleet, issuer, close }
 }
 
-function openWitness({ witness }: FleetFlags, clock: Clock, onChange: (service: null) => void): Witness | null {
+function createWitnessProbe(
+  { witness }: FleetFlags,
+  clock: Clock,
+  onChange: (service: null) => void,
+): WitnessProbe | null {
   if (!witness) return null
-  return new Witness({ address: formatIp(witness.address), port: witness.port, clock, onChange: () => onChange(null) })
+  return new WitnessProbe({
+    address: formatIp(witness.address),
+    port: witness.port,
+    clock,
+    onChange: () => onChange(null),
+  })
 }
 
-function wantedIn(namespace: string): readonly WatchedResource[] {
+function listWatchedResources(namespace: string): readonly WatchedResource[] {
   return [
-    { resource: PODS, namespace, labelSelector: SERVER_LABEL },
+    { resource: PODS, namespace, labelSelector: SERVER_POD_LABEL },
     { resource: GLOBAL_SERVICES },
     { resource: SERVICES },
     { resource: ENDPOINT_SLICES, labelSelector: 'kubernetes.io/service-name' },
@@ -193,8 +233,8 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: IP_ADDRESS_POOLS, namespace },
     { resource: BGP_ADVERTISEMENTS, namespace, optional: true },
     { resource: BGP_SESSION_STATES, namespace, optional: true },
-    { resource: SECRETS, namespace, labelSelector: CLUSTER_LABEL },
+    { resource: SECRETS, namespace, labelSelector: CLUSTER_SECRET_LABEL },
     { resource: CONFIGURATION_STATES, namespace, fieldSelector: 'metadata.name=fleet', optional: true },
-    watchIssuer(namespace),
+    buildPermitIssuerWatch(namespace),
   ]
 }

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { conclude } from '../../fleet/outcome.ts'
-import type { FleetOutcome, FleetSituation } from '../../fleet/outcome-types.ts'
+import { evaluateGlobalService } from '../../fleet/outcome.ts'
+import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../../fleet/outcome-types.ts'
 import type { MemberHealth } from '../../fleet/sighting.ts'
 import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, StatusWrite } from '../../lib/object.ts'
-import { listAt, textAt } from '../../lib/unchecked.ts'
-import { type FleetResult, Results } from './results.ts'
+import { getNestedList, getNestedString } from '../../lib/unchecked.ts'
+import { type GlobalServiceReconcileResult, GlobalServiceStatusWriter } from './results.ts'
 
 const ADDRESS = parseIp('203.0.113.10')
 assert.ok(ADDRESS)
@@ -27,33 +27,44 @@ const SERVICE = {
   isStrict: false,
 } as const
 
-function object(kind: string, fields: object = {}, annotations: Readonly<Record<string, string>> = {}): KubeObject {
+function buildObject(
+  kind: string,
+  fields: object = {},
+  annotations: Readonly<Record<string, string>> = {},
+): KubeObject {
   return { apiVersion: 'v1', kind, metadata: { ...NAME, labels: {}, annotations, resourceVersion: '1' }, ...fields }
 }
 
-function at(version: string, service: KubeObject): KubeObject {
+function withResourceVersion(version: string, service: KubeObject): KubeObject {
   return { ...service, metadata: { ...service.metadata, resourceVersion: version } }
 }
 
-const MEMBER = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [], ports: [80] }
-const OWN = { member: MEMBER, endpoints: 1, isDrained: false }
+const MEMBER = {
+  type: 'LoadBalancer',
+  ips: [ADDRESS],
+  allocationError: null,
+  notAnnouncedReason: null,
+  probeAt: [],
+  ports: [80],
+}
+const LOCAL = { member: MEMBER, endpoints: 1, isDrained: false }
 
-function outcomeOf(health: MemberHealth, why: string, fields: Partial<FleetSituation> = {}) {
-  return conclude({
+function buildEvaluation(health: MemberHealth, reason: string, fields: Partial<GlobalServiceEvaluationInput> = {}) {
+  return evaluateGlobalService({
     service: SERVICE,
     self: 'a',
     members: SERVICE.clusters,
-    own: OWN,
-    said: new Map(),
+    local: LOCAL,
+    remoteStatuses: new Map(),
     problems: new Map(),
-    sightings: new Map([
-      ['a', { health: 'up', sinceMs: 0, why: '' }],
-      ['b', { health, sinceMs: 0, why }],
+    observedHealth: new Map([
+      ['a', { health: 'up', sinceMs: 0, reason: '' }],
+      ['b', { health, sinceMs: 0, reason }],
     ]),
     addresses: new Map(),
     isConnected: true,
     hasWitness: false,
-    before: null,
+    previous: null,
     nowMs: 0,
     ...fields,
   })
@@ -73,27 +84,27 @@ const CASES: readonly (readonly [string, string, number])[] = [
   ['delays a change of only the failure reason for 30 s', '+...1...2...1...2...', 2],
   ['writes a changed failure reason after 30 s', '+...1...2m', 3],
 ]
-for (const [name, story, expected] of CASES) {
-  test(`GlobalServiceStatusWriter ${name} (${story})`, async () => {
+for (const [name, scenario, expected] of CASES) {
+  test(`GlobalServiceStatusWriter ${name} (${scenario})`, async () => {
     const clock = new SimClock()
     const writes: StatusWrite[] = []
-    const writer = { status: (write: StatusWrite) => writes.push(write) }
-    let outcome = outcomeOf('up', '')
-    const put = () =>
-      results.write('default/demo', {
-        outcome,
-        object: object('GlobalService'),
+    const writer = { enqueueStatus: (write: StatusWrite) => writes.push(write) }
+    let evaluation = buildEvaluation('up', '')
+    const reconcile = () =>
+      statusWriter.write('default/demo', {
+        evaluation,
+        object: buildObject('GlobalService'),
         service: null,
         problems: [],
-        unpublished: [],
+        publishProblems: [],
       })
-    const results = new Results({ writer, leads: () => true, clock, onDue: put })
-    for (const letter of story.split('')) {
+    const statusWriter = new GlobalServiceStatusWriter({ writer, isLeader: () => true, clock, onDue: reconcile })
+    for (const letter of scenario.split('')) {
       if (letter === '.') await clock.advance(100)
       else if (letter === 'm') await clock.advance(60_000)
       else {
-        outcome = letter === '+' ? outcomeOf('up', '') : outcomeOf('down', `reason ${letter}`)
-        put()
+        evaluation = letter === '+' ? buildEvaluation('up', '') : buildEvaluation('down', `reason ${letter}`)
+        reconcile()
       }
     }
     assert.equal(writes.length, expected)
@@ -108,22 +119,33 @@ async function collectIdleWrites(count: number, ms: number) {
   const clock = new SimClock()
   const stored = new Map<string, KubeObject>()
   const writes: { key: string; atMs: number; ageMs: number }[] = []
-  const put = (key: string) => {
-    const current = stored.get(key) ?? object('GlobalService')
+  const reconcile = (key: string) => {
+    const current = stored.get(key) ?? buildObject('GlobalService')
     const named = { ...current, metadata: { ...current.metadata, name: key } }
-    results.write(key, { outcome: outcomeOf('up', ''), object: named, service: null, problems: [], unpublished: [] })
+    statusWriter.write(key, {
+      evaluation: buildEvaluation('up', ''),
+      object: named,
+      service: null,
+      problems: [],
+      publishProblems: [],
+    })
   }
   const status = (write: StatusWrite) => {
     const key = write.object.name
-    const ageMs = clock.wallMs() - Date.parse(textAt(write.status, 'lastHeartbeatTime'))
+    const ageMs = clock.wallMs() - Date.parse(getNestedString(write.status, 'lastHeartbeatTime'))
     writes.push({ key, atMs: clock.monotonicMs(), ageMs })
-    stored.set(key, at(`${writes.length + 1}`, object('GlobalService', { status: write.status })))
-    clock.after(10, () => put(key)) // The watch delivers the write back to the writer.
+    stored.set(key, withResourceVersion(`${writes.length + 1}`, buildObject('GlobalService', { status: write.status })))
+    clock.after(10, () => reconcile(key)) // The watch delivers the write back to the writer.
   }
-  const results = new Results({ writer: { status }, leads: () => true, clock, onDue: put })
-  for (let index = 0; index < count; index++) put(`demo-${index}`)
+  const statusWriter = new GlobalServiceStatusWriter({
+    writer: { enqueueStatus: status },
+    isLeader: () => true,
+    clock,
+    onDue: reconcile,
+  })
+  for (let index = 0; index < count; index++) reconcile(`demo-${index}`)
   await clock.advance(ms)
-  results.close()
+  statusWriter.close()
   return writes.slice(count)
 }
 
@@ -143,39 +165,47 @@ test('GlobalServiceStatusWriter writes at most one heartbeat a second and skips 
 
 test('GlobalServiceStatusWriter lists the publishing problems and the worst member problem in the Ready condition', () => {
   const problems = new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' } as const]])
-  const status = writtenFor(outcomeOf('up', '', { problems }), [
+  const status = captureStatus(buildEvaluation('up', '', { problems }), [
     { code: 'dnsUnreachable', message: 'no names' },
     { code: 'balancerUnreachable', message: 'no balancer' },
   ])
-  const [condition] = listAt(status, 'conditions')
-  assert.equal(textAt(condition, 'reason'), 'dnsUnreachable')
-  assert.equal(textAt(condition, 'message'), 'no names\nno balancer\nno way to b')
+  const [condition] = getNestedList(status, 'conditions')
+  assert.equal(getNestedString(condition, 'reason'), 'dnsUnreachable')
+  assert.equal(getNestedString(condition, 'message'), 'no names\nno balancer\nno way to b')
 })
 
 /** Returns the status that is written for an evaluation. */
-function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished'] = []): unknown {
+function captureStatus(
+  evaluation: GlobalServiceEvaluation,
+  publishProblems: GlobalServiceReconcileResult['publishProblems'] = [],
+): unknown {
   const writes: StatusWrite[] = []
-  const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
-  results.write('default/demo', {
-    outcome,
-    object: object('GlobalService'),
+  const writer = { enqueueStatus: (write: StatusWrite) => writes.push(write) }
+  const statusWriter = new GlobalServiceStatusWriter({
+    writer,
+    isLeader: () => true,
+    clock: new SimClock(),
+    onDue: () => {},
+  })
+  statusWriter.write('default/demo', {
+    evaluation,
+    object: buildObject('GlobalService'),
     service: null,
     problems: [],
-    unpublished,
+    publishProblems,
   })
   return writes[0]?.status
 }
 
-const FAILS = { health: 'down', sinceMs: 0, why: '' } as const
-const BY_HAND = { service: { ...SERVICE, failbackMs: 'manual' } } as const
+const FAILS = { health: 'down', sinceMs: 0, reason: '' } as const
+const MANUAL_FAILBACK = { service: { ...SERVICE, failbackMs: 'manual' } } as const
 /** Each case has a name, input overrides, and the expected conditions with their reasons. */
-const CONDITIONS: readonly (readonly [string, Partial<FleetSituation>, string])[] = [
+const CONDITIONS: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, string])[] = [
   ['a cluster serves', {}, 'Ready True Ready'],
-  ['there are no endpoints', { members: ['a'], own: { ...OWN, endpoints: 0 } }, 'Ready False noClusterServes'],
+  ['there are no endpoints', { members: ['a'], local: { ...LOCAL, endpoints: 0 } }, 'Ready False noClusterServes'],
   [
     'all clusters fail their health checks',
-    { sightings: new Map(['a', 'b'].map((name) => [name, FAILS])) },
+    { observedHealth: new Map(['a', 'b'].map((name) => [name, FAILS])) },
     'Ready False noClusterServes',
   ],
   [
@@ -183,77 +213,94 @@ const CONDITIONS: readonly (readonly [string, Partial<FleetSituation>, string])[
     { withdrawal: { code: 'slowWithdrawal', message: '' } },
     'Ready False slowWithdrawal',
   ],
-  ['failback is manual without a witness', BY_HAND, 'Ready True Ready, Warning True failbackWithoutWitness'],
+  ['failback is manual without a witness', MANUAL_FAILBACK, 'Ready True Ready, Warning True failbackWithoutWitness'],
   [
     'failback is delayed without a witness',
     { service: { ...SERVICE, failbackMs: 1000 } },
     'Ready True Ready, Warning True failbackWithoutWitness',
   ],
-  ['failback is manual with a witness', { ...BY_HAND, hasWitness: true }, 'Ready True Ready'],
-  ['failback is manual with three clusters', { ...BY_HAND, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
+  ['failback is manual with a witness', { ...MANUAL_FAILBACK, hasWitness: true }, 'Ready True Ready'],
+  ['failback is manual with three clusters', { ...MANUAL_FAILBACK, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
 ]
 for (const [name, fields, expected] of CONDITIONS) {
   test(`GlobalServiceStatusWriter sets the conditions "${expected}" when ${name}`, () => {
-    const conditions = listAt(writtenFor(outcomeOf('up', '', fields)), 'conditions')
-    const words = conditions.map((one) => ['type', 'status', 'reason'].map((key) => textAt(one, key)).join(' '))
-    assert.equal(words.join(', '), expected)
+    const conditions = getNestedList(captureStatus(buildEvaluation('up', '', fields)), 'conditions')
+    const summaries = conditions.map((one) =>
+      ['type', 'status', 'reason'].map((key) => getNestedString(one, key)).join(' '),
+    )
+    assert.equal(summaries.join(', '), expected)
   })
 }
 
 test('GlobalServiceStatusWriter writes the Service annotations once, and again if they are removed', () => {
   const writes: StatusWrite[] = []
-  const writer = { status: (write: StatusWrite) => void (write.object.kind === 'Service' && writes.push(write)) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
-  const put = (service: KubeObject) => {
-    results.write('default/demo', {
-      outcome: outcomeOf('up', ''),
-      object: object('GlobalService'),
+  const writer = { enqueueStatus: (write: StatusWrite) => void (write.object.kind === 'Service' && writes.push(write)) }
+  const statusWriter = new GlobalServiceStatusWriter({
+    writer,
+    isLeader: () => true,
+    clock: new SimClock(),
+    onDue: () => {},
+  })
+  const reconcile = (service: KubeObject) => {
+    statusWriter.write('default/demo', {
+      evaluation: buildEvaluation('up', ''),
+      object: buildObject('GlobalService'),
       service,
       problems: [],
-      unpublished: [],
+      publishProblems: [],
     })
   }
   const annotations = { 'fleet.metallb.io/address': '203.0.113.10', 'fleet.metallb.io/rank': '1' }
-  put(object('Service'))
-  put(object('Service'))
-  put(at('2', object('Service', {}, annotations)))
+  reconcile(buildObject('Service'))
+  reconcile(buildObject('Service'))
+  reconcile(withResourceVersion('2', buildObject('Service', {}, annotations)))
   assert.deepEqual(
     writes.map((write) => write.annotations),
     [{ ...annotations, 'fleet.metallb.io/permits': null }],
   )
-  put(at('3', object('Service')))
+  reconcile(withResourceVersion('3', buildObject('Service')))
   assert.equal(writes.length, 2)
 })
 
 test('GlobalServiceStatusWriter writes nothing on a replica that is not the leader', () => {
-  const writer = { status: () => assert.fail('unexpected write') }
-  const results = new Results({ writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
+  const writer = { enqueueStatus: () => assert.fail('unexpected write') }
+  const statusWriter = new GlobalServiceStatusWriter({
+    writer,
+    isLeader: () => false,
+    clock: new SimClock(),
+    onDue: () => {},
+  })
   const result = {
-    outcome: outcomeOf('up', ''),
-    object: object('GlobalService'),
-    service: object('Service'),
+    evaluation: buildEvaluation('up', ''),
+    object: buildObject('GlobalService'),
+    service: buildObject('Service'),
     problems: [],
-    unpublished: [],
+    publishProblems: [],
   }
-  results.write('default/demo', result)
-  results.release('default/demo', object('Service', {}, { 'fleet.metallb.io/rank': '1' }))
+  statusWriter.write('default/demo', result)
+  statusWriter.release('default/demo', buildObject('Service', {}, { 'fleet.metallb.io/rank': '1' }))
 })
 
 test('GlobalServiceStatusWriter repeats its writes after regaining leadership, because they may not have been sent', () => {
   const writes: StatusWrite[] = []
-  const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const writer = { enqueueStatus: (write: StatusWrite) => writes.push(write) }
+  const statusWriter = new GlobalServiceStatusWriter({
+    writer,
+    isLeader: () => true,
+    clock: new SimClock(),
+    onDue: () => {},
+  })
   const result = {
-    outcome: outcomeOf('up', ''),
-    object: object('GlobalService'),
-    service: object('Service'),
+    evaluation: buildEvaluation('up', ''),
+    object: buildObject('GlobalService'),
+    service: buildObject('Service'),
     problems: [],
-    unpublished: [],
+    publishProblems: [],
   }
-  results.write('default/demo', result)
-  results.write('default/demo', result)
+  statusWriter.write('default/demo', result)
+  statusWriter.write('default/demo', result)
   assert.equal(writes.length, 2)
-  results.begin()
-  results.write('default/demo', result)
+  statusWriter.onStartedLeading()
+  statusWriter.write('default/demo', result)
   assert.deepEqual(writes.slice(2), writes.slice(0, 2))
 })

@@ -6,37 +6,43 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { FleetOutcome } from '../../fleet/outcome-types.ts'
-import { type MemberProblem, worstOf } from '../../fleet/problems.ts'
-import { statusOf } from '../../fleet/report.ts'
-import type { ServiceProblem } from '../../fleet/service-problems.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/outcome-types.ts'
+import { findWorstClusterProblem, type MemberProblem } from '../../fleet/problems.ts'
+import { serializeGlobalServiceStatus } from '../../fleet/report.ts'
+import type { GlobalServiceProblem } from '../../fleet/service-problems.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { formatIp } from '../../lib/ip.ts'
-import { type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
+import { type KubeObject, type StatusWrite, toObjectRef } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { sentenceOf } from '../../lib/problem.ts'
-import { type Fields, fieldsOf, isRecord, listAt, textAt } from '../../lib/unchecked.ts'
-import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
+import { formatProblem } from '../../lib/problem.ts'
+import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../../lib/unchecked.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  FLEET_PERMITS_ANNOTATION,
+  FLEET_RANK_ANNOTATION,
+  formatFleetRank,
+  parseFleetRoute,
+} from '../../model/fleet.ts'
 import { StatusHeartbeat } from './status-heartbeat.ts'
 
-export type ResultsOptions = Readonly<{
-  writer: Readonly<{ status(write: StatusWrite): void }>
+export type GlobalServiceStatusWriterOptions = Readonly<{
+  writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
   /** Returns whether this replica is the leader and may write. */
-  leads(): boolean
+  isLeader(): boolean
   clock: Clock
   /** Requests another reconcile of the GlobalService `namespace/name`, because a write is pending. */
   onDue(key: string): void
 }>
 
-export type FleetResult = Readonly<{
-  outcome: FleetOutcome
+export type GlobalServiceReconcileResult = Readonly<{
+  evaluation: GlobalServiceEvaluation
   /** The GlobalService object. */
   object: KubeObject
   service: KubeObject | null
   /** Validation errors of the GlobalService. */
   problems: readonly Problem[]
   /** Problems that keep DNS or the balancer from publishing the result. */
-  unpublished: readonly ServiceProblem[]
+  publishProblems: readonly GlobalServiceProblem[]
   /**
    * Whether this process has determined the local member's health itself, instead of repeating what a previous process
    * wrote.
@@ -44,27 +50,31 @@ export type FleetResult = Readonly<{
   isConfirmed?: boolean
 }>
 
-type Flaw = Problem | MemberProblem | ServiceProblem
+type StatusProblem = Problem | MemberProblem | GlobalServiceProblem
 
-type Content = Readonly<{ fields: Fields; flaws: readonly Flaw[]; warnings: readonly Flaw[] }>
+type StatusContent = Readonly<{
+  fields: UnstructuredObject
+  problems: readonly StatusProblem[]
+  warnings: readonly StatusProblem[]
+}>
 
 /** The value last queued for writing to an object, and the object's resourceVersion at that time. */
-type Handed = Readonly<{ value: Fields; version: string; atMs: number }>
+type QueuedWrite = Readonly<{ value: UnstructuredObject; version: string; atMs: number }>
 
-const STATUS_MS = 200
-const REASONS_MS = 30_000
+const MIN_WRITE_INTERVAL_MS = 200
+const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
 
 /** Rate-limited writer of GlobalService statuses and of the fleet annotations on their Services. */
-export class Results {
-  readonly #options: ResultsOptions
-  readonly #statuses = new Map<string, Handed>()
-  readonly #annotations = new Map<string, Handed>()
+export class GlobalServiceStatusWriter {
+  readonly #options: GlobalServiceStatusWriterOptions
+  readonly #statuses = new Map<string, QueuedWrite>()
+  readonly #annotations = new Map<string, QueuedWrite>()
   /** Timers of the GlobalServices whose next write is delayed by the rate limit. */
   readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
   readonly #heartbeat: StatusHeartbeat
   #leaderSince = ''
 
-  constructor(options: ResultsOptions) {
+  constructor(options: GlobalServiceStatusWriterOptions) {
     this.#options = options
     this.#heartbeat = new StatusHeartbeat(options.clock, options.onDue)
   }
@@ -74,14 +84,14 @@ export class Results {
   }
 
   /** Forgets the queued writes, which may never have been sent. Call it when this replica becomes the leader. */
-  begin(): void {
+  onStartedLeading(): void {
     this.#statuses.clear()
     this.#annotations.clear()
     this.#leaderSince = ''
   }
 
   /** Sets the `leaderSince` field of subsequent statuses to the `acquireTime` of this leader's Lease. */
-  confirm(leaderSince: string): void {
+  confirmLeadership(leaderSince: string): void {
     this.#leaderSince = leaderSince
   }
 
@@ -89,26 +99,35 @@ export class Results {
    * Writes the Service annotations and the GlobalService status for one reconcile result. Does nothing unless this
    * replica is the leader.
    */
-  write(key: string, { outcome, object, service, problems, unpublished, isConfirmed }: FleetResult): void {
-    const { route, hasService, service: wanted } = outcome
+  write(
+    key: string,
+    { evaluation, object, service, problems, publishProblems, isConfirmed }: GlobalServiceReconcileResult,
+  ): void {
+    const { route, hasService, service: wanted } = evaluation
     const address = hasService && wanted.address ? formatIp(wanted.address) : null
     const isStrict = hasService && wanted.isStrict
     this.#annotate(key, service, {
-      [FLEET_ADDRESS]: address,
-      [FLEET_RANK]: address !== null || isStrict ? fleetRankText(route) : null,
-      [FLEET_PERMITS]: isStrict ? 'required' : null,
+      [FLEET_ADDRESS_ANNOTATION]: address,
+      [FLEET_RANK_ANNOTATION]: address !== null || isStrict ? formatFleetRank(route) : null,
+      [FLEET_PERMITS_ANNOTATION]: isStrict ? 'required' : null,
     })
-    const worst = worstOf(outcome.status.problems)
-    const { isServed, warnings, status } = outcome
-    const idle: readonly ServiceProblem[] = isServed ? [] : [{ code: 'noClusterServes', message: status.message }]
-    const flaws = [...problems, ...unpublished, ...(worst ? [worst[1]] : []), ...idle]
-    const leaderSince = (isConfirmed && this.#leaderSince) || textAt(object['status'], 'leaderSince') || null
-    this.#say(key, object, { fields: { ...statusOf(status), leaderSince }, flaws, warnings })
+    const worst = findWorstClusterProblem(evaluation.status.problems)
+    const { isServed, warnings, status } = evaluation
+    const notServing: readonly GlobalServiceProblem[] = isServed
+      ? []
+      : [{ code: 'noClusterServes', message: status.message }]
+    const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
+    const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
+    this.#writeStatus(key, object, {
+      fields: { ...serializeGlobalServiceStatus(status), leaderSince },
+      problems: allProblems,
+      warnings,
+    })
   }
 
   /** Writes the validation errors of a GlobalService that has never had a valid version to its Ready condition. */
-  refuse(key: string, object: KubeObject, problems: readonly Problem[]): void {
-    this.#say(key, object, { fields: {}, flaws: problems, warnings: [] })
+  writeInvalid(key: string, object: KubeObject, problems: readonly Problem[]): void {
+    this.#writeStatus(key, object, { fields: {}, problems, warnings: [] })
   }
 
   /**
@@ -118,53 +137,63 @@ export class Results {
   release(key: string, service: KubeObject | null): void {
     this.#statuses.delete(key)
     this.#heartbeat.forget(key)
-    if (service && keepsWithdrawn(service)) return
-    this.#annotate(key, service, { [FLEET_ADDRESS]: null, [FLEET_RANK]: null, [FLEET_PERMITS]: null })
+    if (service && mustStayWithdrawn(service)) return
+    this.#annotate(key, service, {
+      [FLEET_ADDRESS_ANNOTATION]: null,
+      [FLEET_RANK_ANNOTATION]: null,
+      [FLEET_PERMITS_ANNOTATION]: null,
+    })
     if (!service) this.#annotations.delete(key)
   }
 
   #annotate(key: string, service: KubeObject | null, annotations: Readonly<Record<string, string | null>>): void {
-    if (!service || !this.#options.leads()) return
-    const handed = this.#annotations.get(key)
+    if (!service || !this.#options.isLeader()) return
+    const queued = this.#annotations.get(key)
     const version = service.metadata.resourceVersion ?? ''
-    const now = Object.fromEntries(
+    const current = Object.fromEntries(
       Object.keys(annotations).map((name) => [name, service.metadata.annotations[name] ?? null]),
     )
-    if (isDeepStrictEqual(handed?.version === version ? handed.value : now, annotations)) return
+    if (isDeepStrictEqual(queued?.version === version ? queued.value : current, annotations)) return
     this.#annotations.set(key, { value: annotations, version, atMs: 0 })
-    this.#options.writer.status({ object: refOf(service), status: {}, annotations })
+    this.#options.writer.enqueueStatus({ object: toObjectRef(service), status: {}, annotations })
   }
 
   /**
    * Writes the status of a GlobalService if it has changed and the rate limit allows. The problems are ordered most
    * severe first.
    */
-  #say(key: string, object: KubeObject, { fields, flaws, warnings }: Content): void {
-    const { leads, clock, writer } = this.#options
-    if (!leads()) return
-    const handed = this.#statuses.get(key)
+  #writeStatus(key: string, object: KubeObject, { fields, problems, warnings }: StatusContent): void {
+    const { isLeader, clock, writer } = this.#options
+    if (!isLeader()) return
+    const queued = this.#statuses.get(key)
     const version = object.metadata.resourceVersion ?? ''
-    const stored = { ...fieldsOf(object['status']), lastHeartbeatTime: null }
-    const now = handed?.version === version ? handed.value : stored
-    const ready = { type: 'Ready', status: flaws.length > 0 ? 'False' : 'True', flaws }
-    const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', flaws: warnings }] : []
-    const status = { ...fields, conditions: [ready, ...warning].map((one) => conditionOf(now, one, clock.wallMs())) }
+    const stored = { ...asRecord(object['status']), lastHeartbeatTime: null }
+    const current = queued?.version === version ? queued.value : stored
+    const ready = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
+    const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', problems: warnings }] : []
+    const status = {
+      ...fields,
+      conditions: [ready, ...warning].map((one) => buildCondition(current, one, clock.wallMs())),
+    }
     // Only the conditions of an invalid GlobalService are written, so its heartbeat must not make the other fields
     // appear current.
     const isComplete = Object.keys(fields).length > 0
     const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
-    if (!isHeartbeatDue && isDeepStrictEqual(present(now), present(status))) return
-    const isNews = isHeartbeatDue || !isDeepStrictEqual(withoutReasons(now), withoutReasons(status))
+    if (!isHeartbeatDue && isDeepStrictEqual(omitNullFields(current), omitNullFields(status))) return
+    const isSignificant = isHeartbeatDue || !isDeepStrictEqual(omitFailureDetails(current), omitFailureDetails(status))
     const nowMs = clock.monotonicMs()
-    const waitMs = (handed?.atMs ?? Number.NEGATIVE_INFINITY) + (isNews ? STATUS_MS : REASONS_MS) - nowMs
-    if (waitMs > 0) return this.#later(key, waitMs)
+    const waitMs =
+      (queued?.atMs ?? Number.NEGATIVE_INFINITY) +
+      (isSignificant ? MIN_WRITE_INTERVAL_MS : MIN_MESSAGE_WRITE_INTERVAL_MS) -
+      nowMs
+    if (waitMs > 0) return this.#requeueAfter(key, waitMs)
     this.#statuses.set(key, { value: status, version, atMs: nowMs })
     if (isComplete) this.#heartbeat.recordWrite(key)
     const heartbeat = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
-    writer.status({ object: refOf(object), status: { ...status, ...heartbeat }, annotations: {} })
+    writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
   }
 
-  #later(key: string, waitMs: number): void {
+  #requeueAfter(key: string, waitMs: number): void {
     const { clock, onDue } = this.#options
     const atMs = clock.monotonicMs() + waitMs
     const due = this.#due.get(key)
@@ -178,25 +207,29 @@ export class Results {
   }
 }
 
-function keepsWithdrawn({ metadata, status }: KubeObject): boolean {
-  const isShared = (entry: unknown) => textAt(entry, 'ip') === metadata.annotations[FLEET_ADDRESS]
-  return !fleetRouteOf(metadata).announces && listAt(status, 'loadBalancer', 'ingress').some(isShared)
+function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
+  const isShared = (entry: unknown) => getNestedString(entry, 'ip') === metadata.annotations[FLEET_ADDRESS_ANNOTATION]
+  return !parseFleetRoute(metadata).announces && getNestedList(status, 'loadBalancer', 'ingress').some(isShared)
 }
 
-type Finding = Readonly<{ type: string; status: string; flaws: readonly Flaw[] }>
+type ConditionInput = Readonly<{ type: string; status: string; problems: readonly StatusProblem[] }>
 
 /**
  * Builds a status condition, keeping the `lastTransitionTime` in `currentStatus` if its value is unchanged. The message
  * has one line per problem, and the code of the first problem is the reason.
  */
-function conditionOf(said: Fields, { type, status, flaws }: Finding, wallMs: number): Fields {
-  const before = listAt(said, 'conditions').find((one) => textAt(one, 'type') === type)
-  const since = textAt(before, 'status') === status ? textAt(before, 'lastTransitionTime') : ''
+function buildCondition(
+  currentStatus: UnstructuredObject,
+  { type, status, problems }: ConditionInput,
+  wallMs: number,
+): UnstructuredObject {
+  const before = getNestedList(currentStatus, 'conditions').find((one) => getNestedString(one, 'type') === type)
+  const since = getNestedString(before, 'status') === status ? getNestedString(before, 'lastTransitionTime') : ''
   return {
     type,
     status,
-    reason: flaws[0]?.code ?? 'Ready',
-    message: flaws.map((flaw) => ('severity' in flaw ? sentenceOf(flaw) : flaw.message)).join('\n'),
+    reason: problems[0]?.code ?? 'Ready',
+    message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
     lastTransitionTime: since || formatTimestamp(wallMs),
   }
 }
@@ -207,7 +240,7 @@ function formatTimestamp(wallMs: number): string {
 }
 
 /** Returns the fields without the null values, which a write removes. */
-function present(fields: Fields): Fields {
+function omitNullFields(fields: UnstructuredObject): UnstructuredObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
 }
 
@@ -215,16 +248,16 @@ function present(fields: Fields): Fields {
  * Returns a status without failure details: the messages of members and conditions, and the parenthesized parts of the
  * summary message.
  */
-function withoutReasons({ message, ...fields }: Fields): Fields {
-  return { ...withoutMessages(fields), message: String(message).replace(/\(.*?\)/g, '') }
+function omitFailureDetails({ message, ...fields }: UnstructuredObject): UnstructuredObject {
+  return { ...omitMessages(fields), message: String(message).replace(/\(.*?\)/g, '') }
 }
 
-function withoutMessages(fields: Fields): Fields {
+function omitMessages(fields: UnstructuredObject): UnstructuredObject {
   const kept = Object.entries(fields).filter(([key, value]) => key !== 'message' && value !== null)
   return Object.fromEntries(
     kept.map(([key, value]) => [
       key,
-      Array.isArray(value) ? value.map((one) => (isRecord(one) ? withoutMessages(one) : one)) : value,
+      Array.isArray(value) ? value.map((one) => (isRecord(one) ? omitMessages(one) : one)) : value,
     ]),
   )
 }

@@ -10,14 +10,14 @@ const PERIOD_MS = 30_000
  * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
  * load.
  */
-const GAP_MS = 1000
+const MIN_GAP_MS = 1000
 
 /**
  * Returns the age in ms at which a GlobalService status is considered stale: three heartbeat periods, which depend on
  * the number of GlobalServices.
  */
-export function computeStaleAfterMs(globalServices: number): number {
-  return 3 * Math.max(PERIOD_MS, globalServices * GAP_MS)
+export function computeStatusStaleAfterMs(globalServices: number): number {
+  return 3 * Math.max(PERIOD_MS, globalServices * MIN_GAP_MS)
 }
 
 /** Rate-limited scheduler of heartbeat writes for unchanged GlobalService statuses. */
@@ -61,12 +61,12 @@ export class StatusHeartbeat {
   #schedule(key: string): void {
     this.#writtenMs.delete(key)
     this.#writtenMs.set(key, this.#clock.monotonicMs())
-    this.#timer ??= this.#clock.after(GAP_MS, () => this.#tick())
+    this.#timer ??= this.#clock.after(MIN_GAP_MS, () => this.#tick())
   }
 
   #tick(): void {
     const [oldest] = this.#writtenMs
-    this.#timer = oldest ? this.#clock.after(GAP_MS, () => this.#tick()) : null
+    this.#timer = oldest ? this.#clock.after(MIN_GAP_MS, () => this.#tick()) : null
     if (!oldest || this.#clock.monotonicMs() - oldest[1] < PERIOD_MS) return
     const [key] = oldest
     this.#schedule(key)

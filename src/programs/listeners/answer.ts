@@ -1,77 +1,91 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends HTTP responses in slices, so that rendering 10,000 metric series does not block the event loop. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
-import { Fault } from '../../lib/fault.ts'
-import { supervise } from '../../lib/supervise.ts'
-import { type Compute, Turns } from '../../lib/turns.ts'
+import { OperationalError } from '../../lib/fault.ts'
+import { runInBackground } from '../../lib/supervise.ts'
+import { FairScheduler, type ScheduleWork } from '../../lib/turns.ts'
 
-export type HttpAnswer = Readonly<{
+export type HttpResponse = Readonly<{
   status: number
   type: string
-  pieces: Iterable<string>
+  chunks: Iterable<string>
   /** Response headers other than Content-Type. */
   headers?: Readonly<Record<string, string>>
 }>
-export type Respond = (request: IncomingMessage, path: string) => HttpAnswer | Promise<HttpAnswer>
+export type RequestHandler = (request: IncomingMessage, path: string) => HttpResponse | Promise<HttpResponse>
 /** Executes a request whose method is neither GET nor HEAD. Returns null if the request is not a known command. */
-export type Obey = (method: string, path: string) => HttpAnswer | Promise<HttpAnswer> | null
+export type CommandHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
 
 /** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
-const SLICE_LENGTH = 65_536
+const SLICE_CHARACTERS = 65_536
 
 /** Builds a one-line text/plain HTTP response. */
-export function plain(status: number, text: string): HttpAnswer {
-  return { status, type: 'text/plain; charset=utf-8', pieces: [`${text}\n`] }
+export function buildTextResponse(status: number, text: string): HttpResponse {
+  return { status, type: 'text/plain; charset=utf-8', chunks: [`${text}\n`] }
 }
 
 /**
  * Creates an HTTP request listener that passes GET and HEAD requests to `handleRead` and other methods to
  * `handleCommand`. Responds with status 405 if no command handles the request.
  */
-export function requestListener(name: string, respond: Respond, obey?: Obey): RequestListener {
-  const turns = new Turns()
+export function createRequestListener(
+  name: string,
+  handleRead: RequestHandler,
+  handleCommand?: CommandHandler,
+): RequestListener {
+  const scheduler = new FairScheduler()
   return (request, response) => {
-    const handling = handle(request, response, { respond, obey, compute: turns.of(request.socket) })
-    supervise(name, handling.catch(unlessGone))
+    const handling = handle(request, response, {
+      handleRead,
+      handleCommand,
+      schedule: scheduler.forConnection(request.socket),
+    })
+    runInBackground(name, handling.catch(ignoreClientGone))
   }
 }
 
-function unlessGone(thrown: unknown): void {
-  if (!(thrown instanceof Fault && thrown.kind.code === 'gone')) throw thrown
+function ignoreClientGone(error: unknown): void {
+  if (!(error instanceof OperationalError && error.kind.code === 'gone')) throw error
 }
 
 async function handle(
   request: IncomingMessage,
   response: ServerResponse,
-  { respond, obey, compute }: Readonly<{ respond: Respond; obey: Obey | undefined; compute: Compute }>,
+  {
+    handleRead,
+    handleCommand,
+    schedule,
+  }: Readonly<{ handleRead: RequestHandler; handleCommand: CommandHandler | undefined; schedule: ScheduleWork }>,
 ): Promise<void> {
   request.resume() // Request bodies are ignored.
   const { method = '', url = '/' } = request
-  const readable = method === 'GET' || method === 'HEAD'
+  const isRead = method === 'GET' || method === 'HEAD'
   const path = url.replace(/\?.*$/s, '')
-  const answer = await compute(() => {
-    return readable ? respond(request, path) : (obey?.(method, path) ?? plain(405, 'this is read-only: GET or HEAD'))
+  const result = await schedule(() => {
+    return isRead
+      ? handleRead(request, path)
+      : (handleCommand?.(method, path) ?? buildTextResponse(405, 'this is read-only: GET or HEAD'))
   })
-  const headers = { ...answer.headers, 'Content-Type': answer.type, 'X-Content-Type-Options': 'nosniff' }
-  response.writeHead(answer.status, headers)
-  if (method !== 'HEAD') await sendPieces(response, answer.pieces, compute)
+  const headers = { ...result.headers, 'Content-Type': result.type, 'X-Content-Type-Options': 'nosniff' }
+  response.writeHead(result.status, headers)
+  if (method !== 'HEAD') await sendChunks(response, result.chunks, schedule)
   response.end()
 }
 
-async function sendPieces(response: ServerResponse, pieces: Iterable<string>, compute: Compute): Promise<void> {
-  const rest = pieces[Symbol.iterator]()
+async function sendChunks(response: ServerResponse, chunks: Iterable<string>, schedule: ScheduleWork): Promise<void> {
+  const rest = chunks[Symbol.iterator]()
   let slice: string
   do {
-    slice = await compute(() => sliceOf(rest))
-    if (!response.write(slice)) await roomIn(response)
-  } while (slice.length >= SLICE_LENGTH && !response.destroyed)
+    slice = await schedule(() => joinNextSlice(rest))
+    if (!response.write(slice)) await waitForDrain(response)
+  } while (slice.length >= SLICE_CHARACTERS && !response.destroyed)
 }
 
 /** Joins the next chunks of a response into a slice of at least SLICE_CHARACTERS. The last slice may be shorter. */
-function sliceOf(pieces: Iterator<string>): string {
+function joinNextSlice(chunks: Iterator<string>): string {
   let slice = ''
-  while (slice.length < SLICE_LENGTH) {
-    const { done, value } = pieces.next()
+  while (slice.length < SLICE_CHARACTERS) {
+    const { done, value } = chunks.next()
     if (done === true) break
     slice += value
   }
@@ -79,7 +93,7 @@ function sliceOf(pieces: Iterator<string>): string {
 }
 
 /** Resolves when the response buffer has drained or the client has disconnected. */
-async function roomIn(response: ServerResponse): Promise<void> {
+async function waitForDrain(response: ServerResponse): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   response.once('drain', resolve).once('close', resolve)
   await promise

@@ -20,30 +20,30 @@ export type AccessDecision = 'allowed' | 'unauthorized' | 'forbidden' | 'busy'
  * Time in milliseconds for which an authorization decision is cached. A longer time means fewer API requests, but a
  * revoked token keeps working for that long.
  */
-const CACHE_MS = 10_000
+const CACHE_TTL_MS = 10_000
 /**
  * Maximum number of cached authorization decisions, about 200 bytes each. Above the limit the oldest denial is evicted
  * first, because any client can cause denials.
  */
-const MOST_CACHED = 256
+const MAX_CACHE_ENTRIES = 256
 /**
  * Maximum number of concurrent token reviews per source address. Forged tokens must neither flood the API server nor
  * lock out other clients.
  */
-const MOST_AT_ONCE = 4
+const MAX_CONCURRENT_REVIEWS = 4
 
-const METRICS = '/metrics'
+const METRICS_PATH = '/metrics'
 
-type Entry = { readonly decision: Promise<AccessDecision>; readonly untilMs: number; isAllowed: boolean }
+type CacheEntry = { readonly decision: Promise<AccessDecision>; readonly expiresAtMs: number; isAllowed: boolean }
 
 /** Authorizes bearer tokens with TokenReview and SubjectAccessReview, and caches the decisions. */
-export class Gatekeeper {
+export class DelegatedAuthorizer {
   readonly #api: KubeApi
   readonly #clock: Clock
   /** Cached decisions, oldest first. The key is a digest of the token and path, so that no token is stored. */
-  readonly #cache = new Map<string, Entry>()
+  readonly #cache = new Map<string, CacheEntry>()
   /** The number of in-flight reviews, by source address. */
-  readonly #reviewing = new Map<string, number>()
+  readonly #inFlightReviews = new Map<string, number>()
 
   constructor(api: KubeApi, clock: Clock) {
     this.#api = api
@@ -54,54 +54,54 @@ export class Gatekeeper {
    * Decides whether the client with this Authorization header may get `path`. `source` identifies the client's address
    * (`getSourceKey`). Throws a KubeError if the API server does not respond.
    */
-  async admit(authorization: string | undefined, path: string, source: string): Promise<AccessDecision> {
+  async authorize(authorization: string | undefined, path: string, source: string): Promise<AccessDecision> {
     const token = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1]
     if (token === undefined) return 'unauthorized'
     const key = createHash('sha256').update(`${path}\n${token}`).digest('base64')
-    const known = this.#cache.get(key)
-    if (known && this.#clock.monotonicMs() < known.untilMs) return known.decision
-    const underWay = this.#reviewing.get(source) ?? 0
-    if (underWay >= MOST_AT_ONCE) return 'busy'
-    this.#reviewing.set(source, underWay + 1)
-    const untilMs = this.#clock.monotonicMs() + CACHE_MS
-    const entry: Entry = { decision: this.#review(token, path), untilMs, isAllowed: false }
-    this.#remember(key, entry)
+    const cached = this.#cache.get(key)
+    if (cached && this.#clock.monotonicMs() < cached.expiresAtMs) return cached.decision
+    const inFlight = this.#inFlightReviews.get(source) ?? 0
+    if (inFlight >= MAX_CONCURRENT_REVIEWS) return 'busy'
+    this.#inFlightReviews.set(source, inFlight + 1)
+    const expiresAtMs = this.#clock.monotonicMs() + CACHE_TTL_MS
+    const entry: CacheEntry = { decision: this.#review(token, path), expiresAtMs, isAllowed: false }
+    this.#addToCache(key, entry)
     try {
       const decision = await entry.decision
       entry.isAllowed = decision === 'allowed'
       return decision
-    } catch (fault) {
+    } catch (error) {
       if (this.#cache.get(key) === entry) this.#cache.delete(key) // Errors are not cached, so the next request retries.
-      throw fault
+      throw error
     } finally {
-      this.#ended(source)
+      this.#releaseReviewSlot(source)
     }
   }
 
   async #review(token: string, path: string): Promise<AccessDecision> {
     const user = await reviewToken(this.#api, token)
     if (!user) return 'unauthorized'
-    for (const each of new Set([METRICS, path])) {
-      if (!(await reviewAccess(this.#api, user, { verb: 'get', path: each }))) return 'forbidden'
+    for (const requiredPath of new Set([METRICS_PATH, path])) {
+      if (!(await reviewAccess(this.#api, user, { verb: 'get', path: requiredPath }))) return 'forbidden'
     }
     return 'allowed'
   }
 
-  #ended(source: string): void {
-    const left = (this.#reviewing.get(source) ?? 0) - 1
-    if (left > 0) this.#reviewing.set(source, left)
-    else this.#reviewing.delete(source)
+  #releaseReviewSlot(source: string): void {
+    const remaining = (this.#inFlightReviews.get(source) ?? 0) - 1
+    if (remaining > 0) this.#inFlightReviews.set(source, remaining)
+    else this.#inFlightReviews.delete(source)
   }
 
-  #remember(key: string, entry: Entry): void {
+  #addToCache(key: string, entry: CacheEntry): void {
     this.#cache.delete(key)
     this.#cache.set(key, entry)
-    if (this.#cache.size > MOST_CACHED) this.#cache.delete(this.#nextToForget() ?? key)
+    if (this.#cache.size > MAX_CACHE_ENTRIES) this.#cache.delete(this.#findEvictionCandidate() ?? key)
   }
 
-  #nextToForget(): string | undefined {
+  #findEvictionCandidate(): string | undefined {
     const nowMs = this.#clock.monotonicMs()
-    for (const [key, { isAllowed, untilMs }] of this.#cache) if (!isAllowed || untilMs <= nowMs) return key
+    for (const [key, { isAllowed, expiresAtMs }] of this.#cache) if (!isAllowed || expiresAtMs <= nowMs) return key
     return undefined
   }
 }

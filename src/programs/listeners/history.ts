@@ -9,34 +9,34 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs
 import { open, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { errnoOf, reasonOf } from '../../lib/fault.ts'
-import type { Level, Log, Say } from '../../lib/log.ts'
-import { supervise } from '../../lib/supervise.ts'
-import { isRecord, parsedJson } from '../../lib/unchecked.ts'
-import { CAUTIOUS, distrustOf, type RunDirectory } from './run-directory.ts'
+import { getErrorCode, getErrorMessage } from '../../lib/fault.ts'
+import type { Log, LogFunction, LogSeverity } from '../../lib/log.ts'
+import { runInBackground } from '../../lib/supervise.ts'
+import { isRecord, tryParseJson } from '../../lib/unchecked.ts'
+import { checkFileSafety, type RunDirectory, SAFE_OPEN_FLAGS } from './run-directory.ts'
 
 /** Number of log entries that are retained when the in-memory buffer is trimmed, about 300 kB. */
-const MOST_ENTRIES = 1000
+const MAX_ENTRIES = 1000
 /**
  * Maximum length of a recorded line in characters. Longer lines, which a malicious message could cause, are dropped.
  */
-const LONGEST_LINE = 4096
+const MAX_LINE_LENGTH = 4096
 /** File size in bytes at which the file is rotated. One old file is kept, so the disk holds about twice this amount. */
-const FILE_BYTES = 524_288
+const ROTATE_AT_BYTES = 524_288
 /**
  * Maximum size in bytes of a file that is read back. A file can exceed ROTATE_AT_BYTES by the lines of one flush
  * interval; a file above this limit was not written by the recorder.
  */
-const MOST_FILE_BYTES = 16 * FILE_BYTES
+const MAX_FILE_BYTES = 16 * ROTATE_AT_BYTES
 /**
  * Interval in milliseconds between writes to disk. A crash loses the entries of this interval, and a shorter one would
  * mean more writes.
  */
-const FLUSH_MS = 200
-const APPENDING = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | CAUTIOUS
+const FLUSH_INTERVAL_MS = 200
+const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | SAFE_OPEN_FLAGS
 
 /** Keeps a bounded history of recent log entries in memory and, if possible, in the run directory. */
-export class History {
+export class FlightRecorder {
   readonly #clock: Clock
   readonly #path: string | null
   #lines: string[] = []
@@ -44,35 +44,41 @@ export class History {
   #fileBytes = 0
   #timer: Timer | null = null
   #writing: Promise<void> = Promise.resolve()
-  #why: string | null
+  #memoryOnlyReason: string | null
 
-  constructor({ program, directory, clock }: { program: string; directory: RunDirectory; clock: Clock }) {
+  constructor({ component, directory, clock }: { component: string; directory: RunDirectory; clock: Clock }) {
     this.#clock = clock
-    this.#path = directory.usable ? join(directory.path, `${program}-history.jsonl`) : null
-    this.#why = directory.usable ? null : directory.why
-    if (this.#path !== null) this.#recall(this.#path)
+    this.#path = directory.usable ? join(directory.path, `${component}-history.jsonl`) : null
+    this.#memoryOnlyReason = directory.usable ? null : directory.reason
+    if (this.#path !== null) this.#loadPrevious(this.#path)
   }
 
   /** Returns a logger that writes to `log` and also records every entry above debug level. */
-  recording(log: Log): Log {
-    const keeping =
-      (level: Exclude<Level, 'debug'>): Say =>
+  wrapLog(log: Log): Log {
+    const createRecordingMethod =
+      (level: Exclude<LogSeverity, 'debug'>): LogFunction =>
       (msg, fields = {}) => {
         log[level](msg, fields)
-        this.#keep(JSON.stringify({ ts: new Date(this.#clock.wallMs()).toISOString(), level, msg, ...fields }))
+        this.#record(JSON.stringify({ ts: new Date(this.#clock.wallMs()).toISOString(), level, msg, ...fields }))
       }
-    return { debug: log.debug, info: keeping('info'), warn: keeping('warn'), error: keeping('error') }
+    return {
+      debug: log.debug,
+      info: createRecordingMethod('info'),
+      warn: createRecordingMethod('warn'),
+      error: createRecordingMethod('error'),
+    }
   }
 
   /** Builds the response of /api/v1/history: where the entries are stored, and the entries themselves, oldest first. */
-  document(): Readonly<Record<string, unknown>> {
-    const kept = this.#why === null ? { keptIn: this.#path } : { keptIn: 'memory', why: this.#why }
-    return { ...kept, entries: this.#entries() }
+  buildResponse(): Readonly<Record<string, unknown>> {
+    const storage =
+      this.#memoryOnlyReason === null ? { keptIn: this.#path } : { keptIn: 'memory', why: this.#memoryOnlyReason }
+    return { ...storage, entries: this.#entries() }
   }
 
   /** Returns the recorded log entries that contain `text`, oldest first. */
-  mentioning(text: string): readonly unknown[] {
-    return this.#lines.filter((line) => line.includes(text)).map(parsedJson)
+  findEntries(text: string): readonly unknown[] {
+    return this.#lines.filter((line) => line.includes(text)).map(tryParseJson)
   }
 
   /** Flushes the buffered entries to disk. Resolves when they are written or the write has failed. */
@@ -84,16 +90,16 @@ export class History {
   }
 
   *#entries(): Generator {
-    for (const line of this.#lines) yield parsedJson(line)
+    for (const line of this.#lines) yield tryParseJson(line)
   }
 
-  #keep(line: string): void {
-    if (line.length > LONGEST_LINE) return
+  #record(line: string): void {
+    if (line.length > MAX_LINE_LENGTH) return
     this.#lines.push(line)
-    if (this.#lines.length >= 2 * MOST_ENTRIES) this.#lines = this.#lines.slice(-MOST_ENTRIES)
-    if (this.#why !== null) return
+    if (this.#lines.length >= 2 * MAX_ENTRIES) this.#lines = this.#lines.slice(-MAX_ENTRIES)
+    if (this.#memoryOnlyReason !== null) return
     this.#unwritten.push(line)
-    this.#timer ??= this.#clock.after(FLUSH_MS, () => {
+    this.#timer ??= this.#clock.after(FLUSH_INTERVAL_MS, () => {
       this.#timer = null
       this.#flush()
     })
@@ -105,31 +111,31 @@ export class History {
     const path = this.#path
     this.#unwritten = []
     this.#writing = this.#writing.then(() => this.#append(path, text))
-    supervise('the flight recorder', this.#writing)
+    runInBackground('the flight recorder', this.#writing)
   }
 
   async #append(path: string, text: string): Promise<void> {
     try {
-      if (this.#fileBytes > FILE_BYTES) {
+      if (this.#fileBytes > ROTATE_AT_BYTES) {
         await rename(path, `${path}.old`)
         this.#fileBytes = 0
       }
-      await append(path, text)
+      await appendToFile(path, text)
       this.#fileBytes += Buffer.byteLength(text)
     } catch (error) {
-      this.#why = `${path} cannot be written (${reasonOf(error)})`
+      this.#memoryOnlyReason = `${path} cannot be written (${getErrorMessage(error)})`
     }
   }
 
   /** Loads the entries that the previous process wrote. */
-  #recall(path: string): void {
+  #loadPrevious(path: string): void {
     try {
-      const [old, latest] = [read(`${path}.old`), read(path)]
-      this.#lines = `${old}\n${latest}`.split('\n').filter(isEntry).slice(-MOST_ENTRIES)
+      const [old, latest] = [readRecorderFile(`${path}.old`), readRecorderFile(path)]
+      this.#lines = `${old}\n${latest}`.split('\n').filter(isCompleteEntry).slice(-MAX_ENTRIES)
       this.#fileBytes = Buffer.byteLength(latest)
       if (latest !== '' && !latest.endsWith('\n')) this.#unwritten.push('')
     } catch (error) {
-      this.#why = `${path} cannot be read (${reasonOf(error)})`
+      this.#memoryOnlyReason = `${path} cannot be read (${getErrorMessage(error)})`
     }
   }
 }
@@ -137,33 +143,33 @@ export class History {
 /**
  * Reads a flight recorder file, or returns '' if it does not exist. Throws if the file is unsafe to use or too large.
  */
-function read(path: string): string {
-  const file = openIfThere(path)
+function readRecorderFile(path: string): string {
+  const file = openIfExists(path)
   if (file === null) return ''
   try {
     const stats = fstatSync(file)
-    const distrust = distrustOf(stats) ?? (stats.size > MOST_FILE_BYTES ? 'is none of ours' : null)
-    if (distrust !== null) throw new Error(`it ${distrust}`)
+    const unsafeReason = checkFileSafety(stats) ?? (stats.size > MAX_FILE_BYTES ? 'is none of ours' : null)
+    if (unsafeReason !== null) throw new Error(`it ${unsafeReason}`)
     return readFileSync(file, 'utf8')
   } finally {
     closeSync(file)
   }
 }
 
-function openIfThere(path: string): number | null {
+function openIfExists(path: string): number | null {
   try {
-    return openSync(path, constants.O_RDONLY | CAUTIOUS)
+    return openSync(path, constants.O_RDONLY | SAFE_OPEN_FLAGS)
   } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return null
+    if (getErrorCode(error) === 'ENOENT') return null
     throw error
   }
 }
 
-async function append(path: string, text: string): Promise<void> {
-  const file = await open(path, APPENDING, 0o600)
+async function appendToFile(path: string, text: string): Promise<void> {
+  const file = await open(path, APPEND_FLAGS, 0o600)
   try {
-    const distrust = distrustOf(await file.stat())
-    if (distrust !== null) throw new Error(`it ${distrust}`)
+    const unsafeReason = checkFileSafety(await file.stat())
+    if (unsafeReason !== null) throw new Error(`it ${unsafeReason}`)
     await file.appendFile(text)
   } finally {
     await file.close()
@@ -171,6 +177,6 @@ async function append(path: string, text: string): Promise<void> {
 }
 
 /** Returns whether a line is a complete JSON entry. A crash can leave a truncated line. */
-function isEntry(line: string): boolean {
-  return isRecord(parsedJson(line))
+function isCompleteEntry(line: string): boolean {
+  return isRecord(tryParseJson(line))
 }

@@ -3,45 +3,45 @@
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer, type ServerOptions } from 'node:https'
 import type { ListenOptions } from 'node:net'
-import { errnoOf, Fault, reasonOf } from '../../lib/fault.ts'
-import { HttpRoom } from '../../lib/http-room.ts'
-import { holdBackRushes } from '../../os/rush.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../../lib/fault.ts'
+import { HttpConnectionLimiter } from '../../lib/http-room.ts'
+import { limitAcceptRate } from '../../os/rush.ts'
 
-export type ListenFault = Readonly<{ code: 'badCertificate' | 'badFlag' | 'taken' | 'system' }>
+export type ListenErrorDetails = Readonly<{ code: 'badCertificate' | 'badFlag' | 'taken' | 'system' }>
 
 /**
  * Maximum number of connections per HTTP server. A metrics scraper needs only one, and excess connections must not
  * consume memory or lock out the kubelet.
  */
-const MOST_CONNECTIONS = 64
+const MAX_CONNECTIONS = 64
 /** Timeout in milliseconds for receiving the request headers. Request bodies are ignored. */
-const HEAD_TIMEOUT_MS = 5000
+const HEADERS_TIMEOUT_MS = 5000
 const IDLE_TIMEOUT_MS = 60_000
 
-const BOUNDS = {
-  headersTimeout: HEAD_TIMEOUT_MS,
-  requestTimeout: HEAD_TIMEOUT_MS,
-  connectionsCheckingInterval: HEAD_TIMEOUT_MS,
+const TIMEOUT_OPTIONS = {
+  headersTimeout: HEADERS_TIMEOUT_MS,
+  requestTimeout: HEADERS_TIMEOUT_MS,
+  connectionsCheckingInterval: HEADERS_TIMEOUT_MS,
   keepAliveTimeout: IDLE_TIMEOUT_MS,
 }
 
 /** Creates a plain HTTP server with timeouts, a connection limit and an accept rate limit. */
-export function plainServer(listener: RequestListener): Server {
-  return bounded(createServer(BOUNDS, listener))
+export function createHttpServer(listener: RequestListener): Server {
+  return applyConnectionLimits(createServer(TIMEOUT_OPTIONS, listener))
 }
 
 /**
  * Creates an HTTPS server with timeouts, a connection limit and an accept rate limit. `options` holds the certificate,
  * the key and the TLS settings.
  */
-export function secureServer(options: ServerOptions, listener: RequestListener): SecureServer {
-  const server = createSecureServer({ ...BOUNDS, ...options, handshakeTimeout: HEAD_TIMEOUT_MS }, listener)
-  return bounded(server)
+export function createHttpsServer(options: ServerOptions, listener: RequestListener): SecureServer {
+  const server = createSecureServer({ ...TIMEOUT_OPTIONS, ...options, handshakeTimeout: HEADERS_TIMEOUT_MS }, listener)
+  return applyConnectionLimits(server)
 }
 
-function bounded<S extends Server | SecureServer>(server: S): S {
-  new HttpRoom({ limit: MOST_CONNECTIONS, connection: 1 }).guard(server)
-  holdBackRushes(server)
+function applyConnectionLimits<S extends Server | SecureServer>(server: S): S {
+  new HttpConnectionLimiter({ limit: MAX_CONNECTIONS, costPerConnection: 1 }).attach(server)
+  limitAcceptRate(server)
   return server
 }
 
@@ -49,21 +49,25 @@ function bounded<S extends Server | SecureServer>(server: S): S {
  * A server that is listening. `port` is the bound port, which the kernel chooses if 0 was requested. It is 0 for a Unix
  * socket.
  */
-export type Listener = Readonly<{ port: number; close(): Promise<void> }>
+export type ListeningServer = Readonly<{ port: number; close(): Promise<void> }>
 
 /**
  * Starts a server and resolves once it is listening. Throws an OperationalError with code `taken` if the address is in
  * use, and `system` otherwise. `name` identifies the server in the error message.
  */
-export async function listen(server: Server | SecureServer, where: ListenOptions, name: string): Promise<Listener> {
+export async function listen(
+  server: Server | SecureServer,
+  options: ListenOptions,
+  name: string,
+): Promise<ListeningServer> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  server.once('listening', resolve).once('error', reject).listen(where)
+  server.once('listening', resolve).once('error', reject).listen(options)
   try {
     await promise
   } catch (error) {
-    const taken = errnoOf(error) === 'EADDRINUSE'
-    const message = taken ? `${name}: another process listens there` : `${name}: ${reasonOf(error)}`
-    throw new Fault<ListenFault>({ code: taken ? 'taken' : 'system' }, message, error)
+    const isInUse = getErrorCode(error) === 'EADDRINUSE'
+    const message = isInUse ? `${name}: another process listens there` : `${name}: ${getErrorMessage(error)}`
+    throw new OperationalError<ListenErrorDetails>({ code: isInUse ? 'taken' : 'system' }, message, error)
   } finally {
     server.off('listening', resolve).off('error', reject)
   }
@@ -77,7 +81,7 @@ async function closeServer(server: Server | SecureServer): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   server.close(() => resolve())
   server.closeIdleConnections()
-  const hurry = setTimeout(() => server.closeAllConnections(), 500)
+  const forceCloseTimer = setTimeout(() => server.closeAllConnections(), 500)
   await promise
-  clearTimeout(hurry)
+  clearTimeout(forceCloseTimer)
 }

@@ -8,28 +8,28 @@ import { unlink } from 'node:fs/promises'
 import type { Server } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { Fault, reasonOf } from '../../lib/fault.ts'
+import { getErrorMessage, OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import { peerUserOf } from '../../os/descriptor.ts'
-import { type Respond, requestListener } from './answer.ts'
-import { type Listener, listen, plainServer } from './listen.ts'
-import { type Orders, obey } from './orders.ts'
+import { getPeerUid } from '../../os/descriptor.ts'
+import { createRequestListener, type RequestHandler } from './answer.ts'
+import { createHttpServer, type ListeningServer, listen } from './listen.ts'
+import { type AdminCommands, handleAdminCommand } from './orders.ts'
 import type { RunDirectory } from './run-directory.ts'
 
 export type LocalSocket = Readonly<{ path: string; close(): Promise<void> }>
-type Place = Readonly<{
-  program: string
+type LocalSocketOptions = Readonly<{
+  component: string
   directory: RunDirectory
   /** Returns the admin commands that allowed users may run, or null while the daemon cannot execute any. */
-  orders?: () => Orders | null
+  adminCommands?: () => AdminCommands | null
 }>
 
 /**
  * Returns the possible addresses of a daemon's Unix socket in the order to try them: the file in the run directory,
  * then the abstract name.
  */
-export function localPaths(program: string, runDirectory: string): readonly string[] {
-  return [join(runDirectory, `${program}.sock`), `\0metallb-${program}`]
+export function listLocalSocketPaths(component: string, runDirectory: string): readonly string[] {
+  return [join(runDirectory, `${component}.sock`), `\0metallb-${component}`]
 }
 
 /**
@@ -37,20 +37,24 @@ export function localPaths(program: string, runDirectory: string): readonly stri
  * abstract name can be bound.
  */
 export async function openLocalSocket(
-  { program, directory, orders = () => null }: Place,
-  respond: Respond,
+  { component, directory, adminCommands = () => null }: LocalSocketOptions,
+  handler: RequestHandler,
   log: Log,
 ): Promise<LocalSocket | null> {
-  const [file = '', abstract = ''] = localPaths(program, directory.path)
+  const [file = '', abstract = ''] = listLocalSocketPaths(component, directory.path)
   const reasons: string[] = []
   for (const path of directory.usable ? [file, abstract] : [abstract]) {
-    const server = plainServer(requestListener('the local socket', respond, (...order) => obey(orders(), ...order)))
-    server.on('connection', (socket) => admit(socket, log))
+    const server = createHttpServer(
+      createRequestListener('the local socket', handler, (...request) =>
+        handleAdminCommand(adminCommands(), ...request),
+      ),
+    )
+    server.on('connection', (socket) => checkPeerUser(socket, log))
     try {
-      const { close } = await listenAt(server, path)
+      const { close } = await listenOnSocketPath(server, path)
       return { path, close }
     } catch (error) {
-      if (!(error instanceof Fault)) throw error
+      if (!(error instanceof OperationalError)) throw error
       reasons.push(error.message)
     }
   }
@@ -62,22 +66,22 @@ export async function openLocalSocket(
  * Returns whether the uid of a Unix socket peer is root or equals `selfUser`. `user` is null if the kernel did not
  * report it, which is not trusted.
  */
-export function isAdmitted(user: number | null, own: number): boolean {
-  return user !== null && (user === 0 || user === own)
+export function isTrustedUser(user: number | null, selfUser: number): boolean {
+  return user !== null && (user === 0 || user === selfUser)
 }
 
-function admit(socket: Socket, log: Log): void {
-  const user = peerUserOf(socket)
-  if (isAdmitted(user, process.geteuid?.() ?? 0)) return
+function checkPeerUser(socket: Socket, log: Log): void {
+  const user = getPeerUid(socket)
+  if (isTrustedUser(user, process.geteuid?.() ?? 0)) return
   log.warn(`refused a local connection of user ${user}: only root and the user of this process are admitted`)
   socket.destroy()
 }
 
-async function listenAt(server: Server, path: string): Promise<Listener> {
+async function listenOnSocketPath(server: Server, path: string): Promise<ListeningServer> {
   const isFile = !path.startsWith('\0')
   const name = `local socket ${isFile ? path : `@${path.slice(1)}`}`
   // unlink can fail if another process was faster or the directory forbids it. In that case listen reports the reason.
-  if (isFile && (await isLeftOver(path))) await unlink(path).catch(() => {})
+  if (isFile && (await isStaleSocket(path))) await unlink(path).catch(() => {})
   const mask = process.umask(0o177) // bind(2) applies the umask, so the file gets mode 0600.
   try {
     const listening = listen(server, { path }, name)
@@ -89,12 +93,12 @@ async function listenAt(server: Server, path: string): Promise<Listener> {
 }
 
 /** Returns whether a socket file has no listener, which happens when its process was killed. */
-async function isLeftOver(path: string): Promise<boolean> {
+async function isStaleSocket(path: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>()
   const socket = connect(path)
   socket.once('connect', () => resolve(false))
-  socket.once('error', (error) => resolve(reasonOf(error).includes('ECONNREFUSED')))
-  const leftOver = await promise
+  socket.once('error', (error) => resolve(getErrorMessage(error).includes('ECONNREFUSED')))
+  const isStale = await promise
   socket.destroy()
-  return leftOver
+  return isStale
 }

@@ -16,14 +16,14 @@ import { connect } from 'node:tls'
 import { SimClock } from '../../../test/sim/clock.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { systemClock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import { createLog } from '../../lib/log.ts'
-import { Metrics } from '../../lib/metrics.ts'
-import { makeSelfSigned } from './certificate.ts'
-import { isAdmitted } from './local-socket.ts'
-import { type ListenerOptions, type Listeners, openListeners } from './open-listeners.ts'
-import { Readiness } from './readiness.ts'
-import { openRunDirectory } from './run-directory.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
+import { createSelfSignedCertificate } from './certificate.ts'
+import { isTrustedUser } from './local-socket.ts'
+import { type DaemonServers, type DaemonServersOptions, startDaemonServers } from './open-listeners.ts'
+import { ReadinessChecks } from './readiness.ts'
+import { prepareRunDirectory } from './run-directory.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-listeners-'))
 after(() => rmSync(scratch, { recursive: true }))
@@ -53,45 +53,47 @@ const API: KubeApi = {
 }
 
 let runs = 0
-type Given = Partial<Omit<ListenerOptions, 'flags'>> & { flags?: Partial<ListenerOptions['flags']> }
+type OptionOverrides = Partial<Omit<DaemonServersOptions, 'flags'>> & { flags?: Partial<DaemonServersOptions['flags']> }
 
-function* services(): Generator {
+function* generateServices(): Generator {
   yield { service: 'default/web' }
   yield { service: 'default/api' }
 }
 
-async function open(given: Given = {}): Promise<Listeners & { lines: string[]; readiness: Readiness }> {
+async function startServers(
+  overrides: OptionOverrides = {},
+): Promise<DaemonServers & { lines: string[]; readiness: ReadinessChecks }> {
   const lines: string[] = []
-  const readiness = new Readiness()
-  const metrics = new Metrics()
-  metrics.gauge('answer', 'A.').readFrom(() => [[{}, 42]])
-  const documents = {
-    state: () => ({ leader: 'me', services: services() }),
+  const readiness = new ReadinessChecks()
+  const metrics = new MetricRegistry()
+  metrics.gauge('answer', 'A.').setCollector(() => [[{}, 42]])
+  const handlers = {
+    state: () => ({ leader: 'me', services: generateServices() }),
     plan: () => ({ services: [] }),
     peers: () => ({ peers: [] }),
     members: () => ({ members: [] }),
     history: () => ({ keptIn: 'memory', entries: [] }),
   }
-  const listeners = await openListeners({
-    program: 'controller',
+  const servers = await startDaemonServers({
+    component: 'controller',
     readiness,
     metrics,
-    documents: () => documents,
-    directory: openRunDirectory(join(scratch, `run-${++runs}`)),
+    adminHandlers: () => handlers,
+    directory: prepareRunDirectory(join(scratch, `run-${++runs}`)),
     api: () => API,
     clock: systemClock,
     log: createLog('all', (line) => lines.push(line)),
-    ...given,
-    flags: { ...FLAGS, ...given.flags },
+    ...overrides,
+    flags: { ...FLAGS, ...overrides.flags },
   })
-  return { ...listeners, lines, readiness }
+  return { ...servers, lines, readiness }
 }
 
-type Got = { status: number; body: string; type: string }
-type Asking = { secure?: boolean; port?: number | null; socketPath?: string; token?: string; method?: string }
+type TestResponse = { status: number; body: string; type: string }
+type RequestOptions = { secure?: boolean; port?: number | null; socketPath?: string; token?: string; method?: string }
 
-async function get(path: string, { secure = false, port, token, ...rest }: Asking): Promise<Got> {
-  const { promise, resolve, reject } = Promise.withResolvers<Got>()
+async function get(path: string, { secure = false, port, token, ...rest }: RequestOptions): Promise<TestResponse> {
+  const { promise, resolve, reject } = Promise.withResolvers<TestResponse>()
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
   const options = {
     host: '127.0.0.1',
@@ -116,7 +118,7 @@ async function get(path: string, { secure = false, port, token, ...rest }: Askin
 /**
  * Returns a port that was free a moment ago. The flags cannot request an ephemeral port, because 0 disables the server.
  */
-async function freePort(): Promise<number> {
+async function findFreePort(): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>()
   const server = createServer().listen(0, () => {
     const address = server.address()
@@ -127,16 +129,16 @@ async function freePort(): Promise<number> {
 }
 
 test('the health server is live immediately, ready once all conditions are met, and lists the unmet conditions', async () => {
-  const port = await freePort()
-  const { close, readiness } = await open({ flags: { 'health-probe-port': port } })
-  readiness.waitFor('objects', 'is waiting for the API server')
-  readiness.waitFor('webhooks', 'has no certificate yet')
-  readiness.met('webhooks')
+  const port = await findFreePort()
+  const { close, readiness } = await startServers({ flags: { 'health-probe-port': port } })
+  readiness.markNotReady('objects', 'is waiting for the API server')
+  readiness.markNotReady('webhooks', 'has no certificate yet')
+  readiness.markReady('webhooks')
   assert.deepEqual(await get('/healthz', { port }), { status: 200, body: 'ok\n', type: 'text/plain; charset=utf-8' })
   const missing = await get('/readyz', { port })
   assert.equal(missing.status, 503)
   assert.equal(missing.body, '[-]objects is waiting for the API server\n[+]webhooks ok\nreadyz check failed\n')
-  readiness.met('objects')
+  readiness.markReady('objects')
   assert.equal((await get('/readyz', { port })).body, 'ok\n')
   assert.equal((await get('/readyz?verbose', { port })).body, '[+]objects ok\n[+]webhooks ok\nreadyz check passed\n')
   assert.equal((await get('/readyz?verbose=1', { port, method: 'HEAD' })).body, '')
@@ -148,22 +150,25 @@ test('the health server is live immediately, ready once all conditions are met, 
 
 for (const secure of [false, true]) {
   test(`the ${secure ? 'HTTPS' : 'HTTP'} metrics server stays reachable while a client holds 100 idle connections`, async (t) => {
-    const port = await freePort()
-    const listeners = await open({ flags: { port, 'metrics-secure': secure } })
-    const held = Array.from({ length: 100 }, () => createConnection(port, '127.0.0.1').on('error', () => {}))
+    const port = await findFreePort()
+    const servers = await startServers({ flags: { port, 'metrics-secure': secure } })
+    const idleSockets = Array.from({ length: 100 }, () => createConnection(port, '127.0.0.1').on('error', () => {}))
     t.after(async () => {
-      for (const socket of held) socket.destroy()
-      await listeners.close()
+      for (const socket of idleSockets) socket.destroy()
+      await servers.close()
     })
-    await Promise.all(held.map((socket) => once(socket, 'connect')))
+    await Promise.all(idleSockets.map((socket) => once(socket, 'connect')))
     assert.equal((await get('/metrics', { port, secure, token: 'reader' })).status, 200)
-    await until('the oldest connections are closed', () => held.filter(({ closed }) => closed).length > 100 - 64)
+    await waitUntil(
+      'the oldest connections are closed',
+      () => idleSockets.filter(({ closed }) => closed).length > 100 - 64,
+    )
   })
 }
 
 test('the plain HTTP port serves metrics but not the admin API', async () => {
-  const port = await freePort()
-  const { close } = await open({ flags: { port } })
+  const port = await findFreePort()
+  const { close } = await startServers({ flags: { port } })
   const { status, body, type } = await get('/metrics', { port })
   assert.deepEqual([status, type], [200, 'text/plain; version=0.0.4; charset=utf-8'])
   assert.equal(body, '# HELP answer A.\n# TYPE answer gauge\nanswer 42\n')
@@ -173,12 +178,12 @@ test('the plain HTTP port serves metrics but not the admin API', async () => {
 })
 
 test('--secure-port serves HTTPS in addition to the plain port, or instead of it if both ports are equal', async () => {
-  const port = await freePort()
-  const first = await open({ flags: { port } }) // Occupies the port, so that the next free port is a different one.
-  const second = await freePort()
+  const port = await findFreePort()
+  const first = await startServers({ flags: { port } }) // Occupies the port, so that the next free port is a different one.
+  const second = await findFreePort()
   await first.close()
   for (const plain of [port, second]) {
-    const { close } = await open({ flags: { port: plain, 'secure-port': second } })
+    const { close } = await startServers({ flags: { port: plain, 'secure-port': second } })
     assert.equal((await get('/metrics', { port: second, secure: true, token: 'reader' })).status, 200)
     assert.equal((await get('/metrics', { port: second, secure: true })).status, 401)
     if (plain === port) assert.equal((await get('/metrics', { port })).status, 200)
@@ -186,7 +191,7 @@ test('--secure-port serves HTTPS in addition to the plain port, or instead of it
   }
 })
 
-const GUARDED: [string, string, string | undefined, number][] = [
+const AUTHORIZATION_CASES: [string, string, string | undefined, number][] = [
   ['serves /metrics for an authorized token', '/metrics', 'reader', 200],
   ['returns 401 for /metrics with an unknown token', '/metrics', 'nobody', 401],
   ['returns 401 for /metrics without a token', '/metrics', undefined, 401],
@@ -196,12 +201,12 @@ const GUARDED: [string, string, string | undefined, number][] = [
   ['returns 403 for an unknown path without permission', '/secret', 'reader', 403],
 ]
 test('the HTTPS port serves metrics and the admin API to authorized clients only', async (t) => {
-  const port = await freePort()
-  const { close } = await open({ flags: { port, 'metrics-secure': true } })
-  for (const [name, path, token, status] of GUARDED) {
+  const port = await findFreePort()
+  const { close } = await startServers({ flags: { port, 'metrics-secure': true } })
+  for (const [name, path, token, status] of AUTHORIZATION_CASES) {
     await t.test(name, async () => {
-      const got = await get(path, { secure: true, port, ...(token !== undefined && { token }) })
-      assert.equal(got.status, status, got.body)
+      const result = await get(path, { secure: true, port, ...(token !== undefined && { token }) })
+      assert.equal(result.status, status, result.body)
     })
   }
   await t.test('serves an admin endpoint as JSON with one list item per line', async () => {
@@ -219,9 +224,12 @@ test('the HTTPS port serves metrics and the admin API to authorized clients only
 })
 
 test('the HTTPS port returns 503 and logs a warning if the API server is unavailable', async () => {
-  const port = await freePort()
-  const api: KubeApi = { ...API, request: async () => Promise.reject(new Fault({ code: 'unavailable' }, 'it is away')) }
-  const { close, lines } = await open({ api: () => api, flags: { port, 'metrics-secure': true } })
+  const port = await findFreePort()
+  const api: KubeApi = {
+    ...API,
+    request: async () => Promise.reject(new OperationalError({ code: 'unavailable' }, 'it is away')),
+  }
+  const { close, lines } = await startServers({ api: () => api, flags: { port, 'metrics-secure': true } })
   const { status } = await get('/metrics', { secure: true, port, token: 'reader' })
   assert.equal(status, 503)
   assert.match(lines.join(''), /cannot tell who may read \/metrics: it is away/)
@@ -229,22 +237,22 @@ test('the HTTPS port returns 503 and logs a warning if the API server is unavail
 })
 
 test('a daemon that is still starting returns 503 over HTTPS and for the local admin API', async () => {
-  const port = await freePort()
-  const known: { api: KubeApi | null } = { api: null }
-  const given = { api: () => known.api, documents: () => null, flags: { port, 'metrics-secure': true } }
-  const { close, socketPath } = await open(given)
+  const port = await findFreePort()
+  const holder: { api: KubeApi | null } = { api: null }
+  const overrides = { api: () => holder.api, adminHandlers: () => null, flags: { port, 'metrics-secure': true } }
+  const { close, socketPath } = await startServers(overrides)
   const get503 = await get('/metrics', { secure: true, port, token: 'reader' })
   assert.equal(get503.status, 503)
   assert.match(get503.body, /^this is still starting: \/readyz/)
   assert.equal((await get('/api/v1/state', { socketPath: socketPath ?? '' })).status, 503)
   assert.equal((await get('/metrics', { socketPath: socketPath ?? '' })).status, 200)
-  known.api = API
+  holder.api = API
   assert.equal((await get('/metrics', { secure: true, port, token: 'reader' })).status, 200)
   await close()
 })
 
 type Handshake = Readonly<{ protocol: string | null; cipher: string; subject: string }>
-async function handshake(port: number, options: object): Promise<Handshake> {
+async function performHandshake(port: number, options: object): Promise<Handshake> {
   const { promise, resolve, reject } = Promise.withResolvers<Handshake>()
   const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...options })
   socket.on('error', reject).on('secureConnect', () => {
@@ -257,22 +265,22 @@ async function handshake(port: number, options: object): Promise<Handshake> {
 
 test('the HTTPS server applies the TLS flags', async (t) => {
   await t.test('accepts only TLS 1.3 by default', async () => {
-    const port = await freePort()
-    const { close } = await open({ flags: { port, 'metrics-secure': true } })
-    assert.equal((await handshake(port, {})).protocol, 'TLSv1.3')
-    await assert.rejects(handshake(port, { maxVersion: 'TLSv1.2' }))
+    const port = await findFreePort()
+    const { close } = await startServers({ flags: { port, 'metrics-secure': true } })
+    assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
+    await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2' }))
     await close()
   })
   await t.test('uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3', async () => {
-    const port = await freePort()
+    const port = await findFreePort()
     const suites = 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256'
     const flags = { 'tls-min-version': 'VersionTLS12', 'tls-cipher-suites': suites, 'tls-curve-preferences': '24' }
-    const { close } = await open({ flags: { port, 'metrics-secure': true, ...flags } })
-    const { cipher } = await handshake(port, { maxVersion: 'TLSv1.2' })
+    const { close } = await startServers({ flags: { port, 'metrics-secure': true, ...flags } })
+    const { cipher } = await performHandshake(port, { maxVersion: 'TLSv1.2' })
     assert.equal(cipher, 'ECDHE-RSA-AES256-GCM-SHA384')
-    await assert.rejects(handshake(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }))
-    assert.equal((await handshake(port, {})).protocol, 'TLSv1.3')
-    await assert.rejects(handshake(port, { ecdhCurve: 'X25519' }))
+    await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }))
+    assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
+    await assert.rejects(performHandshake(port, { ecdhCurve: 'X25519' }))
     await close()
   })
 })
@@ -281,15 +289,15 @@ test('the HTTPS server applies the TLS flags', async (t) => {
  * Writes a new certificate the way the kubelet updates a mounted Secret: the files are symlinks, and the ..data link is
  * swapped.
  */
-async function mount(directory: string, version: string): Promise<void> {
-  const { cert, key } = await makeSelfSigned(systemClock)
+async function mountCertificate(directory: string, version: string): Promise<void> {
+  const { cert, key } = await createSelfSignedCertificate(systemClock)
   mkdirSync(join(directory, version), { recursive: true })
   writeFileSync(join(directory, version, 'tls.crt'), cert)
   writeFileSync(join(directory, version, 'tls.key'), key)
-  swap(directory, version)
+  swapDataLink(directory, version)
 }
 
-function swap(directory: string, version: string): void {
+function swapDataLink(directory: string, version: string): void {
   symlinkSync(version, join(directory, 'next'))
   renameSync(join(directory, 'next'), join(directory, '..data'))
   for (const name of ['tls.crt', 'tls.key']) {
@@ -297,30 +305,32 @@ function swap(directory: string, version: string): void {
   }
 }
 
-async function until(what: string, happened: () => boolean): Promise<void> {
+async function waitUntil(description: string, condition: () => boolean): Promise<void> {
   const endMs = performance.now() + 10_000
-  while (!happened()) {
-    assert.ok(performance.now() < endMs, `timed out after 10 s waiting until ${what}`)
+  while (!condition()) {
+    assert.ok(performance.now() < endMs, `timed out after 10 s waiting until ${description}`)
     await new Promise((resolve) => setTimeout(resolve, 20))
   }
 }
 
 test('the HTTPS server reloads a changed certificate and keeps it if the next one is invalid', async () => {
   const directory = join(scratch, 'secret')
-  await mount(directory, 'v1')
-  const port = await freePort()
-  const { close, lines } = await open({ flags: { port, 'metrics-secure': true, 'metrics-cert-dir': directory } })
-  const first = await handshake(port, {})
-  await mount(directory, 'v2')
-  await until('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
-  const second = await handshake(port, {})
+  await mountCertificate(directory, 'v1')
+  const port = await findFreePort()
+  const { close, lines } = await startServers({
+    flags: { port, 'metrics-secure': true, 'metrics-cert-dir': directory },
+  })
+  const first = await performHandshake(port, {})
+  await mountCertificate(directory, 'v2')
+  await waitUntil('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
+  const second = await performHandshake(port, {})
   assert.notEqual(second.subject, first.subject)
   mkdirSync(join(directory, 'v3'))
   writeFileSync(join(directory, 'v3/tls.crt'), 'no certificate')
   writeFileSync(join(directory, 'v3/tls.key'), 'no key')
-  swap(directory, 'v3')
-  await until('the warning is logged', () => lines.some((line) => line.includes('the one before stays in use')))
-  assert.equal((await handshake(port, {})).subject, second.subject)
+  swapDataLink(directory, 'v3')
+  await waitUntil('the warning is logged', () => lines.some((line) => line.includes('the one before stays in use')))
+  assert.equal((await performHandshake(port, {})).subject, second.subject)
   await close()
 })
 
@@ -328,30 +338,30 @@ test('the HTTPS server is not ready with an unusable certificate and serves once
   const directory = join(scratch, 'damaged')
   mkdirSync(directory)
   writeFileSync(join(directory, 'tls.crt'), 'no certificate')
-  const port = await freePort()
+  const port = await findFreePort()
   const flags = { port, 'metrics-secure': true, 'metrics-cert-dir': directory }
-  const { close, lines, readiness } = await open({ flags })
+  const { close, lines, readiness } = await startServers({ flags })
   assert.match(readiness.describe(), /^\[-\]certificate the certificate in .*damaged cannot be used: /m)
   assert.match(lines.join(''), /"level":"error","msg":"the certificate in .*damaged cannot be used: /)
-  await assert.rejects(handshake(port, {}))
-  const { cert, key } = await makeSelfSigned(systemClock)
+  await assert.rejects(performHandshake(port, {}))
+  const { cert, key } = await createSelfSignedCertificate(systemClock)
   writeFileSync(join(directory, 'tls.key'), key)
   writeFileSync(join(directory, 'tls.crt'), cert)
-  await until('the daemon is ready', () => readiness.ready)
-  assert.notEqual((await handshake(port, {})).subject, '')
+  await waitUntil('the daemon is ready', () => readiness.ready)
+  assert.notEqual((await performHandshake(port, {})).subject, '')
   await close()
 })
 
 test('the local socket file has mode 0600 and replaces a stale file left by a crash', async () => {
-  const directory = openRunDirectory(join(scratch, 'socket'))
-  const first = await open({ directory })
+  const directory = prepareRunDirectory(join(scratch, 'socket'))
+  const first = await startServers({ directory })
   const path = join(scratch, 'socket/controller.sock')
   assert.equal(first.socketPath, path)
   assert.equal(statSync(path).mode & 0o777, 0o600)
   assert.equal((await get('/api/v1/history', { socketPath: path })).status, 200)
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
   assert.match((await get('/api/v2', { socketPath: path })).body, /there are \/metrics, \/api\/v1\/state, /)
-  const second = await open({ directory, program: 'speaker' })
+  const second = await startServers({ directory, component: 'speaker' })
   assert.equal(second.socketPath, join(scratch, 'socket/speaker.sock'), 'each daemon has a separate socket')
   await Promise.all([first.close(), second.close()])
   // A killed process leaves its socket file behind.
@@ -361,24 +371,24 @@ test('the local socket file has mode 0600 and replaces a stale file left by a cr
   await new Promise((resolve) => dead.close(resolve))
   renameSync(`${path}.kept`, path)
   // If several daemons start concurrently, one binds the socket file and none fails.
-  const several = await Promise.all([1, 2, 3].map(async () => await open({ directory })))
+  const several = await Promise.all([1, 2, 3].map(async () => await startServers({ directory })))
   assert.ok(several.some(({ socketPath }) => socketPath === path))
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
   await Promise.all(several.map(async (each) => await each.close()))
 })
 
 test('the local socket falls back to an abstract name if the run directory is not writable, and is disabled if that name is in use', async () => {
-  const directory = openRunDirectory('/proc/metallb')
-  const first = await open({ directory })
+  const directory = prepareRunDirectory('/proc/metallb')
+  const first = await startServers({ directory })
   assert.equal(first.socketPath, '\0metallb-controller')
   assert.equal((await get('/api/v1/plan', { socketPath: '\0metallb-controller' })).status, 200)
-  const second = await open({ directory })
+  const second = await startServers({ directory })
   assert.equal(second.socketPath, null)
   assert.match(second.lines.join(''), /there is no local socket: local socket @metallb-controller: another process/)
   await Promise.all([first.close(), second.close()])
 })
 
-const VISITORS: [string, number | null, number, boolean][] = [
+const PEER_USER_CASES: [string, number | null, number, boolean][] = [
   ['root', 0, 65_534, true],
   ['the daemon’s user', 65_534, 65_534, true],
   ['root when the daemon runs as root', 0, 0, true],
@@ -386,8 +396,8 @@ const VISITORS: [string, number | null, number, boolean][] = [
   ['another user when the daemon runs as root', 65_534, 0, false],
   ['an unknown user', null, 0, false],
 ]
-for (const [name, user, own, admitted] of VISITORS) {
-  test(`isTrustedUser returns ${admitted} for ${name}`, () => assert.equal(isAdmitted(user, own), admitted))
+for (const [name, user, selfUser, expected] of PEER_USER_CASES) {
+  test(`isTrustedUser returns ${expected} for ${name}`, () => assert.equal(isTrustedUser(user, selfUser), expected))
 }
 
 const OPTIONAL_PORTS = [
@@ -397,36 +407,36 @@ const OPTIONAL_PORTS = [
 ]
 for (const { flag, path, secure } of OPTIONAL_PORTS) {
   test(`startDaemonServers reports that a speaker’s --${flag} is in use and binds it once it is free`, async (t) => {
-    const port = await freePort()
+    const port = await findFreePort()
     const other = createServer().listen(port)
     t.after(() => other.close())
     await once(other, 'listening')
     const clock = new SimClock()
-    const { close, lines, portConflicts } = await open({ program: 'speaker', clock, flags: { [flag]: port } })
+    const { close, lines, portConflicts } = await startServers({ component: 'speaker', clock, flags: { [flag]: port } })
     t.after(close)
     assert.match(portConflicts().join(), new RegExp(`^port ${port}/TCP .* is in use .* --${flag}\\b`))
     assert.equal(lines.filter((line) => line.includes('"code":"hostPortInUse"')).length, 1)
     await once(other.close(), 'close')
     await clock.advance(5000)
-    await until('the port is bound', () => portConflicts().length === 0)
+    await waitUntil('the port is bound', () => portConflicts().length === 0)
     assert.equal((await get(path, { port, secure, token: 'reader' })).status, 200)
   })
 }
 
-const FAULTS: [string, (taken: number) => Partial<ListenerOptions['flags']>, RegExp][] = [
+const STARTUP_ERROR_CASES: [string, (busyPort: number) => Partial<DaemonServersOptions['flags']>, RegExp][] = [
   [
     'fails if the health port is in use',
-    (taken) => ({ 'health-probe-port': taken }),
+    (busyPort) => ({ 'health-probe-port': busyPort }),
     /^port \d+ for health probes: another process/,
   ],
   [
     'fails if the metrics port is in use',
-    (taken) => ({ port: taken }),
+    (busyPort) => ({ port: busyPort }),
     /^port \d+ for metrics: another process listens there$/,
   ],
   [
     'fails if a TLS flag is invalid',
-    (taken) => ({ port: taken, 'tls-curve-preferences': '1' }),
+    (busyPort) => ({ port: busyPort, 'tls-curve-preferences': '1' }),
     /^--tls-curve-preferences /,
   ],
 ]
@@ -434,17 +444,17 @@ test('startDaemonServers reports startup errors', async (t) => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, resolve))
   const address = server.address()
-  const taken = typeof address === 'object' ? (address?.port ?? 0) : 0
-  for (const [name, flags, message] of FAULTS) {
+  const busyPort = typeof address === 'object' ? (address?.port ?? 0) : 0
+  for (const [name, flags, message] of STARTUP_ERROR_CASES) {
     await t.test(name, async () => {
       await assert.rejects(
-        open({ flags: flags(taken) }),
-        (error) => error instanceof Fault && message.test(error.message),
+        startServers({ flags: flags(busyPort) }),
+        (error) => error instanceof OperationalError && message.test(error.message),
       )
     })
   }
   await t.test('fails if HTTPS is enabled without an API server for token reviews', async () => {
-    await assert.rejects(open({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
+    await assert.rejects(startServers({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
   })
   await new Promise((resolve) => server.close(resolve))
 })

@@ -2,24 +2,29 @@
 /** Starts the HTTP servers of a daemon: health probes, metrics, and the admin API on the local socket. */
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
-import { byCommas } from '../flags/flag.ts'
-import { requestListener } from './answer.ts'
-import { type Certificate, followCertificate, makeSelfSigned } from './certificate.ts'
-import { Gatekeeper } from './gatekeeper.ts'
-import { openHealth } from './health.ts'
-import { type Listener, type ListenFault, plainServer, secureServer } from './listen.ts'
+import { splitCommaList } from '../flags/flag.ts'
+import { createRequestListener } from './answer.ts'
+import { createSelfSignedCertificate, type TlsKeyPair, watchCertificateDirectory } from './certificate.ts'
+import { DelegatedAuthorizer } from './gatekeeper.ts'
+import { startHealthServer } from './health.ts'
+import { createHttpServer, createHttpsServer, type ListenErrorDetails, type ListeningServer } from './listen.ts'
 import { openLocalSocket } from './local-socket.ts'
-import type { Orders } from './orders.ts'
-import type { Readiness } from './readiness.ts'
-import { guarded, locally, openly, type Readable } from './reading.ts'
-import { type Bind, bindOnce, RetryingBinder } from './retrying-binder.ts'
+import type { AdminCommands } from './orders.ts'
+import type { ReadinessChecks } from './readiness.ts'
+import {
+  createAuthorizedHandler,
+  createLocalAdminHandler,
+  createPublicMetricsHandler,
+  type ReadHandlerSources,
+} from './reading.ts'
+import { type BindPort, bindPortOnce, RetryingPortBinder } from './retrying-binder.ts'
 import type { RunDirectory } from './run-directory.ts'
-import { readTlsFlags, type TlsSettings } from './tls-settings.ts'
+import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
 
-type ListenerFlags = Pick<
+type ServerFlags = Pick<
   CommonFlags,
   | 'port'
   | 'metrics-secure'
@@ -31,14 +36,14 @@ type ListenerFlags = Pick<
   | 'health-probe-port'
 >
 
-export type ListenerOptions = Readable &
+export type DaemonServersOptions = ReadHandlerSources &
   Readonly<{
-    program: string
-    flags: ListenerFlags
-    readiness: Readiness
+    component: string
+    flags: ServerFlags
+    readiness: ReadinessChecks
     directory: RunDirectory
     /** Returns the admin commands that the local socket accepts, or null while the daemon cannot execute any. */
-    orders?: () => Orders | null
+    adminCommands?: () => AdminCommands | null
     /**
      * Returns the API client for token reviews, or null until it has been created. The field itself is null outside a
      * cluster, where HTTPS is unavailable.
@@ -48,7 +53,7 @@ export type ListenerOptions = Readable &
     log: Log
   }>
 
-export type Listeners = Readonly<{
+export type DaemonServers = Readonly<{
   /** The bound ports; null for a server that is disabled. */
   healthPort: number | null
   metricsPort: number | null
@@ -60,52 +65,54 @@ export type Listeners = Readonly<{
 }>
 
 /** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing guides expect plain HTTP. */
-const SECURE_PORT = 9120
+const HTTPS_METRICS_PORT = 9120
 /**
  * The default ports in a cluster. With --manifests no port is opened by default, because several daemons may share a
  * machine.
  */
-const METRICS_PORT = 7472
-const HEALTH_PORT = 17_472
+const DEFAULT_METRICS_PORT = 7472
+const DEFAULT_HEALTH_PORT = 17_472
 
 /**
  * Starts the health, metrics and local admin servers that the flags enable. On failure, closes the servers already
- * started and throws an OperationalError with code `badFlag`, or `taken` if a port is in use. A speaker instead starts
+ * started and throws an OperationalError with code `createFlagError`, or `taken` if a port is in use. A speaker instead starts
  * without a port that is in use and binds it later.
  */
-export async function openListeners(options: ListenerOptions): Promise<Listeners> {
-  const { program, flags, readiness, clock, log } = options
-  const binder = new RetryingBinder(clock, log)
-  const bind: Bind = program === 'speaker' ? (server, request) => binder.bind(server, request) : bindOnce
-  const opened: { close(): Promise<void> }[] = []
-  const keep = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
-    if (listener) opened.push(listener)
+export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
+  const { component, flags, readiness, clock, log } = options
+  const binder = new RetryingPortBinder(clock, log)
+  const bind: BindPort = component === 'speaker' ? (server, request) => binder.bind(server, request) : bindPortOnce
+  const started: { close(): Promise<void> }[] = []
+  const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
+    if (listener) started.push(listener)
     return listener
   }
   const close = async () => {
-    await Promise.all(opened.map((listener) => listener.close()))
+    await Promise.all(started.map((listener) => listener.close()))
   }
   try {
     // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
-    const host = program === 'speaker' ? '127.0.0.1' : undefined
-    const healthPort = flags['health-probe-port'] ?? (options.api ? HEALTH_PORT : 0)
-    const health = keep(healthPort === 0 ? null : await openHealth(readiness, { port: healthPort, host }, bind))
-    const metricsPort = flags.port ?? (options.api ? METRICS_PORT : 0)
+    const host = component === 'speaker' ? '127.0.0.1' : undefined
+    const healthPort = flags['health-probe-port'] ?? (options.api ? DEFAULT_HEALTH_PORT : 0)
+    const health = track(healthPort === 0 ? null : await startHealthServer(readiness, { port: healthPort, host }, bind))
+    const metricsPort = flags.port ?? (options.api ? DEFAULT_METRICS_PORT : 0)
     const port = flags['secure-port']
-    const metrics = keep(
-      metricsPort === 0 || metricsPort === port ? null : await openMetrics(options, metricsPort, bind),
+    const metrics = track(
+      metricsPort === 0 || metricsPort === port ? null : await startMetricsServer(options, metricsPort, bind),
     )
-    const secure = keep(
-      port ? await openSecure(options, { port, flag: 'secure-port', settings: tlsSettingsOf(flags) }, bind) : null,
+    const secure = track(
+      port
+        ? await startSecureMetricsServer(options, { port, flag: 'secure-port', settings: getTlsSettings(flags) }, bind)
+        : null,
     )
-    const socket = keep(await openLocalSocket(options, locally(options), log))
+    const socket = track(await openLocalSocket(options, createLocalAdminHandler(options), log))
     const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
     return {
       healthPort: health?.port ?? null,
       metricsPort: metrics?.port ?? null,
       socketPath: socket?.path ?? null,
-      portConflicts: () => binder.conflicts(),
+      portConflicts: () => binder.listConflicts(),
       close,
     }
   } catch (error) {
@@ -116,57 +123,66 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
 
 /**
  * Returns the TLS settings that the --tls-* flags specify for all servers of a daemon. Throws an OperationalError with
- * code `badFlag` if they are invalid.
+ * code `createFlagError` if they are invalid.
  */
-export function tlsSettingsOf(flags: ListenerFlags): TlsSettings {
-  const reading = readTlsFlags({
+export function getTlsSettings(flags: ServerFlags): TlsSettings {
+  const result = parseTlsFlags({
     minVersion: flags['tls-min-version'],
-    cipherSuites: byCommas(flags['tls-cipher-suites']),
-    curves: byCommas(flags['tls-curve-preferences']),
+    cipherSuites: splitCommaList(flags['tls-cipher-suites']),
+    curves: splitCommaList(flags['tls-curve-preferences']),
   })
-  if (!reading.ok) throw new Fault<ListenFault>({ code: 'badFlag' }, reading.message)
-  return reading.settings
+  if (!result.ok) throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, result.message)
+  return result.settings
 }
 
-async function openMetrics(options: ListenerOptions, port: number, bind: Bind): Promise<Listener> {
+async function startMetricsServer(
+  options: DaemonServersOptions,
+  port: number,
+  bind: BindPort,
+): Promise<ListeningServer> {
   const { flags } = options
-  const settings = tlsSettingsOf(flags) // Invalid TLS flags are reported even if HTTPS is not used.
-  if (flags['metrics-secure'] ?? port === SECURE_PORT)
-    return await openSecure(options, { port, flag: 'port', settings }, bind)
-  const server = plainServer(requestListener('the metrics listener', openly(options)))
+  const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
+  if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT)
+    return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
+  const server = createHttpServer(createRequestListener('the metrics listener', createPublicMetricsHandler(options)))
   return await bind(server, { port, flag: 'port' })
 }
 
-type Secure = Readonly<{ port: number; flag: 'port' | 'secure-port'; settings: TlsSettings }>
+type SecureServerOptions = Readonly<{ port: number; flag: 'port' | 'secure-port'; settings: TlsSettings }>
 
-async function openSecure(options: ListenerOptions, { port, flag, settings }: Secure, bind: Bind): Promise<Listener> {
+async function startSecureMetricsServer(
+  options: DaemonServersOptions,
+  { port, flag, settings }: SecureServerOptions,
+  bind: BindPort,
+): Promise<ListeningServer> {
   const { flags, api, clock, log, readiness } = options
-  let gatekeeper: Gatekeeper | null = null
+  let authorizer: DelegatedAuthorizer | null = null
   const { 'metrics-cert-dir': directory } = flags
   if (!api) {
-    const remedy = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
-    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: ${remedy}`
-    throw new Fault<ListenFault>({ code: 'badFlag' }, message)
+    const hint = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
+    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: ${hint}`
+    throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
   }
-  const gatekeeperOf = () => {
-    const known = gatekeeper === null ? api() : null
-    if (known) gatekeeper = new Gatekeeper(known, clock)
-    return gatekeeper
+  const getAuthorizer = () => {
+    const client = authorizer === null ? api() : null
+    if (client) authorizer = new DelegatedAuthorizer(client, clock)
+    return authorizer
   }
-  const respond = guarded(options, gatekeeperOf, log)
-  const server = secureServer(
+  const handler = createAuthorizedHandler(options, getAuthorizer, log)
+  const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
-    requestListener('the secure metrics listener', respond),
+    createRequestListener('the secure metrics listener', handler),
   )
-  const onChange = (certificate: Certificate) => server.setSecureContext({ ...settings, ...certificate })
-  if (directory === '') onChange(await makeSelfSigned(clock))
+  const onChange = (certificate: TlsKeyPair) => server.setSecureContext({ ...settings, ...certificate })
+  if (directory === '') onChange(await createSelfSignedCertificate(clock))
   const listener = await bind(server, { port, flag })
-  const onState = (missing: string | null) => readiness.ask('certificate', () => missing)
-  const following = directory === '' ? null : followCertificate({ directory, clock, log, onChange, onState })
+  const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
+  const certificateWatch =
+    directory === '' ? null : watchCertificateDirectory({ directory, clock, log, onChange, onState })
   return {
     port: listener.port,
     close: async () => {
-      following?.close()
+      certificateWatch?.close()
       await listener.close()
     },
   }

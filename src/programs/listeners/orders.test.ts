@@ -5,23 +5,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { createLog } from '../../lib/log.ts'
-import { Metrics } from '../../lib/metrics.ts'
-import { orderLocal } from './ask-local.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
+import { sendLocalCommand } from './ask-local.ts'
 import { openLocalSocket } from './local-socket.ts'
-import { debugBgpRequest, type Orders, obey } from './orders.ts'
-import { locally } from './reading.ts'
+import { type AdminCommands, buildDebugBgpRequest, handleAdminCommand } from './orders.ts'
+import { createLocalAdminHandler } from './reading.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-orders-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 /** Creates fake admin commands that match fe80::1%eth0 to two peers and record their calls. */
-function recording(): Orders & Readonly<{ told: [string, boolean][] }> {
-  const told: [string, boolean][] = []
-  const debugBgp = (neighbour: string, on: boolean) => {
-    told.push([neighbour, on])
-    return neighbour === 'fe80::1%eth0' ? ['tor-a', 'tor-b'] : []
+function createRecordingCommands(): AdminCommands & Readonly<{ calls: [string, boolean][] }> {
+  const calls: [string, boolean][] = []
+  const debugBgp = (neighbor: string, enabled: boolean) => {
+    calls.push([neighbor, enabled])
+    return neighbor === 'fe80::1%eth0' ? ['tor-a', 'tor-b'] : []
   }
-  return { told, debugBgp }
+  return { calls, debugBgp }
 }
 
 const PATH = '/api/v1/debug/bgp/neighbor/'
@@ -35,29 +35,39 @@ const CASES: readonly (readonly [string, string, string, number | null, readonly
   ['a method named after an Object.prototype property is not handled', 'constructor', `${PATH}10.0.0.9`, null, []],
   ['another path is not handled', 'POST', '/api/v1/peers', null, []],
 ]
-for (const [name, method, path, status, told] of CASES) {
+for (const [name, method, path, status, calls] of CASES) {
   test(`handleAdminCommand for BGP debug logging: ${name}`, async () => {
-    const orders = recording()
-    assert.equal((await obey(orders, method, path))?.status ?? null, status)
-    assert.deepEqual(orders.told, told)
+    const commands = createRecordingCommands()
+    assert.equal((await handleAdminCommand(commands, method, path))?.status ?? null, status)
+    assert.deepEqual(commands.calls, calls)
   })
 }
 
 test('handleAdminCommand returns null while the daemon is still starting', () => {
-  assert.equal(obey(null, 'POST', `${PATH}10.0.0.1`), null)
+  assert.equal(handleAdminCommand(null, 'POST', `${PATH}10.0.0.1`), null)
 })
 
 test('sendLocalCommand runs an admin command over the local socket and returns the response text', async () => {
-  const orders = recording()
-  const place = { program: `test-${process.pid}`, directory: { usable: true, path: scratch } as const }
-  const readable = { metrics: new Metrics(), documents: () => null }
-  const socket = await openLocalSocket({ ...place, orders: () => orders }, locally(readable), createLog('none'))
-  const daemon = { program: place.program, runDirectory: scratch }
-  const said = await orderLocal(daemon, debugBgpRequest('fe80::1%eth0', true))
-  assert.equal(said, 'messages of BGP peer tor-a, tor-b are in the log from now on')
-  await assert.rejects(orderLocal(daemon, debugBgpRequest('x\ny', false)), /there is no BGP peer "x\\ny" on this node/)
-  await assert.rejects(orderLocal(daemon, { method: 'POST', path: '/api/v1/state' }), /this is read-only: GET or HEAD/)
-  assert.deepEqual(orders.told, [
+  const commands = createRecordingCommands()
+  const options = { component: `test-${process.pid}`, directory: { usable: true, path: scratch } as const }
+  const sources = { metrics: new MetricRegistry(), adminHandlers: () => null }
+  const socket = await openLocalSocket(
+    { ...options, adminCommands: () => commands },
+    createLocalAdminHandler(sources),
+    createLog('none'),
+  )
+  const daemon = { component: options.component, runDirectory: scratch }
+  const response = await sendLocalCommand(daemon, buildDebugBgpRequest('fe80::1%eth0', true))
+  assert.equal(response, 'messages of BGP peer tor-a, tor-b are in the log from now on')
+  await assert.rejects(
+    sendLocalCommand(daemon, buildDebugBgpRequest('x\ny', false)),
+    /there is no BGP peer "x\\ny" on this node/,
+  )
+  await assert.rejects(
+    sendLocalCommand(daemon, { method: 'POST', path: '/api/v1/state' }),
+    /this is read-only: GET or HEAD/,
+  )
+  assert.deepEqual(commands.calls, [
     ['fe80::1%eth0', true],
     ['x\ny', false],
   ])

@@ -6,22 +6,22 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const HERE = import.meta.dirname
-const PLACES = [join(HERE, 'page.html'), join(HERE, '../../../build/page.html')]
+const MODULE_DIRECTORY = import.meta.dirname
+const CANDIDATE_PATHS = [join(MODULE_DIRECTORY, 'page.html'), join(MODULE_DIRECTORY, '../../../build/page.html')]
 
-export const NO_PAGE = 'there is no page.html beside the program; in a checkout, run: make build'
+export const UI_MISSING_MESSAGE = 'there is no page.html beside the program; in a checkout, run: make build'
 
 /** Returns the HTML of the web UI, or null if it has not been built or the bundle was copied without it. */
-export function readPage(): string | null {
-  const path = PLACES.find((place) => existsSync(place))
+export function readUiHtml(): string | null {
+  const path = CANDIDATE_PATHS.find((candidate) => existsSync(candidate))
   return path === undefined ? null : readFileSync(path, 'utf8')
 }
 
 /** The element of the web UI into which data is embedded. tools/page.ts emits it. */
-const PLACE = '<script type="application/json" id="data"></script>'
+const DATA_PLACEHOLDER = '<script type="application/json" id="data"></script>'
 
 /** Embeds JSON data in the HTML of the web UI. `<` is escaped, so that the data cannot close its script element. */
-export function pageWith(html: string, data: object): string {
+export function embedUiData(html: string, data: object): string {
   const text = JSON.stringify(data).replaceAll('<', '\\u003c')
-  return html.replace(PLACE, () => PLACE.replace('><', () => `>${text}<`))
+  return html.replace(DATA_PLACEHOLDER, () => DATA_PLACEHOLDER.replace('><', () => `>${text}<`))
 }

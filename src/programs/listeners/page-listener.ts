@@ -6,31 +6,37 @@
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Clock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import { type HttpAnswer, plain, type Respond, requestListener } from './answer.ts'
-import { CLUSTER_DOCUMENTS, type ClusterDocumentName, type Documents, documentAnswer, documentAt } from './documents.ts'
-import { type Listener, listen, plainServer } from './listen.ts'
-import { NO_PAGE, readPage } from './page-file.ts'
+import { buildTextResponse, createRequestListener, type HttpResponse, type RequestHandler } from './answer.ts'
+import {
+  type AdminApiHandlers,
+  CLUSTER_ADMIN_ENDPOINTS,
+  type ClusterAdminEndpoint,
+  matchAdminEndpoint,
+  serveAdminEndpoint,
+} from './documents.ts'
+import { createHttpServer, type ListeningServer, listen } from './listen.ts'
+import { readUiHtml, UI_MISSING_MESSAGE } from './page-file.ts'
 
 /** The port of the web UI in a cluster if --page-port is not set. */
-export const PAGE_PORT = 7480
+export const DEFAULT_UI_PORT = 7480
 /** Time in milliseconds for which a response is cached. */
-const FRESH_MS = 1000
+const CACHE_TTL_MS = 1000
 /** Time in milliseconds for which a response is cached if it requires the API server to search Events. */
-const EVENTS_FRESH_MS = 10_000
+const EVENTS_CACHE_TTL_MS = 10_000
 /** The HTML contains its own Content Security Policy, but framing can be forbidden only in a response header. */
-const HEADERS = {
+const SECURITY_HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "frame-ancestors 'none'",
   'Cross-Origin-Resource-Policy': 'same-origin',
   'Referrer-Policy': 'no-referrer',
 }
 
-export type PageOptions = Readonly<{
+export type UiServerOptions = Readonly<{
   port: number
   /** Returns the admin API handlers, or null while the controller is starting. */
-  documents(): Documents | null
+  adminHandlers(): AdminApiHandlers | null
   clock: Clock
   log: Log
 }>
@@ -39,55 +45,64 @@ export type PageOptions = Readonly<{
  * Starts the web UI server on 127.0.0.1. Returns null and logs a warning if the port is in use, because address
  * allocation must not fail for the sake of the UI.
  */
-export async function openPage({ port, documents, clock, log }: PageOptions): Promise<Listener | null> {
-  const server = plainServer(requestListener('the page', pageAnswers(documents, clock)))
+export async function startUiServer({
+  port,
+  adminHandlers,
+  clock,
+  log,
+}: UiServerOptions): Promise<ListeningServer | null> {
+  const server = createHttpServer(createRequestListener('the page', createUiHandler(adminHandlers, clock)))
   try {
     return await listen(server, { port, host: '127.0.0.1' }, `port ${port} for the page`)
   } catch (error) {
-    if (!(error instanceof Fault)) throw error
+    if (!(error instanceof OperationalError)) throw error
     log.warn(`the page is not served: ${error.message}; --page-port chooses another one`)
     return null
   }
 }
 
-function pageAnswers(documents: PageOptions['documents'], clock: Clock): Respond {
-  const latest = new Map<string, Promise<HttpAnswer>>()
-  const shared = (url: string, name: ClusterDocumentName, known: Documents): Promise<HttpAnswer> => {
-    const found = latest.get(url)
-    if (found) return found
-    const answer = textOf(documentAnswer(known, name, url))
-    latest.set(url, answer)
-    clock.after(name === 'moves' ? EVENTS_FRESH_MS : FRESH_MS, () => latest.delete(url))
-    return answer
+function createUiHandler(adminHandlers: UiServerOptions['adminHandlers'], clock: Clock): RequestHandler {
+  const cache = new Map<string, Promise<HttpResponse>>()
+  const getCachedResponse = (
+    url: string,
+    name: ClusterAdminEndpoint,
+    handlers: AdminApiHandlers,
+  ): Promise<HttpResponse> => {
+    const cached = cache.get(url)
+    if (cached) return cached
+    const response = bufferResponse(serveAdminEndpoint(handlers, name, url))
+    cache.set(url, response)
+    clock.after(name === 'moves' ? EVENTS_CACHE_TTL_MS : CACHE_TTL_MS, () => cache.delete(url))
+    return response
   }
   return async ({ headers, url = '' }, path) => {
-    const why = whyRefused(headers)
-    if (why !== null) return plain(403, why)
+    const denial = checkRequestOrigin(headers)
+    if (denial !== null) return buildTextResponse(403, denial)
     if (path === '/') {
-      const html = readPage()
-      if (html === null) return plain(503, NO_PAGE)
-      return { status: 200, type: 'text/html; charset=utf-8', headers: HEADERS, pieces: [html] }
+      const html = readUiHtml()
+      if (html === null) return buildTextResponse(503, UI_MISSING_MESSAGE)
+      return { status: 200, type: 'text/html; charset=utf-8', headers: SECURITY_HEADERS, chunks: [html] }
     }
-    const name = documentAt(path, CLUSTER_DOCUMENTS)
-    if (name === null) return plain(404, 'the page is at /')
-    const known = documents()
-    if (!known) return plain(503, 'this controller is still starting')
-    return { ...(await shared(url, name, known)), headers: HEADERS }
+    const name = matchAdminEndpoint(path, CLUSTER_ADMIN_ENDPOINTS)
+    if (name === null) return buildTextResponse(404, 'the page is at /')
+    const handlers = adminHandlers()
+    if (!handlers) return buildTextResponse(503, 'this controller is still starting')
+    return { ...(await getCachedResponse(url, name, handlers)), headers: SECURITY_HEADERS }
   }
 }
 
 /** Buffers the body of a streamed response, so that it can be sent more than once. */
-async function textOf(answering: Promise<HttpAnswer>): Promise<HttpAnswer> {
-  const answer = await answering
-  return { ...answer, pieces: [...answer.pieces] }
+async function bufferResponse(pending: Promise<HttpResponse>): Promise<HttpResponse> {
+  const response = await pending
+  return { ...response, chunks: [...response.chunks] }
 }
 
-const OWN_HOST = /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i
+const LOCALHOST_PATTERN = /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i
 /**
  * Accepted values of the Sec-Fetch-Site header. `none` means that the user typed the URL or another application opened
  * it.
  */
-const OWN_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-origin', 'none'])
+const ALLOWED_FETCH_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-origin', 'none'])
 
 /**
  * Checks the Host, Origin and Sec-Fetch-Site headers of a web UI request. Returns the reason for denying it, or null if
@@ -95,8 +110,10 @@ const OWN_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-origin', 'none
  * that page unless its domain resolves to 127.0.0.1 (DNS rebinding), in which case `Host` contains that domain.
  * Cross-site requests are denied too, so that they cannot put load on the controller.
  */
-export function whyRefused({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
-  if (!OWN_HOST.test(host)) return 'this page has the address http://localhost or http://127.0.0.1, and no other name'
-  const isOwn = OWN_SITES.has(others['sec-fetch-site']) && (origin === undefined || origin === `http://${host}`)
-  return isOwn ? null : 'another web page sent this request; open the address by hand'
+export function checkRequestOrigin({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
+  if (!LOCALHOST_PATTERN.test(host))
+    return 'this page has the address http://localhost or http://127.0.0.1, and no other name'
+  const isSameOrigin =
+    ALLOWED_FETCH_SITES.has(others['sec-fetch-site']) && (origin === undefined || origin === `http://${host}`)
+  return isSameOrigin ? null : 'another web page sent this request; open the address by hand'
 }

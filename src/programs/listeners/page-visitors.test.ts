@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { IncomingHttpHeaders } from 'node:http'
 import { test } from 'node:test'
-import { whyRefused } from './page-listener.ts'
+import { checkRequestOrigin } from './page-listener.ts'
 
 const CASES: [string, IncomingHttpHeaders, RegExp | null][] = [
   ['localhost', { host: 'localhost:7480' }, null],
@@ -31,8 +31,8 @@ const CASES: [string, IncomingHttpHeaders, RegExp | null][] = [
 ]
 for (const [name, headers, expected] of CASES) {
   test(`the web UI origin check for ${name}: request is ${expected === null ? 'answered' : 'refused'}`, () => {
-    const why = whyRefused(headers)
-    if (expected === null) assert.equal(why, null)
-    else assert.match(why ?? '', expected)
+    const denial = checkRequestOrigin(headers)
+    if (expected === null) assert.equal(denial, null)
+    else assert.match(denial ?? '', expected)
   })
 }

@@ -2,39 +2,39 @@
 /** Exports the standard Prometheus process metrics and the event loop metrics. */
 import { readdirSync } from 'node:fs'
 import type { Clock } from '../../lib/clock.ts'
-import type { Sample } from '../../lib/metric.ts'
-import type { Metrics } from '../../lib/metrics.ts'
+import type { MetricSample } from '../../lib/metric.ts'
+import type { MetricRegistry } from '../../lib/metrics.ts'
 import { VERSION } from '../../lib/version.ts'
-import { watchLoopTurns } from '../../os/loop-turns.ts'
+import { monitorEventLoop } from '../../os/loop-turns.ts'
 
 /**
  * Histogram buckets for the duration of an event loop iteration, in milliseconds. No iteration should take longer than
  * 20 ms.
  */
-const TURN_BOUNDS_MS = [1, 5, 10, 20, 50, 100, 200, 500, 1000]
+const ITERATION_BUCKETS_MS = [1, 5, 10, 20, 50, 100, 200, 500, 1000]
 
 /**
  * Registers the process metrics and starts measuring event loop iterations. Throws an OperationalError with code
  * `noAddon` if the native addon is missing.
  */
-export function registerProcessMetrics(metrics: Metrics, program: string, clock: Clock): void {
+export function registerProcessMetrics(metrics: MetricRegistry, component: string, clock: Clock): void {
   const startSeconds = clock.wallMs() / 1000 - process.uptime()
   metrics
     .gauge('metallb_build_info', 'Always 1; the labels say what runs.', ['program', 'version'])
-    .readFrom(() => [[{ program, version: VERSION }, 1]])
+    .setCollector(() => [[{ program: component, version: VERSION }, 1]])
   metrics
     .gauge('process_start_time_seconds', 'When the process started, in seconds since 1970.')
-    .readFrom(() => [[{}, startSeconds]])
+    .setCollector(() => [[{}, startSeconds]])
   metrics
     .counter('process_cpu_seconds_total', 'CPU time of the process in user and kernel mode, in seconds.')
-    .readFrom(() => {
+    .setCollector(() => {
       const { user, system } = process.cpuUsage()
       return [[{}, (user + system) / 1e6]]
     })
   metrics
     .gauge('process_resident_memory_bytes', 'Memory of the process that is in RAM.')
-    .readFrom(() => [[{}, process.memoryUsage.rss()]])
-  metrics.gauge('process_open_fds', 'Open file descriptors.').readFrom(openDescriptors)
+    .setCollector(() => [[{}, process.memoryUsage.rss()]])
+  metrics.gauge('process_open_fds', 'Open file descriptors.').setCollector(countOpenDescriptors)
   registerLoopMetrics(metrics)
 }
 
@@ -42,7 +42,7 @@ export function registerProcessMetrics(metrics: Metrics, program: string, clock:
  * Returns the number of open file descriptors as a sample, or no sample if /proc cannot be read, for example because no
  * descriptor is left.
  */
-function openDescriptors(): readonly Sample<never>[] {
+function countOpenDescriptors(): readonly MetricSample<never>[] {
   try {
     return [[{}, readdirSync('/proc/self/fd').length - 1]] // Excludes the descriptor that reads the directory.
   } catch {
@@ -50,17 +50,17 @@ function openDescriptors(): readonly Sample<never>[] {
   }
 }
 
-function registerLoopMetrics(metrics: Metrics): void {
-  const read = watchLoopTurns(TURN_BOUNDS_MS)
+function registerLoopMetrics(metrics: MetricRegistry): void {
+  const readStats = monitorEventLoop(ITERATION_BUCKETS_MS)
   metrics.histogram(
     'metallb_event_loop_turn_seconds',
     'How long turns of the event loop took, without the time it slept: how late anything else can be.',
     () => {
-      const { counts, totalMs } = read()
-      return { bounds: TURN_BOUNDS_MS.map((ms) => ms / 1000), counts, sum: totalMs / 1000 }
+      const { counts, totalMs } = readStats()
+      return { bounds: ITERATION_BUCKETS_MS.map((ms) => ms / 1000), counts, sum: totalMs / 1000 }
     },
   )
   metrics
     .gauge('metallb_event_loop_longest_turn_seconds', 'The longest turn of the event loop since the start.')
-    .readFrom(() => [[{}, read().longestMs / 1000]])
+    .setCollector(() => [[{}, readStats().maxMs / 1000]])
 }

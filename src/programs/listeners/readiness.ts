@@ -3,7 +3,7 @@
  * Tracks the readiness of a daemon as named conditions. `/readyz?verbose` lists them, so that operators can see why a
  * Pod is not ready. Each component of a daemon owns one condition and reports what it is waiting for.
  */
-export class Readiness {
+export class ReadinessChecks {
   /**
    * The checks by condition name, in order of first use. Each returns the not-ready reason, or null if the condition is
    * met.
@@ -14,29 +14,29 @@ export class Readiness {
    * Sets a readiness condition that is evaluated on each request. `check` returns the not-ready reason, or null if the
    * condition is met.
    */
-  ask(condition: string, missing: () => string | null): void {
-    this.#conditions.set(condition, missing)
+  setCheck(condition: string, check: () => string | null): void {
+    this.#conditions.set(condition, check)
   }
 
   /**
    * Marks a condition as unmet, which makes the daemon not ready. `reason` describes what the component is waiting for.
    */
-  waitFor(condition: string, reason: string): void {
-    this.ask(condition, () => reason)
+  markNotReady(condition: string, reason: string): void {
+    this.setCheck(condition, () => reason)
   }
 
   /** Marks a readiness condition as met. */
-  met(condition: string): void {
-    this.ask(condition, () => null)
+  markReady(condition: string): void {
+    this.setCheck(condition, () => null)
   }
 
   get ready(): boolean {
-    return [...this.#conditions.values()].every((missing) => missing() === null)
+    return [...this.#conditions.values()].every((check) => check() === null)
   }
 
   /** Formats one line per readiness condition, like /readyz?verbose of the Kubernetes API server. */
   describe(): string {
-    return Array.from(this.#conditions, ([name, missing]) => [name, missing()] as const)
+    return Array.from(this.#conditions, ([name, check]) => [name, check()] as const)
       .map(([name, reason]) => (reason === null ? `[+]${name} ok\n` : `[-]${name} ${reason}\n`))
       .join('')
   }

@@ -1,40 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the GET handlers for /metrics and the admin API, with and without token authorization. */
-import { Fault } from '../../lib/fault.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import { METRICS_TYPE, type Metrics } from '../../lib/metrics.ts'
-import { sourceOf } from '../../lib/room.ts'
-import { type HttpAnswer, plain, type Respond } from './answer.ts'
-import { ALL_DOCUMENTS, type Documents, documentAnswer, documentAt, documentPath } from './documents.ts'
-import type { AccessDecision, Gatekeeper } from './gatekeeper.ts'
+import { METRICS_CONTENT_TYPE, type MetricRegistry } from '../../lib/metrics.ts'
+import { getSourceKey } from '../../lib/room.ts'
+import { buildTextResponse, type HttpResponse, type RequestHandler } from './answer.ts'
+import {
+  type AdminApiHandlers,
+  ALL_ADMIN_ENDPOINTS,
+  buildAdminPath,
+  matchAdminEndpoint,
+  serveAdminEndpoint,
+} from './documents.ts'
+import type { AccessDecision, DelegatedAuthorizer } from './gatekeeper.ts'
 
-export type Readable = Readonly<{
-  metrics: Metrics
+export type ReadHandlerSources = Readonly<{
+  metrics: MetricRegistry
   /**
    * Returns the admin API handlers, or null while the daemon is starting. The servers listen before the daemon has any
    * state.
    */
-  documents(): Documents | null
+  adminHandlers(): AdminApiHandlers | null
 }>
 
-const STARTING = plain(503, 'this is still starting: /readyz?verbose on the health port says what it waits for')
+const STARTING_RESPONSE = buildTextResponse(
+  503,
+  'this is still starting: /readyz?verbose on the health port says what it waits for',
+)
 
 /** Creates the handler for the plain HTTP port, which serves only /metrics and requires no authentication. */
-export function openly({ metrics }: Readable): Respond {
+export function createPublicMetricsHandler({ metrics }: ReadHandlerSources): RequestHandler {
   return (_request, path) => {
-    if (path === '/metrics') return metricsAnswer(metrics)
-    if (documentAt(path, ALL_DOCUMENTS) === null) return plain(404, 'there is /metrics here')
-    return plain(404, 'documents are served by HTTPS (--metrics-secure=true, or --port=9120) and on the local socket')
+    if (path === '/metrics') return buildMetricsResponse(metrics)
+    if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null) return buildTextResponse(404, 'there is /metrics here')
+    return buildTextResponse(
+      404,
+      'documents are served by HTTPS (--metrics-secure=true, or --port=9120) and on the local socket',
+    )
   }
 }
 
 /** Creates the handler for the local socket, which serves /metrics and the whole admin API without a token. */
-export function locally({ metrics, documents }: Readable): Respond {
+export function createLocalAdminHandler({ metrics, adminHandlers }: ReadHandlerSources): RequestHandler {
   return ({ url = '' }, path) => {
-    const name = documentAt(path, ALL_DOCUMENTS)
-    if (name === null) return path === '/metrics' ? metricsAnswer(metrics) : nothingAt(path)
-    const known = documents()
-    return known === null ? STARTING : documentAnswer(known, name, url)
+    const name = matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS)
+    if (name === null) return path === '/metrics' ? buildMetricsResponse(metrics) : buildNotFoundResponse(path)
+    const handlers = adminHandlers()
+    return handlers === null ? STARTING_RESPONSE : serveAdminEndpoint(handlers, name, url)
   }
 }
 
@@ -42,39 +54,43 @@ export function locally({ metrics, documents }: Readable): Respond {
  * Creates the handler for the HTTPS port, which serves /metrics and the admin API to clients that the API server
  * authorizes. `getAuthorizer` returns null while the daemon is starting.
  */
-export function guarded(readable: Readable, gatekeeperOf: () => Gatekeeper | null, log: Log): Respond {
-  const answer = locally(readable)
+export function createAuthorizedHandler(
+  sources: ReadHandlerSources,
+  getAuthorizer: () => DelegatedAuthorizer | null,
+  log: Log,
+): RequestHandler {
+  const handle = createLocalAdminHandler(sources)
   return async (request, path) => {
-    const gatekeeper = gatekeeperOf()
-    if (!gatekeeper) return STARTING
+    const authorizer = getAuthorizer()
+    if (!authorizer) return STARTING_RESPONSE
     try {
-      const source = sourceOf(request.socket.remoteAddress ?? '')
-      const decision = await gatekeeper.admit(request.headers.authorization, path, source)
-      return decision === 'allowed' ? await answer(request, path) : refusal(decision, path)
+      const source = getSourceKey(request.socket.remoteAddress ?? '')
+      const decision = await authorizer.authorize(request.headers.authorization, path, source)
+      return decision === 'allowed' ? await handle(request, path) : buildDenialResponse(decision, path)
     } catch (error) {
-      if (!(error instanceof Fault)) throw error
+      if (!(error instanceof OperationalError)) throw error
       log.warn(`cannot tell who may read ${path}: ${error.message}`)
-      return plain(503, 'the API server does not say who you are: see the log')
+      return buildTextResponse(503, 'the API server does not say who you are: see the log')
     }
   }
 }
 
-function metricsAnswer(metrics: Metrics): HttpAnswer {
-  return { status: 200, type: METRICS_TYPE, pieces: metrics.lines() }
+function buildMetricsResponse(metrics: MetricRegistry): HttpResponse {
+  return { status: 200, type: METRICS_CONTENT_TYPE, chunks: metrics.lines() }
 }
 
-function nothingAt(path: string): HttpAnswer {
-  const documents = ALL_DOCUMENTS.map((name) => documentPath(name))
-  return plain(404, `there is nothing at ${JSON.stringify(path)}; there are /metrics, ${documents.join(', ')}`)
+function buildNotFoundResponse(path: string): HttpResponse {
+  const paths = ALL_ADMIN_ENDPOINTS.map((name) => buildAdminPath(name))
+  return buildTextResponse(404, `there is nothing at ${JSON.stringify(path)}; there are /metrics, ${paths.join(', ')}`)
 }
 
-function refusal(decision: Exclude<AccessDecision, 'allowed'>, path: string): HttpAnswer {
+function buildDenialResponse(decision: Exclude<AccessDecision, 'allowed'>, path: string): HttpResponse {
   switch (decision) {
     case 'unauthorized':
-      return plain(401, 'Unauthorized: send a bearer token of this cluster')
+      return buildTextResponse(401, 'Unauthorized: send a bearer token of this cluster')
     case 'forbidden':
-      return plain(403, `Forbidden: this needs the right to get the nonResourceURLs /metrics and ${path}`)
+      return buildTextResponse(403, `Forbidden: this needs the right to get the nonResourceURLs /metrics and ${path}`)
     case 'busy':
-      return plain(503, 'too many tokens are being reviewed: try again')
+      return buildTextResponse(503, 'too many tokens are being reviewed: try again')
   }
 }

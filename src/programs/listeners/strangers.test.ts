@@ -3,18 +3,20 @@ import assert from 'node:assert/strict'
 import { createConnection } from 'node:net'
 import { after, test } from 'node:test'
 import { systemClock } from '../../lib/clock.ts'
-import { Metrics } from '../../lib/metrics.ts'
-import { requestListener } from './answer.ts'
-import { listen, plainServer } from './listen.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
+import { createRequestListener } from './answer.ts'
+import { createHttpServer, listen } from './listen.ts'
 import { registerProcessMetrics } from './process-metrics.ts'
-import { openly } from './reading.ts'
+import { createPublicMetricsHandler } from './reading.ts'
 
-const metrics = new Metrics()
+const metrics = new MetricRegistry()
 registerProcessMetrics(metrics, 'controller', systemClock)
 metrics
   .gauge('addresses', 'Of many pools.', ['pool'])
-  .readFrom(() => Array.from({ length: 2000 }, (_, pool) => [{ pool: `pool-${pool}` }, pool]))
-const server = plainServer(requestListener('the metrics server', openly({ metrics, documents: () => null })))
+  .setCollector(() => Array.from({ length: 2000 }, (_, pool) => [{ pool: `pool-${pool}` }, pool]))
+const server = createHttpServer(
+  createRequestListener('the metrics server', createPublicMetricsHandler({ metrics, adminHandlers: () => null })),
+)
 const { port, close } = await listen(server, { port: 0, host: '127.0.0.1' }, 'metrics')
 after(close)
 

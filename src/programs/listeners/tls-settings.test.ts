@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSecureContext } from 'node:tls'
-import { readTlsFlags, type TlsFlags, type TlsSettings } from './tls-settings.ts'
+import { parseTlsFlags, type TlsFlags, type TlsSettings } from './tls-settings.ts'
 
-const NONE: TlsFlags = { minVersion: '', cipherSuites: [], curves: [] }
+const DEFAULT_FLAGS: TlsFlags = { minVersion: '', cipherSuites: [], curves: [] }
 const TLS13 = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256'
 
-const GOOD: [string, Partial<TlsFlags>, TlsSettings][] = [
+const VALID_CASES: [string, Partial<TlsFlags>, TlsSettings][] = [
   ['nothing', {}, { minVersion: 'TLSv1.3' }],
   ['parseTlsFlags accepts VersionTLS13', { minVersion: 'VersionTLS13' }, { minVersion: 'TLSv1.3' }],
   ['parseTlsFlags accepts VersionTLS12', { minVersion: 'VersionTLS12' }, { minVersion: 'TLSv1.2' }],
@@ -33,14 +33,14 @@ const GOOD: [string, Partial<TlsFlags>, TlsSettings][] = [
     },
   ],
 ]
-for (const [name, flags, settings] of GOOD) {
+for (const [name, flags, settings] of VALID_CASES) {
   test(name, () => {
-    assert.deepEqual(readTlsFlags({ ...NONE, ...flags }), { ok: true, settings })
+    assert.deepEqual(parseTlsFlags({ ...DEFAULT_FLAGS, ...flags }), { ok: true, settings })
     createSecureContext(settings) // Throws for a name that OpenSSL does not know.
   })
 }
 
-const BAD: [string, Partial<TlsFlags>, RegExp][] = [
+const INVALID_CASES: [string, Partial<TlsFlags>, RegExp][] = [
   ['TLS 1.1', { minVersion: 'VersionTLS11' }, /^--tls-min-version is "VersionTLS11", which is not/],
   ['a version that does not use Go’s name', { minVersion: '1.2' }, /^--tls-min-version is "1\.2"/],
   [
@@ -74,9 +74,9 @@ const BAD: [string, Partial<TlsFlags>, RegExp][] = [
   ['an unsupported curve', { curves: ['30'] }, /^--tls-curve-preferences has 30, .*; it has 23 \(P-256\), /],
   ['a duplicate curve', { curves: ['23', '29', '23'] }, /^--tls-curve-preferences has 23 \(P-256\) twice$/],
 ]
-for (const [name, flags, message] of BAD) {
+for (const [name, flags, message] of INVALID_CASES) {
   test(`parseTlsFlags rejects ${name}`, () => {
-    const reading = readTlsFlags({ ...NONE, ...flags })
-    assert.match(reading.ok ? 'ok' : reading.message, message)
+    const result = parseTlsFlags({ ...DEFAULT_FLAGS, ...flags })
+    assert.match(result.ok ? 'ok' : result.message, message)
   })
 }

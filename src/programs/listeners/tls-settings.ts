@@ -16,7 +16,7 @@ export type TlsFlags = Readonly<{
 /** TLS options in the format of `tls.createServer`. */
 export type TlsSettings = Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
 
-export type TlsReading =
+export type TlsFlagsParseResult =
   | Readonly<{ ok: true; settings: TlsSettings }>
   | Readonly<{
       ok: false
@@ -30,7 +30,7 @@ const TLS13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_C
  * Maps Go's cipher suite names to OpenSSL's. Suites with RC4 or 3DES are omitted, because OpenSSL no longer supports
  * them.
  */
-const SUITES: ReadonlyMap<string, string> = new Map([
+const OPENSSL_SUITE_NAMES: ReadonlyMap<string, string> = new Map([
   ['TLS_RSA_WITH_AES_128_CBC_SHA', 'AES128-SHA'],
   ['TLS_RSA_WITH_AES_256_CBC_SHA', 'AES256-SHA'],
   ['TLS_RSA_WITH_AES_128_CBC_SHA256', 'AES128-SHA256'],
@@ -54,7 +54,7 @@ const SUITES: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Maps Go's CurveIDs, which are the numbers in the IANA registry, to OpenSSL's group names. */
-const CURVES: ReadonlyMap<number, string> = new Map([
+const OPENSSL_CURVE_NAMES: ReadonlyMap<number, string> = new Map([
   [23, 'P-256'],
   [24, 'P-384'],
   [25, 'P-521'],
@@ -65,14 +65,16 @@ const CURVES: ReadonlyMap<number, string> = new Map([
 ])
 
 /** Parses the three --tls-* flags. Returns the TLS settings, or an error message for the first invalid flag. */
-export function readTlsFlags({ minVersion, cipherSuites, curves }: TlsFlags): TlsReading {
+export function parseTlsFlags({ minVersion, cipherSuites, curves }: TlsFlags): TlsFlagsParseResult {
   if (!['', 'VersionTLS12', 'VersionTLS13'].includes(minVersion)) {
-    return no(`--tls-min-version is ${JSON.stringify(minVersion)}, which is not one of VersionTLS12, VersionTLS13`)
+    return buildFailure(
+      `--tls-min-version is ${JSON.stringify(minVersion)}, which is not one of VersionTLS12, VersionTLS13`,
+    )
   }
   const version = minVersion === 'VersionTLS12' ? 'TLSv1.2' : 'TLSv1.3'
-  const suites = readSuites(cipherSuites, version)
+  const suites = parseCipherSuites(cipherSuites, version)
   if (!suites.ok) return suites
-  const groups = readCurves(curves)
+  const groups = parseCurves(curves)
   if (!groups.ok) return groups
   const settings: TlsSettings = {
     minVersion: version,
@@ -82,39 +84,45 @@ export function readTlsFlags({ minVersion, cipherSuites, curves }: TlsFlags): Tl
   return { ok: true, settings }
 }
 
-type Names = Readonly<{ ok: true; names: readonly string[] }> | Readonly<{ ok: false; message: string }>
+type NamesParseResult = Readonly<{ ok: true; names: readonly string[] }> | Readonly<{ ok: false; message: string }>
 
-function readSuites(suites: readonly string[], version: TlsSettings['minVersion']): Names {
+function parseCipherSuites(suites: readonly string[], version: TlsSettings['minVersion']): NamesParseResult {
   if (suites.length > 0 && version === 'TLSv1.3') {
-    return no('--tls-cipher-suites counts for TLS 1.2 only: leave it out, or add --tls-min-version=VersionTLS12')
+    return buildFailure(
+      '--tls-cipher-suites counts for TLS 1.2 only: leave it out, or add --tls-min-version=VersionTLS12',
+    )
   }
-  const unknown = suites.filter((name) => !SUITES.has(name))
+  const unknown = suites.filter((name) => !OPENSSL_SUITE_NAMES.has(name))
   if (unknown.length > 0) {
-    const known = [...SUITES.keys()].join(', ')
-    return no(`--tls-cipher-suites has ${unknown.join(', ')}, which this program does not have; it has ${known}`)
+    const supported = [...OPENSSL_SUITE_NAMES.keys()].join(', ')
+    return buildFailure(
+      `--tls-cipher-suites has ${unknown.join(', ')}, which this program does not have; it has ${supported}`,
+    )
   }
-  const names = suites.flatMap((name) => SUITES.get(name) ?? []).filter((name) => !TLS13_SUITES.includes(name))
+  const names = suites
+    .flatMap((name) => OPENSSL_SUITE_NAMES.get(name) ?? [])
+    .filter((name) => !TLS13_SUITES.includes(name))
   return { ok: true, names: [...new Set(names)] }
 }
 
-function readCurves(curves: readonly string[]): Names {
+function parseCurves(curves: readonly string[]): NamesParseResult {
   const names: string[] = []
   for (const text of curves) {
     const id = /^\d{1,5}$/.test(text) ? Number(text) : 0
     if (id < 1 || id > 65_535) {
-      return no(`--tls-curve-preferences has ${JSON.stringify(text)}, which is not a number from 1 to 65535`)
+      return buildFailure(`--tls-curve-preferences has ${JSON.stringify(text)}, which is not a number from 1 to 65535`)
     }
-    const name = CURVES.get(id)
+    const name = OPENSSL_CURVE_NAMES.get(id)
     if (name === undefined) {
-      const known = [...CURVES].map(([number, word]) => `${number} (${word})`).join(', ')
-      return no(`--tls-curve-preferences has ${id}, which this program does not have; it has ${known}`)
+      const supported = [...OPENSSL_CURVE_NAMES].map(([number, curveName]) => `${number} (${curveName})`).join(', ')
+      return buildFailure(`--tls-curve-preferences has ${id}, which this program does not have; it has ${supported}`)
     }
-    if (names.includes(name)) return no(`--tls-curve-preferences has ${id} (${name}) twice`)
+    if (names.includes(name)) return buildFailure(`--tls-curve-preferences has ${id} (${name}) twice`)
     names.push(name)
   }
   return { ok: true, names }
 }
 
-function no(message: string): Readonly<{ ok: false; message: string }> {
+function buildFailure(message: string): Readonly<{ ok: false; message: string }> {
   return { ok: false, message }
 }

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../../advice/status-document.ts'
-import { type MapContent, mapOf } from './map-places.ts'
+import type {
+  BgpSessionStatusRow,
+  NodeStatusRow,
+  ServiceStatusRow,
+  StatusResponse,
+} from '../../advice/status-document.ts'
+import { buildTopology, type Topology } from './map-places.ts'
 
-const node = (name: string, fields: Partial<NodeRow> = {}): NodeRow => ({
+const buildNodeRow = (name: string, fields: Partial<NodeStatusRow> = {}): NodeStatusRow => ({
   name,
   ready: true,
   speaker: true,
@@ -16,14 +21,14 @@ const node = (name: string, fields: Partial<NodeRow> = {}): NodeRow => ({
   announces: { layer2: 1, bgp: 1 },
   ...fields,
 })
-const served = (service: string, ip: string, announcers: ServiceRow['announcers']): ServiceRow => {
+const buildServiceRow = (service: string, ip: string, announcers: ServiceStatusRow['announcers']): ServiceStatusRow => {
   const state = 'announced'
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers }
 }
-const session = (name: string, state: string): SessionRow => {
+const buildSessionRow = (name: string, state: string): BgpSessionStatusRow => {
   return { node: name, peer: 'tor', router: '10.0.0.1', vrf: '', state, bfd: 'N/A', message: '' }
 }
-const STATUS: StatusDocument = {
+const STATUS: StatusResponse = {
   at: '',
   version: '',
   leads: true,
@@ -33,27 +38,27 @@ const STATUS: StatusDocument = {
   warnings: [],
   findings: [],
   unchecked: [],
-  nodes: [node('n2', { ready: false }), node('n1')],
+  nodes: [buildNodeRow('n2', { ready: false }), buildNodeRow('n1')],
   pools: [],
   services: [
-    served('a/web', '192.0.2.1', [{ node: 'n1', protocol: 'layer2' }]),
-    served('a/shop', '192.0.2.2', [
+    buildServiceRow('a/web', '192.0.2.1', [{ node: 'n1', protocol: 'layer2' }]),
+    buildServiceRow('a/shop', '192.0.2.2', [
       { node: 'n1', protocol: 'bgp' },
       { node: 'n2', protocol: 'bgp' },
     ]),
   ],
-  sessions: [session('n2', 'Active'), session('n1', 'Established')],
+  sessions: [buildSessionRow('n2', 'Active'), buildSessionRow('n1', 'Established')],
   conflicts: [],
   globalServices: [],
 }
 
 /** Formats edges by the titles of their vertices, with `*` for highlighted edges and `!` for edges that are down. */
-function linksOf({ routers, nodes, addresses, links }: MapContent): string[] {
+function formatEdges({ routers, nodes, addresses, links }: Topology): string[] {
   return [
     ...links[0].map((link) => ({ ...link, a: routers[link.from]?.title, b: nodes[link.to]?.title })),
     ...links[1].map((link) => ({ ...link, a: nodes[link.from]?.title, b: addresses[link.to]?.title })),
   ]
-    .map(({ a, b, isOn, isUp }) => `${a}-${b}${isOn ? '*' : ''}${isUp ? '' : '!'}`)
+    .map(({ a, b, isHighlighted, isUp }) => `${a}-${b}${isHighlighted ? '*' : ''}${isUp ? '' : '!'}`)
     .toSorted()
 }
 
@@ -83,15 +88,15 @@ const CASES: [string, string, string, string[]][] = [
     ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1*', 'tor-n2*!'],
   ],
 ]
-for (const [what, kind, name, expected] of CASES) {
-  test(`buildTopology highlights the expected edges when ${what} is selected`, () =>
-    assert.deepEqual(linksOf(mapOf(STATUS, { kind, name })), expected))
+for (const [description, kind, name, expected] of CASES) {
+  test(`buildTopology highlights the expected edges when ${description} is selected`, () =>
+    assert.deepEqual(formatEdges(buildTopology(STATUS, { kind, name })), expected))
 }
 
 test('buildTopology keeps the node order when a node is lost and labels that node', () => {
-  const { nodes } = mapOf(STATUS, { kind: '', name: '' })
+  const { nodes } = buildTopology(STATUS, { kind: '', name: '' })
   assert.deepEqual(
-    nodes.map(({ title, note, tone }) => [title, note, tone]),
+    nodes.map(({ title, subtitle, tone }) => [title, subtitle, tone]),
     [
       ['n1', 'announces 2', 'fine'],
       ['n2', 'lost', 'bad'],
@@ -102,10 +107,10 @@ test('buildTopology keeps the node order when a node is lost and labels that nod
 test("buildTopology keeps the lost node and the selected Service's path visible among 1,000 nodes and Services", () => {
   const names = Array.from({ length: 1000 }, (_, index) => `n${index}`)
   const services = names.map((name, index) => {
-    return served(`a/s${index}`, `10.0.${index >> 8}.${index & 255}`, [{ node: name, protocol: 'layer2' }])
+    return buildServiceRow(`a/s${index}`, `10.0.${index >> 8}.${index & 255}`, [{ node: name, protocol: 'layer2' }])
   })
-  const nodes = names.map((name) => node(name, { ready: name !== 'n700' }))
-  const map = mapOf({ ...STATUS, nodes, services, sessions: [] }, { kind: 'service', name: 'a/s900' })
+  const nodes = names.map((name) => buildNodeRow(name, { ready: name !== 'n700' }))
+  const map = buildTopology({ ...STATUS, nodes, services, sessions: [] }, { kind: 'service', name: 'a/s900' })
   const titles = map.nodes.map(({ title }) => title)
   assert.deepEqual(titles.slice(-3), ['n700', 'n900', '985 more'])
   assert.deepEqual(
@@ -113,7 +118,7 @@ test("buildTopology keeps the lost node and the selected Service's path visible 
     ['10.0.3.132', 'pool lan'],
   )
   assert.deepEqual(
-    linksOf(map).filter((link) => link.includes('*')),
+    formatEdges(map).filter((link) => link.includes('*')),
     ['Layer 2-n900*', 'n900-10.0.3.132*'],
   )
 })

@@ -4,76 +4,89 @@
  * them. If a column is too long, unhealthy vertices and those on the selected path are kept, and the rest are collapsed
  * into one vertex.
  */
-import { isTrouble, type NodeRow, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
-import { linkTo, type Selection } from './selection.ts'
-import { count, type PageTone } from './service-words.ts'
+import {
+  isUnhealthy,
+  type NodeStatusRow,
+  type ServiceStatusRow,
+  type StatusResponse,
+} from '../../advice/status-document.ts'
+import { buildSelectionHref, type UiSelection } from './selection.ts'
+import { formatCount, type StatusTone } from './service-words.ts'
 
-export type MapPlace = Readonly<{ title: string; note: string; tone: PageTone; href: string | null }>
+export type TopologyVertex = Readonly<{ title: string; subtitle: string; tone: StatusTone; href: string | null }>
 
 /** An edge between two vertices in adjacent columns of the topology diagram, identified by their indexes. */
-export type MapLink = Readonly<{
+export type TopologyEdge = Readonly<{
   from: number
   to: number
   isUp: boolean
   /** True if the edge is on the traffic path of the selected object. */
-  isOn: boolean
+  isHighlighted: boolean
 }>
 
-export type MapContent = Readonly<{
-  routers: readonly MapPlace[]
-  nodes: readonly MapPlace[]
-  addresses: readonly MapPlace[]
+export type Topology = Readonly<{
+  routers: readonly TopologyVertex[]
+  nodes: readonly TopologyVertex[]
+  addresses: readonly TopologyVertex[]
   /** Edges from routers to nodes, and edges from nodes to addresses. */
-  links: readonly [readonly MapLink[], readonly MapLink[]]
+  links: readonly [readonly TopologyEdge[], readonly TopologyEdge[]]
 }>
 
 /** Maximum number of vertices in a column. Further entries are collapsed into one vertex. */
-const MOST = 16
-const NETWORK = 'Layer 2'
+const MAX_COLUMN_VERTICES = 16
+const LAYER2_VERTEX = 'Layer 2'
 
-type Entry = Readonly<{ key: string; place: MapPlace; isKept: boolean }>
+type VertexEntry = Readonly<{ key: string; vertex: TopologyVertex; isPinned: boolean }>
 /** An edge whose ends are identified by vertex keys, before the columns are laid out. */
-type Wire = Readonly<{ from: string; to: string; isUp: boolean; isOn: boolean }>
+type KeyedEdge = Readonly<{ from: string; to: string; isUp: boolean; isHighlighted: boolean }>
 
 /** Builds the topology diagram of routers, nodes and addresses, with the traffic path of the selection highlighted. */
-export function mapOf(status: StatusDocument, selection: Selection): MapContent {
-  const chosen = chosenServices(status, selection)
+export function buildTopology(status: StatusResponse, selection: UiSelection): Topology {
+  const selectedServices = findSelectedServices(status, selection)
   const isOnPath = (node: string, protocol: string) => {
-    return chosen.some(({ announcers }) => announcers?.some((one) => one.node === node && one.protocol === protocol))
+    return selectedServices.some(({ announcers }) =>
+      announcers?.some((one) => one.node === node && one.protocol === protocol),
+    )
   }
-  const holdsIn = (kind: string, name: string) => selection.kind === kind && selection.name === name
-  const sessions = (status.sessions ?? []).map(({ node, peer, state }): Wire => {
+  const isSelected = (kind: string, name: string) => selection.kind === kind && selection.name === name
+  const sessions = (status.sessions ?? []).map(({ node, peer, state }): KeyedEdge => {
     const isUp = state === 'Established'
-    const isOn = holdsIn('peer', peer) || holdsIn('node', node) || (isUp && isOnPath(node, 'bgp'))
-    return { from: peer, to: node, isUp, isOn }
+    const isHighlighted = isSelected('peer', peer) || isSelected('node', node) || (isUp && isOnPath(node, 'bgp'))
+    return { from: peer, to: node, isUp, isHighlighted }
   })
-  const answers = status.nodes.flatMap(({ name, announces }): Wire[] => {
-    const isOn = holdsIn('node', name) || isOnPath(name, 'layer2')
-    return announces && announces.layer2 > 0 ? [{ from: NETWORK, to: name, isUp: true, isOn }] : []
+  const layer2Edges = status.nodes.flatMap(({ name, announces }): KeyedEdge[] => {
+    const isHighlighted = isSelected('node', name) || isOnPath(name, 'layer2')
+    return announces && announces.layer2 > 0 ? [{ from: LAYER2_VERTEX, to: name, isUp: true, isHighlighted }] : []
   })
-  const paths = new Set(chosen.flatMap(({ announcers }) => announcers?.map(({ node }) => node) ?? []))
-  const placed = placesOfServices(status, chosen)
-  const owners = status.services.flatMap((row): Wire[] => {
-    const isChosen = chosen.includes(row)
-    const to = placed.keyOf(row)
+  const paths = new Set(selectedServices.flatMap(({ announcers }) => announcers?.map(({ node }) => node) ?? []))
+  const serviceVertices = buildServiceVertices(status, selectedServices)
+  const announcerEdges = status.services.flatMap((row): KeyedEdge[] => {
+    const isServiceSelected = selectedServices.includes(row)
+    const to = serviceVertices.getKey(row)
     return (row.announcers ?? []).map(({ node }) => {
-      const isOn = isChosen && (selection.kind !== 'node' || selection.name === node)
-      return { from: node, to, isUp: true, isOn }
+      const isHighlighted = isServiceSelected && (selection.kind !== 'node' || selection.name === node)
+      return { from: node, to, isUp: true, isHighlighted }
     })
   })
-  const routers = column([...networks(answers), ...routersOf(status, selection).toSorted(byName)], 'router')
-  const nodes = column(status.nodes.map((row) => nodeEntry(row, paths.has(row.name))).toSorted(byName), 'node')
-  const addresses = column(besideOwners(placed.entries, owners, nodes), 'address')
+  const routers = buildColumn(
+    [...buildLayer2Entries(layer2Edges), ...buildRouterEntries(status, selection).toSorted(compareByKey)],
+    'router',
+  )
+  const nodes = buildColumn(
+    status.nodes.map((row) => buildNodeEntry(row, paths.has(row.name))).toSorted(compareByKey),
+    'node',
+  )
+  const addresses = buildColumn(sortByAnnouncer(serviceVertices.entries, announcerEdges, nodes), 'address')
   return {
-    routers: routers.places,
-    nodes: nodes.places,
-    addresses: addresses.places,
-    links: [joined([...answers, ...sessions], routers, nodes), joined(owners, nodes, addresses)],
+    routers: routers.vertices,
+    nodes: nodes.vertices,
+    addresses: addresses.vertices,
+    links: [mergeEdges([...layer2Edges, ...sessions], routers, nodes), mergeEdges(announcerEdges, nodes, addresses)],
   }
 }
 
 /** Returns the Services whose traffic path is highlighted for the selection. */
-function chosenServices({ services }: StatusDocument, { kind, name }: Selection): readonly ServiceRow[] {
+function findSelectedServices({ services }: StatusResponse, { kind, name }: UiSelection): readonly ServiceStatusRow[] {
   switch (kind) {
     case 'service':
       return services.filter(({ service }) => service === name)
@@ -88,40 +101,45 @@ function chosenServices({ services }: StatusDocument, { kind, name }: Selection)
   }
 }
 
-function networks(answers: readonly Wire[]): readonly Entry[] {
-  const place: MapPlace = { title: NETWORK, note: 'ARP, NDP', tone: 'fine', href: null }
-  return answers.length === 0 ? [] : [{ key: NETWORK, place, isKept: true }]
+function buildLayer2Entries(layer2Edges: readonly KeyedEdge[]): readonly VertexEntry[] {
+  const vertex: TopologyVertex = { title: LAYER2_VERTEX, subtitle: 'ARP, NDP', tone: 'fine', href: null }
+  return layer2Edges.length === 0 ? [] : [{ key: LAYER2_VERTEX, vertex, isPinned: true }]
 }
 
-function routersOf({ sessions }: StatusDocument, selection: Selection): readonly Entry[] {
+function buildRouterEntries({ sessions }: StatusResponse, selection: UiSelection): readonly VertexEntry[] {
   const byPeer = Map.groupBy(sessions ?? [], ({ peer }) => peer)
-  return Array.from(byPeer, ([peer, own]) => {
-    const up = own.filter(({ state }) => state === 'Established').length
-    const isWhole = up === own.length
-    const note = `${up} of ${own.length} up`
-    const place: MapPlace = { title: peer, note, tone: isWhole ? 'fine' : 'bad', href: linkTo('peer', peer) }
-    return { key: peer, place, isKept: !isWhole || (selection.kind === 'peer' && selection.name === peer) }
+  return Array.from(byPeer, ([peer, peerSessions]) => {
+    const up = peerSessions.filter(({ state }) => state === 'Established').length
+    const areAllUp = up === peerSessions.length
+    const subtitle = `${up} of ${peerSessions.length} up`
+    const vertex: TopologyVertex = {
+      title: peer,
+      subtitle,
+      tone: areAllUp ? 'fine' : 'bad',
+      href: buildSelectionHref('peer', peer),
+    }
+    return { key: peer, vertex, isPinned: !areAllUp || (selection.kind === 'peer' && selection.name === peer) }
   })
 }
 
-function nodeEntry(row: NodeRow, isOnPath: boolean): Entry {
-  const [flaw, tone] = flawOf(row) ?? [null, 'fine']
+function buildNodeEntry(row: NodeStatusRow, isOnPath: boolean): VertexEntry {
+  const [problem, tone] = describeNodeProblem(row) ?? [null, 'fine']
   const announced = row.announces ? row.announces.layer2 + row.announces.bgp : 0
-  const note = flaw ?? (row.announces ? `announces ${announced.toLocaleString('en')}` : '')
-  const place: MapPlace = {
+  const subtitle = problem ?? (row.announces ? `announces ${announced.toLocaleString('en')}` : '')
+  const vertex: TopologyVertex = {
     title: row.name,
-    note,
+    subtitle,
     tone,
-    href: linkTo('node', row.name),
+    href: buildSelectionHref('node', row.name),
   }
-  return { key: row.name, place, isKept: isOnPath || flaw !== null }
+  return { key: row.name, vertex, isPinned: isOnPath || problem !== null }
 }
 
 /**
  * Returns a short label and a color tone for why a node accepts no new announcements, or null if it does. Intentional
  * states, such as a drain, are not shown as errors.
  */
-function flawOf(row: NodeRow): readonly [string, PageTone] | null {
+function describeNodeProblem(row: NodeStatusRow): readonly [string, StatusTone] | null {
   if (!row.ready) return ['lost', 'bad']
   if (row.speaker === false) return ['no speaker', 'bad']
   if (row.networkUnavailable) return ['no network', 'bad']
@@ -130,9 +148,9 @@ function flawOf(row: NodeRow): readonly [string, PageTone] | null {
   return row.drained === null ? null : ['drained', 'quiet']
 }
 
-type Placed = Readonly<{ entries: readonly Entry[]; keyOf(row: ServiceRow): string }>
+type ServiceVertices = Readonly<{ entries: readonly VertexEntry[]; getKey(row: ServiceStatusRow): string }>
 
-function addressesOf({ addresses }: ServiceRow): string {
+function joinAddresses({ addresses }: ServiceStatusRow): string {
   return addresses.join(' ')
 }
 
@@ -140,80 +158,94 @@ function addressesOf({ addresses }: ServiceRow): string {
  * Builds one vertex per address. If there are too many, builds one per pool instead, plus one for each selected
  * Service.
  */
-function placesOfServices({ services }: StatusDocument, chosen: readonly ServiceRow[]): Placed {
+function buildServiceVertices(
+  { services }: StatusResponse,
+  selectedServices: readonly ServiceStatusRow[],
+): ServiceVertices {
   const served = services.filter(({ addresses }) => addresses.length > 0)
-  const isFew = new Set(served.map(addressesOf)).size <= MOST
-  const single = new Set(chosen.length <= MOST ? chosen : [])
-  const keyIn = (row: ServiceRow) => (isFew || single.has(row) ? addressesOf(row) : `pool ${row.pool ?? ''}`)
-  const entries = Array.from(Map.groupBy(served, keyIn), ([key, rows]): Entry => {
+  const isFew = new Set(served.map(joinAddresses)).size <= MAX_COLUMN_VERTICES
+  const single = new Set(selectedServices.length <= MAX_COLUMN_VERTICES ? selectedServices : [])
+  const getKey = (row: ServiceStatusRow) => (isFew || single.has(row) ? joinAddresses(row) : `pool ${row.pool ?? ''}`)
+  const entries = Array.from(Map.groupBy(served, getKey), ([key, rows]): VertexEntry => {
     const [first] = rows
     const isPool = key.startsWith('pool ')
-    const silent = rows.filter(isTrouble).length
-    const names = rows.length === 1 ? (first?.service ?? '') : count(rows.length, 'Service')
-    const note = silent === 0 ? names : rows.length === 1 ? names : `${silent} of ${names} with trouble`
+    const unhealthy = rows.filter(isUnhealthy).length
+    const names = rows.length === 1 ? (first?.service ?? '') : formatCount(rows.length, 'Service')
+    const subtitle = unhealthy === 0 ? names : rows.length === 1 ? names : `${unhealthy} of ${names} with trouble`
     const href = isPool
-      ? linkTo('pool', first?.pool ?? '')
+      ? buildSelectionHref('pool', first?.pool ?? '')
       : rows.length === 1
-        ? linkTo('service', first?.service ?? '')
-        : linkTo('address', first?.addresses[0] ?? '')
-    const place: MapPlace = { title: key, note, tone: silent > 0 ? 'bad' : 'fine', href }
-    return { key, place, isKept: !isPool && first !== undefined && single.has(first) }
+        ? buildSelectionHref('service', first?.service ?? '')
+        : buildSelectionHref('address', first?.addresses[0] ?? '')
+    const vertex: TopologyVertex = { title: key, subtitle, tone: unhealthy > 0 ? 'bad' : 'fine', href }
+    return { key, vertex, isPinned: !isPool && first !== undefined && single.has(first) }
   })
-  return { entries, keyOf: keyIn }
+  return { entries, getKey }
 }
 
 /** Compares entries by key, so that vertices keep their position when their health changes. */
-function byName(a: Entry, b: Entry): number {
+function compareByKey(a: VertexEntry, b: VertexEntry): number {
   return a.key.localeCompare(b.key, 'en', { numeric: true })
 }
 
 /** Sorts the address entries by the position of their announcing nodes to minimize edge crossings. */
-function besideOwners(entries: readonly Entry[], owners: readonly Wire[], nodes: Column): readonly Entry[] {
-  const wires = Map.groupBy(owners, ({ to }) => to)
+function sortByAnnouncer(
+  entries: readonly VertexEntry[],
+  announcerEdges: readonly KeyedEdge[],
+  nodes: Column,
+): readonly VertexEntry[] {
+  const edges = Map.groupBy(announcerEdges, ({ to }) => to)
   const heights = new Map(
     entries.map(({ key }) => {
-      const own = wires.get(key) ?? []
-      const sum = own.reduce((total, { from }) => total + nodes.indexOf(from), 0)
-      return [key, own.length === 0 ? nodes.places.length : sum / own.length]
+      const incoming = edges.get(key) ?? []
+      const sum = incoming.reduce((total, { from }) => total + nodes.getIndex(from), 0)
+      return [key, incoming.length === 0 ? nodes.vertices.length : sum / incoming.length]
     }),
   )
-  const heightOf = ({ key }: Entry) => heights.get(key) ?? 0
-  return entries.toSorted((a, b) => heightOf(a) - heightOf(b) || byName(a, b))
+  const getHeight = ({ key }: VertexEntry) => heights.get(key) ?? 0
+  return entries.toSorted((a, b) => getHeight(a) - getHeight(b) || compareByKey(a, b))
 }
 
-type Column = Readonly<{ places: readonly MapPlace[]; indexOf(key: string): number }>
+type Column = Readonly<{ vertices: readonly TopologyVertex[]; getIndex(key: string): number }>
 
 /**
  * Lays out a column of at most `MOST` vertices, preferring pinned entries. The remaining entries are collapsed into one
  * vertex.
  */
-function column(entries: readonly Entry[], thing: string): Column {
-  const isLong = entries.length > MOST
-  const kept = new Set(
-    entries.toSorted((a, b) => Number(b.isKept) - Number(a.isKept)).slice(0, isLong ? MOST - 1 : MOST),
+function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
+  const isLong = entries.length > MAX_COLUMN_VERTICES
+  const visible = new Set(
+    entries
+      .toSorted((a, b) => Number(b.isPinned) - Number(a.isPinned))
+      .slice(0, isLong ? MAX_COLUMN_VERTICES - 1 : MAX_COLUMN_VERTICES),
   )
-  const shown = entries.filter((entry) => kept.has(entry))
+  const shown = entries.filter((entry) => visible.has(entry))
   const indexes = new Map(shown.map(({ key }, index) => [key, index]))
-  const left = entries.length - shown.length
-  const rest: MapPlace = { title: `${left.toLocaleString('en')} more`, note: `${thing}s`, tone: 'quiet', href: null }
-  const places = [...shown.map(({ place }) => place), ...(left > 0 ? [rest] : [])]
-  return { places, indexOf: (key) => indexes.get(key) ?? shown.length }
+  const omitted = entries.length - shown.length
+  const rest: TopologyVertex = {
+    title: `${omitted.toLocaleString('en')} more`,
+    subtitle: `${noun}s`,
+    tone: 'quiet',
+    href: null,
+  }
+  const vertices = [...shown.map(({ vertex }) => vertex), ...(omitted > 0 ? [rest] : [])]
+  return { vertices, getIndex: (key) => indexes.get(key) ?? shown.length }
 }
 
 /** Merges all edges between the same two vertices. The merged edge is up only if all of them are. */
-function joined(wires: readonly Wire[], from: Column, to: Column): readonly MapLink[] {
-  const links = new Map<string, MapLink>()
-  for (const wire of wires) {
-    const link = { ...wire, from: from.indexOf(wire.from), to: to.indexOf(wire.to) }
-    if (link.from >= from.places.length || link.to >= to.places.length) continue
+function mergeEdges(edges: readonly KeyedEdge[], from: Column, to: Column): readonly TopologyEdge[] {
+  const links = new Map<string, TopologyEdge>()
+  for (const edge of edges) {
+    const link = { ...edge, from: from.getIndex(edge.from), to: to.getIndex(edge.to) }
+    if (link.from >= from.vertices.length || link.to >= to.vertices.length) continue
     const key = `${link.from} ${link.to}`
     const other = links.get(key)
     links.set(key, {
       ...link,
       isUp: link.isUp && (other?.isUp ?? true),
-      isOn: link.isOn || (other?.isOn ?? false),
+      isHighlighted: link.isHighlighted || (other?.isHighlighted ?? false),
     })
   }
   // Highlighted edges are drawn last, on top of the others.
-  return [...links.values()].toSorted((a, b) => Number(a.isOn) - Number(b.isOn))
+  return [...links.values()].toSorted((a, b) => Number(a.isHighlighted) - Number(b.isHighlighted))
 }

@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConflictRow, PoolRow, ServiceRow } from '../../advice/status-document.ts'
-import { blocksOf, heldAddresses, servicesIn } from './pool-cells.ts'
+import type { AddressConflictRow, PoolStatusRow, ServiceStatusRow } from '../../advice/status-document.ts'
+import { buildPoolBlocks, findServicesInRange, indexUsedAddresses } from './pool-cells.ts'
 
-const row = (service: string, ip: string, state: ServiceRow['state'] = 'announced'): ServiceRow => {
+const buildServiceRow = (
+  service: string,
+  ip: string,
+  state: ServiceStatusRow['state'] = 'announced',
+): ServiceStatusRow => {
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers: [] }
 }
 const SERVICES = [
-  row('a/web', '192.0.2.1'),
-  row('a/dns', '192.0.2.2'),
-  row('a/dns-tcp', '192.0.2.2'),
-  row('a/silent', '192.0.2.3', 'silent'),
-  row('a/disputed', '192.0.2.4'),
-  row('a/six', '2001:db8::5'),
+  buildServiceRow('a/web', '192.0.2.1'),
+  buildServiceRow('a/dns', '192.0.2.2'),
+  buildServiceRow('a/dns-tcp', '192.0.2.2'),
+  buildServiceRow('a/silent', '192.0.2.3', 'silent'),
+  buildServiceRow('a/disputed', '192.0.2.4'),
+  buildServiceRow('a/six', '2001:db8::5'),
 ]
-const CONFLICTS: ConflictRow[] = [
+const CONFLICTS: AddressConflictRow[] = [
   {
     service: 'a/disputed',
     address: '192.0.2.4',
@@ -24,9 +28,9 @@ const CONFLICTS: ConflictRow[] = [
     lastSeen: null,
   },
 ]
-const HELD = heldAddresses(SERVICES, CONFLICTS)
+const USED_ADDRESSES = indexUsedAddresses(SERVICES, CONFLICTS)
 
-const CASES: [string, Partial<PoolRow>, string][] = [
+const CASES: [string, Partial<PoolStatusRow>, string][] = [
   [
     'draws one cell per address of a range',
     { addresses: ['192.0.2.0-192.0.2.5'] },
@@ -45,7 +49,7 @@ const CASES: [string, Partial<PoolRow>, string][] = [
 for (const [name, fields, expected] of CASES) {
   test(`buildPoolBlocks ${name} (cells: ${expected})`, () => {
     const pool = { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: null, ipv6: null }
-    const blocks = blocksOf({ ...pool, ...fields }, HELD)
+    const blocks = buildPoolBlocks({ ...pool, ...fields }, USED_ADDRESSES)
     assert.equal(blocks.map(({ cells }) => cells.map(({ state }) => state).join(' ')).join(' | '), expected)
   })
 }
@@ -59,11 +63,11 @@ test('buildPoolBlocks divides a large block into ranges, each with its fraction 
     ipv4: null,
     ipv6: null,
   }
-  const cells = blocksOf(pool, HELD)[0]?.cells ?? []
+  const cells = buildPoolBlocks(pool, USED_ADDRESSES)[0]?.cells ?? []
   assert.equal(cells.length, 128)
   const [, used] = cells
   assert.equal(used?.title, '192.0.2.0-192.0.3.255: 4 of 512 in use')
   assert.equal(used.fill, 4 / 512)
   assert.equal(used.href, '#range/192.0.2.0-192.0.3.255')
-  assert.equal(servicesIn('192.0.2.0-192.0.3.255', SERVICES).length, 5)
+  assert.equal(findServicesInRange('192.0.2.0-192.0.3.255', SERVICES).length, 5)
 })

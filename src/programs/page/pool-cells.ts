@@ -5,20 +5,20 @@
  */
 
 import {
-  type ConflictRow,
-  isTrouble,
-  type PoolRow,
-  type PromisedRow,
-  type ServiceRow,
+  type AddressConflictRow,
+  isUnhealthy,
+  type PoolStatusRow,
+  type ReservationStatusRow,
+  type ServiceStatusRow,
 } from '../../advice/status-document.ts'
-import { type Family, formatIp, parseIp } from '../../lib/ip.ts'
-import { parseCidr, type Range, rangeOf } from '../../lib/prefix.ts'
-import { linkTo } from './selection.ts'
+import { formatIp, type IpFamily, parseIp } from '../../lib/ip.ts'
+import { cidrToRange, type IpRange, parseCidr } from '../../lib/prefix.ts'
+import { buildSelectionHref } from './selection.ts'
 
-export type CellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never' | 'promised'
+export type PoolCellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never' | 'promised'
 
 export type PoolCell = Readonly<{
-  state: CellState
+  state: PoolCellState
   /** Tooltip with the address or range and the Services that use it. */
   title: string
   /** Link that selects the cell's contents, or null if the cell is unused. */
@@ -30,122 +30,131 @@ export type PoolCell = Readonly<{
 export type PoolBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
 
 /** Maximum size of an address block that is drawn with one cell per address. Larger blocks are drawn as ranges. */
-const MOST_SINGLE = 256n
-const MOST_RANGES = 128n
+const MAX_ADDRESS_CELLS = 256n
+const MAX_RANGE_CELLS = 128n
 /**
  * Maximum size of an address block that is divided into ranges. For larger blocks, only the addresses in use are drawn.
  */
-const MOST_DIVIDED = 1n << 20n
+const MAX_DIVIDED_BLOCK_SIZE = 1n << 20n
 
 /** An address that is in use, or that is reserved or retained for the Service that `reservation` describes. */
-type Held = Readonly<{
+type UsedAddress = Readonly<{
   bits: bigint
   ip: string
-  services: readonly ServiceRow[]
-  isDisputed: boolean
-  promise?: string
+  services: readonly ServiceStatusRow[]
+  hasConflict: boolean
+  reservation?: string
 }>
-export type AddressesInUse = Readonly<Record<Family, readonly Held[]>>
+export type AddressesInUse = Readonly<Record<IpFamily, readonly UsedAddress[]>>
 
 /** Returns all addresses that are in use or reserved, by IP family and in numeric order. */
-export function heldAddresses(
-  services: readonly ServiceRow[],
-  conflicts: readonly ConflictRow[] | null,
-  promised: readonly PromisedRow[] = [],
+export function indexUsedAddresses(
+  services: readonly ServiceStatusRow[],
+  conflicts: readonly AddressConflictRow[] | null,
+  reservations: readonly ReservationStatusRow[] = [],
 ): AddressesInUse {
-  const disputed = new Set(conflicts?.map(({ address }) => address))
+  const conflicting = new Set(conflicts?.map(({ address }) => address))
   const pairs = services.flatMap((row) => row.addresses.map((ip) => [ip, row] as const))
-  const found: Record<Family, Held[]> = { ipv4: [], ipv6: [] }
-  for (const [ip, own] of Map.groupBy(pairs, ([text]) => text)) {
+  const found: Record<IpFamily, UsedAddress[]> = { ipv4: [], ipv6: [] }
+  for (const [ip, entries] of Map.groupBy(pairs, ([text]) => text)) {
     const parsed = parseIp(ip)
-    const rows = own.map(([, row]) => row)
-    if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: rows, isDisputed: disputed.has(ip) })
+    const rows = entries.map(([, row]) => row)
+    if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: rows, hasConflict: conflicting.has(ip) })
   }
-  const waiting = new Map(promised.flatMap(({ addresses, what }) => addresses.map((ip) => [ip, what] as const)))
-  for (const [ip] of pairs) waiting.delete(ip)
-  for (const [ip, promise] of waiting) {
+  const reserved = new Map(
+    reservations.flatMap(({ addresses, description }) => addresses.map((ip) => [ip, description] as const)),
+  )
+  for (const [ip] of pairs) reserved.delete(ip)
+  for (const [ip, reservation] of reserved) {
     const parsed = parseIp(ip)
-    if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: [], isDisputed: false, promise })
+    if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: [], hasConflict: false, reservation })
   }
   for (const list of [found.ipv4, found.ipv6]) list.sort((a, b) => (a.bits < b.bits ? -1 : 1))
   return found
 }
 
 /** Builds the grid cells for each address block of a pool, in the order of `spec.addresses`. */
-export function blocksOf(pool: PoolRow, held: AddressesInUse): readonly PoolBlock[] {
+export function buildPoolBlocks(pool: PoolStatusRow, used: AddressesInUse): readonly PoolBlock[] {
   return pool.addresses.flatMap((text) => {
-    const range = blockRange(text)
-    return range ? { text, cells: cellsIn(range, { held: held[range.family], pool }) } : []
+    const range = parseAddressBlock(text)
+    return range ? { text, cells: buildCells(range, { used: used[range.family], pool }) } : []
   })
 }
 
 /** Parses an entry of a pool's `spec.addresses`, either a range `a-b` or a CIDR. Returns undefined if it is invalid. */
-export function blockRange(text: string): Range | undefined {
+export function parseAddressBlock(text: string): IpRange | undefined {
   const [from, to] = text.split('-').map((part) => parseIp(part.trim()))
   if (from && to) return { family: from.family, first: from.bits, last: to.bits }
   const cidr = parseCidr(text.trim())
-  return cidr && rangeOf(cidr)
+  return cidr && cidrToRange(cidr)
 }
 
-type Content = Readonly<{ held: readonly Held[]; pool: Pick<PoolRow, 'avoidBuggyIps'> }>
+type BlockContext = Readonly<{ used: readonly UsedAddress[]; pool: Pick<PoolStatusRow, 'avoidBuggyIps'> }>
 
-function cellsIn(range: Range, { held, pool }: Content): readonly PoolCell[] {
+function buildCells(range: IpRange, { used, pool }: BlockContext): readonly PoolCell[] {
   const size = range.last - range.first + 1n
-  const own = held.filter(({ bits }) => bits >= range.first && bits <= range.last)
-  if (size > MOST_DIVIDED) return own.slice(0, Number(MOST_SINGLE)).map(cellOf)
-  if (size > MOST_SINGLE) return rangesIn(range, own)
-  const byBits = new Map(own.map((one) => [one.bits, one]))
+  const inRange = used.filter(({ bits }) => bits >= range.first && bits <= range.last)
+  if (size > MAX_DIVIDED_BLOCK_SIZE) return inRange.slice(0, Number(MAX_ADDRESS_CELLS)).map(buildAddressCell)
+  if (size > MAX_ADDRESS_CELLS) return buildRangeCells(range, inRange)
+  const byBits = new Map(inRange.map((one) => [one.bits, one]))
   return Array.from({ length: Number(size) }, (_, index) => {
     const bits = range.first + BigInt(index)
     const one = byBits.get(bits)
-    if (one) return cellOf(one)
-    const isNever = pool.avoidBuggyIps && range.family === 'ipv4' && [0n, 255n].includes(bits & 255n)
+    if (one) return buildAddressCell(one)
+    const isAvoided = pool.avoidBuggyIps && range.family === 'ipv4' && [0n, 255n].includes(bits & 255n)
     const ip = formatIp({ family: range.family, bits })
-    return isNever
+    return isAvoided
       ? { state: 'never', title: `${ip}: never assigned (avoidBuggyIPs)`, href: null, fill: 0 }
       : { state: 'free', title: `${ip}: free`, href: null, fill: 0 }
   })
 }
 
-function cellOf({ ip, services, isDisputed, promise }: Held): PoolCell {
-  if (promise) return { state: 'promised', title: `${ip}: ${promise}`, href: linkTo('address', ip), fill: 1 }
+function buildAddressCell({ ip, services, hasConflict, reservation }: UsedAddress): PoolCell {
+  if (reservation)
+    return { state: 'promised', title: `${ip}: ${reservation}`, href: buildSelectionHref('address', ip), fill: 1 }
   const names = services.map(({ service }) => service).join(', ')
   const [first] = services
-  const href = services.length === 1 && first ? linkTo('service', first.service) : linkTo('address', ip)
-  if (isDisputed)
-    return { state: 'conflict', title: `${ip}: ${names}, in conflict`, href: linkTo('address', ip), fill: 1 }
-  if (services.some(isTrouble)) return { state: 'trouble', title: `${ip}: ${names}, with trouble`, href, fill: 1 }
+  const href =
+    services.length === 1 && first ? buildSelectionHref('service', first.service) : buildSelectionHref('address', ip)
+  if (hasConflict)
+    return {
+      state: 'conflict',
+      title: `${ip}: ${names}, in conflict`,
+      href: buildSelectionHref('address', ip),
+      fill: 1,
+    }
+  if (services.some(isUnhealthy)) return { state: 'trouble', title: `${ip}: ${names}, with trouble`, href, fill: 1 }
   return { state: services.length > 1 ? 'shared' : 'used', title: `${ip}: ${names}`, href, fill: 1 }
 }
 
-function rangesIn({ family, first, last }: Range, held: readonly Held[]): readonly PoolCell[] {
+function buildRangeCells({ family, first, last }: IpRange, used: readonly UsedAddress[]): readonly PoolCell[] {
   const size = last - first + 1n
   let step = 2n
-  while (size / step > MOST_RANGES) step *= 2n
+  while (size / step > MAX_RANGE_CELLS) step *= 2n
   const cells: PoolCell[] = []
   for (let from = first; from <= last; from += step) {
     const to = from + step - 1n > last ? last : from + step - 1n
-    const own = held.filter(({ bits }) => bits >= from && bits <= to)
+    const inRange = used.filter(({ bits }) => bits >= from && bits <= to)
     const text = `${formatIp({ family, bits: from })}-${formatIp({ family, bits: to })}`
     cells.push({
-      state: rangeState(own),
-      title: `${text}: ${own.length} of ${to - from + 1n} in use`,
-      href: own.length === 0 ? null : linkTo('range', text),
-      fill: own.length / Number(to - from + 1n),
+      state: getRangeState(inRange),
+      title: `${text}: ${inRange.length} of ${to - from + 1n} in use`,
+      href: inRange.length === 0 ? null : buildSelectionHref('range', text),
+      fill: inRange.length / Number(to - from + 1n),
     })
   }
   return cells
 }
 
-function rangeState(held: readonly Held[]): CellState {
-  if (held.some(({ isDisputed }) => isDisputed)) return 'conflict'
-  if (held.some(({ services }) => services.some(isTrouble))) return 'trouble'
-  return held.length > 0 ? 'used' : 'free'
+function getRangeState(used: readonly UsedAddress[]): PoolCellState {
+  if (used.some(({ hasConflict }) => hasConflict)) return 'conflict'
+  if (used.some(({ services }) => services.some(isUnhealthy))) return 'trouble'
+  return used.length > 0 ? 'used' : 'free'
 }
 
 /** Returns the Services that have an address in the range `a-b`. */
-export function servicesIn(text: string, services: readonly ServiceRow[]): readonly ServiceRow[] {
-  const range = blockRange(text)
+export function findServicesInRange(text: string, services: readonly ServiceStatusRow[]): readonly ServiceStatusRow[] {
+  const range = parseAddressBlock(text)
   if (!range) return []
   return services.filter(({ addresses }) => {
     return addresses.some((ip) => {

@@ -1,11 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-import { nextText, type PoolFill, type PoolRow, type StatusDocument } from '../../advice/status-document.ts'
-import { type Child, element, faint } from './elements.ts'
-import { type AddressesInUse, blocksOf, type CellState, heldAddresses, type PoolCell } from './pool-cells.ts'
-import { linkTo } from './selection.ts'
+import {
+  formatNextFreeAddresses,
+  type PoolStatusRow,
+  type PoolUtilization,
+  type StatusResponse,
+} from '../../advice/status-document.ts'
+import { createElement, createMutedParagraph, type DomChild } from './elements.ts'
+import {
+  type AddressesInUse,
+  buildPoolBlocks,
+  indexUsedAddresses,
+  type PoolCell,
+  type PoolCellState,
+} from './pool-cells.ts'
+import { buildSelectionHref } from './selection.ts'
 
 /** Symbol for each cell state, so that states can be distinguished without color. */
-const SIGNS: Readonly<Record<CellState, string>> = {
+const CELL_SYMBOLS: Readonly<Record<PoolCellState, string>> = {
   free: '',
   used: '',
   shared: '+',
@@ -14,7 +25,7 @@ const SIGNS: Readonly<Record<CellState, string>> = {
   never: '',
   promised: '·',
 }
-const LEGEND: readonly (readonly [CellState, string])[] = [
+const LEGEND: readonly (readonly [PoolCellState, string])[] = [
   ['free', 'free'],
   ['used', 'in use'],
   ['shared', 'shared'],
@@ -24,53 +35,56 @@ const LEGEND: readonly (readonly [CellState, string])[] = [
 ]
 
 /** Renders the address usage grid of every IPAddressPool, preceded by a legend. */
-export function poolGrids({ pools, services, conflicts, promised }: StatusDocument): readonly Child[] {
-  if (pools.length === 0) return [faint('There is no IPAddressPool in use.')]
-  const held = heldAddresses(services, conflicts, promised)
-  const legend = LEGEND.map(([state, word]) =>
-    element('li', {}, square({ state, title: '', href: null, fill: 1 }), word),
+export function renderPoolGrids({ pools, services, conflicts, promised }: StatusResponse): readonly DomChild[] {
+  if (pools.length === 0) return [createMutedParagraph('There is no IPAddressPool in use.')]
+  const used = indexUsedAddresses(services, conflicts, promised)
+  const legend = LEGEND.map(([state, label]) =>
+    createElement('li', {}, renderCell({ state, title: '', href: null, fill: 1 }), label),
   )
-  return [element('ul', { class: 'legend' }, ...legend), ...pools.map((pool) => poolGrid(pool, held))]
+  return [createElement('ul', { class: 'legend' }, ...legend), ...pools.map((pool) => renderPoolGrid(pool, used))]
 }
 
-function poolGrid(pool: PoolRow, held: AddressesInUse): Child {
-  const fills = [fillText(pool.ipv4, 'IPv4'), fillText(pool.ipv6, 'IPv6')].filter(Boolean).join(', ')
-  const blocks = blocksOf(pool, held).map(({ text, cells }) => {
-    const squares = cells.length === 0 ? [element('span', { class: 'faint' }, 'none in use')] : cells.map(square)
-    return element(
+function renderPoolGrid(pool: PoolStatusRow, used: AddressesInUse): DomChild {
+  const usage = [formatUsage(pool.ipv4, 'IPv4'), formatUsage(pool.ipv6, 'IPv6')].filter(Boolean).join(', ')
+  const blocks = buildPoolBlocks(pool, used).map(({ text, cells }) => {
+    const squares =
+      cells.length === 0 ? [createElement('span', { class: 'faint' }, 'none in use')] : cells.map(renderCell)
+    return createElement(
       'div',
       { class: 'block' },
-      element('p', { class: 'number faint' }, text),
-      element('div', { class: 'cells' }, ...squares),
+      createElement('p', { class: 'number faint' }, text),
+      createElement('div', { class: 'cells' }, ...squares),
     )
   })
-  return element(
+  return createElement(
     'article',
     {},
-    element('h3', {}, element('a', { href: linkTo('pool', pool.name) }, pool.name)),
-    element('p', { class: 'fill' }, fills, pool.autoAssign ? '' : '; only for Services that name it'),
-    ...(nextText(pool) === '' ? [] : [faint(`${nextText(pool).replace('t', 'T')}.`)]),
+    createElement('h3', {}, createElement('a', { href: buildSelectionHref('pool', pool.name) }, pool.name)),
+    createElement('p', { class: 'fill' }, usage, pool.autoAssign ? '' : '; only for Services that name it'),
+    ...(formatNextFreeAddresses(pool) === ''
+      ? []
+      : [createMutedParagraph(`${formatNextFreeAddresses(pool).replace('t', 'T')}.`)]),
     ...blocks,
   )
 }
 
-function fillText(fill: PoolFill | null, family: string): string {
+function formatUsage(fill: PoolUtilization | null, family: string): string {
   if (!fill) return ''
-  const used = fill.used.toLocaleString('en')
+  const usedCount = fill.used.toLocaleString('en')
   return fill.total === null
-    ? `${used} ${family} in use`
-    : `${used} of ${fill.total.toLocaleString('en')} ${family} in use`
+    ? `${usedCount} ${family} in use`
+    : `${usedCount} of ${fill.total.toLocaleString('en')} ${family} in use`
 }
 
 /**
  * Renders one grid cell. Free addresses are not links, so that keyboard navigation moves from one Service to the next.
  */
-function square({ state, title, href, fill }: PoolCell): Child {
-  const isPart = fill > 0 && fill < 1
-  const level = element('span', { class: 'level' })
-  if (isPart) level.style.height = `${Math.max(12, Math.round(fill * 100))}%`
-  const box = { class: `cell ${state}${isPart ? ' part' : ''}`, title: title || null }
-  const content = isPart ? [level] : [SIGNS[state]]
-  if (href === null) return element('span', { ...box, 'aria-hidden': 'true' }, ...content)
-  return element('a', { ...box, href, 'aria-label': title }, ...content)
+function renderCell({ state, title, href, fill }: PoolCell): DomChild {
+  const isPartial = fill > 0 && fill < 1
+  const level = createElement('span', { class: 'level' })
+  if (isPartial) level.style.height = `${Math.max(12, Math.round(fill * 100))}%`
+  const box = { class: `cell ${state}${isPartial ? ' part' : ''}`, title: title || null }
+  const content = isPartial ? [level] : [CELL_SYMBOLS[state]]
+  if (href === null) return createElement('span', { ...box, 'aria-hidden': 'true' }, ...content)
+  return createElement('a', { ...box, href, 'aria-label': title }, ...content)
 }

@@ -4,25 +4,25 @@
  * selection and can be shared.
  */
 
-export type Selection = Readonly<{
+export type UiSelection = Readonly<{
   /** A kind that `explain` accepts, `range` for a part of a pool, or '' if nothing is selected. */
   kind: string
   name: string
 }>
 
 /** Returns the URL fragment that selects an object in the web UI. */
-export function linkTo(kind: string, name: string): string {
+export function buildSelectionHref(kind: string, name: string): string {
   return `#${kind}/${encodeURI(name)}`
 }
 
 /** Parses the selected object from `location.hash`. */
-export function selectionIn(hash: string): Selection {
+export function parseSelection(hash: string): UiSelection {
   const [, kind = '', name = ''] = /^#([a-z]+)\/(.+)$/.exec(hash) ?? []
-  return { kind, name: decoded(name) }
+  return { kind, name: decodeUriOrKeep(name) }
 }
 
 /** Percent-decodes text, or returns it unchanged if it is malformed, as a hand-typed URL may be. */
-function decoded(text: string): string {
+function decodeUriOrKeep(text: string): string {
   try {
     return decodeURI(text)
   } catch {

@@ -1,40 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
-import { CHECK_WORDS, isTrouble, type ServiceRow } from '../../advice/status-document.ts'
-import { type Child, element } from './elements.ts'
-import { linkTo } from './selection.ts'
-import { STATES } from './service-words.ts'
+import { isUnhealthy, PROBE_RESULT_LABELS, type ServiceStatusRow } from '../../advice/status-document.ts'
+import { createElement, type DomChild } from './elements.ts'
+import { buildSelectionHref } from './selection.ts'
+import { SERVICE_STATE_LABELS } from './service-words.ts'
 
 /**
  * Renders one list item with a link per Service. The cause of a problem is shown only once, in the cluster overview
  * panel.
  */
-export function serviceList(rows: readonly ServiceRow[]): readonly Child[] {
-  return rows.map((row) => element('li', {}, serviceLink(row)))
+export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly DomChild[] {
+  return rows.map((row) => createElement('li', {}, renderServiceLink(row)))
 }
 
-function serviceLink(row: ServiceRow): Child {
+function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { service, state, addresses, announcers, code, check } = row
-  const isUnseen = state === 'announced' && check !== undefined && check !== 'seen'
-  const { word, mark, tone } = isUnseen ? { ...STATES.assigned, word: CHECK_WORDS[check] } : STATES[state]
+  const isUnverified = state === 'announced' && check !== undefined && check !== 'seen'
+  const { word, mark, tone } = isUnverified
+    ? { ...SERVICE_STATE_LABELS.assigned, word: PROBE_RESULT_LABELS[check] }
+    : SERVICE_STATE_LABELS[state]
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
-  const who = nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')
-  const isBad = isTrouble(row)
-  return element(
+  const announcerText = nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')
+  const isBad = isUnhealthy(row)
+  return createElement(
     'a',
-    { href: linkTo('service', service), class: `row ${tone}` },
-    element('span', { class: 'mark', 'aria-hidden': 'true' }, mark),
-    element(
+    { href: buildSelectionHref('service', service), class: `row ${tone}` },
+    createElement('span', { class: 'mark', 'aria-hidden': 'true' }, mark),
+    createElement(
       'span',
       { class: 'name' },
-      element('span', { class: 'faint' }, service.slice(0, slash)),
+      createElement('span', { class: 'faint' }, service.slice(0, slash)),
       service.slice(slash),
     ),
-    element('span', { class: 'number' }, addresses.join(' ')),
-    element(
+    createElement('span', { class: 'number' }, addresses.join(' ')),
+    createElement(
       'span',
       { class: isBad ? 'why' : 'who' },
-      isBad ? `${word}${code === null ? '' : ` (${code})`}` : isUnseen ? `${who}, ${word}` : who || word,
+      isBad
+        ? `${word}${code === null ? '' : ` (${code})`}`
+        : isUnverified
+          ? `${announcerText}, ${word}`
+          : announcerText || word,
     ),
   )
 }

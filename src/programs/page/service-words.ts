@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the labels of Service states in the web UI, and the Service search filter. */
-import type { ServiceRow, ServiceState } from '../../advice/status-document.ts'
+import type { ServiceState, ServiceStatusRow } from '../../advice/status-document.ts'
 
-export type PageTone = 'bad' | 'warn' | 'quiet' | 'fine'
+export type StatusTone = 'bad' | 'warn' | 'quiet' | 'fine'
 
 /** Label, symbol and color tone of each Service state. The symbols differ in shape as well as color. */
-export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark: string; tone: PageTone }>>> = {
+export const SERVICE_STATE_LABELS: Readonly<
+  Record<ServiceState, Readonly<{ word: string; mark: string; tone: StatusTone }>>
+> = {
   pending: { word: 'no address', mark: '✕', tone: 'bad' },
   taken: { word: 'has a taken address', mark: '✕', tone: 'bad' },
   silent: { word: 'not announced', mark: '✕', tone: 'bad' },
@@ -17,18 +19,18 @@ export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark
 }
 
 /** Returns the Services that match every whitespace-separated search term, in their original order. */
-export function found(services: readonly ServiceRow[], search: string): readonly ServiceRow[] {
-  const words = search.toLowerCase().split(/\s+/).filter(Boolean)
-  if (words.length === 0) return services
+export function filterServices(services: readonly ServiceStatusRow[], search: string): readonly ServiceStatusRow[] {
+  const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
+  if (terms.length === 0) return services
   return services.filter((row) => {
     const { service, addresses, pool, code, state, announcers } = row
     const nodes = announcers?.map(({ node }) => node) ?? []
-    const text = [service, ...addresses, pool, code, STATES[state].word, ...nodes].join(' ').toLowerCase()
-    return words.every((word) => text.includes(word))
+    const text = [service, ...addresses, pool, code, SERVICE_STATE_LABELS[state].word, ...nodes].join(' ').toLowerCase()
+    return terms.every((term) => text.includes(term))
   })
 }
 
 /** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */
-export function count(number: number, thing: string): string {
-  return `${number.toLocaleString('en')} ${thing}${number === 1 ? '' : 's'}`
+export function formatCount(number: number, noun: string): string {
+  return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
 }

@@ -24,7 +24,7 @@ export class ApprovalCache {
    * Returns whether a Service (`namespace/name`) of another load balancer class is approved to use the address (in
    * canonical form).
    */
-  permits(service: string, address: string): boolean {
+  isAllowed(service: string, address: string): boolean {
     return this.#approvals.has(formatApproval(service, address))
   }
 }

@@ -1,65 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { keyOfRef } from '../../lib/object.ts'
-import { serviceCanWait, sliceCanWait } from './can-wait.ts'
+import { getRefKey } from '../../lib/object.ts'
+import { canBatchEndpointSliceEvent, canBatchServiceEvent } from './can-wait.ts'
 
 const WITH_ADDRESS = { status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } }
 const PENDING = { status: { loadBalancer: {} } }
-const sliceOf = (namespace: string, name: string) => ({
+const buildSlice = (namespace: string, name: string) => ({
   metadata: { namespace, labels: { 'kubernetes.io/service-name': name } },
 })
 
 const CASES = [
-  ['the speaker batches the watch event for a new Service without an address', serviceCanWait, 'ADDED', PENDING, true],
+  [
+    'the speaker batches the watch event for a new Service without an address',
+    canBatchServiceEvent,
+    'ADDED',
+    PENDING,
+    true,
+  ],
   [
     'the speaker does not batch the watch event for a new Service with an address',
-    serviceCanWait,
+    canBatchServiceEvent,
     'ADDED',
     WITH_ADDRESS,
     false,
   ],
   [
     'the speaker does not batch the watch event for a Service that lost its address',
-    serviceCanWait,
+    canBatchServiceEvent,
     'MODIFIED',
     PENDING,
     false,
   ],
-  ['the speaker does not batch the watch event for a deleted Service', serviceCanWait, 'DELETED', PENDING, false],
+  ['the speaker does not batch the watch event for a deleted Service', canBatchServiceEvent, 'DELETED', PENDING, false],
   [
     'the speaker does not batch an EndpointSlice update of a LoadBalancer Service',
-    sliceCanWait,
+    canBatchEndpointSliceEvent,
     'MODIFIED',
-    sliceOf('shop', 'web'),
+    buildSlice('shop', 'web'),
     false,
   ],
   [
     'the speaker does not batch an EndpointSlice deletion of a LoadBalancer Service',
-    sliceCanWait,
+    canBatchEndpointSliceEvent,
     'DELETED',
-    sliceOf('shop', 'web'),
+    buildSlice('shop', 'web'),
     false,
   ],
   [
     'the speaker batches an EndpointSlice update of a Service that is not a LoadBalancer',
-    sliceCanWait,
+    canBatchEndpointSliceEvent,
     'MODIFIED',
-    sliceOf('shop', 'database'),
+    buildSlice('shop', 'database'),
     true,
   ],
   [
     'the speaker batches an EndpointSlice event of a same-named Service in another namespace',
-    sliceCanWait,
+    canBatchEndpointSliceEvent,
     'ADDED',
-    sliceOf('blog', 'web'),
+    buildSlice('blog', 'web'),
     true,
   ],
 ] as const
-for (const [name, canWait, type, object, expected] of CASES) {
+for (const [name, canBatch, type, object, expected] of CASES) {
   test(name, () => {
     assert.equal(
-      canWait({ type, object }, (ref) => keyOfRef(ref) === 'Service/shop/web'),
+      canBatch({ type, object }, (ref) => getRefKey(ref) === 'Service/shop/web'),
       expected,
     )
   })

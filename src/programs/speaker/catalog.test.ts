@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pool } from '../../../test/ipam/objects.ts'
+import { buildPool } from '../../../test/ipam/objects.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
-import { Catalog } from './catalog.ts'
+import { ServiceCache } from './catalog.ts'
 
-const service = (name: string, spec: object = {}): KubeObject => ({
+const buildService = (name: string, spec: object = {}): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: {
@@ -17,8 +17,8 @@ const service = (name: string, spec: object = {}): KubeObject => ({
   },
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }], selector: { app: name }, ...spec },
 })
-type Ready = Readonly<{ node?: string; ready?: boolean; ip?: string }>
-const slice = (name: string, owner: string, ...endpoints: readonly Ready[]): KubeObject => ({
+type EndpointSpec = Readonly<{ node?: string; ready?: boolean; ip?: string }>
+const buildSlice = (name: string, owner: string, ...endpoints: readonly EndpointSpec[]): KubeObject => ({
   apiVersion: 'discovery.k8s.io/v1',
   kind: 'EndpointSlice',
   metadata: { name, namespace: 'default', labels: { 'kubernetes.io/service-name': owner }, annotations: {} },
@@ -28,97 +28,122 @@ const slice = (name: string, owner: string, ...endpoints: readonly Ready[]): Kub
     ...(node === undefined ? {} : { nodeName: node }),
   })),
 })
-const filled = (...objects: readonly KubeObject[]): Catalog => {
-  const catalog = new Catalog({ classes: [] })
-  for (const object of objects) catalog.apply({ type: 'applied', object })
-  return catalog
+const createCache = (...objects: readonly KubeObject[]): ServiceCache => {
+  const serviceCache = new ServiceCache({ classes: [] })
+  for (const object of objects) serviceCache.apply({ type: 'applied', object })
+  return serviceCache
 }
-const whatServes = (catalog: Catalog, key: string) =>
-  catalog.get(key)?.endpoints.map(({ nodeName, canServe }) => `${nodeName} ${canServe}`)
+const formatEndpoints = (serviceCache: ServiceCache, key: string) =>
+  serviceCache.get(key)?.endpoints.map(({ nodeName, canServe }) => `${nodeName} ${canServe}`)
 
 const A = { node: 'a' }
 const CHANGES: [string, KubeObject, 'applied' | 'deleted', readonly string[], readonly string[]][] = [
-  ['the same slice is applied again', slice('s', 'web', A), 'applied', [], ['a true']],
-  ['the endpoint changes its address', slice('s', 'web', { node: 'a', ip: '10.0.0.9' }), 'applied', [], ['a true']],
+  ['the same slice is applied again', buildSlice('s', 'web', A), 'applied', [], ['a true']],
+  [
+    'the endpoint changes its address',
+    buildSlice('s', 'web', { node: 'a', ip: '10.0.0.9' }),
+    'applied',
+    [],
+    ['a true'],
+  ],
   [
     'a second endpoint appears on the same node',
-    slice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
+    buildSlice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
     'applied',
     [],
     ['a true'],
   ],
   [
     'the endpoint becomes unready',
-    slice('s', 'web', { node: 'a', ready: false }),
+    buildSlice('s', 'web', { node: 'a', ready: false }),
     'applied',
     ['default/web'],
     ['a false'],
   ],
-  ['the endpoint moves to another node', slice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
-  ['the endpoint loses its nodeName', slice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
-  ['a second slice is added', slice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
-  ['gone', slice('s', 'web', A), 'deleted', ['default/web'], []],
-  ['the slice moves to another managed Service', slice('s', 'api', A), 'applied', ['default/web', 'default/api'], []],
-  ['the slice moves to an unmanaged Service', slice('s', 'other', A), 'applied', ['default/web'], []],
-  ['a slice of an unmanaged Service is added', slice('u', 'other', A), 'applied', [], ['a true']],
+  ['the endpoint moves to another node', buildSlice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
+  ['the endpoint loses its nodeName', buildSlice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
+  ['a second slice is added', buildSlice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
+  ['gone', buildSlice('s', 'web', A), 'deleted', ['default/web'], []],
+  [
+    'the slice moves to another managed Service',
+    buildSlice('s', 'api', A),
+    'applied',
+    ['default/web', 'default/api'],
+    [],
+  ],
+  ['the slice moves to an unmanaged Service', buildSlice('s', 'other', A), 'applied', ['default/web'], []],
+  ['a slice of an unmanaged Service is added', buildSlice('u', 'other', A), 'applied', [], ['a true']],
 ]
-for (const [name, object, type, touched, serving] of CHANGES) {
+for (const [name, object, type, affected, serving] of CHANGES) {
   test(`ServiceCache reports the affected Services and their endpoints after an EndpointSlice event: ${name}`, () => {
-    const catalog = filled(service('web'), service('api'), slice('s', 'web', A))
-    assert.deepEqual(catalog.apply({ type, object }), touched)
-    assert.deepEqual(whatServes(catalog, 'default/web'), serving)
+    const serviceCache = createCache(buildService('web'), buildService('api'), buildSlice('s', 'web', A))
+    assert.deepEqual(serviceCache.apply({ type, object }), affected)
+    assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), serving)
   })
 }
 
 test('ServiceCache attaches EndpointSlices that arrived before the Service became a LoadBalancer', () => {
-  const catalog = filled(slice('s', 'web', A), service('web'))
-  assert.deepEqual(whatServes(catalog, 'default/web'), ['a true'])
+  const serviceCache = createCache(buildSlice('s', 'web', A), buildService('web'))
+  assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), ['a true'])
 })
 
 test('ServiceCache shares one endpoint list between equivalent EndpointSlices', () => {
-  const catalog = filled(service('web'), service('api'), slice('s', 'web', A), slice('t', 'api', A))
-  assert.equal(catalog.get('default/web')?.endpoints, catalog.get('default/api')?.endpoints)
+  const serviceCache = createCache(
+    buildService('web'),
+    buildService('api'),
+    buildSlice('s', 'web', A),
+    buildSlice('t', 'api', A),
+  )
+  assert.equal(serviceCache.get('default/web')?.endpoints, serviceCache.get('default/api')?.endpoints)
 })
 
 test('ServiceCache exposes the addresses of a Service of another class only in pools that list that class', () => {
   const ingress = ['198.51.100.1', '192.0.2.1', '203.0.113.1'].map((ip) => ({ ip }))
-  const catalog = filled({ ...service('gw', { loadBalancerClass: 'other' }), status: { loadBalancer: { ingress } } })
-  const knownWith = (...announceClasses: string[]) => {
-    catalog.setPools(new PoolIndex([pool('a', '198.51.100.0/24'), pool('b', '192.0.2.0/24', { announceClasses })]))
-    return catalog.get('default/gw')?.service.ingress
+  const serviceCache = createCache({
+    ...buildService('gw', { loadBalancerClass: 'other' }),
+    status: { loadBalancer: { ingress } },
+  })
+  const getIngressWithClasses = (...announceClasses: string[]) => {
+    serviceCache.setPools(
+      new PoolIndex([buildPool('a', '198.51.100.0/24'), buildPool('b', '192.0.2.0/24', { announceClasses })]),
+    )
+    return serviceCache.get('default/gw')?.service.ingress
   }
-  assert.deepEqual([knownWith(), knownWith('third'), knownWith('other')], [undefined, undefined, [{ ip: '192.0.2.1' }]])
+  assert.deepEqual(
+    [getIngressWithClasses(), getIngressWithClasses('third'), getIngressWithClasses('other')],
+    [undefined, undefined, [{ ip: '192.0.2.1' }]],
+  )
 })
 
-const having = (object: KubeObject, ip: string) => ({ ...object, status: { loadBalancer: { ingress: [{ ip }] } } })
+const withIngress = (object: KubeObject, ip: string) => ({ ...object, status: { loadBalancer: { ingress: [{ ip }] } } })
 
 test('ServiceCache hides a Service of another class while a managed Service has the same address, in either order', () => {
-  const web = having(service('web'), 'fd00::1')
-  const gateway = having(service('gw', { loadBalancerClass: 'other' }), 'FD00:0::1')
-  const catalog = filled(gateway, web)
-  catalog.setPools(new PoolIndex([pool('a', 'fd00::/64', { announceClasses: ['other'] })]))
-  const known = () => [...catalog.keys()].filter((key) => catalog.get(key)).join()
-  assert.equal(known(), 'default/web')
-  assert.deepEqual(catalog.apply({ type: 'deleted', object: web }), ['default/web', 'default/gw'])
-  assert.equal(known(), 'default/gw')
-  assert.deepEqual(catalog.apply({ type: 'applied', object: web }), ['default/web', 'default/gw'])
-  assert.equal(known(), 'default/web')
+  const web = withIngress(buildService('web'), 'fd00::1')
+  const gateway = withIngress(buildService('gw', { loadBalancerClass: 'other' }), 'FD00:0::1')
+  const serviceCache = createCache(gateway, web)
+  serviceCache.setPools(new PoolIndex([buildPool('a', 'fd00::/64', { announceClasses: ['other'] })]))
+  const listCachedKeys = () => [...serviceCache.keys()].filter((key) => serviceCache.get(key)).join()
+  assert.equal(listCachedKeys(), 'default/web')
+  assert.deepEqual(serviceCache.apply({ type: 'deleted', object: web }), ['default/web', 'default/gw'])
+  assert.equal(listCachedKeys(), 'default/gw')
+  assert.deepEqual(serviceCache.apply({ type: 'applied', object: web }), ['default/web', 'default/gw'])
+  assert.equal(listCachedKeys(), 'default/web')
 })
 
 test('ServiceCache.hasAddress tracks the addresses of Services of any class', () => {
-  const catalog = new Catalog({ classes: [] })
+  const serviceCache = new ServiceCache({ classes: [] })
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
-  const [ours, other] = [service('ours'), service('other', { loadBalancerClass: 'example.com/other' })]
+  const [managed, other] = [buildService('ours'), buildService('other', { loadBalancerClass: 'example.com/other' })]
   const results = (
     [
-      { type: 'applied', object: { ...ours, status } },
+      { type: 'applied', object: { ...managed, status } },
       { type: 'applied', object: { ...other, status } },
-      { type: 'applied', object: ours },
+      { type: 'applied', object: managed },
       { type: 'deleted', object: other },
     ] as const
   ).map((event) => {
-    catalog.apply(event)
-    return catalog.hasAddress('192.0.2.1')
+    serviceCache.apply(event)
+    return serviceCache.hasAddress('192.0.2.1')
   })
   assert.deepEqual(results, [true, true, true, false])
 })

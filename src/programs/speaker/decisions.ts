@@ -4,103 +4,104 @@
  * metrics read all decisions.
  */
 import type { Log } from '../../lib/log.ts'
-import { protocolOf } from '../../lib/neighbors.ts'
-import type { SilenceReason } from '../../plan/silence.ts'
+import { getNeighborProtocol } from '../../lib/neighbors.ts'
+import type { SkipReason } from '../../plan/silence.ts'
 
 /** The planner's result for one Service and one protocol. */
-type Outcome =
+type DecisionInput =
   | Readonly<{ announce: true; ips: readonly string[] }>
-  | Readonly<{ announce: false; reason: SilenceReason; message: string; ahead?: string | null | undefined }>
+  | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
 
-export const PROTOCOLS = ['layer2', 'bgp'] as const
-export type Protocol = (typeof PROTOCOLS)[number]
+export const ANNOUNCE_PROTOCOLS = ['layer2', 'bgp'] as const
+export type AnnounceProtocol = (typeof ANNOUNCE_PROTOCOLS)[number]
 
 /**
  * Whether this node announces a Service over one protocol. If it does not, `ips` is empty, `skipReason` holds the
  * reason, and `higherRanked` names a node that outranks this one in the election.
  */
-export type Words = Readonly<{
-  text: string
+export type AnnounceDecision = Readonly<{
+  fingerprint: string
   ips: readonly string[]
   why: Readonly<Record<string, string>>
-  ahead?: string | undefined
+  higherRanked?: string | undefined
 }>
 
 /** Stores the latest announcement decision per Service for one protocol, and logs each change. */
-export class Decisions {
+export class DecisionLog {
   readonly #node: string
-  readonly #protocol: Protocol
+  readonly #protocol: AnnounceProtocol
   readonly #log: Log
-  readonly #said = new Map<string, Words>()
-  #changes = 0
+  readonly #decisions = new Map<string, AnnounceDecision>()
+  #changeCount = 0
 
-  constructor({ node, log }: Readonly<{ node: string; log: Log }>, protocol: Protocol) {
+  constructor({ node, log }: Readonly<{ node: string; log: Log }>, protocol: AnnounceProtocol) {
     this.#node = node
     this.#protocol = protocol
     this.#log = log
   }
 
-  all(): Iterable<readonly [string, Words]> {
-    return this.#said
+  all(): Iterable<readonly [string, AnnounceDecision]> {
+    return this.#decisions
   }
 
   /**
    * Yields the Services for which one of `nodes` outranks this node. They include every Service that this node takes
    * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
    */
-  *leftTo(nodes: ReadonlySet<string>, among: readonly string[] | null): Generator<string> {
-    for (const key of among ?? this.#said.keys()) if (nodes.has(this.#said.get(key)?.ahead ?? '')) yield key
+  *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
+    for (const key of candidates ?? this.#decisions.keys())
+      if (nodes.has(this.#decisions.get(key)?.higherRanked ?? '')) yield key
   }
 
   /** Returns the keys of the Services that this node announces. */
-  announced(): readonly string[] {
-    return [...this.#said].flatMap(([key, { ips }]) => (ips.length > 0 ? [key] : []))
+  listAnnounced(): readonly string[] {
+    return [...this.#decisions].flatMap(([key, { ips }]) => (ips.length > 0 ? [key] : []))
   }
 
   /** Number of decisions so far that differed from the previous decision for the same Service. */
-  get changes(): number {
-    return this.#changes
+  get changeCount(): number {
+    return this.#changeCount
   }
 
   /**
    * Records a decision for a Service. A null input means that no advertisement of this protocol selects the Service.
    */
-  decided(key: string, outcome: Outcome | null): void {
-    const before = this.#said.get(key)
-    if (!before && outcome === null) return
-    const now = wordsFor(outcome ?? UNASKED)
-    if (outcome === null) this.#said.delete(key)
-    else this.#said.set(key, now)
-    this.#changed(key, before, now)
+  record(key: string, input: DecisionInput | null): void {
+    const before = this.#decisions.get(key)
+    if (!before && input === null) return
+    const now = buildDecision(input ?? NOT_ADVERTISED)
+    if (input === null) this.#decisions.delete(key)
+    else this.#decisions.set(key, now)
+    this.#logChange(key, before, now)
   }
 
   /** Records that the Service was deleted. */
-  gone(key: string): void {
-    const before = this.#said.get(key)
-    this.#said.delete(key)
-    if (before) this.#changed(key, before, wordsFor(DELETED))
+  recordDeletion(key: string): void {
+    const before = this.#decisions.get(key)
+    this.#decisions.delete(key)
+    if (before) this.#logChange(key, before, buildDecision(DELETED))
   }
 
-  #changed(service: string, before: Words | undefined, now: Words): void {
-    if (before?.text === now.text) return
-    this.#changes++
+  #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
+    if (before?.fingerprint === now.fingerprint) return
+    this.#changeCount++
     const protocol = this.#protocol
-    const place = `from node "${this.#node}" with protocol "${protocol}"`
+    const origin = `from node "${this.#node}" with protocol "${protocol}"`
     if (now.ips.length > 0) {
-      const msg = `announcing ${place}: ${protocol === 'layer2' ? leading(now.ips, before?.ahead) : now.ips.join(', ')}`
+      const msg = `announcing ${origin}: ${protocol === 'layer2' ? formatLeaderMessage(now.ips, before?.higherRanked) : now.ips.join(', ')}`
       this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
       return
     }
     const { reason: code = '', message = '' } = now.why
     if (before && before.ips.length > 0) {
-      const about = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
-      this.#log.info(`withdrawn ${place}: ${message}`, about)
-    } else this.#log.debug?.(`not announcing ${place}: ${message}`, { service, protocol, code })
+      const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
+      this.#log.info(`withdrawn ${origin}: ${message}`, fields)
+    } else this.#log.debug?.(`not announcing ${origin}: ${message}`, { service, protocol, code })
   }
 }
 
 const DELETED = { announce: false, reason: 'serviceDeleted', message: 'the Service was deleted' } as const
-const UNASKED = {
+const NOT_ADVERTISED = {
   announce: false,
   reason: 'noMatchingAdvertisement',
   message: 'no advertisement of this protocol selects the Service any more',
@@ -110,16 +111,16 @@ const UNASKED = {
  * Formats the log message for winning the Layer 2 election. `previousLeader` is the node that announced the addresses
  * before, if that was another node.
  */
-function leading(ips: readonly string[], former: string | undefined): string {
-  const instead = former === undefined ? '' : ` in place of ${former}`
-  const protocols = [...new Set(ips.map(protocolOf))].join(' and ')
-  return `leader for ${ips.join(', ')}${instead}; gratuitous ${protocols} packets announce it`
+function formatLeaderMessage(ips: readonly string[], previousLeader: string | undefined): string {
+  const suffix = previousLeader === undefined ? '' : ` in place of ${previousLeader}`
+  const protocols = [...new Set(ips.map(getNeighborProtocol))].join(' and ')
+  return `leader for ${ips.join(', ')}${suffix}; gratuitous ${protocols} packets announce it`
 }
 
-function wordsFor(outcome: Outcome): Words {
-  if (!outcome.announce) {
-    const { reason, message, ahead } = outcome
-    return { text: reason, ips: [], why: { reason, message }, ahead: ahead ?? undefined }
+function buildDecision(input: DecisionInput): AnnounceDecision {
+  if (!input.announce) {
+    const { reason, message, outrankedBy } = input
+    return { fingerprint: reason, ips: [], why: { reason, message }, higherRanked: outrankedBy ?? undefined }
   }
-  return { text: outcome.ips.join(), ips: outcome.ips, why: {} }
+  return { fingerprint: input.ips.join(), ips: input.ips, why: {} }
 }

@@ -6,12 +6,12 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
-import { list } from '../../model/wording.ts'
-import type { World } from '../../plan/world.ts'
-import { type Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
+import { formatList } from '../../model/wording.ts'
+import type { ClusterState } from '../../plan/world.ts'
+import { ANNOUNCE_PROTOCOLS, type AnnounceProtocol, type DecisionLog } from './decisions.ts'
 
 /** Options for tracking the drain status. `membership` is null or unset if the memberlist is disabled. */
-export type DrainReportOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
+export type DrainStatusTrackerOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
 
 /** Size limits of `status.drain` in the ConfigurationState CRD. */
 const MAX_LISTED_SERVICES = 100
@@ -30,18 +30,21 @@ export type DrainStatus = Readonly<{
 export type DrainResult = Readonly<{ status: DrainStatus; message: string }>
 
 /** Derives the drain status of this node from its announcement decisions. */
-export class DrainReport {
+export class DrainStatusTracker {
   readonly #node: string
   readonly #log: Log
-  readonly #hasRing: boolean
-  readonly #decisions: Readonly<Record<Protocol, Decisions>>
+  readonly #hasMemberlist: boolean
+  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
   #result: DrainResult | null = null
-  #seen = ''
+  #fingerprint = ''
 
-  constructor({ node, log, membership }: DrainReportOptions, decisions: Readonly<Record<Protocol, Decisions>>) {
+  constructor(
+    { node, log, membership }: DrainStatusTrackerOptions,
+    decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>,
+  ) {
     this.#node = node
     this.#log = log
-    this.#hasRing = Boolean(membership)
+    this.#hasMemberlist = Boolean(membership)
     this.#decisions = decisions
   }
 
@@ -49,21 +52,24 @@ export class DrainReport {
    * Recomputes the drain status; call it after all Services are planned. Returns null if nothing changed, and a null
    * `result` when the drain has ended.
    */
-  news(world: World): Readonly<{ result: DrainResult | null }> | null {
-    if (world.draining || !world.drained?.has(this.#node)) {
-      const hasSaid = this.#result !== null
+  update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
+    if (cluster.draining || !cluster.drained?.has(this.#node)) {
+      const wasReported = this.#result !== null
       this.#result = null
-      this.#seen = ''
-      return hasSaid ? { result: null } : null
+      this.#fingerprint = ''
+      return wasReported ? { result: null } : null
     }
-    const why = world.model.nodes.get(this.#node)?.drain ?? ''
-    const seen = [why, ...PROTOCOLS.map((protocol) => this.#decisions[protocol].changes)].join()
-    if (seen === this.#seen) return null // Skip listing the Services unless a decision has changed.
-    this.#seen = seen
-    const kept = this.#kept()
-    const drained = `node ${this.#node} is drained${why === '' ? '' : ` (${why})`}`
-    const message = `${drained}${kept === '' ? ' and announces nothing' : `, but goes on announcing ${kept}`}`
-    const [previous, result] = [this.#result, { status: this.#buildStatus(why), message }]
+    const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
+    const fingerprint = [
+      annotation,
+      ...ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount),
+    ].join()
+    if (fingerprint === this.#fingerprint) return null // Skip listing the Services unless a decision has changed.
+    this.#fingerprint = fingerprint
+    const remaining = this.#formatRemaining()
+    const drained = `node ${this.#node} is drained${annotation === '' ? '' : ` (${annotation})`}`
+    const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but goes on announcing ${remaining}`}`
+    const [previous, result] = [this.#result, { status: this.#buildStatus(annotation), message }]
     if (isDeepStrictEqual(result, previous)) return null
     this.#result = result
     if (message !== previous?.message) this.#log.info(message, { event: 'nodeDrained', code: 'nodeLeaving' })
@@ -71,25 +77,31 @@ export class DrainReport {
   }
 
   #buildStatus(annotation: string): DrainStatus {
-    const [layer2, bgp] = [this.#announcedBy(['layer2']), this.#announcedBy(['bgp'])]
+    const [layer2, bgp] = [this.#listAnnounced(['layer2']), this.#listAnnounced(['bgp'])]
     return {
       id: annotation.slice(0, MAX_ID_LENGTH),
       remaining: layer2.length + bgp.length,
       layer2Services: layer2.slice(0, MAX_LISTED_SERVICES),
       bgpServices: bgp.slice(0, MAX_LISTED_SERVICES),
-      memberlistDisabled: !this.#hasRing,
+      memberlistDisabled: !this.#hasMemberlist,
     }
   }
 
   /** Describes the Services that the node still announces and why. Returns '' if there are none. */
-  #kept(): string {
-    const [layer2, last] = this.#hasRing ? [[], PROTOCOLS] : [this.#announcedBy(['layer2']), ['bgp'] as const]
-    const undrained = layer2.length > 0 ? [`${list(layer2)}, as Layer 2 is not drained without a member list`] : []
-    const lasting = this.#announcedBy(last)
-    return [...undrained, ...(lasting.length > 0 ? [`what no other node can: ${list(lasting)}`] : [])].join(', and ')
+  #formatRemaining(): string {
+    const [layer2, lastResortProtocols] = this.#hasMemberlist
+      ? [[], ANNOUNCE_PROTOCOLS]
+      : [this.#listAnnounced(['layer2']), ['bgp'] as const]
+    const undrained =
+      layer2.length > 0 ? [`${formatList(layer2)}, as Layer 2 is not drained without a member list`] : []
+    const withoutSuccessor = this.#listAnnounced(lastResortProtocols)
+    return [
+      ...undrained,
+      ...(withoutSuccessor.length > 0 ? [`what no other node can: ${formatList(withoutSuccessor)}`] : []),
+    ].join(', and ')
   }
 
-  #announcedBy(protocols: readonly Protocol[]): readonly string[] {
-    return [...new Set(protocols.flatMap((protocol) => this.#decisions[protocol].announced()))].toSorted()
+  #listAnnounced(protocols: readonly AnnounceProtocol[]): readonly string[] {
+    return [...new Set(protocols.flatMap((protocol) => this.#decisions[protocol].listAnnounced()))].toSorted()
   }
 }

@@ -7,17 +7,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { bgp, core, l2, node, pool } from '../../../test/model/objects.ts'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../test/model/objects.ts'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
-import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
+import { MemoryApiServer } from '../../../test/sim/memory-objects.ts'
+import { SimNeighborFastPath } from '../../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../../test/sim/wire.ts'
-import { Responder } from '../../l2/responder.ts'
+import { L2Responder } from '../../l2/responder.ts'
 import { createLog } from '../../lib/log.ts'
 import type { EventWrite } from '../../lib/object.ts'
-import { Conflicts } from './layer2/conflicts.ts'
+import { AddressConflictReporter } from './layer2/conflicts.ts'
 import { Speaker } from './speaker.ts'
-import { AnnouncementReports } from './status/announcement-reports.ts'
+import { AnnouncementReporter } from './status/announcement-reports.ts'
 
 const MARK = 'secret'
 const TENANT = 'tenant'
@@ -26,7 +32,7 @@ const NODE = 'node-1'
 const ADDRESSES = ['192.0.2.1', '192.0.2.2']
 const FOREIGN_ONLY = { serviceSelectors: [{ matchLabels: { [`${MARK}-label`]: `${MARK}-value` } }] }
 
-type Step = (api: MemoryObjects) => void
+type Step = (api: MemoryApiServer) => void
 
 /**
  * Generates steps that create or delete Services. Every string of a Service contains `prefix`, except for the sharing
@@ -48,32 +54,32 @@ function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<S
     const spec = { type: 'LoadBalancer', ports: [{ name: prefix, port: 80 }], selector: labels, externalTrafficPolicy }
     const status = { loadBalancer: { ingress: [{ ip }] } }
     const endpoints = [{ addresses: ['10.0.0.1'], nodeName, conditions: { ready: true } }]
-    const slice = core(
+    const slice = buildCoreObject(
       'EndpointSlice',
       name,
       { endpoints },
       { namespace, labels: { 'kubernetes.io/service-name': name } },
     )
-    api.put(core('Service', name, { spec, status }, { namespace, labels, annotations }))
+    api.put(buildCoreObject('Service', name, { spec, status }, { namespace, labels, annotations }))
     api.put({ ...slice, apiVersion: 'discovery.k8s.io/v1' })
   })
 }
 
 const ADVERTISEMENTS = [
-  l2('lan'),
-  l2('lan', { interfaces: ['eth9'] }),
-  l2('lan', FOREIGN_ONLY),
-  bgp('routed'),
-  bgp('routed', FOREIGN_ONLY),
+  buildL2Advertisement('lan'),
+  buildL2Advertisement('lan', { interfaces: ['eth9'] }),
+  buildL2Advertisement('lan', FOREIGN_ONLY),
+  buildBgpAdvertisement('routed'),
+  buildBgpAdvertisement('routed', FOREIGN_ONLY),
 ]
 const steps = fc.oneof(
   { arbitrary: generateServiceSteps(TENANT, 'own'), weight: 2 },
   { arbitrary: generateServiceSteps(FOREIGN, MARK), weight: 2 },
   {
     arbitrary: fc.constantFrom(...ADVERTISEMENTS).map(
-      (one): Step =>
+      (advertisement): Step =>
         (api) =>
-          api.apply(one),
+          api.apply(advertisement),
     ),
     weight: 1,
   },
@@ -83,41 +89,46 @@ const steps = fc.oneof(
  * Runs the steps and returns the Events and skip reasons of all namespaces. After each step, an external host claims
  * every address.
  */
-async function playHistory(history: readonly Step[]) {
-  const api = new MemoryObjects()
-  api.apply(pool('open', ['192.0.2.0/24']), node(NODE), l2('lan'))
+async function runHistory(history: readonly Step[]) {
+  const api = new MemoryApiServer()
+  api.apply(buildPoolObject('open', ['192.0.2.0/24']), buildNodeObject(NODE), buildL2Advertisement('lan'))
   const clock = new SimClock()
   const common = { node: NODE, clock, log: createLog('none') }
   const events: EventWrite[] = []
-  const silences: Readonly<{ key: string; text: string }>[] = []
-  const conflicts = new Conflicts({ ...common, isMember: () => false })
+  const skipReasons: Readonly<{ key: string; text: string }>[] = []
+  const conflicts = new AddressConflictReporter({ ...common, isMember: () => false })
   conflicts.onEvent((event) => events.push(event))
   const speaker = new Speaker({
     ...common,
-    source: api.open(),
-    responder: new Responder({ ...common, reflex: new SimReflex(), links: new SimLinks([]), excludeInterfaces: [] }),
+    source: api.createClient(),
+    responder: new L2Responder({
+      ...common,
+      fastPath: new SimNeighborFastPath(),
+      links: new SimLinks([]),
+      excludeInterfaces: [],
+    }),
     conflicts,
     namespace: 'metallb-system',
     classes: [],
     ignoreExcludeLabel: false,
     drainOnCordon: false,
   })
-  const links = { interfaces: new Set(['eth0']), cards: ['eth0'] }
-  const reports: AnnouncementReports = new AnnouncementReports({
+  const links = { interfaces: new Set(['eth0']), arpInterfaces: ['eth0'] }
+  const reports: AnnouncementReporter = new AnnouncementReporter({
     ...common,
     localInterfaces: () => links.interfaces,
-    answeringInterfaces: () => links.cards,
+    answeringInterfaces: () => links.arpInterfaces,
     reportsBgp: speaker.view.reportsBgp,
-    otherSender: speaker.view.otherSender,
+    otherSender: speaker.view.findOtherBgpSender,
     event: (event) => events.push(event),
-    answer: (key, answer) => void (answer && queueMicrotask(() => reports.begins(key, 'layer2'))),
-    routed: () => {},
+    setL2Status: (key, answer) => void (answer && queueMicrotask(() => reports.onAnnouncementStart(key, 'layer2'))),
+    setBgpStatus: () => {},
   })
   const keys = new Set<string>()
   speaker.observe({
-    planned(planned) {
+    onPlanned(planned) {
       keys.add(planned.key)
-      reports.planned(planned)
+      reports.onServicePlanned(planned)
     },
   })
   await speaker.start()
@@ -125,24 +136,25 @@ async function playHistory(history: readonly Step[]) {
     for (const step of history) {
       step(api)
       await clock.advance(3000)
-      await speaker.settled()
-      for (const ip of ADDRESSES) conflicts.seen({ ip, mac: '02:00:00:00:00:ff', link: 'eth0' })
-      for (const key of keys) silences.push({ key, text: JSON.stringify(speaker.view.whySilent(key, links)) })
+      await speaker.waitUntilIdle()
+      for (const ip of ADDRESSES) conflicts.recordConflict({ ip, mac: '02:00:00:00:00:ff', link: 'eth0' })
+      for (const key of keys)
+        skipReasons.push({ key, text: JSON.stringify(speaker.view.findNotAnnouncedReason(key, links)) })
     }
   } finally {
     reports.close()
     await speaker.stop()
   }
-  return { events, silences }
+  return { events, skipReasons }
 }
 
 test("Speaker never leaks a string from another namespace into an Event or skip reason of a tenant's Service", async () => {
   const seen = new Set<string>()
   const property = fc.asyncProperty(fc.array(steps, { minLength: 20, maxLength: 30 }), async (history) => {
-    const { events, silences } = await playHistory(history)
+    const { events, skipReasons } = await runHistory(history)
     const readable = [
       ...events.filter(({ object }) => object.namespace === TENANT).map((event) => JSON.stringify(event)),
-      ...silences.filter(({ key }) => key.startsWith(`${TENANT}/`)).map(({ text }) => text),
+      ...skipReasons.filter(({ key }) => key.startsWith(`${TENANT}/`)).map(({ text }) => text),
     ]
     for (const text of readable) {
       assert.ok(!text.includes(MARK), text)

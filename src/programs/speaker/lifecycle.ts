@@ -9,7 +9,7 @@
  * The process can be paused (SIGSTOP, a frozen VM) in any phase, so recovery advances independently of the phase.
  * While running, each protocol starts announcing once, after the first complete plan with a valid configuration.
  */
-import type { Protocol } from './decisions.ts'
+import type { AnnounceProtocol } from './decisions.ts'
 
 export type LifecycleState = Readonly<{
   /** `syncing` waits for the initial list of objects, and `joining` for the memberlist. */
@@ -19,14 +19,14 @@ export type LifecycleState = Readonly<{
   /** Counts the pauses, so that a resync that began before the latest pause can be ignored. */
   pauseCount: number
   /** The protocols that have not started announcing yet. */
-  pendingProtocols: readonly Protocol[]
+  pendingProtocols: readonly AnnounceProtocol[]
 }>
 
 /** Reports that every Service is planned and that the readiness gate is open. */
 type PlannedEvent = Readonly<{
   type: 'planned'
   /** The pending protocols that have a valid configuration. */
-  configuredProtocols: readonly Protocol[]
+  configuredProtocols: readonly AnnounceProtocol[]
   /** Whether the ARP/NDP responder has stopped replying because of a pause. */
   isResponderSuspended: boolean
 }>
@@ -79,7 +79,7 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'
   const canReply = isResuming || !event.isResponderSuspended
-  const canStart = (protocol: Protocol) =>
+  const canStart = (protocol: AnnounceProtocol) =>
     state.phase === 'running' && event.configuredProtocols.includes(protocol) && (protocol !== 'layer2' || canReply)
   const starts = state.pendingProtocols.filter(canStart).map((protocol) => START_EFFECTS[protocol])
   const pendingProtocols = state.pendingProtocols.filter((protocol) => !canStart(protocol))

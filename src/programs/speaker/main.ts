@@ -1,43 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
-import type { NamePattern } from '../../l2/scan.ts'
-import { bootMs, systemClock as clock } from '../../lib/clock.ts'
-import { Fault } from '../../lib/fault.ts'
+import type { InterfaceNamePattern } from '../../l2/scan.ts'
+import { systemClock as clock, getBootTimeMs } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import { supervise } from '../../lib/supervise.ts'
+import { runInBackground } from '../../lib/supervise.ts'
 import { readCpuLimitMillicores } from '../../os/cpu-limit.ts'
-import { macOf } from '../../os/kernel-readings.ts'
+import { lookUpNeighborMac } from '../../os/kernel-readings.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
-import { type DaemonBase, DEFAULT_NAMESPACE, openDaemon, runUntilStopped, type Startable } from '../daemon/daemon.ts'
-import { whenUsable } from '../daemon/usable-files.ts'
+import {
+  type DaemonContext,
+  DEFAULT_NAMESPACE,
+  initializeDaemon,
+  runUntilStopped,
+  type Startable,
+} from '../daemon/daemon.ts'
+import { waitForUsableFiles } from '../daemon/usable-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
-import type { Orders } from '../listeners/orders.ts'
+import type { AdminCommands } from '../listeners/orders.ts'
 import type { SpeakerEnvironment } from './cluster.ts'
-import type { Reported } from './components.ts'
+import type { SpeakerComponents } from './components.ts'
 import { createForwardingHooks } from './connections/forwarding-hooks.ts'
-import { openConnections } from './connections/open-connections.ts'
-import { speakerDocuments } from './documents.ts'
-import { Conflicts } from './layer2/conflicts.ts'
+import { createConnectionForwarding } from './connections/open-connections.ts'
+import { createSpeakerEndpoints } from './documents.ts'
+import { AddressConflictReporter } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
-import { openResponder } from './layer2/open-responder.ts'
-import { ProbeSources } from './layer2/probe-sources.ts'
-import { openLook } from './look/open-look.ts'
-import { openStations } from './look/open-stations.ts'
+import { createLayer2Responder } from './layer2/open-responder.ts'
+import { ProbeSourcePolicy } from './layer2/probe-sources.ts'
+import { createL2Prober } from './look/open-look.ts'
+import { createMacResolver } from './look/open-stations.ts'
 import { whoHas } from './look/who-has.ts'
 import {
-  registerConnectionMetrics,
-  registerLookMetrics,
-  registerRingMetrics,
+  registerForwardingMetrics,
+  registerL2ProbeMetrics,
+  registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
-import { openPermits } from './permits.ts'
-import { nodeDiscovery } from './ring/discovery.ts'
-import { membersDocument } from './ring/members-document.ts'
-import { openMembership, pauseLimitMs } from './ring/open-membership.ts'
-import { type RingConfig, readRingConfig } from './ring/ring-config.ts'
+import { createAnnounceLeaseClient } from './permits.ts'
+import { createNodeDiscovery } from './ring/discovery.ts'
+import { buildMembersResponse } from './ring/members-document.ts'
+import { createSpeakerMembership, getPauseThresholdMs } from './ring/open-membership.ts'
+import { type MemberlistConfig, readMemberlistConfig } from './ring/ring-config.ts'
 import { registerPeerMetrics } from './routers/bgp-metrics.ts'
-import { isUnheard } from './routers/first-sessions.ts'
-import { openPeering, peeringFlags } from './routers/open-peering.ts'
+import { areAllBgpSessionsDown } from './routers/first-sessions.ts'
+import { getBgpFlags, startBgpSessions } from './routers/open-peering.ts'
 import { Speaker } from './speaker.ts'
 
 /**
@@ -46,138 +52,197 @@ import { Speaker } from './speaker.ts'
  */
 export async function main(flags: SpeakerFlags, warnings: readonly string[]): Promise<void> {
   if (flags['node-name'] === '')
-    throw new Fault({ code: 'noNodeName' }, 'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME')
-  const daemon = await openDaemon('speaker', flags, warnings)
+    throw new OperationalError(
+      { code: 'noNodeName' },
+      'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME',
+    )
+  const daemon = await initializeDaemon('speaker', flags, warnings)
   const { log, readiness, isInCluster } = daemon
-  const awaited = isInCluster ? 'waits for the API server, and for what it knows of this node' : 'reads the directory'
-  readiness.waitFor('objects', awaited)
-  const environment = await whenUsable(() => openEnvironment(flags, daemon), daemon)
-  const onLack = environment?.complain
-  const settings = environment && (await whenUsable(() => readSettings(flags, log), { ...daemon, onLack }))
+  const waitReason = isInCluster
+    ? 'waits for the API server, and for what it knows of this node'
+    : 'reads the directory'
+  readiness.markNotReady('objects', waitReason)
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, daemon), daemon)
+  const onStartupError = environment?.reportStartupError
+  const settings =
+    environment && (await waitForUsableFiles(() => readSettings(flags, log), { ...daemon, onNotReady: onStartupError }))
   if (settings) {
-    const parts = await openParts(flags, { ...environment, ...settings }, log)
-    const reporting = environment.report?.(parts)
-    show(parts, environment, daemon)
-    await runUntilStopped(daemon, announcing(parts, reporting, daemon))
+    const components = await createComponents(flags, { ...environment, ...settings }, log)
+    const reporter = environment.createReporter?.(components)
+    registerObservability(components, environment, daemon)
+    await runUntilStopped(daemon, createAnnouncer(components, reporter, daemon))
   }
   environment?.api?.close()
   await daemon.close()
 }
 
 /** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
-function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics, history, shown }: DaemonBase): void {
-  const { speaker, membership, routing } = parts
-  readiness.ask('configuration', () => lackOf(speaker))
-  readiness.ask('name', () => membership?.ring.absence ?? null)
-  readiness.ask('sessions', () => routing.lack)
+function registerObservability(
+  components: SpeakerComponents,
+  { api }: SpeakerEnvironment,
+  { readiness, metrics, flightRecorder, exposed }: DaemonContext,
+): void {
+  const { speaker, membership, bgpAnnouncer } = components
+  readiness.setCheck('configuration', () => checkConfigReady(speaker))
+  readiness.setCheck('name', () => membership?.speakerList.nameConflictReason ?? null)
+  readiness.setCheck('sessions', () => bgpAnnouncer.notReadyReason)
   const { view } = speaker
-  const { readings: peers } = routing
-  const asking = () => ({ view, ring: membership?.view() ?? null, stations: parts.stations, clock })
-  const orders: Orders = {
-    debugBgp: (neighbour, on) => routing.orders.debugBgp(neighbour, on),
-    whoHas: (ip) => whoHas(ip, asking()),
+  const { stats: peers } = bgpAnnouncer
+  const buildWhoHasInput = () => ({
+    view,
+    memberlist: membership?.view() ?? null,
+    macResolver: components.macResolver,
+    clock,
+  })
+  const commands: AdminCommands = {
+    debugBgp: (neighbor, on) => bgpAnnouncer.adminCommands.debugBgp(neighbor, on),
+    whoHas: (ip) => whoHas(ip, buildWhoHasInput()),
   }
   registerSpeakerMetrics(metrics, view)
-  if (membership) registerRingMetrics(metrics, view.node, membership.ring)
-  registerLookMetrics(metrics, parts.look)
-  if (parts.connections) registerConnectionMetrics(metrics, parts.connections)
+  if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
+  registerL2ProbeMetrics(metrics, components.l2Prober)
+  if (components.forwarding) registerForwardingMetrics(metrics, components.forwarding)
   registerClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
-  const documents = speakerDocuments({ view, history, members: () => membersDocument(view, membership), peers })
-  Object.assign(shown, { documents, orders, api })
+  const endpoints = createSpeakerEndpoints({
+    view,
+    history: flightRecorder,
+    members: () => buildMembersResponse(view, membership),
+    peers,
+  })
+  Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, api })
 }
 
 /**
  * Returns a task that announces on start and withdraws on stop. It may be stopped while the start is still waiting for
  * the API server.
  */
-function announcing(
-  { speaker, look, connections }: Reported,
-  reporting: Startable | undefined,
-  { log, readiness }: DaemonBase,
+function createAnnouncer(
+  { speaker, l2Prober, forwarding }: SpeakerComponents,
+  reporter: Startable | undefined,
+  { log, readiness }: DaemonContext,
 ): Startable {
   let isStopping = false
   const start = async () => {
     await speaker.start()
     if (isStopping) return // The stop interrupted the initial sync.
-    look.start()
-    if (reporting) supervise('reporting', reporting.start())
-    readiness.met('objects')
-    const lack = lackOf(speaker)
-    if (lack !== null) log.error(`not ready: configuration ${lack}`)
+    l2Prober.start()
+    if (reporter) runInBackground('reporting', reporter.start())
+    readiness.markReady('objects')
+    const reason = checkConfigReady(speaker)
+    if (reason !== null) log.error(`not ready: configuration ${reason}`)
     await speaker.configured
     log.info('ready', { node: speaker.view.node })
   }
   const stop = async () => {
     isStopping = true
-    look.stop()
-    await reporting?.stop() // Stop reporting first, or every restart would emit Events.
-    await (connections ? connections.stop(() => speaker.stop()) : speaker.stop())
+    l2Prober.stop()
+    await reporter?.stop() // Stop reporting first, or every restart would emit Events.
+    await (forwarding ? forwarding.stop(() => speaker.stop()) : speaker.stop())
   }
   return { start, stop }
 }
 
-async function openEnvironment(flags: SpeakerFlags, daemon: DaemonBase): Promise<SpeakerEnvironment> {
-  if (flags.manifests === '') return await (await import('./cluster.ts')).openCluster(flags, daemon)
-  const { openDirectory } = await import('../../manifests/directory.ts')
+async function createEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
+  if (flags.manifests === '') return await (await import('./cluster.ts')).createKubeEnvironment(flags, daemon)
+  const { createDirectoryStore } = await import('../../manifests/directory.ts')
   const namespace = flags.namespace || DEFAULT_NAMESPACE
-  const source = openDirectory(flags.manifests, { namespace, log: daemon.log, role: 'speaker' })
-  return { api: null, namespace, source, discover: nodeDiscovery }
+  const source = createDirectoryStore(flags.manifests, { namespace, log: daemon.log, role: 'speaker' })
+  return { api: null, namespace, source, discover: createNodeDiscovery }
 }
 
-type Settings = Readonly<{ excludeInterfaces: readonly NamePattern[]; config: RingConfig | null }>
-type Configured = SpeakerEnvironment & Settings
+type FileSettings = Readonly<{ excludeInterfaces: readonly InterfaceNamePattern[]; config: MemberlistConfig | null }>
+type ConfiguredEnvironment = SpeakerEnvironment & FileSettings
 
 /** Reads the speaker's configuration files: the excluded interfaces and the memberlist settings. */
-async function readSettings(flags: SpeakerFlags, log: Log): Promise<Settings> {
+async function readSettings(flags: SpeakerFlags, log: Log): Promise<FileSettings> {
   const excludeInterfaces = await readExcludedInterfaces()
   const cpuLimitMillicores = readCpuLimitMillicores()
-  return { excludeInterfaces, config: await readRingConfig(flags, process.env, { cpuLimitMillicores, log }) }
+  return { excludeInterfaces, config: await readMemberlistConfig(flags, process.env, { cpuLimitMillicores, log }) }
 }
 
-async function openParts(flags: SpeakerFlags, environment: Configured, log: Log): Promise<Reported> {
-  const { namespace, source, discover, recall, isRemoved, isLast, tookBareOpen, excludeInterfaces, config } =
-    environment
+async function createComponents(
+  flags: SpeakerFlags,
+  environment: ConfiguredEnvironment,
+  log: Log,
+): Promise<SpeakerComponents> {
+  const {
+    namespace,
+    source,
+    discover,
+    loadLastGoodConfig,
+    isDaemonSetDeleted,
+    isLastForwardingPod,
+    acceptedOpenWithoutCapabilities,
+    excludeInterfaces,
+    config,
+  } = environment
   const node = flags['node-name']
-  const bgp = peeringFlags(flags)
+  const bgp = getBgpFlags(flags)
   const repeatS = flags['gratuitous-arp-interval']
-  const opened = openResponder({ log, excludeInterfaces, repeatS, pauseMs: pauseLimitMs(config) })
-  const { responder, links, mute } = opened
+  const layer2 = createLayer2Responder({
+    log,
+    excludeInterfaces,
+    repeatSeconds: repeatS,
+    pauseMs: getPauseThresholdMs(config),
+  })
+  const { responder, links, l2Disabled } = layer2
   const { ignoreExcludeLabel, drainOnCordon } = bgp
-  const probeSources = new ProbeSources({ isEnabled: flags['l2-probes'] })
+  const probeSources = new ProbeSourcePolicy({ isEnabled: flags['l2-probes'] })
   const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
   const prefersReady = flags['prefer-ready-endpoints']
   const refreshObjects = () => source.refresh()
   const membership =
     config &&
-    (await openMembership({
+    (await createSpeakerMembership({
       ...common,
-      ...opened,
+      ...layer2,
       failback: flags['l2-failback'],
       prefersReady,
       config,
       discover,
-      probesAnyPort,
+      allowsAnyPort: probesAnyPort,
       refreshObjects,
     }))
-  const routing = await openPeering({ ...common, ...bgp, isRemoved, tookBareOpen })
-  routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
-  const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })
-  responder.onConflict((conflict) => conflicts.seen(conflict))
+  const bgpAnnouncer = await startBgpSessions({
+    ...common,
+    ...bgp,
+    isRemoved: isDaemonSetDeleted,
+    acceptedOpenWithoutCapabilities,
+  })
+  bgpAnnouncer.onStatsChange(() =>
+    membership?.speakerList.updateMetadata({ noBgpSession: areAllBgpSessionsDown([...bgpAnnouncer.stats.peers()]) }),
+  )
+  const conflicts = new AddressConflictReporter({
+    node,
+    clock,
+    log,
+    isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
+  })
+  responder.onConflict((conflict) => conflicts.recordConflict(conflict))
   const { connections: mode, 'connections-socket': socketPath } = flags
-  const connections = mode === 'off' ? null : openConnections({ ...common, mode, socketPath, membership, isLast })
+  const forwarding =
+    mode === 'off'
+      ? null
+      : createConnectionForwarding({ ...common, mode, socketPath, membership, isLastAgent: isLastForwardingPod })
   const speaker = new Speaker({
     source,
     responder,
-    mute,
+    l2Disabled,
     prefersReady,
     membership,
-    routing,
+    bgpAnnouncer,
     conflicts,
-    ...(connections && createForwardingHooks(connections.finder)),
-    permits: openPermits({ namespace, trustsAnnotations: environment.api === null, clock, bootMs, log }),
-    recall,
+    ...(forwarding && createForwardingHooks(forwarding.ruleSync)),
+    permits: createAnnounceLeaseClient({
+      namespace,
+      trustsAnnotations: environment.api === null,
+      clock,
+      bootMs: getBootTimeMs,
+      log,
+    }),
+    loadLastGoodConfig,
     log,
     namespace,
     node,
@@ -186,14 +251,26 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     ignoreExcludeLabel,
     drainOnCordon,
   })
-  probeSources.follow(speaker)
-  const { stations, questions } = openStations({ ...common, view: speaker.view, membership })
-  const look = openLook({ speaker, membership, questions, stations, links, clock, log })
+  probeSources.setSpeaker(speaker)
+  const { macResolver, probeQueue: queries } = createMacResolver({ ...common, view: speaker.view, membership })
+  const l2Prober = createL2Prober({ speaker, membership, probeQueue: queries, macResolver, links, clock, log })
   // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
   // resolved them.
-  const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
-  conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))
-  return { speaker, responder, membership, routing, conflicts, connections, stations, look, links, excludeInterfaces }
+  const isMissingPeerMac = (mac: string) =>
+    membership?.speakerList.listMissing().some((ip) => lookUpNeighborMac(ip) === mac) ?? false
+  conflicts.suppressReports((mac) => macResolver.isNodeOrProxy(mac) || isMissingPeerMac(mac))
+  return {
+    speaker,
+    responder,
+    membership,
+    bgpAnnouncer,
+    conflicts,
+    forwarding,
+    macResolver,
+    l2Prober,
+    links,
+    excludeInterfaces,
+  }
 }
 
 /**
@@ -202,7 +279,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
  * the first one. After that the speaker stays ready, because an invalid change leaves the last valid configuration in
  * use.
  */
-function lackOf({ obstacle }: Speaker): string | null {
-  if (obstacle === null) return null
-  return obstacle === '' ? 'is not read yet' : `is not valid, and there was none before: ${obstacle}`
+function checkConfigReady({ blockingError }: Speaker): string | null {
+  if (blockingError === null) return null
+  return blockingError === '' ? 'is not read yet' : `is not valid, and there was none before: ${blockingError}`
 }

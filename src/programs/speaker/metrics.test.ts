@@ -2,20 +2,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../lib/clock.ts'
-import { Metrics } from '../../lib/metrics.ts'
-import { type DocumentName, jsonPieces } from '../listeners/documents.ts'
-import { History } from '../listeners/history.ts'
-import { openRunDirectory } from '../listeners/run-directory.ts'
-import { speakerDocuments } from './documents.ts'
+import { MetricRegistry } from '../../lib/metrics.ts'
+import { type DaemonAdminEndpoint, streamJsonObject } from '../listeners/documents.ts'
+import { FlightRecorder } from '../listeners/history.ts'
+import { prepareRunDirectory } from '../listeners/run-directory.ts'
+import { createSpeakerEndpoints } from './documents.ts'
 import {
-  registerConnectionMetrics,
-  registerLookMetrics,
-  registerRingMetrics,
+  registerForwardingMetrics,
+  registerL2ProbeMetrics,
+  registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
-import { membersDocument } from './ring/members-document.ts'
-import type { PeerReadings } from './routers/peers-readings.ts'
-import type { SpeakerView } from './speaker-view.ts'
+import { buildMembersResponse } from './ring/members-document.ts'
+import type { BgpPeerStats } from './routers/peers-readings.ts'
+import type { SpeakerSnapshot } from './speaker-view.ts'
 
 const ARP_DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 2 }
 
@@ -28,10 +28,10 @@ const CONFLICT = {
   frames: 4,
 }
 
-const VIEW: SpeakerView = {
+const VIEW: SpeakerSnapshot = {
   node: 'iris1',
-  errors: () => 0,
-  configuration: { model: null, problems: [], problemsOf: () => [], updates: 3 },
+  getErrorCount: () => 0,
+  configuration: { model: null, problems: [], listReportedProblems: () => [], updates: 3 },
   decisions: (protocol) =>
     protocol === 'bgp'
       ? new Map([['default/web', { text: '', ips: ['192.0.2.1'], why: {} }]])
@@ -41,9 +41,9 @@ const VIEW: SpeakerView = {
         ]),
   leaders: () => [],
   reportsBgp: () => false,
-  otherSender: () => null,
-  duties: () => [],
-  whySilent: () => null,
+  findOtherBgpSender: () => null,
+  listProbeTargets: () => [],
+  findNotAnnouncedReason: () => null,
   members: () => new Set(['iris2', 'iris1']),
   conflicts: { active: () => [CONFLICT], counts: () => [['192.0.2.1', 4]] },
   counters: () => ({
@@ -53,7 +53,7 @@ const VIEW: SpeakerView = {
 }
 
 test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP counters', () => {
-  const metrics = new Metrics()
+  const metrics = new MetricRegistry()
   registerSpeakerMetrics(metrics, VIEW)
   assert.deepEqual(metrics.render().match(/^metallb_(speaker|layer2_[crgs]).*/gm), [
     'metallb_layer2_conflicts_total{ip="192.0.2.1"} 4',
@@ -74,8 +74,8 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   const member = { address: '192.0.2.1', port: 7946, meta: new Uint8Array(), incarnation: 1, sinceMs: 0 }
   const states = { iris1: 'alive', iris2: 'suspect', iris3: 'dead', iris4: 'left' } as const
   const members = Object.entries(states).map(([name, state]) => ({ ...member, name, state }))
-  const metrics = new Metrics()
-  registerRingMetrics(metrics, 'iris1', { members: () => members, absent: () => ['192.0.2.3'] })
+  const metrics = new MetricRegistry()
+  registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
   assert.match(metrics.render(), /^metallb_speaker_ring_members\{node="iris1"\} 2$/m)
   assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 1$/m)
   Object.assign(members[1] ?? {}, { detour: { way: 'watch' } })
@@ -83,27 +83,27 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 2$/m)
 })
 
-const NO_PEERS: PeerReadings = {
+const NO_PEERS: BgpPeerStats = {
   node: 'iris1',
   peers: () => [],
   configured: () => undefined,
   sent: () => [],
-  held: () => [],
+  suppressed: () => [],
   bfd: () => [],
 }
 
-const history = new History({
-  program: 'speaker',
-  directory: openRunDirectory('/proc/metallb'),
+const history = new FlightRecorder({
+  component: 'speaker',
+  directory: prepareRunDirectory('/proc/metallb'),
   clock: systemClock,
 })
-const documents = speakerDocuments({
+const endpoints = createSpeakerEndpoints({
   view: VIEW,
   history,
-  members: () => membersDocument(VIEW, null),
+  members: () => buildMembersResponse(VIEW, null),
   peers: NO_PEERS,
 })
-const DOCUMENTS: [DocumentName, object][] = [
+const RESPONSES: [DaemonAdminEndpoint, object][] = [
   [
     'plan',
     {
@@ -140,14 +140,14 @@ const DOCUMENTS: [DocumentName, object][] = [
   ],
   ['peers', { node: 'iris1', peers: [], bfd: [], routes: [], held: [] }],
 ]
-for (const [name, expected] of DOCUMENTS) {
+for (const [name, expected] of RESPONSES) {
   test(`the speaker's admin API returns the expected JSON for the ${name} endpoint`, () => {
-    assert.deepEqual(JSON.parse([...jsonPieces(documents[name]())].join('')), expected)
+    assert.deepEqual(JSON.parse([...streamJsonObject(endpoints[name]())].join('')), expected)
   })
 }
 
 test("the speaker's admin API returns the version, addresses and conflicts for the state endpoint", () => {
-  const { version, ...state } = JSON.parse([...jsonPieces(documents.state())].join(''))
+  const { version, ...state } = JSON.parse([...streamJsonObject(endpoints.state())].join(''))
   assert.match(version, /^\d/)
   assert.deepEqual(state, {
     program: 'speaker',
@@ -160,10 +160,10 @@ test("the speaker's admin API returns the version, addresses and conflicts for t
 })
 
 test('the L2 probe metrics export the address counts by result and one series per failed address', () => {
-  const metrics = new Metrics()
-  const flaws = new Map([['192.0.2.1', { code: 'addressDark', sentence: '' } as const]])
+  const metrics = new MetricRegistry()
+  const failures = new Map([['192.0.2.1', { code: 'addressDark', message: '' } as const]])
   const progress = { seen: 3, wrong: 1, unchecked: 2, inside: 0 }
-  registerLookMetrics(metrics, { report: () => ({ progress, flaws, checked: new Map(), proxies: '' }) })
+  registerL2ProbeMetrics(metrics, { report: () => ({ progress, failures, checked: new Map(), proxyArpMessage: '' }) })
   assert.deepEqual(
     metrics
       .render()
@@ -180,11 +180,11 @@ test('the L2 probe metrics export the address counts by result and one series pe
 })
 
 test('the connection forwarding metrics export the forwarded connections, packets by result and agent status', () => {
-  const metrics = new Metrics()
+  const metrics = new MetricRegistry()
   const counters = { found: 12, passed: 90, limited: 5, blocked: 1 }
-  let fault: string | null = null
-  registerConnectionMetrics(metrics, {
-    read: () => ({ finds: true, obstacle: null, limitation: null, fault, counters }),
+  let error: string | null = null
+  registerForwardingMetrics(metrics, {
+    read: () => ({ isForwardingEnabled: true, disabledReason: null, limitation: null, agentError: error, counters }),
   })
   assert.deepEqual(
     metrics
@@ -199,6 +199,6 @@ test('the connection forwarding metrics export the forwarded connections, packet
       'metallb_connections_program_up 1',
     ],
   )
-  fault = 'it does not answer'
+  error = 'it does not answer'
   assert.match(metrics.render(), /^metallb_connections_program_up 0$/m)
 })

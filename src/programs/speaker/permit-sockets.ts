@@ -14,20 +14,25 @@ import type { Log } from '../../lib/log.ts'
  * A socket is closed after sending nothing, or receiving nothing, for this long. Its replacement selects the source
  * address again.
  */
-const IDLE_MS = 5000
+const IDLE_TIMEOUT_MS = 5000
 
-export type PermitSocketsOptions = Readonly<{ port: number; clock: Clock; log: Log; onAnswer(answer: Buffer): void }>
+export type AnnounceLeaseSocketPoolOptions = Readonly<{
+  port: number
+  clock: Clock
+  log: Log
+  onResponse(response: Buffer): void
+}>
 
 /** The socket for one issuer. `pending` queues requests until the socket is connected, and is null afterwards. */
 type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: number; receivedMs: number }
 
 /** Manages the UDP sockets over which a speaker requests announce leases, one per issuer. */
-export class PermitSockets {
-  readonly #options: PermitSocketsOptions
+export class AnnounceLeaseSocketPool {
+  readonly #options: AnnounceLeaseSocketPoolOptions
   /** Connections by issuer address. */
   readonly #connections = new Map<string, Connection>()
 
-  constructor(options: PermitSocketsOptions) {
+  constructor(options: AnnounceLeaseSocketPoolOptions) {
     this.#options = options
   }
 
@@ -44,20 +49,20 @@ export class PermitSockets {
   closeIdle(): number {
     const nowMs = this.#options.clock.monotonicMs()
     for (const [address, connection] of this.#connections) {
-      if (nowMs - Math.min(connection.sentMs, connection.receivedMs) > IDLE_MS) this.#close(address, connection)
+      if (nowMs - Math.min(connection.sentMs, connection.receivedMs) > IDLE_TIMEOUT_MS) this.#close(address, connection)
     }
     return this.#connections.size
   }
 
   #connect(to: Ip): Connection {
-    const { port, clock, log, onAnswer } = this.#options
+    const { port, clock, log, onResponse } = this.#options
     const address = formatIp(to)
     const socket = createSocket(to.family === 'ipv6' ? 'udp6' : 'udp4').unref()
     const connection: Connection = { socket, pending: [], sentMs: 0, receivedMs: clock.monotonicMs() }
     this.#connections.set(address, connection)
-    socket.on('message', (answer) => {
+    socket.on('message', (response) => {
       connection.receivedMs = clock.monotonicMs()
-      onAnswer(answer)
+      onResponse(response)
     })
     // Errors are common while a fleet controller restarts, so they are logged at debug level. An expired lease is
     // logged separately.

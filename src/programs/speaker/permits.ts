@@ -8,21 +8,28 @@
  * causes requests to the local fleet controller, and these are rate-limited per namespace.
  */
 import { randomBytes } from 'node:crypto'
-import { type Issuer, NONCE_BYTES, PERMIT_PORT, parseIssuer, permitQuestion, permittedMs } from '../../fleet/permit.ts'
+import {
+  ANNOUNCE_PERMIT_PORT,
+  encodePermitRequest,
+  PERMIT_NONCE_BYTES,
+  type PermitIssuer,
+  parsePermitIssuer,
+  verifyPermitResponse,
+} from '../../fleet/permit.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { getTenant, interleave, TenantQuota } from '../../lib/fair-share.ts'
+import { getTenant, interleaveByTenant, TenantQuota } from '../../lib/fair-share.ts'
 import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
-import { readIssuer } from '../daemon/permit-issuer.ts'
-import { PermitSockets } from './permit-sockets.ts'
+import { readPermitIssuer } from '../daemon/permit-issuer.ts'
+import { AnnounceLeaseSocketPool } from './permit-sockets.ts'
 
 /**
  * Sends a lease request to the fleet controller at `to`. Pass the responses to `AnnounceLeaseClient.handleResponse`.
  */
-type Send = (question: Buffer, to: Ip) => void
+type SendRequest = (request: Buffer, to: Ip) => void
 
-type PermitsOptions = Readonly<{
+type AnnounceLeaseClientOptions = Readonly<{
   /** Namespace in which MetalLB runs. */
   namespace: string
   /**
@@ -30,7 +37,7 @@ type PermitsOptions = Readonly<{
    * also controls the MetalLB namespace.
    */
   trustsAnnotations: boolean
-  send: Send
+  send: SendRequest
   /** Closes idle sockets and returns the number that remain open. It is called once a second. */
   closeIdle?(): number
   clock: Clock
@@ -39,19 +46,19 @@ type PermitsOptions = Readonly<{
   log: Log
 }>
 
-type Permit = {
+type AnnounceLease = {
   annotation: string
-  untilMs: number
+  expiresAtMs: number
   isValid: boolean
   /** Send times of the latest request, and of the latest request that received a signed response. */
-  askedMs: number
-  answeredMs: number
+  lastRequestMs: number
+  lastAnsweredRequestMs: number
 }
-type Question = Readonly<{ service: string; question: Buffer; issuer: Issuer; sentMs: number }>
+type PendingRequest = Readonly<{ service: string; request: Buffer; issuer: PermitIssuer; sentMs: number }>
 
-const ASK_MS = 1000
+const RENEW_INTERVAL_MS = 1000
 /** Responses that arrive later than this are ignored. */
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 /**
  * Maximum number of announce lease requests per namespace and second. The fleet controller accepts fewer single-active
  * GlobalServices than this from one namespace.
@@ -61,33 +68,33 @@ export const MAX_REQUESTS_PER_NAMESPACE = 64
  * Services that received a signed response within this time are renewed first. The window outlasts a change of the
  * fleet controller's leader.
  */
-const PRIORITY_MS = 60_000
+const PRIORITY_WINDOW_MS = 60_000
 const NEVER_MS = Number.MIN_SAFE_INTEGER
 
 /**
  * Requests and renews the time-limited leases that allow this node to announce Services of single-active
  * GlobalServices.
  */
-export class Permits {
-  readonly #options: PermitsOptions
+export class AnnounceLeaseClient {
+  readonly #options: AnnounceLeaseClientOptions
   /** Leases by Service key (`namespace/name`). */
-  readonly #permits = new Map<string, Permit>()
+  readonly #leases = new Map<string, AnnounceLease>()
   /** Outstanding requests by nonce. */
-  readonly #open = new Map<string, Question>()
+  readonly #pending = new Map<string, PendingRequest>()
   /** Per-namespace count of the requests sent since the last tick. */
-  readonly #requests = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
+  readonly #quota = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
   /** The issuer named by the ConfigMap, or null if there is none. */
-  #issuer: Issuer | null = null
+  #issuer: PermitIssuer | null = null
   #timer: Timer | null = null
   #listener: (service: string) => void = () => {}
 
-  constructor(options: PermitsOptions) {
+  constructor(options: AnnounceLeaseClientOptions) {
     this.#options = options
   }
 
   /** Returns whether this node holds a valid announce lease for the Service. */
   has(service: string): boolean {
-    return this.#permits.get(service)?.isValid ?? false
+    return this.#leases.get(service)?.isValid ?? false
   }
 
   /** Sets the listener that is called with a Service's key when its lease is granted or expires. */
@@ -100,10 +107,10 @@ export class Permits {
    * other object.
    */
   apply(event: ObjectEvent): boolean {
-    const text = readIssuer(event, this.#options.namespace)
+    const text = readPermitIssuer(event, this.#options.namespace)
     if (text === null) return false
     // Leases granted by the previous fleet controller leader stay valid. The next tick renews them with the new leader.
-    this.#issuer = parseIssuer(text)
+    this.#issuer = parsePermitIssuer(text)
     return true
   }
 
@@ -111,33 +118,39 @@ export class Permits {
    * Starts or stops requesting leases for a Service. `annotation` is the value of `fleet.metallb.io/permits`, or
    * undefined if the Service needs no lease or was deleted.
    */
-  follow(service: string, annotation: string | undefined): void {
-    if (annotation === undefined) return void this.#permits.delete(service)
-    const known = this.#permits.get(service)
-    if (known) {
-      known.annotation = annotation
+  track(service: string, annotation: string | undefined): void {
+    if (annotation === undefined) return void this.#leases.delete(service)
+    const existing = this.#leases.get(service)
+    if (existing) {
+      existing.annotation = annotation
       return
     }
-    const permit = { annotation, untilMs: NEVER_MS, isValid: false, askedMs: NEVER_MS, answeredMs: NEVER_MS }
-    this.#permits.set(service, permit)
-    this.#ask(service, permit)
-    this.#timer ??= this.#options.clock.after(ASK_MS, () => this.#tick())
+    const lease = {
+      annotation,
+      expiresAtMs: NEVER_MS,
+      isValid: false,
+      lastRequestMs: NEVER_MS,
+      lastAnsweredRequestMs: NEVER_MS,
+    }
+    this.#leases.set(service, lease)
+    this.#sendRequest(service, lease)
+    this.#timer ??= this.#options.clock.after(RENEW_INTERVAL_MS, () => this.#tick())
   }
 
   /**
    * Handles an untrusted datagram, and extends a lease if it is a correctly signed response to an outstanding request.
    */
-  take(answer: Buffer): void {
-    const nonce = answer.toString('hex', 0, NONCE_BYTES)
-    const asked = this.#open.get(nonce)
-    const permit = asked && this.#permits.get(asked.service)
-    if (!permit) return
-    this.#open.delete(nonce) // This limits each request to one signature verification.
-    const ms = permittedMs(asked.question, answer, asked.issuer.key)
-    if (ms === null) return
-    permit.answeredMs = asked.sentMs
-    permit.untilMs = Math.max(permit.untilMs, asked.sentMs + ms)
-    this.#judge(asked.service, permit)
+  handleResponse(response: Buffer): void {
+    const nonce = response.toString('hex', 0, PERMIT_NONCE_BYTES)
+    const pending = this.#pending.get(nonce)
+    const lease = pending && this.#leases.get(pending.service)
+    if (!lease) return
+    this.#pending.delete(nonce) // This limits each request to one signature verification.
+    const durationMs = verifyPermitResponse(pending.request, response, pending.issuer.key)
+    if (durationMs === null) return
+    lease.lastAnsweredRequestMs = pending.sentMs
+    lease.expiresAtMs = Math.max(lease.expiresAtMs, pending.sentMs + durationMs)
+    this.#updateValidity(pending.service, lease)
   }
 
   close(): void {
@@ -147,39 +160,40 @@ export class Permits {
   #tick(): void {
     const { clock, bootMs, closeIdle } = this.#options
     const openSockets = closeIdle?.() ?? 0
-    this.#timer = this.#permits.size + openSockets > 0 ? clock.after(ASK_MS, () => this.#tick()) : null
+    this.#timer = this.#leases.size + openSockets > 0 ? clock.after(RENEW_INTERVAL_MS, () => this.#tick()) : null
     const nowMs = bootMs()
-    for (const [nonce, { sentMs }] of this.#open) if (nowMs - sentMs > PATIENCE_MS) this.#open.delete(nonce)
-    this.#requests.reset()
-    for (const [service, permit] of this.#permits) this.#judge(service, permit)
+    for (const [nonce, { sentMs }] of this.#pending)
+      if (nowMs - sentMs > RESPONSE_TIMEOUT_MS) this.#pending.delete(nonce)
+    this.#quota.reset()
+    for (const [service, lease] of this.#leases) this.#updateValidity(service, lease)
     // Requests at the end of a burst are dropped first, so the Services that the issuer is known to respond to are sent
     // first.
-    const longestWaiting = [...this.#permits].toSorted(([, a], [, b]) => a.askedMs - b.askedMs)
-    const { answered = [], unanswered = [] } = Object.groupBy(longestWaiting, ([, { answeredMs }]) =>
-      nowMs - answeredMs < PRIORITY_MS ? 'answered' : 'unanswered',
+    const longestWaiting = [...this.#leases].toSorted(([, a], [, b]) => a.lastRequestMs - b.lastRequestMs)
+    const { answered = [], unanswered = [] } = Object.groupBy(longestWaiting, ([, { lastAnsweredRequestMs }]) =>
+      nowMs - lastAnsweredRequestMs < PRIORITY_WINDOW_MS ? 'answered' : 'unanswered',
     )
     for (const group of [answered, unanswered]) {
-      for (const [service, permit] of interleave(group, ([key]) => key)) this.#ask(service, permit)
+      for (const [service, lease] of interleaveByTenant(group, ([key]) => key)) this.#sendRequest(service, lease)
     }
   }
 
-  #ask(service: string, permit: Permit): void {
-    if (!this.#requests.allows(getTenant(service))) return
-    const issuer = this.#options.trustsAnnotations ? parseIssuer(permit.annotation) : this.#issuer
+  #sendRequest(service: string, lease: AnnounceLease): void {
+    if (!this.#quota.allows(getTenant(service))) return
+    const issuer = this.#options.trustsAnnotations ? parsePermitIssuer(lease.annotation) : this.#issuer
     if (!issuer) return
-    this.#requests.charge(getTenant(service))
-    permit.askedMs = this.#options.bootMs()
-    const nonce = randomBytes(NONCE_BYTES)
-    const question = permitQuestion(service, nonce)
-    this.#open.set(nonce.toString('hex'), { service, question, issuer, sentMs: permit.askedMs })
-    this.#options.send(question, issuer.ip)
+    this.#quota.charge(getTenant(service))
+    lease.lastRequestMs = this.#options.bootMs()
+    const nonce = randomBytes(PERMIT_NONCE_BYTES)
+    const request = encodePermitRequest(service, nonce)
+    this.#pending.set(nonce.toString('hex'), { service, request, issuer, sentMs: lease.lastRequestMs })
+    this.#options.send(request, issuer.ip)
   }
 
-  #judge(service: string, permit: Permit): void {
+  #updateValidity(service: string, lease: AnnounceLease): void {
     const { bootMs, log } = this.#options
-    const isValid = bootMs() < permit.untilMs
-    if (isValid === permit.isValid) return
-    permit.isValid = isValid
+    const isValid = bootMs() < lease.expiresAtMs
+    if (isValid === lease.isValid) return
+    lease.isValid = isValid
     if (!isValid) log.warn('the fleet controller has not renewed the permit, so the routes are withdrawn', { service })
     this.#listener(service)
   }
@@ -189,12 +203,18 @@ export class Permits {
  * Creates an announce lease client that sends its requests over UDP. Sockets are opened on first use and do not keep
  * the process alive.
  */
-export function openPermits(options: Omit<PermitsOptions, 'send' | 'closeIdle'>): Permits {
-  const sockets = new PermitSockets({ ...options, port: PERMIT_PORT, onAnswer: (answer) => permits.take(answer) })
-  const permits: Permits = new Permits({
+export function createAnnounceLeaseClient(
+  options: Omit<AnnounceLeaseClientOptions, 'send' | 'closeIdle'>,
+): AnnounceLeaseClient {
+  const sockets = new AnnounceLeaseSocketPool({
     ...options,
-    send: (question, to) => sockets.send(question, to),
+    port: ANNOUNCE_PERMIT_PORT,
+    onResponse: (response) => client.handleResponse(response),
+  })
+  const client: AnnounceLeaseClient = new AnnounceLeaseClient({
+    ...options,
+    send: (request, to) => sockets.send(request, to),
     closeIdle: () => sockets.closeIdle(),
   })
-  return permits
+  return client
 }

@@ -2,18 +2,18 @@
 /**
  * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in planning.
  */
-import type { Site, World } from '../../plan/world.ts'
-import type { Known } from './catalog.ts'
-import type { Plans } from './planner.ts'
+import type { ClusterState, PlanContext } from '../../plan/world.ts'
+import type { CachedService } from './catalog.ts'
+import type { ServicePlans } from './planner.ts'
 
 /** Receives each plan before it is announced, even while the readiness gate is closed. */
 export interface PlanObserver {
   /** Receives the plans of one Service. Dependencies recorded in `context` cause replanning on membership changes. */
-  onServicePlanned(service: Known, plans: Plans, context: Omit<Site, 'node'>): void
+  onServicePlanned(service: CachedService, plans: ServicePlans, context: Omit<PlanContext, 'node'>): void
   /** Reports that the Service with the key `namespace/name` was deleted, or is no longer handled by this speaker. */
   onServiceDeleted(key: string): void
   /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
-  onAllPlanned(cluster: World): void
+  onAllPlanned(cluster: ClusterState): void
   /** Registers a listener that replans all Services. The observer calls it when one of its inputs has changed. */
   onReplanNeeded(listener: () => void): void
 }

@@ -2,7 +2,7 @@
 /** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
 import type { Problem } from '../../lib/problem.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
-import type { Gate } from '../../plan/gate.ts'
+import type { NodeHealthCheck } from '../../plan/gate.ts'
 import type { L2Plan } from '../../plan/l2.ts'
 import type { DrainResult } from './drain-report.ts'
 
@@ -10,12 +10,12 @@ import type { DrainResult } from './drain-report.ts'
  * This node's Layer 2 and BGP plans for one Service. Both are null if the Service was deleted or is not handled by this
  * speaker.
  */
-export type Planned = Readonly<{
+export type PlannedService = Readonly<{
   key: string
   uid: string
   l2: L2Plan | null
   bgp: BgpPlan | null
-  gate: Gate | null
+  healthCheck: NodeHealthCheck | null
 }>
 
 /**
@@ -24,16 +24,16 @@ export type Planned = Readonly<{
  */
 export interface SpeakerObserver {
   /** Called each time a Service is planned, even if its plan is unchanged. */
-  planned(planned: Planned): void
+  onPlanned(planned: PlannedService): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
-  ringChanged(): void
+  onMembersChanged(): void
   /**
    * Called when the configuration changes, with its problems. BGP problems that concern only other nodes are omitted.
    */
-  problems(problems: readonly Problem[]): void
+  onConfigProblems(problems: readonly Problem[]): void
   /**
    * Called when this node is drained and has handed over every Service that another node can announce. `result` is null
    * when the drain ends.
    */
-  drained(result: DrainResult | null): void
+  onDrainChanged(result: DrainResult | null): void
 }

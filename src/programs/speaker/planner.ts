@@ -5,30 +5,30 @@
  * for a slow or unavailable controller.
  */
 import type { Log } from '../../lib/log.ts'
-import type { Model } from '../../model/model.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2 } from '../../plan/l2.ts'
 import { planBgpDuringOutage, planL2DuringOutage } from '../../plan/link-outage.ts'
 import { findTerminatingNodes } from '../../plan/terminating.ts'
-import type { Site } from '../../plan/world.ts'
-import type { Known } from './catalog.ts'
+import type { PlanContext } from '../../plan/world.ts'
+import type { CachedService } from './catalog.ts'
 
 /** The Layer 2 and BGP plans for one Service. `bgp` is null if BGP is disabled or there are no BGP advertisements. */
-export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
+export type ServicePlans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
 
-type PlannerOptions = Readonly<{ speaksBgp: boolean; log: Log }>
+type ServicePlannerOptions = Readonly<{ isBgpEnabled: boolean; log: Log }>
 
 /**
  * Plans the announcements of Services on this node, and falls back to the previous configuration when an address leaves
  * its pool.
  */
-export class Planner {
-  readonly #options: PlannerOptions
+export class ServicePlanner {
+  readonly #options: ServicePlannerOptions
   /** The configuration under which each announced Service was planned. */
-  readonly #announcedBy = new Map<string, Model>()
+  readonly #modelByService = new Map<string, ConfigModel>()
   readonly #terminating = new Set<string>()
 
-  constructor(options: PlannerOptions) {
+  constructor(options: ServicePlannerOptions) {
     this.#options = options
   }
 
@@ -41,41 +41,46 @@ export class Planner {
   }
 
   /** Returns what this node announces for the Service over Layer 2 and BGP. */
-  plan(known: Known, site: Site): Plans {
-    const { world } = site
-    const { key } = known.service
-    const plans = this.#plansIn(site, known)
+  plan(cached: CachedService, context: PlanContext): ServicePlans {
+    const { clusterState } = context
+    const { key } = cached.service
+    const plans = this.#buildPlans(context, cached)
     const { l2 } = plans
-    const before = this.#announcedBy.get(key)
+    const before = this.#modelByService.get(key)
     if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
       // Combine the previous pools and advertisements with the current Nodes, live speakers and drain state.
-      const { nodes, peers } = world.model
-      const former = this.#plansIn({ ...site, world: { ...world, model: { ...before, nodes, peers } } }, known)
-      if (announces(former)) {
+      const { nodes, peers } = clusterState.model
+      const previousPlans = this.#buildPlans(
+        { ...context, clusterState: { ...clusterState, model: { ...before, nodes, peers } } },
+        cached,
+      )
+      if (isAnnounced(previousPlans)) {
         this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
-        return former
+        return previousPlans
       }
     }
-    if (announces(plans)) this.#announcedBy.set(key, world.model)
+    if (isAnnounced(plans)) this.#modelByService.set(key, clusterState.model)
     else this.forget(key)
-    if (findTerminatingNodes(known.service, known.endpoints, world).size > 0) this.#terminating.add(key)
+    if (findTerminatingNodes(cached.service, cached.endpoints, clusterState).size > 0) this.#terminating.add(key)
     else this.#terminating.delete(key)
     return plans
   }
 
   /** Drops the state of a deleted Service. `key` is its `namespace/name`. */
   forget(key: string): void {
-    this.#announcedBy.delete(key)
+    this.#modelByService.delete(key)
     this.#terminating.delete(key)
   }
 
-  #plansIn(site: Site, { service, endpoints }: Known): Plans {
-    const isRouted = this.#options.speaksBgp && site.world.model.bgpByPool.size > 0
-    const [forL2, forBgp] = site.world.linkOutage ? [planL2DuringOutage, planBgpDuringOutage] : [planL2, planBgp]
-    return { l2: forL2(service, endpoints, site), bgp: isRouted ? forBgp(service, endpoints, site) : null }
+  #buildPlans(context: PlanContext, { service, endpoints }: CachedService): ServicePlans {
+    const isRouted = this.#options.isBgpEnabled && context.clusterState.model.bgpByPool.size > 0
+    const [forL2, forBgp] = context.clusterState.linkOutage
+      ? [planL2DuringOutage, planBgpDuringOutage]
+      : [planL2, planBgp]
+    return { l2: forL2(service, endpoints, context), bgp: isRouted ? forBgp(service, endpoints, context) : null }
   }
 }
 
-function announces({ l2, bgp }: Plans): boolean {
+function isAnnounced({ l2, bgp }: ServicePlans): boolean {
   return l2.announce || bgp?.announce === true
 }

@@ -15,14 +15,14 @@ import { findTerminatingNodes } from '../../plan/terminating.ts'
  * How long a newly ready endpoint is still treated as terminating: kube-proxy's default minSyncPeriod of 1 s, plus 1 s
  * for the sync itself.
  */
-export const READINESS_DELAY_MS = 2000
+export const ENDPOINT_READINESS_DELAY_MS = 2000
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
 
 /**
  * Keeps a node's endpoints marked as terminating for a short time after a replacement Pod becomes ready, so that
  * kube-proxy can catch up.
  */
-export class ReadinessDelay {
+export class EndpointReadinessDelay {
   readonly #clock: Clock
   readonly #onExpired: (key: string) => void
   /** Delay timers by Service key and then by node name. */
@@ -53,8 +53,8 @@ export class ReadinessDelay {
   apply(key: string, endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const nodes = this.#timers.get(key)
     if (!nodes) return endpoints
-    return endpoints.map((one) =>
-      one.canServe && nodes.has(one.nodeName ?? '') ? { ...one, isTerminating: true } : one,
+    return endpoints.map((endpoint) =>
+      endpoint.canServe && nodes.has(endpoint.nodeName ?? '') ? { ...endpoint, isTerminating: true } : endpoint,
     )
   }
 
@@ -72,6 +72,6 @@ export class ReadinessDelay {
       if (timers.size === 0) this.#timers.delete(key)
       this.#onExpired(key)
     }
-    timers.set(node, this.#clock.after(READINESS_DELAY_MS, expire))
+    timers.set(node, this.#clock.after(ENDPOINT_READINESS_DELAY_MS, expire))
   }
 }

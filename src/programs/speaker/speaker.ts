@@ -7,44 +7,44 @@
  * the speaker plans each dirty Service and passes its complete desired state to the ARP/NDP responder and the BGP
  * sessions. They compute the difference, so the loop is level-triggered and the next event compensates for a lost one.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Responder } from '../../l2/responder.ts'
+import { setImmediate as nextTick } from 'node:timers/promises'
+import type { L2Responder } from '../../l2/responder.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { Loop } from '../../lib/loop.ts'
+import { SyncLoop } from '../../lib/loop.ts'
 import type { ObjectEvent, ObjectSource } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
-import { supervise } from '../../lib/supervise.ts'
+import { runInBackground } from '../../lib/supervise.ts'
 import { EXCLUDE_LABEL_CODES } from '../../model/codes.ts'
 import { getPermitAnnotation } from '../../model/fleet.ts'
-import type { Model } from '../../model/model.ts'
+import type { ConfigModel } from '../../model/model.ts'
 import { ignoresExcludeLabel } from '../../model/node.ts'
-import { list } from '../../model/wording.ts'
-import { heardBgp } from '../../plan/bgp.ts'
-import { gateOf } from '../../plan/gate.ts'
-import type { World } from '../../plan/world.ts'
-import { Configuration } from '../daemon/configuration.ts'
-import { ProblemLog } from '../daemon/problem-log.ts'
-import { Catalog, type CatalogOptions, type Known } from './catalog.ts'
-import { Decisions, type Protocol } from './decisions.ts'
-import { DrainReport } from './drain-report.ts'
-import { Footing } from './footing.ts'
-import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
+import { formatList } from '../../model/wording.ts'
+import { filterUsablePeers } from '../../plan/bgp.ts'
+import { parseServiceHealthCheck } from '../../plan/gate.ts'
+import type { ClusterState } from '../../plan/world.ts'
+import { ConfigStore } from '../daemon/configuration.ts'
+import { ProblemLogger } from '../daemon/problem-log.ts'
+import { type CachedService, ServiceCache, type ServiceCacheOptions } from './catalog.ts'
+import { type AnnounceProtocol, DecisionLog } from './decisions.ts'
+import { DrainStatusTracker } from './drain-report.ts'
+import { PlanDependencyIndex } from './footing.ts'
+import { type AddressConflictStats, NO_ADDRESS_CONFLICTS } from './layer2/conflicts.ts'
 import { advanceLifecycle, INITIAL_LIFECYCLE, type LifecycleEvent } from './lifecycle.ts'
-import type { Permits } from './permits.ts'
+import type { AnnounceLeaseClient } from './permits.ts'
 import type { PlanHooks } from './plan-hooks.ts'
-import type { Planned, SpeakerObserver } from './planned.ts'
-import { Planner, type Plans } from './planner.ts'
-import { ReadinessDelay } from './readiness-delay.ts'
-import type { Membership } from './ring/membership.ts'
-import { changedSince, type RingView } from './ring/ring-view.ts'
-import type { Routing } from './routers/routing.ts'
-import { questionsTo, type SpeakerView } from './speaker-view.ts'
-import { assumeMembers } from './without-memberlist.ts'
+import type { PlannedService, SpeakerObserver } from './planned.ts'
+import { ServicePlanner, type ServicePlans } from './planner.ts'
+import { EndpointReadinessDelay } from './readiness-delay.ts'
+import type { SpeakerMembership } from './ring/membership.ts'
+import { diffMembershipViews, type MembershipView } from './ring/ring-view.ts'
+import type { BgpAnnouncer } from './routers/routing.ts'
+import { createPlanQueries, type SpeakerSnapshot } from './speaker-view.ts'
+import { buildStaticMemberView } from './without-memberlist.ts'
 
 export type SpeakerOptions = Readonly<{
   source: ObjectSource
-  responder: Responder
+  responder: L2Responder
   log: Log
   clock?: Clock
   /** Namespace from which metallb.io objects are read. */
@@ -57,11 +57,11 @@ export type SpeakerOptions = Readonly<{
   /**
    * The memberlist. Without it, every Node is assumed to have a live speaker, as in MetalLB with memberlist disabled.
    */
-  membership?: Membership | null
+  membership?: SpeakerMembership | null
   /**
    * Whether this node is unable to reply to ARP/NDP. It is used only without `membership`, which has a separate copy.
    */
-  mute?: boolean
+  l2Disabled?: boolean
   /**
    * Value of --prefer-ready-endpoints, true by default. It is used only without `membership`, which has a separate
    * copy.
@@ -71,70 +71,70 @@ export type SpeakerOptions = Readonly<{
    * Reads the last known good configuration, or null if there is none. It must resolve promptly even if the API server
    * does not respond.
    */
-  recall?: (() => Promise<string | null>) | undefined
+  loadLastGoodConfig?: (() => Promise<string | null>) | undefined
   /** The BGP announcer. Without it, nothing is announced over BGP. */
-  routing?: Routing
+  bgpAnnouncer?: BgpAnnouncer
   /** The announce lease client. Without it, no Service of a single-active (`strict`) GlobalService is announced. */
-  permits?: Permits
+  permits?: AnnounceLeaseClient
   /** Tracks other hosts that claim addresses which this node announces. */
-  conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
+  conflicts?: AddressConflictStats & Pick<SpeakerObserver, 'onPlanned'>
 }> &
   Partial<PlanHooks> &
-  CatalogOptions
+  ServiceCacheOptions
 
 /**
  * Minimum process pause that triggers a relist. After a shorter pause, the missed events are still in the socket
  * buffers, as when the process is busy. A relist would take longer than reading them, and no node would reply to
  * ARP/NDP in the meantime.
  */
-const BRIEF_MS = 5000
+const RELIST_AFTER_PAUSE_MS = 5000
 
 /** Reconciles this node's Layer 2 and BGP announcements with the Services, the configuration and the memberlist. */
 export class Speaker {
   readonly #options: SpeakerOptions
-  readonly #configuration: Configuration
-  readonly #catalog: Catalog
-  readonly #delay: ReadinessDelay
+  readonly #configuration: ConfigStore
+  readonly #serviceCache: ServiceCache
+  readonly #readinessDelay: EndpointReadinessDelay
   readonly #dirty = new Set<string>()
-  readonly #loop = new Loop(() => this.#turn())
-  readonly #problemLog: ProblemLog
-  readonly #decisions: Readonly<Record<Protocol, Decisions>>
-  readonly #drainReport: DrainReport
-  readonly #planner: Planner
-  readonly #footing: Footing
-  #world: World | null = null
+  readonly #loop = new SyncLoop(() => this.#reconcile())
+  readonly #problemLog: ProblemLogger
+  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
+  readonly #drainTracker: DrainStatusTracker
+  readonly #planner: ServicePlanner
+  readonly #dependencies: PlanDependencyIndex
+  #cluster: ClusterState | null = null
   #sourceProblems: readonly Problem[] = []
-  #inbox: ObjectEvent[] = []
+  #pendingEvents: ObjectEvent[] = []
   #membersStale = false
-  #worldStale = false
+  #clusterStale = false
   /** The member view from which the current cluster state was built. */
-  #members: RingView | null = null
+  #memberView: MembershipView | null = null
   #lifecycle = INITIAL_LIFECYCLE
   /** The relist that was started after the most recent long pause. */
-  #rereading: Promise<void> = Promise.resolve()
+  #relisting: Promise<void> = Promise.resolve()
   /** Whether the warning about the missing local Node has been logged. */
-  #isMissing = false
+  #isNodeMissing = false
   readonly #configured = Promise.withResolvers<void>()
   readonly #observers: Partial<SpeakerObserver>[] = []
 
   constructor(options: SpeakerOptions) {
     this.#options = options
-    const { namespace, responder, membership, routing } = options
-    this.#configuration = new Configuration(namespace, routing && { listens: routing.listens })
-    this.#delay = new ReadinessDelay(options.clock ?? systemClock, (key) => this.#planAgain([key]))
-    this.#catalog = new Catalog(options, this.#delay)
-    this.#planner = new Planner({ ...options, speaksBgp: routing !== undefined })
-    this.#footing = new Footing(options.node)
-    this.#decisions = { layer2: new Decisions(options, 'layer2'), bgp: new Decisions(options, 'bgp') }
-    this.#drainReport = new DrainReport(options, this.#decisions)
-    this.#problemLog = new ProblemLog(options.log, (problem) => options.source.locate(problem))
-    responder.onSuspended((pausedMs) => supervise('planning after a pause', this.#replan(pausedMs)))
-    membership?.onChange(() => this.#membersChanged())
-    options.permits?.onChange((key) => this.#planAgain([key]))
-    options.planObserver?.onReplanNeeded(() => this.#planAgain(this.#catalog.keys()))
-    routing?.onChange(() => {
-      this.#worldStale = true
-      this.#loop.poke()
+    const { namespace, responder, membership, bgpAnnouncer } = options
+    this.#configuration = new ConfigStore(namespace, bgpAnnouncer && { listens: bgpAnnouncer.listens })
+    this.#readinessDelay = new EndpointReadinessDelay(options.clock ?? systemClock, (key) => this.#requeue([key]))
+    this.#serviceCache = new ServiceCache(options, this.#readinessDelay)
+    this.#planner = new ServicePlanner({ ...options, isBgpEnabled: bgpAnnouncer !== undefined })
+    this.#dependencies = new PlanDependencyIndex(options.node)
+    this.#decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
+    this.#drainTracker = new DrainStatusTracker(options, this.#decisions)
+    this.#problemLog = new ProblemLogger(options.log, (problem) => options.source.locate(problem))
+    responder.onSuspended((pausedMs) => runInBackground('planning after a pause', this.#recoverFromPause(pausedMs)))
+    membership?.onChange(() => this.#onMembersChanged())
+    options.permits?.onChange((key) => this.#requeue([key]))
+    options.planObserver?.onReplanNeeded(() => this.#requeue(this.#serviceCache.keys()))
+    bgpAnnouncer?.onChange(() => {
+      this.#clusterStale = true
+      this.#loop.trigger()
     })
   }
 
@@ -150,65 +150,65 @@ export class Speaker {
   async start(): Promise<void> {
     await this.#options.source.start({
       onEvents: (events) => {
-        for (const event of events) if (!this.#options.permits?.apply(event)) this.#inbox.push(event)
-        this.#loop.poke()
+        for (const event of events) if (!this.#options.permits?.apply(event)) this.#pendingEvents.push(event)
+        this.#loop.trigger()
       },
       onProblems: (problems) => {
         this.#sourceProblems = problems
-        this.#loop.poke()
+        this.#loop.trigger()
       },
     })
     await this.#loop.idle()
     this.#dispatch({ type: 'synced' })
     const { model } = this.#configuration
-    if (model) this.#sayWhetherThere(model)
+    if (model) this.#warnIfNodeMissing(model)
     const { membership } = this.#options
-    await Promise.all([this.recall(), membership?.join()])
+    await Promise.all([this.restoreLastGoodConfig(), membership?.join()])
     this.#dispatch({ type: 'joined' })
-    this.#membersChanged()
+    this.#onMembersChanged()
     await this.#loop.idle()
     await this.#options.readinessGate?.waitUntilOpen()
     await this.#loop.idle()
-    await membership?.claimed()
+    await membership?.waitForClaims()
   }
 
   /** Restores the last known good configuration if an error leaves this node without a valid one. */
-  async recall(): Promise<void> {
-    const kept = this.obstacle === null ? null : await this.#options.recall?.()
-    if (!kept) return
-    this.#configuration.recall(kept)
-    this.#loop.poke()
+  async restoreLastGoodConfig(): Promise<void> {
+    const lastGoodConfig = this.blockingError === null ? null : await this.#options.loadLastGoodConfig?.()
+    if (!lastGoodConfig) return
+    this.#configuration.restoreLastGood(lastGoodConfig)
+    this.#loop.trigger()
     await this.#loop.idle()
   }
 
-  #membersChanged(): void {
+  #onMembersChanged(): void {
     this.#membersStale = true
-    this.#loop.poke()
+    this.#loop.trigger()
   }
 
   /**
    * Recovers from a process pause, during which the fast path stopped replying. It resyncs objects and members, replans
    * all Services, and then resumes the fast path. Another pause restarts the recovery.
    */
-  async #replan(pausedMs: number): Promise<void> {
+  async #recoverFromPause(pausedMs: number): Promise<void> {
     const message =
       'this process, or its main thread, did not run for a while; it is silent until it knows what it owns'
     const { log, source, membership } = this.#options
     log.warn(message, { event: 'paused', details: { pausedMs } })
     this.#dispatch({ type: 'paused' })
     const { pauseCount } = this.#lifecycle
-    if (pausedMs >= BRIEF_MS) this.#rereading = source.refresh()
-    await Promise.all([this.#rereading, membership?.resync(), nextTurn()])
+    if (pausedMs >= RELIST_AFTER_PAUSE_MS) this.#relisting = source.refresh()
+    await Promise.all([this.#relisting, membership?.resync(), nextTick()])
     this.#dispatch({ type: 'resynced', pauseCount })
   }
 
-  #planAgain(services: Iterable<string>): void {
+  #requeue(services: Iterable<string>): void {
     for (const key of services) this.#dirty.add(key)
-    this.#loop.poke()
+    this.#loop.trigger()
   }
 
   /** Resolves when all events received so far have been reconciled. */
-  settled(): Promise<void> {
+  waitUntilIdle(): Promise<void> {
     return this.#loop.idle()
   }
 
@@ -221,30 +221,34 @@ export class Speaker {
    * The first error that keeps `configured` from resolving. It is '' before any configuration is read, and null once a
    * configuration has been valid.
    */
-  get obstacle(): string | null {
-    return this.#configuration.obstacle(this.#options.node)
+  get blockingError(): string | null {
+    return this.#configuration.getBlockingError(this.#options.node)
   }
 
   /** Returns the UID of a configuration object, or undefined if it has none. */
-  uidOf(object: ObjectRef): string | undefined {
-    return this.#configuration.uidOf(object)
+  getUid(object: ObjectRef): string | undefined {
+    return this.#configuration.getUid(object)
   }
 
   /** The Services in this speaker's cache. */
-  get services(): Pick<Catalog, 'get' | 'keys' | 'hasAddress'> {
-    return this.#catalog
+  get services(): Pick<ServiceCache, 'get' | 'keys' | 'hasAddress'> {
+    return this.#serviceCache
   }
 
   /** A read-only view of the speaker's current state, for the metrics and the admin API. */
-  get view(): SpeakerView {
+  get view(): SpeakerSnapshot {
     return {
-      ...questionsTo(() => ({ world: this.#world, footing: this.#footing, catalog: this.#catalog })),
+      ...createPlanQueries(() => ({
+        cluster: this.#cluster,
+        dependencies: this.#dependencies,
+        serviceCache: this.#serviceCache,
+      })),
       node: this.#options.node,
-      errors: () => this.#problemLog.errors,
+      getErrorCount: () => this.#problemLog.errors,
       configuration: this.#configuration,
       decisions: (protocol) => this.#decisions[protocol].all(),
       counters: () => this.#options.responder.counters(),
-      conflicts: this.#options.conflicts ?? NO_CONFLICTS,
+      conflicts: this.#options.conflicts ?? NO_ADDRESS_CONFLICTS,
     }
   }
 
@@ -253,161 +257,169 @@ export class Speaker {
    * which may still have to write, has stopped too.
    */
   async stop(): Promise<void> {
-    const { membership, routing, responder } = this.#options
+    const { membership, bgpAnnouncer, responder } = this.#options
     this.#dispatch({ type: 'stop' })
     this.#loop.close()
-    this.#delay.close()
+    this.#readinessDelay.close()
     this.#options.permits?.close()
-    responder.handOver()
-    const leaveRing = async () => {
-      if (membership) await membership.leave(this.#decisions.layer2.announced().length)
+    responder.stopAnnouncing()
+    const leaveMemberlist = async () => {
+      if (membership) await membership.leave(this.#decisions.layer2.listAnnounced().length)
       responder.close()
       membership?.close()
     }
-    await Promise.all([leaveRing(), routing?.stop()])
+    await Promise.all([leaveMemberlist(), bgpAnnouncer?.stop()])
     await this.#options.source.stop()
   }
 
-  *#turn(): Generator<void> {
-    for (const event of this.#inbox.splice(0)) {
-      if (!this.#configuration.apply(event)) for (const key of this.#catalog.apply(event)) this.#dirty.add(key)
+  *#reconcile(): Generator<void> {
+    for (const event of this.#pendingEvents.splice(0)) {
+      if (!this.#configuration.apply(event)) for (const key of this.#serviceCache.apply(event)) this.#dirty.add(key)
       yield
     }
-    const isReloaded = this.#configuration.stale
+    const isReloaded = this.#configuration.needsReload
     if (isReloaded) this.#reconfigure()
-    if (this.#membersStale || this.#worldStale) this.#refreshWorld()
-    const isDecided = this.#options.ignoreExcludeLabel !== null
-    const counts = ({ code }: Problem) => !(isDecided && EXCLUDE_LABEL_CODES.has(code))
-    const problems = this.#configuration.problems.filter(counts)
-    this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#catalog.problems()])
+    if (this.#membersStale || this.#clusterStale) this.#refreshClusterState()
+    const isExcludeLabelExplicit = this.#options.ignoreExcludeLabel !== null
+    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && EXCLUDE_LABEL_CODES.has(code))
+    const problems = this.#configuration.problems.filter(isRelevant)
+    this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#serviceCache.problems()])
     if (isReloaded) {
-      const own = this.#configuration.problemsOf(this.#options.node).filter(counts)
-      for (const observer of this.#observers) observer.problems?.(own)
+      const local = this.#configuration.listReportedProblems(this.#options.node).filter(isRelevant)
+      for (const observer of this.#observers) observer.onConfigProblems?.(local)
     }
-    if (!this.#world) return
+    if (!this.#cluster) return
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
-      this.#plan(key, this.#world)
+      this.#plan(key, this.#cluster)
       yield
     }
-    if (this.#lifecycle.phase === 'running') this.#options.planObserver?.onAllPlanned(this.#world)
+    if (this.#lifecycle.phase === 'running') this.#options.planObserver?.onAllPlanned(this.#cluster)
     if (this.#options.readinessGate?.isOpen() === false) return
     const { node, responder } = this.#options
-    const isConfigured = (protocol: Protocol) => this.#configuration.obstacle(node, [protocol]) === null
+    const isConfigured = (protocol: AnnounceProtocol) => this.#configuration.getBlockingError(node, [protocol]) === null
     const configuredProtocols = this.#lifecycle.pendingProtocols.filter(isConfigured)
     this.#dispatch({ type: 'planned', configuredProtocols, isResponderSuspended: responder.isSuspended })
-    this.#options.routing?.settled()
-    const news = this.#drainReport.news(this.#world)
-    if (news !== null) for (const observer of this.#observers) observer.drained?.(news.result)
+    this.#options.bgpAnnouncer?.onPlansApplied()
+    const drainUpdate = this.#drainTracker.update(this.#cluster)
+    if (drainUpdate !== null) for (const observer of this.#observers) observer.onDrainChanged?.(drainUpdate.result)
   }
 
   /** Advances the lifecycle and runs the effects of the transition. */
   #dispatch(event: LifecycleEvent): void {
-    const { membership, routing, responder } = this.#options
+    const { membership, bgpAnnouncer, responder } = this.#options
     const { state, effects } = advanceLifecycle(this.#lifecycle, event)
     this.#lifecycle = state
     for (const effect of effects) {
-      if (effect === 'replanAll') this.#planAgain(this.#catalog.keys())
+      if (effect === 'replanAll') this.#requeue(this.#serviceCache.keys())
       if (effect === 'resumeResponder') responder.confirm()
-      if (effect === 'startBgp') routing?.planned()
+      if (effect === 'startBgp') bgpAnnouncer?.onInitialPlanComplete()
       // The responder is replying by the time the microtask runs.
-      if (effect === 'startLayer2') queueMicrotask(() => membership?.announces())
+      if (effect === 'startLayer2') queueMicrotask(() => membership?.markAnnouncing())
     }
   }
 
   #reconfigure(): void {
     const model = this.#configuration.reload()
     if (!model) return
-    if (this.obstacle === null) this.#configured.resolve()
-    this.#catalog.setPools(model.poolIndex)
-    this.#options.membership?.configured(model)
-    this.#options.routing?.configured(model)
-    this.#world = this.#worldOf(model)
-    this.#sayWhetherThere(model)
-    for (const key of this.#catalog.keys()) this.#dirty.add(key)
+    if (this.blockingError === null) this.#configured.resolve()
+    this.#serviceCache.setPools(model.poolIndex)
+    this.#options.membership?.configure(model)
+    this.#options.bgpAnnouncer?.applyConfig(model)
+    this.#cluster = this.#buildClusterState(model)
+    this.#warnIfNodeMissing(model)
+    for (const key of this.#serviceCache.keys()) this.#dirty.add(key)
   }
 
   /** Logs a warning once if the local Node does not exist. It does nothing before the initial sync. */
-  #sayWhetherThere({ nodes }: Model): void {
+  #warnIfNodeMissing({ nodes }: ConfigModel): void {
     const { node, log } = this.#options
     const isMissing = this.#lifecycle.phase !== 'syncing' && !nodes.has(node)
-    if (isMissing && !this.#isMissing) {
-      const known = list([...nodes.keys()]) || 'none'
-      log.warn(`there is no Node "${node}", so nothing is announced from here; Nodes are: ${known}`)
+    if (isMissing && !this.#isNodeMissing) {
+      const nodeNames = formatList([...nodes.keys()]) || 'none'
+      log.warn(`there is no Node "${node}", so nothing is announced from here; Nodes are: ${nodeNames}`)
     }
-    this.#isMissing = isMissing
+    this.#isNodeMissing = isMissing
   }
 
   /**
    * Rebuilds the cluster state and requeues the affected Services after the members, their metadata or this node's
    * drain state have changed.
    */
-  #refreshWorld(): void {
-    const [members, before, wasStale] = [this.#members, this.#world, this.#worldStale]
+  #refreshClusterState(): void {
+    const [members, before, wasStale] = [this.#memberView, this.#cluster, this.#clusterStale]
     this.#membersStale = false
-    this.#worldStale = false
+    this.#clusterStale = false
     const { model } = this.#configuration
     if (!model) return
-    this.#world = this.#worldOf(model)
-    const { nodes, rules } = changedSince(members, this.#members)
-    const touched =
-      before && this.#world && !wasStale && !rules ? this.#footing.touched(nodes, before, this.#world) : null
+    this.#cluster = this.#buildClusterState(model)
+    const { nodes, rulesChanged } = diffMembershipViews(members, this.#memberView)
+    const affected =
+      before && this.#cluster && !wasStale && !rulesChanged
+        ? this.#dependencies.findAffected(nodes, before, this.#cluster)
+        : null
     // Plan first the Services that may currently have no owner.
-    const first = this.#decisions.layer2.leftTo(nodes, touched)
-    const rechecked = [...(this.#options.membership?.takeRechecked() ?? []), ...this.#planner.terminating]
-    for (const keys of [first, rechecked, touched ?? this.#catalog.keys()]) for (const key of keys) this.#dirty.add(key)
-    if (nodes.size > 0) for (const observer of this.#observers) observer.ringChanged?.()
+    const urgent = this.#decisions.layer2.listDeferredTo(nodes, affected)
+    const rechecked = [...(this.#options.membership?.takeAffectedServices() ?? []), ...this.#planner.terminating]
+    for (const keys of [urgent, rechecked, affected ?? this.#serviceCache.keys()])
+      for (const key of keys) this.#dirty.add(key)
+    if (nodes.size > 0) for (const observer of this.#observers) observer.onMembersChanged?.()
   }
 
-  #worldOf(model: Model): World | null {
-    const { membership, routing, permits = new Set<string>() } = this.#options
+  #buildClusterState(model: ConfigModel): ClusterState | null {
+    const { membership, bgpAnnouncer, permits = new Set<string>() } = this.#options
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
-    const { mixedGates } = this.#catalog
-    const own = { model, ignoreExcludeLabel, permits, mixedGates, draining: routing?.isDraining ?? false }
-    if (!membership) return { ...own, ...assumeMembers(model, this.#options) }
+    const { mixedHealthChecks } = this.#serviceCache
+    const local = { model, ignoreExcludeLabel, permits, mixedHealthChecks, draining: bgpAnnouncer?.isDraining ?? false }
+    if (!membership) return { ...local, ...buildStaticMemberView(model, this.#options) }
     const view = membership.view()
-    this.#members = view
-    return view && { ...own, ...view }
+    this.#memberView = view
+    return view && { ...local, ...view }
   }
 
-  #plan(key: string, world: World): void {
-    const { membership, routing, planObserver, readinessGate } = this.#options
+  #plan(key: string, cluster: ClusterState): void {
+    const { membership, bgpAnnouncer, planObserver, readinessGate } = this.#options
     const responder = membership?.claims ?? this.#options.responder
-    const known = this.#catalog.get(key)
-    this.#options.permits?.follow(key, getPermitAnnotation(known?.service))
-    this.#footing.forget(key)
-    if (!known) {
+    const cached = this.#serviceCache.get(key)
+    this.#options.permits?.track(key, getPermitAnnotation(cached?.service))
+    this.#dependencies.forget(key)
+    if (!cached) {
       responder.set(key, [])
-      routing?.set(key, [])
+      bgpAnnouncer?.set(key, [])
       this.#planner.forget(key)
       planObserver?.onServiceDeleted(key)
-      for (const decisions of Object.values(this.#decisions)) decisions.gone(key)
-      this.#tell({ key, uid: '', l2: null, bgp: null, gate: null })
+      for (const decisions of Object.values(this.#decisions)) decisions.recordDeletion(key)
+      this.#notifyPlanned({ key, uid: '', l2: null, bgp: null, healthCheck: null })
       return
     }
-    const site = this.#footing.siteOf(key, world)
-    const { l2, bgp } = this.#planner.plan(known, site)
-    planObserver?.onServicePlanned(known, { l2, bgp }, site)
+    const context = this.#dependencies.createContext(key, cluster)
+    const { l2, bgp } = this.#planner.plan(cached, context)
+    planObserver?.onServicePlanned(cached, { l2, bgp }, context)
     if (readinessGate?.isOpen() === false) return
     responder.set(key, l2.announce ? l2.claims : [])
-    routing?.set(key, bgp?.announce ? bgp.routes : [])
+    bgpAnnouncer?.set(key, bgp?.announce ? bgp.routes : [])
     // The sessions receive all routes. The log and the observers omit BGP peers with which this node cannot have a
     // session.
-    const told = { l2, bgp: bgp && heardBgp(bgp, routing?.deaf ?? new Map()) }
-    this.#decide(known, told)
-    this.#tell({ key, uid: known.uid, ...told, gate: gateOf(known.service) })
+    const effectivePlans = { l2, bgp: bgp && filterUsablePeers(bgp, bgpAnnouncer?.unusablePeers ?? new Map()) }
+    this.#recordDecisions(cached, effectivePlans)
+    this.#notifyPlanned({
+      key,
+      uid: cached.uid,
+      ...effectivePlans,
+      healthCheck: parseServiceHealthCheck(cached.service),
+    })
   }
 
-  #tell(planned: Planned): void {
-    this.#options.membership?.planned(planned)
-    this.#options.conflicts?.planned(planned)
-    for (const observer of this.#observers) observer.planned?.(planned)
+  #notifyPlanned(planned: PlannedService): void {
+    this.#options.membership?.onPlanned(planned)
+    this.#options.conflicts?.onPlanned(planned)
+    for (const observer of this.#observers) observer.onPlanned?.(planned)
   }
 
-  #decide({ service }: Known, { l2, bgp }: Plans): void {
+  #recordDecisions({ service }: CachedService, { l2, bgp }: ServicePlans): void {
     const { layer2, bgp: routed } = this.#decisions
-    layer2.decided(service.key, l2.announce ? { announce: true, ips: l2.claims.map(({ ip }) => ip) } : l2)
+    layer2.record(service.key, l2.announce ? { announce: true, ips: l2.claims.map(({ ip }) => ip) } : l2)
     const ips = service.ingress.map(({ ip }) => ip)
-    routed.decided(service.key, bgp?.announce ? { announce: true, ips } : bgp)
+    routed.record(service.key, bgp?.announce ? { announce: true, ips } : bgp)
   }
 }

@@ -6,14 +6,14 @@
  */
 import { dirname, normalize } from 'node:path'
 import type { WarningCode } from '../../../advice/warnings/subject.ts'
-import { keyOfRef } from '../../../lib/object.ts'
+import { getRefKey } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { isMeantForUs } from '../../../manifests/mixed.ts'
-import { gather, occurrencesOf } from '../../../manifests/objects.ts'
+import { isMetallbRelated } from '../../../manifests/mixed.ts'
+import { groupOccurrences, mergeManifestFiles } from '../../../manifests/objects.ts'
 import type { ManifestFile } from '../../../manifests/read.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
-import type { ModelCode } from '../../../model/codes.ts'
-import { draftModel } from '../../../model/load.ts'
+import type { ConfigProblemCode } from '../../../model/codes.ts'
+import { loadConfig } from '../../../model/load.ts'
 
 type Files = readonly ManifestFile[]
 
@@ -21,36 +21,36 @@ type Files = readonly ManifestFile[]
  * Returns the directories that appear to be alternatives to each other. For each Service or metallb.io object defined
  * in several directories, these are the directories at which the paths diverge.
  */
-export function rivalFolders(files: Files): ReadonlySet<string> {
-  const rivals = [...occurrencesOf(files).values()].flatMap((occurrences) => {
+export function findOverlayDirectories(files: Files): ReadonlySet<string> {
+  const overlays = [...groupOccurrences(files).values()].flatMap((occurrences) => {
     const kind = occurrences[0]?.entry.ref.kind ?? ''
-    const folders = [...new Set(occurrences.map(({ file }) => folderOf(file)))]
-    if (folders.length < 2 || (kind !== 'Service' && !METALLB_KINDS.has(kind))) return []
-    const paths = folders.map((folder) => folder.split('/'))
+    const directories = [...new Set(occurrences.map(({ file }) => getDirectory(file)))]
+    if (directories.length < 2 || (kind !== 'Service' && !METALLB_KINDS.has(kind))) return []
+    const paths = directories.map((directory) => directory.split('/'))
     return paths.map((path) => {
-      const parting = path.findIndex((name, depth) => paths.some((other) => other[depth] !== name))
-      return path.slice(0, parting < 0 ? path.length : parting + 1).join('/')
+      const firstDifference = path.findIndex((name, depth) => paths.some((other) => other[depth] !== name))
+      return path.slice(0, firstDifference < 0 ? path.length : firstDifference + 1).join('/')
     })
   })
-  return new Set(rivals)
+  return new Set(overlays)
 }
 
 /**
  * Groups manifest files by the cluster they appear to target, so that each group can be checked separately. Each
  * overlay directory forms one group, and all remaining files form another.
  */
-export function clustersIn(files: Files): readonly Files[] {
-  const rivals = rivalFolders(files)
-  return [...Map.groupBy(files, ({ file }) => clusterOf(folderOf(file), rivals)).values()]
+export function groupFilesByCluster(files: Files): readonly Files[] {
+  const overlays = findOverlayDirectories(files)
+  return [...Map.groupBy(files, ({ file }) => findEnclosingOverlay(getDirectory(file), overlays)).values()]
 }
 
 /** Returns the nearest overlay directory that contains `directory`, or '' if there is none. */
-function clusterOf(folder: string, rivals: ReadonlySet<string>): string {
-  const above = dirname(folder)
-  return rivals.has(folder) ? folder : above === folder ? '' : clusterOf(above, rivals)
+function findEnclosingOverlay(directory: string, overlays: ReadonlySet<string>): string {
+  const parent = dirname(directory)
+  return overlays.has(directory) ? directory : parent === directory ? '' : findEnclosingOverlay(parent, overlays)
 }
 
-function folderOf(file: string): string {
+function getDirectory(file: string): string {
   return normalize(dirname(file))
 }
 
@@ -58,7 +58,7 @@ function folderOf(file: string): string {
  * Problem codes that report a missing or unused object. When the manifests target several clusters, the related object
  * may be in another group of files.
  */
-export const PERHAPS_ELSEWHERE: ReadonlySet<string> = new Set<WarningCode | ModelCode>([
+export const CROSS_FILE_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
   'addressInNoPool',
   'advertisesNoPool',
   'memberMissing',
@@ -76,14 +76,14 @@ export const PERHAPS_ELSEWHERE: ReadonlySet<string> = new Set<WarningCode | Mode
  * Downgrades `duplicateObject` to a warning if the definitions are in different files, because one of them may be an
  * example. A duplicate within one file remains an error. Duplicates that are irrelevant to MetalLB are dropped.
  */
-export function withDuplicatesJudged(problems: readonly Problem[], files: Files): readonly Problem[] {
-  const occurrences = occurrencesOf(files)
+export function downgradeCrossFileDuplicates(problems: readonly Problem[], files: Files): readonly Problem[] {
+  const occurrences = groupOccurrences(files)
   return problems.flatMap((problem) => {
     if (problem.code !== 'duplicateObject') return problem
-    const same = occurrences.get(keyOfRef(problem.object)) ?? []
-    if (!same.some(({ entry: { object } }) => object === null || isMeantForUs(object))) return []
-    const isMistake = new Set(same.map(({ file }) => file)).size < same.length
-    return isMistake ? problem : { ...problem, severity: 'warning' }
+    const definitions = occurrences.get(getRefKey(problem.object)) ?? []
+    if (!definitions.some(({ entry: { object } }) => object === null || isMetallbRelated(object))) return []
+    const isInSameFile = new Set(definitions.map(({ file }) => file)).size < definitions.length
+    return isInSameFile ? problem : { ...problem, severity: 'warning' }
   })
 }
 
@@ -91,17 +91,25 @@ export function withDuplicatesJudged(problems: readonly Problem[], files: Files)
  * Downgrades `poolOverlap` to a warning if the pools are in different directories, which may target different clusters.
  * An overlap within one directory remains an error.
  */
-export function withOverlapsJudged(problems: readonly Problem[], files: Files, namespace: string): readonly Problem[] {
-  const folders = Map.groupBy(files, ({ file }) => folderOf(file))
-  if (folders.size < 2 || !problems.some(isOverlap)) return problems
-  const mistakes = new Set(
-    [...folders.values()].flatMap((own) => {
-      const pools = gather(own).entries.flatMap(({ object }) => (object?.kind === 'IPAddressPool' ? object : []))
-      return draftModel(pools, { namespace }).problems.filter(isOverlap).map(placeOf)
+export function downgradeCrossDirectoryOverlaps(
+  problems: readonly Problem[],
+  files: Files,
+  namespace: string,
+): readonly Problem[] {
+  const directories = Map.groupBy(files, ({ file }) => getDirectory(file))
+  if (directories.size < 2 || !problems.some(isOverlap)) return problems
+  const sameDirectoryOverlaps = new Set(
+    [...directories.values()].flatMap((directoryFiles) => {
+      const pools = mergeManifestFiles(directoryFiles).entries.flatMap(({ object }) =>
+        object?.kind === 'IPAddressPool' ? object : [],
+      )
+      return loadConfig(pools, { namespace }).problems.filter(isOverlap).map(getProblemKey)
     }),
   )
   return problems.map((problem) => {
-    return isOverlap(problem) && !mistakes.has(placeOf(problem)) ? { ...problem, severity: 'warning' } : problem
+    return isOverlap(problem) && !sameDirectoryOverlaps.has(getProblemKey(problem))
+      ? { ...problem, severity: 'warning' }
+      : problem
   })
 }
 
@@ -109,6 +117,6 @@ function isOverlap({ code }: Problem): boolean {
   return code === 'poolOverlap'
 }
 
-function placeOf({ object, field }: Problem): string {
+function getProblemKey({ object, field }: Problem): string {
   return `${object.name} ${field}`
 }

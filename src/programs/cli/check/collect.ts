@@ -4,39 +4,39 @@
  * positions.
  */
 
-import { advertisementWarnings } from '../../../advice/warnings/advertisements.ts'
-import { clusterNetworksIn } from '../../../advice/warnings/overlaps.ts'
-import { poolWarnings } from '../../../advice/warnings/pools.ts'
-import { selectorWarnings } from '../../../advice/warnings/selectors.ts'
-import type { CheckRule, ClusterNetwork, Subject } from '../../../advice/warnings/subject.ts'
-import { takenAddresses } from '../../../ipam/taken.ts'
-import { type KubeObject, keyOfRef, RESERVATION } from '../../../lib/object.ts'
+import { lintAdvertisements } from '../../../advice/warnings/advertisements.ts'
+import { findClusterNetworks } from '../../../advice/warnings/overlaps.ts'
+import { lintPools } from '../../../advice/warnings/pools.ts'
+import { lintNodeSelectors } from '../../../advice/warnings/selectors.ts'
+import type { ClusterNetwork, LintContext, LintRule } from '../../../advice/warnings/subject.ts'
+import { buildExcludedAddresses } from '../../../ipam/taken.ts'
+import { getRefKey, type KubeObject, RESERVATION_KIND } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { listAt, textAt } from '../../../lib/unchecked.ts'
+import { getNestedList, getNestedString } from '../../../lib/unchecked.ts'
 import { comparePaths } from '../../../manifests/files.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
-import { draftModel } from '../../../model/load.ts'
-import { reservationProblems } from '../../../model/reservation.ts'
-import { handles, parseService, type Service } from '../../../model/service.ts'
-import { globalServicesIn, withFleetAddress } from '../global-services.ts'
-import { passedOverIn, seemsMissing } from '../passed-over.ts'
-import { clashWarnings } from './clashes.ts'
-import { deprecationWarnings } from './deprecations.ts'
-import { globalServiceWarnings } from './global-services.ts'
-import { requestWarnings } from './requests.ts'
+import { loadConfig } from '../../../model/load.ts'
+import { validateReservationObject } from '../../../model/reservation.ts'
+import { isHandledClass, parseService, type Service } from '../../../model/service.ts'
+import { parseGlobalServices, withFleetAddress } from '../global-services.ts'
+import { findSkippedKinds, mayReferToSkippedObject } from '../passed-over.ts'
+import { checkAddressConflicts } from './clashes.ts'
+import { checkDeprecations } from './deprecations.ts'
+import { checkGlobalServices } from './global-services.ts'
+import { checkAddressRequests } from './requests.ts'
 
-const RULES: readonly CheckRule[] = [
-  poolWarnings,
-  advertisementWarnings,
-  selectorWarnings,
-  deprecationWarnings,
-  globalServiceWarnings,
-  requestWarnings,
-  clashWarnings,
+const RULES: readonly LintRule[] = [
+  lintPools,
+  lintAdvertisements,
+  lintNodeSelectors,
+  checkDeprecations,
+  checkGlobalServices,
+  checkAddressRequests,
+  checkAddressConflicts,
 ]
 
 /** Maximum number of problems listed with the same code for one object, or for a file without objects. */
-const LISTED = 100
+const MAX_PROBLEMS_PER_CODE = 100
 
 export type CollectOptions = Readonly<{
   /** Namespace in which metallb.io objects take effect. */
@@ -53,50 +53,52 @@ export type CollectOptions = Readonly<{
 export function collectProblems(
   files: ManifestObjects,
   options: CollectOptions,
-  running: readonly KubeObject[] = [],
+  liveObjects: readonly KubeObject[] = [],
 ): readonly Problem[] {
-  const objects = [...running, ...files.entries.flatMap(({ object }) => object ?? [])]
-  const unusable = unusableIn(files)
-  const draft = draftModel(objects, { namespace: options.namespace })
+  const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
+  const unusable = findUnusableKinds(files)
+  const draft = loadConfig(objects, { namespace: options.namespace })
   const parsed = parseServices(objects)
-  const globalServices = globalServicesIn(objects)
-  const isOurs = (service: Service) => service.type === 'LoadBalancer' && handles(options.classes, service)
-  const others = parsed.services.filter((service) => !isOurs(service))
+  const globalServices = parseGlobalServices(objects)
+  const isHandled = (service: Service) => service.type === 'LoadBalancer' && isHandledClass(options.classes, service)
+  const others = parsed.services.filter((service) => !isHandled(service))
   const services = parsed.services
-    .filter(isOurs)
+    .filter(isHandled)
     .map((service) => withFleetAddress(service, globalServices))
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
-  const networks = [...options.networks, ...clusterNetworksIn(objects)]
-  const taken = [...takenAddresses(draft.model).values()]
-  const subject: Subject = { draft, objects, services, others, networks, taken, unusable }
+  const networks = [...options.networks, ...findClusterNetworks(objects)]
+  const taken = [...buildExcludedAddresses(draft.model).values()]
+  const subject: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
-  const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))
+  const configProblems = draft.problems.filter((problem) => !shouldSuppress(problem, subject))
   const reservations = objects.flatMap((one) =>
-    one.kind === RESERVATION ? reservationProblems(one, options.namespace) : [],
+    one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
   )
-  const found = [...ofConfiguration, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
+  const found = [...configProblems, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
   // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
   // cached.
-  const byObject = Map.groupBy(shortened(found.map(softened)), ({ object }) => keyOfRef(object))
+  const byObject = Map.groupBy(truncateSimilar(found.map(downgradeTransient)), ({ object }) => getRefKey(object))
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
-  return unique([...shortened(files.problems.map(hardened)), ...located]).toSorted(byPlace)
+  return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
+    compareByPosition,
+  )
 }
 
-function unusableIn({ entries, problems }: ManifestObjects): ReadonlySet<string> {
+function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {
   const kinds = entries.filter(({ object }) => object === null).map(({ ref }) => ref.kind)
-  return new Set([...kinds, ...passedOverIn(problems)])
+  return new Set([...kinds, ...findSkippedKinds(problems)])
 }
 
-function parseServices(objects: Subject['objects']): { services: Service[]; problems: Problem[] } {
+function parseServices(objects: LintContext['objects']): { services: Service[]; problems: Problem[] } {
   const services: Service[] = []
   const problems: Problem[] = []
   for (const object of objects) {
     if (object.kind !== 'Service' || object.apiVersion !== 'v1') continue
-    const isBalancer = textAt(object.spec, 'type') === 'LoadBalancer'
-    if (!isBalancer && listAt(object.spec, 'externalIPs').length === 0) continue
+    const isLoadBalancer = getNestedString(object.spec, 'type') === 'LoadBalancer'
+    if (!isLoadBalancer && getNestedList(object.spec, 'externalIPs').length === 0) continue
     const parsed = parseService(object, { fillDefaults: true })
     if (parsed.ok) services.push(parsed.service)
-    else if (isBalancer) problems.push(...parsed.problems)
+    else if (isLoadBalancer) problems.push(...parsed.problems)
   }
   return { services, problems }
 }
@@ -105,16 +107,16 @@ function parseServices(objects: Subject['objects']): { services: Service[]; prob
  * Returns true if the problem should not be reported, because the missing object may merely be invalid or the problem
  * concerns a Node of the cluster.
  */
-function isFollowOn(problem: Problem, { unusable }: Subject): boolean {
-  return problem.code === 'excludeLabelIgnored' || seemsMissing(problem, unusable)
+function shouldSuppress(problem: Problem, { invalidKinds }: LintContext): boolean {
+  return problem.code === 'excludeLabelIgnored' || mayReferToSkippedObject(problem, invalidKinds)
 }
 
-function softened(problem: Problem): Problem {
+function downgradeTransient(problem: Problem): Problem {
   return problem.transient ? { ...problem, severity: 'warning' } : problem
 }
 
 /** Reports `unknownField` as an error. MetalLB's components ignore unknown fields, but `kubectl` rejects them. */
-function hardened(problem: Problem): Problem {
+function escalateUnknownField(problem: Problem): Problem {
   return problem.code === 'unknownField' ? { ...problem, severity: 'error' } : problem
 }
 
@@ -122,28 +124,33 @@ function hardened(problem: Problem): Problem {
  * Truncates long runs of problems with the same code and object. The first problem's message states how many were
  * omitted.
  */
-function shortened(problems: readonly Problem[]): Problem[] {
+function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [
-    ...Map.groupBy(problems, (problem) => `${problem.code} ${keyOfRef(problem.object)} ${problem.file ?? ''}`).values(),
-  ].flatMap((alike) => {
-    const [first, ...others] = alike
-    if (!first || alike.length <= LISTED) return alike
-    const message = `${first.message} (and ${alike.length - LISTED} more of this sort in this ${first.object.kind === '' ? 'file' : 'object'})`
-    return [{ ...first, message }, ...others.slice(0, LISTED - 1)]
+    ...Map.groupBy(
+      problems,
+      (problem) => `${problem.code} ${getRefKey(problem.object)} ${problem.file ?? ''}`,
+    ).values(),
+  ].flatMap((similar) => {
+    const [first, ...others] = similar
+    if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
+    const message = `${first.message} (and ${similar.length - MAX_PROBLEMS_PER_CODE} more of this sort in this ${first.object.kind === '' ? 'file' : 'object'})`
+    return [{ ...first, message }, ...others.slice(0, MAX_PROBLEMS_PER_CODE - 1)]
   })
 }
 
-function unique(problems: readonly Problem[]): Problem[] {
+function deduplicate(problems: readonly Problem[]): Problem[] {
   const byIdentity = new Map(
     problems.map((problem) => {
-      const { object, file, line, column, field, code, message } = problem
-      return [JSON.stringify([keyOfRef(object), file, line, column, field, code, message]), problem]
+      const { object, file, getLine, column, field, code, message } = problem
+      return [JSON.stringify([getRefKey(object), file, getLine, column, field, code, message]), problem]
     }),
   )
   return [...byIdentity.values()]
 }
 
 /** Compares two problems by file, line and column, which is the order in which they are displayed. */
-export function byPlace(a: Problem, b: Problem): number {
-  return comparePaths(a.file ?? '', b.file ?? '') || (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)
+export function compareByPosition(a: Problem, b: Problem): number {
+  return (
+    comparePaths(a.file ?? '', b.file ?? '') || (a.getLine ?? 0) - (b.getLine ?? 0) || (a.column ?? 0) - (b.column ?? 0)
+  )
 }

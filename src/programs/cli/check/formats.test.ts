@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/problem.ts'
 import { VERSION } from '../../../lib/version.ts'
-import { FORMATS } from './formats.ts'
-import type { Findings } from './report.ts'
+import { REPORT_FORMATTERS } from './formats.ts'
+import type { CheckReport } from './report.ts'
 
-const { text: formatText, json: formatJson, sarif: formatSarif, github: formatGithub } = FORMATS
+const { text: formatText, json: formatJson, sarif: formatSarif, github: formatGithub } = REPORT_FORMATTERS
 
 const LAN = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'lan' }
 const OVERLAP: Problem = {
@@ -18,7 +18,7 @@ const OVERLAP: Problem = {
   message: '100% of it, twice',
   transient: false,
   file: 'a b/pools,1.yaml',
-  line: 7,
+  getLine: 7,
   column: 5,
 }
 const SYNTAX: Problem = {
@@ -29,16 +29,16 @@ const SYNTAX: Problem = {
   message: 'the key a stands here again',
   transient: false,
   file: '-',
-  line: 12,
+  getLine: 12,
   column: 1,
 }
-const FINDINGS: Findings = {
+const REPORT: CheckReport = {
   problems: [OVERLAP, SYNTAX],
   objects: 1,
-  others: 0,
-  lineOf: (file) => (file === '-' ? 'a: 1' : '  - 192.0.2.0/24'),
+  skippedDocuments: 0,
+  getSourceLine: (file) => (file === '-' ? 'a: 1' : '  - 192.0.2.0/24'),
 }
-const NOTHING: Findings = { problems: [], objects: 3, others: 0, lineOf: () => undefined }
+const EMPTY_REPORT: CheckReport = { problems: [], objects: 3, skippedDocuments: 0, getSourceLine: () => undefined }
 
 test('formatText prints compiler-style diagnostics with source excerpts and a summary', () => {
   const expected = `a b/pools,1.yaml:7:5: error: IPAddressPool lan spec.addresses[0]: 100% of it, twice [poolOverlap]
@@ -51,14 +51,14 @@ test('formatText prints compiler-style diagnostics with source excerpts and a su
 
 1 error and 1 warning in 1 object
 `
-  assert.equal(formatText(FINDINGS), expected)
-  assert.equal(formatText(NOTHING), 'no problems in 3 objects\n')
+  assert.equal(formatText(REPORT), expected)
+  assert.equal(formatText(EMPTY_REPORT), 'no problems in 3 objects\n')
 })
 
 test('formatJson prints each problem with its position, and the error and warning counts', () => {
-  const place = { file: 'a b/pools,1.yaml', line: 7, column: 5 }
+  const position = { file: 'a b/pools,1.yaml', line: 7, column: 5 }
   const rows = [
-    { severity: 'error', ...LAN, field: OVERLAP.field, code: 'poolOverlap', message: OVERLAP.message, ...place },
+    { severity: 'error', ...LAN, field: OVERLAP.field, code: 'poolOverlap', message: OVERLAP.message, ...position },
     {
       severity: 'warning',
       kind: '',
@@ -72,28 +72,28 @@ test('formatJson prints each problem with its position, and the error and warnin
       column: 1,
     },
   ]
-  assert.equal(formatJson(FINDINGS), `${JSON.stringify({ problems: rows, errors: 1, warnings: 1 }, null, 2)}\n`)
-  assert.deepEqual(JSON.parse(formatJson(NOTHING)), { problems: [], errors: 0, warnings: 0 })
+  assert.equal(formatJson(REPORT), `${JSON.stringify({ problems: rows, errors: 1, warnings: 1 }, null, 2)}\n`)
+  assert.deepEqual(JSON.parse(formatJson(EMPTY_REPORT)), { problems: [], errors: 0, warnings: 0 })
 })
 
 test('formatGithub prints workflow commands with separators escaped', () => {
   assert.equal(
-    formatGithub(FINDINGS),
+    formatGithub(REPORT),
     '::error file=a b/pools%2C1.yaml,line=7,col=5,title=poolOverlap::IPAddressPool lan spec.addresses[0]: 100%25 of it, twice\n' +
       '::warning file=-,line=12,col=1,title=duplicateKey::the key a stands here again\n',
   )
-  assert.equal(formatGithub(NOTHING), '')
+  assert.equal(formatGithub(EMPTY_REPORT), '')
 })
 
-const rule = (id: string, text: string) => {
+const buildRule = (id: string, text: string) => {
   return { id, shortDescription: { text }, help: { text: `Explained in docs/errors.md under ${id}.` } }
 }
-const at = (uri: string, startLine: number, startColumn: number) => [
+const buildLocations = (uri: string, startLine: number, startColumn: number) => [
   { physicalLocation: { artifactLocation: { uri }, region: { startLine, startColumn } } },
 ]
 
 test('formatSarif prints a SARIF 2.1.0 log with rules and result locations', () => {
-  const rules = [rule('duplicateKey', 'duplicate key'), rule('poolOverlap', 'pool overlap')]
+  const rules = [buildRule('duplicateKey', 'duplicate key'), buildRule('poolOverlap', 'pool overlap')]
   const text = 'IPAddressPool lan spec.addresses[0]: 100% of it, twice'
   const results = [
     {
@@ -101,27 +101,27 @@ test('formatSarif prints a SARIF 2.1.0 log with rules and result locations', () 
       ruleIndex: 1,
       level: 'error',
       message: { text },
-      locations: at('a%20b/pools%2C1.yaml', 7, 5),
+      locations: buildLocations('a%20b/pools%2C1.yaml', 7, 5),
     },
     {
       ruleId: 'duplicateKey',
       ruleIndex: 0,
       level: 'warning',
       message: { text: SYNTAX.message },
-      locations: at('stdin', 12, 1),
+      locations: buildLocations('stdin', 12, 1),
     },
   ]
   const driver = { name: 'metallb', semanticVersion: VERSION, rules }
-  assert.deepEqual(JSON.parse(formatSarif(FINDINGS)), {
+  assert.deepEqual(JSON.parse(formatSarif(REPORT)), {
     $schema: 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json',
     version: '2.1.0',
     runs: [{ tool: { driver }, columnKind: 'utf16CodeUnits', results }],
   })
-  assert.deepEqual(JSON.parse(formatSarif(NOTHING)).runs[0].results, [])
+  assert.deepEqual(JSON.parse(formatSarif(EMPTY_REPORT)).runs[0].results, [])
 })
 
 /** Requirements of SARIF 2.1.0 for the emitted objects and their values. */
-const SARIF_LAWS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
+const SARIF_REQUIREMENTS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
   ['§3.14.6: a run has a tool', ({ tool }) => typeof tool.driver === 'object'],
   ['§3.19.8: a driver has a name', ({ tool }) => tool.driver.name !== ''],
   [
@@ -152,20 +152,23 @@ const SARIF_LAWS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
   [
     '§3.4.3: uri is an RFC 3986 URI reference',
     (run) =>
-      placesOf(run).every(({ artifactLocation: { uri } }) => URL.canParse(uri, 'file:///') && !/[ \\]/.test(uri)),
+      getPhysicalLocations(run).every(
+        ({ artifactLocation: { uri } }) => URL.canParse(uri, 'file:///') && !/[ \\]/.test(uri),
+      ),
   ],
   [
     '§3.30.5, §3.30.6: lines and columns are 1-based',
-    (run) => placesOf(run).every(({ region }) => !region || (region.startLine >= 1 && region.startColumn >= 1)),
+    (run) =>
+      getPhysicalLocations(run).every(({ region }) => !region || (region.startLine >= 1 && region.startColumn >= 1)),
   ],
 ]
-type Physical = { artifactLocation: { uri: string }; region?: { startLine: number; startColumn: number } }
+type PhysicalLocation = { artifactLocation: { uri: string }; region?: { startLine: number; startColumn: number } }
 type SarifResult = {
   ruleId: string
   ruleIndex: number
   level: string
   message: { text: string }
-  locations: { physicalLocation: Physical }[]
+  locations: { physicalLocation: PhysicalLocation }[]
 }
 type SarifRun = {
   tool: { driver: { name: string; semanticVersion: string; rules: { id: string }[] } }
@@ -173,34 +176,34 @@ type SarifRun = {
   results: SarifResult[]
 }
 
-function placesOf({ results }: SarifRun): Physical[] {
+function getPhysicalLocations({ results }: SarifRun): PhysicalLocation[] {
   return results.flatMap(({ locations }) => locations.map(({ physicalLocation }) => physicalLocation))
 }
 
-const { file: _file, line: _line, column: _column, ...UNPLACED } = OVERLAP
-const WHOLE_FILE: Problem = { ...UNPLACED, file: 'a.yaml' }
-const SARIF_LOGS: Record<string, Findings> = {
-  'with problems': { ...FINDINGS, problems: [OVERLAP, SYNTAX, OVERLAP, UNPLACED, WHOLE_FILE] },
-  'with an absolute path': { ...FINDINGS, problems: [{ ...OVERLAP, file: '/a b/x%.yaml' }] },
-  'without problems': NOTHING,
+const { file: _file, getLine: _line, column: _column, ...WITHOUT_POSITION } = OVERLAP
+const WHOLE_FILE: Problem = { ...WITHOUT_POSITION, file: 'a.yaml' }
+const SARIF_LOGS: Record<string, CheckReport> = {
+  'with problems': { ...REPORT, problems: [OVERLAP, SYNTAX, OVERLAP, WITHOUT_POSITION, WHOLE_FILE] },
+  'with an absolute path': { ...REPORT, problems: [{ ...OVERLAP, file: '/a b/x%.yaml' }] },
+  'without problems': EMPTY_REPORT,
 }
 for (const [name, findings] of Object.entries(SARIF_LOGS)) {
-  for (const [law, holds] of SARIF_LAWS) {
-    test(`formatSarif output ${name} satisfies SARIF ${law}`, () => {
+  for (const [requirement, isSatisfied] of SARIF_REQUIREMENTS) {
+    test(`formatSarif output ${name} satisfies SARIF ${requirement}`, () => {
       const { version, runs }: { version: string; runs: SarifRun[] } = JSON.parse(formatSarif(findings))
       assert.equal(version, '2.1.0')
       assert.equal(runs.length, 1)
-      assert.ok(runs.every(holds))
+      assert.ok(runs.every(isSatisfied))
     })
   }
 }
 
 test('formatSarif converts an absolute path to a file URI', () => {
-  const text = formatSarif({ ...FINDINGS, problems: [{ ...OVERLAP, file: '/a b/x.yaml' }] })
+  const text = formatSarif({ ...REPORT, problems: [{ ...OVERLAP, file: '/a b/x.yaml' }] })
   assert.match(text, /"uri": "file:\/\/\/a%20b\/x\.yaml"/)
 })
 
-const LINES: readonly (readonly [string, string, number, string])[] = [
+const EXCERPT_CASES: readonly (readonly [string, string, number, string])[] = [
   ['keeps the caret aligned after a tab', 'a:\tb', 4, '  7 | a: b\n    |    ^\n'],
   [
     'shows a line of 100 characters in full',
@@ -230,9 +233,14 @@ const LINES: readonly (readonly [string, string, number, string])[] = [
   ],
   ['replaces terminal control characters', 'a: \u009b31m\u202e', 1, '  7 | a: \ufffd31m\ufffd\n    | ^\n'],
 ]
-for (const [name, line, column, expected] of LINES) {
+for (const [name, line, column, expected] of EXCERPT_CASES) {
   test(`formatText source excerpt ${name}`, () => {
-    const text = formatText({ problems: [{ ...OVERLAP, column }], objects: 1, others: 0, lineOf: () => line })
+    const text = formatText({
+      problems: [{ ...OVERLAP, column }],
+      objects: 1,
+      skippedDocuments: 0,
+      getSourceLine: () => line,
+    })
     assert.equal(text.slice(text.indexOf('\n') + 1, text.indexOf('\n\n') + 1), expected)
   })
 }
@@ -242,8 +250,8 @@ test('formatText never shows the source lines of a Secret', () => {
   const text = formatText({
     problems: [{ ...OVERLAP, object }],
     objects: 1,
-    others: 0,
-    lineOf: () => 'data: {key: s3cr3t}',
+    skippedDocuments: 0,
+    getSourceLine: () => 'data: {key: s3cr3t}',
   })
   assert.doesNotMatch(text, /s3cr3t/)
 })

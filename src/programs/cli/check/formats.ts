@@ -4,12 +4,18 @@ import { isAbsolute, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Problem } from '../../../lib/problem.ts'
 import { VERSION } from '../../../lib/version.ts'
-import { printable } from '../../daemon/text-table.ts'
-import { json } from '../exit.ts'
-import { count } from '../sections.ts'
-import { countsOf, type Findings, type Format, type OutputFormat, sentenceOf } from './report.ts'
+import { sanitizeForTerminal } from '../../daemon/text-table.ts'
+import { formatJsonOutput } from '../exit.ts'
+import { formatCount } from '../sections.ts'
+import {
+  type CheckReport,
+  countBySeverity,
+  formatProblemLine,
+  type OutputFormat,
+  type ReportFormatter,
+} from './report.ts'
 
-export const FORMATS: Readonly<Record<OutputFormat, Format>> = {
+export const REPORT_FORMATTERS: Readonly<Record<OutputFormat, ReportFormatter>> = {
   text: formatText,
   json: formatJson,
   sarif: formatSarif,
@@ -17,48 +23,51 @@ export const FORMATS: Readonly<Record<OutputFormat, Format>> = {
 }
 
 /** Maximum width of a source excerpt. Longer lines are trimmed to the part around the problem's column. */
-const WIDTH = 100
-const BEFORE = 40
+const MAX_EXCERPT_COLUMNS = 100
+const EXCERPT_LEADING_COLUMNS = 40
 
 /**
  * Formats problems as human-readable compiler-style diagnostics (`file:line:column`), so that editors can jump to them.
  */
-function formatText({ problems, objects, others, lineOf }: Findings): string {
-  const blocks = problems.map((problem) => `${headline(problem)}\n${excerpt(problem, lineOf)}`)
-  return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${sum(problems, objects)}${passedOver(others)}\n`
+function formatText({ problems, objects, skippedDocuments, getSourceLine }: CheckReport): string {
+  const blocks = problems.map((problem) => `${formatHeadline(problem)}\n${formatExcerpt(problem, getSourceLine)}`)
+  return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
 }
 
-function headline(problem: Problem): string {
-  const { file, line, column, severity, code } = problem
-  const place = [file ?? '', line, column].filter((part) => part !== undefined && part !== '').join(':')
-  return `${place === '' ? '' : `${printable(place)}: `}${severity}: ${sentenceOf(problem)} [${code}]`
+function formatHeadline(problem: Problem): string {
+  const { file, getLine, column, severity, code } = problem
+  const position = [file ?? '', getLine, column].filter((part) => part !== undefined && part !== '').join(':')
+  return `${position === '' ? '' : `${sanitizeForTerminal(position)}: `}${severity}: ${formatProblemLine(problem)} [${code}]`
 }
 
-function excerpt({ object, file, line, column = 1 }: Problem, lineOf: Findings['lineOf']): string {
-  const whole = file === undefined || line === undefined || object.kind === 'Secret' ? undefined : lineOf(file, line)
-  if (whole === undefined) return ''
-  const text = masked(whole)
-  const start = text.length <= WIDTH ? 0 : Math.max(0, column - 1 - BEFORE)
-  const cut = start > 0 ? '…' : ''
-  const shown = `${cut}${printable(text.slice(start, start + WIDTH))}${start + WIDTH < text.length ? '…' : ''}`
-  const margin = String(line)
-  const mark = ' '.repeat(cut.length + column - 1 - start)
+function formatExcerpt({ object, file, getLine, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
+  const sourceLine =
+    file === undefined || getLine === undefined || object.kind === 'Secret' ? undefined : lineOf(file, getLine)
+  if (sourceLine === undefined) return ''
+  const text = redactPasswords(sourceLine)
+  const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, column - 1 - EXCERPT_LEADING_COLUMNS)
+  const ellipsis = start > 0 ? '…' : ''
+  const shown = `${ellipsis}${sanitizeForTerminal(text.slice(start, start + MAX_EXCERPT_COLUMNS))}${start + MAX_EXCERPT_COLUMNS < text.length ? '…' : ''}`
+  const margin = String(getLine)
+  const mark = ' '.repeat(ellipsis.length + column - 1 - start)
   return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
 }
 
 /** Redacts passwords in a source line, because the output is retained in CI logs. */
-function masked(line: string): string {
+function redactPasswords(line: string): string {
   const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
   return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
 }
 
-function sum(problems: readonly Problem[], objects: number): string {
-  const { errors, warnings } = countsOf(problems)
-  const parts = [count(errors, 'error'), count(warnings, 'warning')].filter((part) => !part.startsWith('0 '))
-  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${count(objects, 'object')}`
+function formatSummary(problems: readonly Problem[], objects: number): string {
+  const { errors, warnings } = countBySeverity(problems)
+  const parts = [formatCount(errors, 'error'), formatCount(warnings, 'warning')].filter(
+    (part) => !part.startsWith('0 '),
+  )
+  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatCount(objects, 'object')}`
 }
 
-function passedOver(others: number): string {
+function formatSkippedCount(others: number): string {
   if (others === 0) return ''
   return `; ${others === 1 ? 'a document that is no Kubernetes object was' : `${others} documents that are no Kubernetes objects were`} passed over`
 }
@@ -67,44 +76,48 @@ function passedOver(others: number): string {
  * Formats problems as one JSON object. For a problem without a source position, `file` is '' and `line` and `column`
  * are 0.
  */
-function formatJson({ problems }: Findings): string {
-  const rows = problems.map(({ severity, object, field, code, message, file = '', line = 0, column = 0 }) => {
-    return { severity, ...object, field, code, message, file, line, column }
+function formatJson({ problems }: CheckReport): string {
+  const rows = problems.map(({ severity, object, field, code, message, file = '', getLine = 0, column = 0 }) => {
+    return { severity, ...object, field, code, message, file, line: getLine, column }
   })
-  return json({ problems: rows, ...countsOf(problems) })
+  return formatJsonOutput({ problems: rows, ...countBySeverity(problems) })
 }
 
-const SCHEMA = 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json'
+const SARIF_SCHEMA_URL = 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json'
 
 /**
  * Formats problems as a SARIF 2.1.0 (OASIS) log with a single run, for code scanning tools. `rules` lists the reported
  * codes in alphabetical order.
  */
-function formatSarif({ problems }: Findings): string {
+function formatSarif({ problems }: CheckReport): string {
   const codes = [...new Set(problems.map(({ code }) => code))].toSorted()
   const indexes = new Map(codes.map((code, index) => [code, index]))
   const run = {
-    tool: { driver: { name: 'metallb', semanticVersion: VERSION, rules: codes.map(ruleOf) } },
+    tool: { driver: { name: 'metallb', semanticVersion: VERSION, rules: codes.map(toSarifRule) } },
     columnKind: 'utf16CodeUnits', // This is the unit of the reported columns (SARIF §3.14.17).
-    results: problems.map((problem) => resultOf(problem, indexes.get(problem.code) ?? -1)),
+    results: problems.map((problem) => toSarifResult(problem, indexes.get(problem.code) ?? -1)),
   }
-  return json({ $schema: SCHEMA, version: '2.1.0', runs: [run] })
+  return formatJsonOutput({ $schema: SARIF_SCHEMA_URL, version: '2.1.0', runs: [run] })
 }
 
-function ruleOf(code: string): object {
-  const words = code.replaceAll(/[A-Z]+/g, (letters) => ` ${letters.toLowerCase()}`)
-  return { id: code, shortDescription: { text: words }, help: { text: `Explained in docs/errors.md under ${code}.` } }
+function toSarifRule(code: string): object {
+  const description = code.replaceAll(/[A-Z]+/g, (letters) => ` ${letters.toLowerCase()}`)
+  return {
+    id: code,
+    shortDescription: { text: description },
+    help: { text: `Explained in docs/errors.md under ${code}.` },
+  }
 }
 
-function resultOf(problem: Problem, ruleIndex: number): object {
-  const { code, severity, file, line, column } = problem
-  const region = line === undefined ? {} : { region: { startLine: line, startColumn: column ?? 1 } }
-  const physicalLocation = { artifactLocation: { uri: uriOf(file ?? '') }, ...region }
+function toSarifResult(problem: Problem, ruleIndex: number): object {
+  const { code, severity, file, getLine, column } = problem
+  const region = getLine === undefined ? {} : { region: { startLine: getLine, startColumn: column ?? 1 } }
+  const physicalLocation = { artifactLocation: { uri: toSarifUri(file ?? '') }, ...region }
   return {
     ruleId: code,
     ruleIndex,
     level: severity,
-    message: { text: sentenceOf(problem) },
+    message: { text: formatProblemLine(problem) },
     locations: file === undefined ? [] : [{ physicalLocation }],
   }
 }
@@ -113,7 +126,7 @@ function resultOf(problem: Problem, ruleIndex: number): object {
  * Converts a path to a SARIF artifact URI (SARIF §3.4.3): a relative reference, which the consumer resolves against the
  * checkout, or a file URI.
  */
-function uriOf(file: string): string {
+function toSarifUri(file: string): string {
   if (file === '-') return 'stdin'
   if (isAbsolute(file)) return pathToFileURL(file).href
   return file.split(sep).map(encodeURIComponent).join('/')
@@ -123,23 +136,25 @@ function uriOf(file: string): string {
  * Formats problems as GitHub Actions workflow commands, which appear as annotations on the changed lines. Returns an
  * empty string if there are no problems.
  */
-function formatGithub({ problems }: Findings): string {
-  return problems.map((problem) => `${commandOf(problem)}\n`).join('')
+function formatGithub({ problems }: CheckReport): string {
+  return problems.map((problem) => `${formatWorkflowCommand(problem)}\n`).join('')
 }
 
-function commandOf(problem: Problem): string {
-  const { severity, file, line, column, code } = problem
-  const properties = Object.entries({ file, line, col: column, title: code })
-  const given = properties.flatMap(([key, value]) => (value === undefined ? [] : `${key}=${property(String(value))}`))
-  return `::${severity} ${given.join(',')}::${data(sentenceOf(problem))}`
+function formatWorkflowCommand(problem: Problem): string {
+  const { severity, file, getLine, column, code } = problem
+  const properties = Object.entries({ file, line: getLine, col: column, title: code })
+  const pairs = properties.flatMap(([key, value]) =>
+    value === undefined ? [] : `${key}=${escapeWorkflowProperty(String(value))}`,
+  )
+  return `::${severity} ${pairs.join(',')}::${escapeWorkflowData(formatProblemLine(problem))}`
 }
 
 /** Escapes the characters that the GitHub Actions runner decodes in the message of a workflow command. */
-function data(text: string): string {
+function escapeWorkflowData(text: string): string {
   return text.replaceAll('%', '%25').replaceAll('\r', '%0D').replaceAll('\n', '%0A')
 }
 
 /** Escapes a property value of a workflow command, including the separators `:` and `,`. */
-function property(text: string): string {
-  return data(text).replaceAll(':', '%3A').replaceAll(',', '%2C')
+function escapeWorkflowProperty(text: string): string {
+  return escapeWorkflowData(text).replaceAll(':', '%3A').replaceAll(',', '%2C')
 }

@@ -1,92 +1,103 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asFiles, type Case, OPTIONS, testCases } from '../../../../test/check/warnings.ts'
-import { bgp, core, globalService, l2, pool as poolOf } from '../../../../test/model/objects.ts'
+import {
+  DEFAULT_CHECK_OPTIONS,
+  runWarningCases,
+  toLoadedManifests,
+  type WarningCase,
+} from '../../../../test/check/warnings.ts'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildGlobalService,
+  buildL2Advertisement,
+  buildPoolObject as poolOf,
+} from '../../../../test/model/objects.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { collectProblems } from './collect.ts'
 
-const web = (spec: object = {}) => {
-  return core(
+const buildWebService = (spec: object = {}) => {
+  return buildCoreObject(
     'Service',
     'web',
     { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec } },
     { namespace: 'default' },
   )
 }
-const marked = (value: string, autoAssign = false): KubeObject => {
+const buildAnnotatedPool = (value: string, autoAssign = false): KubeObject => {
   const { metadata, ...rest } = poolOf('anycast', ['203.0.113.0/28'], { autoAssign })
   return { ...rest, metadata: { ...metadata, annotations: { 'fleet.metallb.io/shared': value } } }
 }
-const shared = marked('true')
-const one = globalService('web', { address: '203.0.113.10' })
+const sharedPool = buildAnnotatedPool('true')
+const globalWeb = buildGlobalService('web', { address: '203.0.113.10' })
 const GLOBAL = 'GlobalService/web'
 
-const CASES: readonly Case[] = [
+const CASES: readonly WarningCase[] = [
   [
     'check accepts a GlobalService with a Service, a shared pool and a BGPAdvertisement',
-    [one, web(), shared, bgp('b')],
+    [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b')],
     [],
   ],
   [
     'check warns about a GlobalService without a Service',
-    [one, shared, bgp('b')],
+    [globalWeb, sharedPool, buildBgpAdvertisement('b')],
     [`${GLOBAL} metadata.name memberMissing`],
   ],
   [
     'check warns about a GlobalService whose Service is in another namespace',
-    [one, core('Service', 'web', { spec: {} }), shared, bgp('b')],
+    [globalWeb, buildCoreObject('Service', 'web', { spec: {} }), sharedPool, buildBgpAdvertisement('b')],
     [`${GLOBAL} metadata.name memberMissing`],
   ],
   [
     'check warns about a GlobalService whose Service is not a LoadBalancer',
-    [one, web({ type: 'ClusterIP' }), shared, bgp('b')],
+    [globalWeb, buildWebService({ type: 'ClusterIP' }), sharedPool, buildBgpAdvertisement('b')],
     [`${GLOBAL} metadata.name memberWithoutAddress`],
   ],
   [
     'check warns about a GlobalService address outside all pools',
-    [one, web(), poolOf('lan', ['192.0.2.0/24']), bgp('b')],
+    [globalWeb, buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildBgpAdvertisement('b')],
     [`${GLOBAL} spec.address addressInNoPool`],
   ],
   [
     'check warns about a GlobalService address in a pool that is not marked as shared',
-    [one, web(), poolOf('lan', ['203.0.113.0/24']), bgp('b')],
+    [globalWeb, buildWebService(), poolOf('lan', ['203.0.113.0/24']), buildBgpAdvertisement('b')],
     [`${GLOBAL} spec.address poolNotShared`],
   ],
   [
     'check treats a pool as not shared unless its shared annotation is "true"',
-    [one, web(), marked('yes'), bgp('b')],
+    [globalWeb, buildWebService(), buildAnnotatedPool('yes'), buildBgpAdvertisement('b')],
     [`${GLOBAL} spec.address poolNotShared`],
   ],
   [
     'check warns about a GlobalService address that has only an L2Advertisement',
-    [one, web(), shared, l2('l')],
+    [globalWeb, buildWebService(), sharedPool, buildL2Advertisement('l')],
     [`${GLOBAL} spec.address needsBgp`],
   ],
   [
     'check warns about a GlobalService address when the BGPAdvertisement selects another pool',
-    [one, web(), shared, bgp('b', { ipAddressPools: ['lan'] })],
+    [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b', { ipAddressPools: ['lan'] })],
     [`${GLOBAL} spec.address needsBgp`],
   ],
   [
     'check warns about a shared pool with autoAssign enabled',
-    [marked('true', true)],
+    [buildAnnotatedPool('true', true)],
     ['IPAddressPool/anycast spec.autoAssign sharedPoolAssigns'],
   ],
-  ['check skips the GlobalService validates when the manifests contain no pools', [one], []],
+  ['check skips the GlobalService validates when the manifests contain no pools', [globalWeb], []],
   [
     'check accepts a GlobalService without an address',
-    [globalService('web'), web(), poolOf('lan', ['192.0.2.0/24']), l2('l')],
+    [buildGlobalService('web'), buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildL2Advertisement('l')],
     [],
   ],
   [
     'check warns when the GlobalService address and the Service have different IP families',
-    [one, web({ ipFamilies: ['IPv6'] }), shared, bgp('b')],
+    [globalWeb, buildWebService({ ipFamilies: ['IPv6'] }), sharedPool, buildBgpAdvertisement('b')],
     ['Service/web spec.type familyMismatch'],
   ],
   [
     'check reports a schema error for a GlobalService address that is not an IP address',
-    [globalService('web', { address: 'web.example.com' }), web()],
+    [buildGlobalService('web', { address: 'web.example.com' }), buildWebService()],
     [`error ${GLOBAL} spec.address schema`],
   ],
 ]
@@ -100,10 +111,13 @@ const CODES = [
   'familyMismatch',
   'schema',
 ]
-testCases(collectProblems, CODES, { cases: CASES })
+runWarningCases(collectProblems, CODES, { cases: CASES })
 
 test('the poolNotShared warning names the annotation to set', () => {
-  const found = collectProblems(asFiles([one, web(), poolOf('lan', ['203.0.113.0/24']), bgp('b')]), OPTIONS)
+  const found = collectProblems(
+    toLoadedManifests([globalWeb, buildWebService(), poolOf('lan', ['203.0.113.0/24']), buildBgpAdvertisement('b')]),
+    DEFAULT_CHECK_OPTIONS,
+  )
   const { message = '' } = found.find(({ code }) => code === 'poolNotShared') ?? {}
   assert.match(
     message,

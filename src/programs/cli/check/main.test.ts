@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Fault } from '../../../lib/fault.ts'
-import { type CheckOptions, check } from './main.ts'
+import { OperationalError } from '../../../lib/fault.ts'
+import { type CheckOptions, runCheck } from './main.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const OPTIONS: CheckOptions = {
@@ -19,26 +19,30 @@ const OPTIONS: CheckOptions = {
   serviceNetwork: [],
 }
 
-async function within<T>(text: string, look: (file: string) => Promise<T>): Promise<T> {
+async function withTempFile<T>(text: string, callback: (file: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-check-'))
   const file = join(directory, 'a.yaml')
   try {
     writeFileSync(file, text)
-    return await look(file)
+    return await callback(file)
   } finally {
     rmSync(directory, { recursive: true })
   }
 }
 
-function metallb(kind: string, name: string, spec: string): string {
+function buildManifest(kind: string, name: string, spec: string): string {
   const version = kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'
   return `apiVersion: metallb.io/${version}\nkind: ${kind}\nmetadata:\n  name: ${name}\nspec: ${spec}\n---\n`
 }
 
-const POOL = metallb('IPAddressPool', 'lan', '{addresses: [192.0.2.0/24]}')
-const PEER = metallb('BGPPeer', 'tor', '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, bfdProfile: fast}')
-const TO_PEER = metallb('BGPAdvertisement', 'b', '{communities: [gold]}')
-const SECRET = metallb(
+const POOL = buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.0/24]}')
+const PEER = buildManifest(
+  'BGPPeer',
+  'tor',
+  '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, bfdProfile: fast}',
+)
+const BGP_ADVERTISEMENT = buildManifest('BGPAdvertisement', 'b', '{communities: [gold]}')
+const PEER_WITH_SECRET = buildManifest(
   'BGPPeer',
   'tor',
   '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, passwordSecret: {name: bgp}}',
@@ -50,27 +54,28 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
   ['check warns about a pool without an advertisement', POOL, ['4:3 warning unadvertisedPool']],
   [
     'check only warns about a missing BFDProfile and community alias, which another file may define',
-    POOL + PEER + TO_PEER,
+    POOL + PEER + BGP_ADVERTISEMENT,
     ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
   ],
   [
     'check only warns about a missing Secret, which another file may define',
-    POOL + SECRET + metallb('BGPAdvertisement', 'b', '{}'),
+    POOL + PEER_WITH_SECRET + buildManifest('BGPAdvertisement', 'b', '{}'),
     ['11:82 warning unknownSecret'],
   ],
   [
     'check does not report an invalid pool as missing or unadvertised',
-    metallb('IPAddressPool', 'lan', '{addresses: 7}') + metallb('L2Advertisement', 'l', '{ipAddressPools: [lan]}'),
+    buildManifest('IPAddressPool', 'lan', '{addresses: 7}') +
+      buildManifest('L2Advertisement', 'l', '{ipAddressPools: [lan]}'),
     ['5:8 error schema'],
   ],
   [
     'check does not report a pool as unadvertised when an invalid advertisement may select it',
-    POOL + metallb('L2Advertisement', 'l', '{ipAddressPools: 7}'),
+    POOL + buildManifest('L2Advertisement', 'l', '{ipAddressPools: 7}'),
     ['11:8 error schema'],
   ],
   [
     'check reports configuration errors and lint warnings in one run',
-    metallb('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
+    buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
     [
       '4:3 warning unadvertisedPool',
       '5:20 error invalidAddress',
@@ -80,7 +85,7 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
   ],
   [
     'check warns about duplicate keys when a --- separator is missing',
-    POOL.replace('---\n', '') + metallb('L2Advertisement', 'l', '{}'),
+    POOL.replace('---\n', '') + buildManifest('L2Advertisement', 'l', '{}'),
     ['6:1 warning duplicateKey', '9:3 warning advertisesNoPool'],
   ],
   [
@@ -90,7 +95,7 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
   ],
   [
     'check rejects annotations outside metadata, as kubectl does',
-    `${POOL}${metallb('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
+    `${POOL}${buildManifest('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
     ['16:1 error unknownField'],
   ],
   [
@@ -105,7 +110,7 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
   ],
   [
     'check rejects the obsolete AddressPool kind',
-    metallb('AddressPool', 'lan', '{protocol: layer2}'),
+    buildManifest('AddressPool', 'lan', '{protocol: layer2}'),
     ['2:1 error unknownKind'],
   ],
   ['check reports invalid YAML', '- metallb.io: [', ['1:16 error notYaml']],
@@ -118,38 +123,41 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
 ]
 for (const [name, text, expected] of CASES) {
   test(name, () =>
-    within(text, async (file) => {
-      const { text: json, status } = await check([file], { ...OPTIONS, output: 'json' })
+    withTempFile(text, async (file) => {
+      const { text: json, status } = await runCheck([file], { ...OPTIONS, output: 'json' })
       const { problems }: { problems: Record<string, string>[] } = JSON.parse(json)
       const found = problems.map(({ line, column, severity, code }) => `${line}:${column} ${severity} ${code}`)
       assert.deepEqual(found, expected)
       assert.equal(status, expected.some((row) => row.includes('error')) ? 1 : 0)
-      const strict = await check([file], { ...OPTIONS, strict: true })
+      const strict = await runCheck([file], { ...OPTIONS, strict: true })
       assert.equal(strict.status, expected.length > 0 ? 1 : 0)
     }),
   )
 }
 
 test('check rejects an invalid --pod-network with an error that shows the expected format', async () => {
-  await assert.rejects(check([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
-    return thrown instanceof Fault && /--pod-network "10\.244" is no prefix; write one/.test(thrown.message)
+  await assert.rejects(runCheck([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
+    return thrown instanceof OperationalError && /--pod-network "10\.244" is no prefix; write one/.test(thrown.message)
   })
 })
 
 test('check lists at most 100 similar problems and counts the rest', () =>
-  within(metallb('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
-    const { text } = await check([file], OPTIONS)
+  withTempFile(buildManifest('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
+    const { text } = await runCheck([file], OPTIONS)
     assert.equal(text.match(/\[invalidAddress\]/g)?.length, 100)
     assert.match(text, /\(and 50 more of this sort in this object\)/)
   }))
 
-function run(args: readonly string[], input = ''): { status: number | null; stdout: string; stderr: string } {
+function runCheckCommand(
+  args: readonly string[],
+  input = '',
+): { status: number | null; stdout: string; stderr: string } {
   return spawnSync(join(ROOT, 'bin/metallb'), ['check', ...args], { cwd: ROOT, encoding: 'utf8', input })
 }
 
 for (const name of ['basics', 'basics-bgp', 'basics-health', 'basics-ingress', 'basics-interface']) {
   test(`check --strict finds no problems in examples/${name}`, () => {
-    const { status, stdout } = run(['--strict', `examples/${name}`])
+    const { status, stdout } = runCheckCommand(['--strict', `examples/${name}`])
     assert.match(stdout, /^no problems in \d+ objects?\n$/)
     assert.equal(status, 0)
   })
@@ -206,10 +214,10 @@ const COMMANDS: readonly (readonly [string, readonly string[], string, number, R
   ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
   ['help', ['--help'], '', 0, /^Usage: metallb check/],
 ]
-for (const [name, args, input, status, said] of COMMANDS) {
+for (const [name, args, input, status, expectedOutput] of COMMANDS) {
   test(`metallb check ${name}`, () => {
-    const result = run(args, input)
-    assert.match(status === 2 ? result.stderr : result.stdout, said)
+    const result = runCheckCommand(args, input)
+    assert.match(status === 2 ? result.stderr : result.stdout, expectedOutput)
     assert.equal(status === 2 ? result.stdout : result.stderr, '')
     assert.equal(result.status, status)
   })
@@ -217,10 +225,13 @@ for (const [name, args, input, status, said] of COMMANDS) {
 
 test('check and simulate both warn about objects in another namespace unless --namespace is set', () => {
   const input = POOL.replace('lan', 'lan\n  namespace: lb')
-  const complains = (...args: readonly string[]) => {
+  const warnsAboutNamespace = (...args: readonly string[]) => {
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })
     return /only counts? in metallb-system.*--namespace/.test(stdout)
   }
-  assert.deepEqual([complains('check'), complains('simulate')], [true, true])
-  assert.deepEqual([complains('check', '--namespace=lb'), complains('simulate', '--namespace=lb')], [false, false])
+  assert.deepEqual([warnsAboutNamespace('check'), warnsAboutNamespace('simulate')], [true, true])
+  assert.deepEqual(
+    [warnsAboutNamespace('check', '--namespace=lb'), warnsAboutNamespace('simulate', '--namespace=lb')],
+    [false, false],
+  )
 })

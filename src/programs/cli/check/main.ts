@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
-import type { CheckCode } from '../../../advice/warnings/codes.ts'
+import type { LintCode } from '../../../advice/warnings/codes.ts'
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
-import { parseCidr, rangeOf } from '../../../lib/prefix.ts'
-import { generalProblem, type Problem } from '../../../lib/problem.ts'
+import { cidrToRange, parseCidr } from '../../../lib/prefix.ts'
+import { createGeneralProblem, type Problem } from '../../../lib/problem.ts'
 import { OTHER_DOCUMENTS } from '../../../manifests/mixed.ts'
-import { gather, type ManifestObjects } from '../../../manifests/objects.ts'
+import { type ManifestObjects, mergeManifestFiles } from '../../../manifests/objects.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
-import { EXIT, type Printout, usage } from '../exit.ts'
-import { readFiles, USUAL_NAMESPACE } from '../paths.ts'
-import { clustersIn, PERHAPS_ELSEWHERE, withDuplicatesJudged, withOverlapsJudged } from './clusters.ts'
-import { byPlace, collectProblems } from './collect.ts'
-import { FORMATS } from './formats.ts'
-import { countsOf, type OutputFormat } from './report.ts'
+import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit.ts'
+import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../paths.ts'
+import {
+  CROSS_FILE_CODES,
+  downgradeCrossDirectoryOverlaps,
+  downgradeCrossFileDuplicates,
+  groupFilesByCluster,
+} from './clusters.ts'
+import { collectProblems, compareByPosition } from './collect.ts'
+import { REPORT_FORMATTERS } from './formats.ts'
+import { countBySeverity, type OutputFormat } from './report.ts'
 
 export type CheckOptions = Readonly<{
   output: OutputFormat
@@ -34,37 +39,47 @@ export type CheckOptions = Readonly<{
  * Runs `metallb check` on the given paths and returns the formatted report and the exit code. Throws an
  * OperationalError if an argument is invalid or a path cannot be read.
  */
-export async function check(paths: readonly string[], options: CheckOptions): Promise<Printout> {
+export async function runCheck(paths: readonly string[], options: CheckOptions): Promise<CommandOutput> {
   const { lbClass: classes, cluster: isInPod = false, kubeconfig = '', stdinName = '-' } = options
-  const networks = [...networksOf('Pod', options.podNetwork), ...networksOf('Service', options.serviceNetwork)]
-  const beside = isInPod || kubeconfig !== '' ? await import('./live.ts') : null
-  const live = await beside?.readCluster({
+  const networks = [
+    ...parseClusterNetworks('Pod', options.podNetwork),
+    ...parseClusterNetworks('Service', options.serviceNetwork),
+  ]
+  const liveModule = isInPod || kubeconfig !== '' ? await import('./live.ts') : null
+  const live = await liveModule?.listLiveObjects({
     kubeconfig,
-    namespace: options.namespace || (isInPod ? '' : USUAL_NAMESPACE),
+    namespace: options.namespace || (isInPod ? '' : DEFAULT_METALLB_NAMESPACE),
   })
-  const { files, namespace } = await readFiles(paths, {
+  const { files, namespace } = await loadManifests(paths, {
     namespace: live?.namespace ?? (options.namespace || null),
     stdinName,
   })
-  const clusters = live ? [files] : clustersIn(files)
+  const clusters = live ? [files] : groupFilesByCluster(files)
   const found = clusters
     .flatMap((cluster) => {
-      const rules = { namespace, classes, networks }
-      if (beside && live) return beside.problemsBeside(gather(cluster), live.objects, rules)
-      const problems = collectProblems(gather(cluster), rules)
-      return withOverlapsJudged(withDuplicatesJudged(problems, cluster), cluster, namespace)
+      const collectOptions = { namespace, classes, networks }
+      if (liveModule && live)
+        return liveModule.checkAgainstCluster(mergeManifestFiles(cluster), live.objects, collectOptions)
+      const problems = collectProblems(mergeManifestFiles(cluster), collectOptions)
+      return downgradeCrossDirectoryOverlaps(downgradeCrossFileDuplicates(problems, cluster), cluster, namespace)
     })
-    .filter(({ code }) => clusters.length === 1 || !PERHAPS_ELSEWHERE.has(code))
-    .toSorted(byPlace)
-  const all = gather(files)
-  const { entries, ignored, lineOf } = all
-  const elsewhere = options.namespace || live || namespace === USUAL_NAMESPACE ? [] : allElsewhere(all)
+    .filter(({ code }) => clusters.length === 1 || !CROSS_FILE_CODES.has(code))
+    .toSorted(compareByPosition)
+  const all = mergeManifestFiles(files)
+  const { entries, ignored, getLine } = all
+  const namespaceWarnings =
+    options.namespace || live || namespace === DEFAULT_METALLB_NAMESPACE ? [] : warnAboutNamespace(all)
   const others = ignored.get(OTHER_DOCUMENTS) ?? 0
   const isEmpty = entries.length === 0 && ignored.size === (others > 0 ? 1 : 0) && found.length === 0
-  const problems = isEmpty ? [nothingFound(paths)] : [...elsewhere, ...found]
-  const text = FORMATS[options.output]({ problems, objects: entries.length, others, lineOf })
-  const { errors, warnings } = countsOf(problems)
-  return { text, status: errors > 0 || (options.strict && warnings > 0) ? EXIT.refused : EXIT.fine }
+  const problems = isEmpty ? [createNothingFoundWarning(paths)] : [...namespaceWarnings, ...found]
+  const text = REPORT_FORMATTERS[options.output]({
+    problems,
+    objects: entries.length,
+    skippedDocuments: others,
+    getSourceLine: getLine,
+  })
+  const { errors, warnings } = countBySeverity(problems)
+  return { text, status: errors > 0 || (options.strict && warnings > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok }
 }
 
 /**
@@ -72,10 +87,10 @@ export async function check(paths: readonly string[], options: CheckOptions): Pr
  * ignore them unless --namespace is set. The objects are still validated, because MetalLB may be installed in that
  * namespace.
  */
-function allElsewhere({ entries, locate }: ManifestObjects): readonly Problem[] {
+function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Problem[] {
   const object = entries.find(({ ref }) => METALLB_KINDS.has(ref.kind) && ref.kind !== 'GlobalService')?.ref
   if (!object) return []
-  const message = `all metallb.io objects are in namespace ${object.namespace} but only count in ${USUAL_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
+  const message = `all metallb.io objects are in namespace ${object.namespace} but only count in ${DEFAULT_METALLB_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
   return [
     locate({
       severity: 'warning',
@@ -92,16 +107,18 @@ function allElsewhere({ entries, locate }: ManifestObjects): readonly Problem[] 
  * Creates the warning that the paths contain no Kubernetes objects. Without it, a wrong path would look like a
  * successful check.
  */
-function nothingFound(paths: readonly string[]): Problem {
+function createNothingFoundWarning(paths: readonly string[]): Problem {
   const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
   const message = `no Kubernetes object was found in ${where}; name files, or directories with *.yaml, *.yml or *.json`
-  return generalProblem('warning', 'nothingFound' satisfies CheckCode, message)
+  return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, message)
 }
 
-function networksOf(use: ClusterNetwork['use'], texts: readonly string[]): readonly ClusterNetwork[] {
+function parseClusterNetworks(use: ClusterNetwork['use'], texts: readonly string[]): readonly ClusterNetwork[] {
   return texts.map((text) => {
     const cidr = parseCidr(text)
-    if (cidr) return { use, text, range: rangeOf(cidr) }
-    throw usage(`--${use.toLowerCase()}-network ${JSON.stringify(text)} is no prefix; write one such as 10.244.0.0/16`)
+    if (cidr) return { use, text, range: cidrToRange(cidr) }
+    throw createUsageError(
+      `--${use.toLowerCase()}-network ${JSON.stringify(text)} is no prefix; write one such as 10.244.0.0/16`,
+    )
   })
 }

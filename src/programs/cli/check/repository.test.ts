@@ -5,28 +5,28 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { check } from './main.ts'
+import { runCheck } from './main.ts'
 
 const OPTIONS = { strict: false, lbClass: [], podNetwork: [], serviceNetwork: [] }
 
-function metallb(kind: string, metadata: string, spec: string): string {
+function buildManifest(kind: string, metadata: string, spec: string): string {
   return `apiVersion: metallb.io/v1beta1\nkind: ${kind}\nmetadata: {${metadata}}\nspec: ${spec}\n---\n`
 }
 
-const pool = (name: string, addresses: string) =>
-  metallb('IPAddressPool', `name: ${name}`, `{addresses: [${addresses}]}`)
-const L2 = metallb('L2Advertisement', 'name: all', '{}')
+const buildPoolYaml = (name: string, addresses: string) =>
+  buildManifest('IPAddressPool', `name: ${name}`, `{addresses: [${addresses}]}`)
+const L2 = buildManifest('L2Advertisement', 'name: all', '{}')
 const NAMESPACE = 'apiVersion: v1\nkind: Namespace\nmetadata: {name: apps}\n'
-const service = (annotations: string, more = '') =>
+const buildServiceYaml = (annotations: string, more = '') =>
   `apiVersion: v1\nkind: Service\nmetadata: {name: web, annotations: {${annotations}}}\nspec: {type: LoadBalancer, ports: [{port: 80}]${more}}\n`
 const OTHERS = ['Secret', 'ConfigMap', 'Service']
   .map((kind) => `apiVersion: v1\nkind: ${kind}\nmetadata: {name: app}\n---\n`)
   .join('')
-const peer = (name: string) =>
+const buildPeerYaml = (name: string) =>
   `apiVersion: metallb.io/v1beta2\nkind: BGPPeer\nmetadata: {name: ${name}, namespace: metallb-system}\nspec: {myASN: 64500, peerASN: 64501, peerAddress: 192.0.2.99}\n`
-const LAN = pool('lan', '192.0.2.0/28') + L2
+const LAN = buildPoolYaml('lan', '192.0.2.0/28') + L2
 
-const CHART = `{{- if .Values.on }}\n${metallb('IPAddressPool', 'name: {{ .Release.Name }}', '{}')}{{- end }}\n`
+const CHART = `{{- if .Values.on }}\n${buildManifest('IPAddressPool', 'name: {{ .Release.Name }}', '{}')}{{- end }}\n`
 
 type Files = Readonly<Record<string, string>>
 
@@ -34,12 +34,19 @@ type Files = Readonly<Record<string, string>>
  * Placeholders that templating tools substitute later. Each entry of `CASES` below holds a name, the files, the
  * expected problems in order as `file:line severity code`, and the number of skipped documents.
  */
-const FILLED_IN_LATER = ['$RANGE', '$FIRST-$LAST', '192.0.2.0/$LENGTH', '$(RANGE)', '<path:a/b#range>', '{{ range }}']
+const TEMPLATE_PLACEHOLDERS = [
+  '$RANGE',
+  '$FIRST-$LAST',
+  '192.0.2.0/$LENGTH',
+  '$(RANGE)',
+  '<path:a/b#range>',
+  '{{ range }}',
+]
 
 const CASES: readonly (readonly [string, Files, readonly string[], number])[] = [
   [
     'check allows a pool to overlap the pool that it replaces',
-    { 'pools.yaml': LAN + pool('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
+    { 'pools.yaml': LAN + buildPoolYaml('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
     [],
     0,
   ],
@@ -87,7 +94,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
       'c/templates/a.yaml': CHART,
       'c/templates/b.yaml': CHART,
       'c/templates/deployment.yaml': '{{- if .Values.on }}\nkind: Deployment\n{{- end }}\n',
-      'p.yaml': pool('lan', '192.0.2.0/28'),
+      'p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
     },
     ['c/templates/a.yaml:1 warning unrendered'],
     3,
@@ -95,15 +102,15 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   [
     'check warns once per kind about unsubstituted variables and does not report their objects as missing',
     {
-      'p.yaml': `${pool('lan', '"${RANGE}"')}${pool('b', '"${RANGE}"')}${L2.replace('{}', '{ipAddressPools: [lan]}')}`,
-      'a.yaml': service('metallb.io/loadBalancerIPs: "${IP}"'),
+      'p.yaml': `${buildPoolYaml('lan', '"${RANGE}"')}${buildPoolYaml('b', '"${RANGE}"')}${L2.replace('{}', '{ipAddressPools: [lan]}')}`,
+      'a.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: "${IP}"'),
     },
     ['a.yaml:1 warning unrendered', 'p.yaml:1 warning unrendered'],
     0,
   ],
-  ...FILLED_IN_LATER.map((value): (typeof CASES)[number] => [
+  ...TEMPLATE_PLACEHOLDERS.map((value): (typeof CASES)[number] => [
     `check treats ${value} as an unrendered placeholder`,
-    { 'p.yaml': pool('lan', JSON.stringify(value)) + L2 },
+    { 'p.yaml': buildPoolYaml('lan', JSON.stringify(value)) + L2 },
     ['p.yaml:1 warning unrendered'],
     0,
   ]),
@@ -111,17 +118,18 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     'check treats a dollar sign in a password as a literal',
     {
       'p.yaml': LAN,
-      's.yaml': metallb('BGPPeer', 'name: p', '{peerAddress: 192.0.2.99, peerASN: 1, myASN: 2, password: a$B}').replace(
-        'beta1',
-        'beta2',
-      ),
+      's.yaml': buildManifest(
+        'BGPPeer',
+        'name: p',
+        '{peerAddress: 192.0.2.99, peerASN: 1, myASN: 2, password: a$B}',
+      ).replace('beta1', 'beta2'),
     },
     ['s.yaml:3 warning unusedPeer'],
     0,
   ],
   [
     'check ignores placeholders in unrelated annotations',
-    { 'a.yaml': `${LAN}${service('dns/name: "a.${DOMAIN}"')}` },
+    { 'a.yaml': `${LAN}${buildServiceYaml('dns/name: "a.${DOMAIN}"')}` },
     [],
     0,
   ],
@@ -129,10 +137,10 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     'check accepts two clusters with same-named pools and Services that request addresses from their local pool',
     {
       'clusters/a/p.yaml': LAN,
-      'clusters/a/s.yaml': service('metallb.io/loadBalancerIPs: 192.0.2.1'),
-      'clusters/b/p.yaml': pool('lan', '198.51.100.0/28') + L2,
-      'clusters/b/s.yaml': service('metallb.io/loadBalancerIPs: 198.51.100.1'),
-      'base/s.yaml': service('metallb.io/loadBalancerIPs: 198.51.100.2').replace('web', 'base'),
+      'clusters/a/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 192.0.2.1'),
+      'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
+      'clusters/b/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.1'),
+      'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.2').replace('web', 'base'),
     },
     [],
     0,
@@ -141,9 +149,9 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     'check accepts two cluster directories that each define a BGPPeer for the same router',
     {
       'clusters/a/pools/p.yaml': LAN,
-      'clusters/a/peers/p.yaml': peer('a'),
+      'clusters/a/peers/p.yaml': buildPeerYaml('a'),
       'clusters/b/pools/p.yaml': LAN,
-      'clusters/b/peers/p.yaml': peer('b'),
+      'clusters/b/peers/p.yaml': buildPeerYaml('b'),
     },
     [],
     0,
@@ -152,8 +160,8 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     'check reports an error in one of several cluster directories',
     {
       'clusters/a/p.yaml': LAN,
-      'clusters/b/p.yaml': pool('lan', '198.51.100.0/28') + L2.replace('{}', '{nodeSelectors: 7}'),
-      'base/s.yaml': service('metallb.io/loadBalancerIPs: 203.0.113.1'),
+      'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2.replace('{}', '{nodeSelectors: 7}'),
+      'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 203.0.113.1'),
     },
     ['clusters/b/p.yaml:9 error schema'],
     0,
@@ -161,15 +169,15 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   [
     'check reports overlapping pools in one directory as an error when another cluster directory exists',
     {
-      'a/p.yaml': LAN + pool('second', '192.0.2.8/29'),
-      'b/p.yaml': pool('lan', '198.51.100.0/28') + L2,
+      'a/p.yaml': LAN + buildPoolYaml('second', '192.0.2.8/29'),
+      'b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
     },
     ['a/p.yaml:14 error poolOverlap'],
     0,
   ],
   [
     'check only warns about overlapping pools in different directories, which may target different clusters',
-    { 'a/p.yaml': LAN, 'b/p.yaml': pool('office', '192.0.2.0/28') + L2.replace('all', 'office') },
+    { 'a/p.yaml': LAN, 'b/p.yaml': buildPoolYaml('office', '192.0.2.0/28') + L2.replace('all', 'office') },
     ['b/p.yaml:4 warning poolOverlap'],
     0,
   ],
@@ -197,16 +205,16 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   [
     'check does not report missing references when the files target several clusters',
     {
-      'a/p.yaml': pool('lan', '192.0.2.0/28'),
-      'b/p.yaml': pool('lan', '192.0.2.0/28'),
-      'c/l.yaml': metallb('L2Advertisement', 'name: l', '{ipAddressPools: [other]}'),
+      'a/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
+      'b/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
+      'c/l.yaml': buildManifest('L2Advertisement', 'name: l', '{ipAddressPools: [other]}'),
     },
     [],
     0,
   ],
   [
     "check ignores the MetalLB operator's custom resource",
-    { 'a.yaml': LAN + metallb('MetalLB', 'name: metallb', '{}') },
+    { 'a.yaml': LAN + buildManifest('MetalLB', 'name: metallb', '{}') },
     [],
     0,
   ],
@@ -215,21 +223,21 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     {
       'base/p.yaml': LAN,
       'over/kustomization.yaml': 'resources: [../base]\npatches:\n- path: p.yaml\n- patch: |\n    a: b\n',
-      'over/p.yaml': metallb('IPAddressPool', 'name: lan', '{autoAssign: false}'),
+      'over/p.yaml': buildManifest('IPAddressPool', 'name: lan', '{autoAssign: false}'),
     },
     [],
     1,
   ],
   [
     'check only warns when all metallb.io objects are in another namespace',
-    { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
+    { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
     ['a.yaml:3 warning wrongNamespace'],
     0,
   ],
   [
     'check only warns about another namespace when a policy merely mentions metallb-system',
     {
-      'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
+      'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
       'b.yaml':
         'apiVersion: kyverno.io/v1\nkind: ClusterPolicy\nmetadata: {name: x}\nspec: {exclude: [metallb-system]}\n',
     },
@@ -239,7 +247,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   [
     'check reports an error for a pool outside the namespace in which MetalLB is deployed',
     {
-      'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}'),
+      'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}'),
       'b.yaml': 'apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: controller\n  namespace: metallb-system\n',
     },
     ['a.yaml:3 error wrongNamespace'],
@@ -247,7 +255,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   ],
   [
     'check reports an error for a pool in the default namespace',
-    { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
+    { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
     ['a.yaml:3 error wrongNamespace'],
     0,
   ],
@@ -271,7 +279,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     1,
   ],
 ]
-for (const [name, files, expected, others] of CASES) {
+for (const [name, files, expected, skippedCount] of CASES) {
   test(name, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'metallb-repository-'))
     try {
@@ -279,15 +287,15 @@ for (const [name, files, expected, others] of CASES) {
         mkdirSync(dirname(join(directory, file)), { recursive: true })
         writeFileSync(join(directory, file), text)
       }
-      const { text: json } = await check([directory], { ...OPTIONS, output: 'json' })
+      const { text: json } = await runCheck([directory], { ...OPTIONS, output: 'json' })
       const { problems }: { problems: { file: string; line: number; severity: string; code: string }[] } =
         JSON.parse(json)
       const found = problems.map(({ file, line, severity, code }) => {
         return `${file.slice(directory.length + 1)}:${line || ''} ${severity} ${code}`
       })
       assert.deepEqual(found, expected)
-      const { text } = await check([directory], { ...OPTIONS, output: 'text' })
-      assert.equal(Number(/(\d+|a) documents? that/.exec(text)?.[1]?.replace('a', '1') ?? 0), others)
+      const { text } = await runCheck([directory], { ...OPTIONS, output: 'text' })
+      assert.equal(Number(/(\d+|a) documents? that/.exec(text)?.[1]?.replace('a', '1') ?? 0), skippedCount)
     } finally {
       rmSync(directory, { recursive: true })
     }
@@ -295,17 +303,17 @@ for (const [name, files, expected, others] of CASES) {
 }
 
 test('check detects cluster directories under the working directory and validates each separately', async () => {
-  const [before, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), 'metallb-repository-'))]
+  const [originalCwd, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), 'metallb-repository-'))]
   try {
-    for (const folder of ['a', 'b']) {
-      mkdirSync(join(directory, folder))
-      writeFileSync(join(directory, folder, 'p.yaml'), pool('lan', 'nonsense') + L2)
+    for (const subdirectory of ['a', 'b']) {
+      mkdirSync(join(directory, subdirectory))
+      writeFileSync(join(directory, subdirectory, 'p.yaml'), buildPoolYaml('lan', 'nonsense') + L2)
     }
     process.chdir(directory)
-    const { text } = await check(['.'], { ...OPTIONS, output: 'text' })
+    const { text } = await runCheck(['.'], { ...OPTIONS, output: 'text' })
     assert.match(text, /^a\/p\.yaml:4:.* \[invalidAddress\]$[^]*^b\/p\.yaml:4:.* \[invalidAddress\]$/m)
   } finally {
-    process.chdir(before)
+    process.chdir(originalCwd)
     rmSync(directory, { recursive: true })
   }
 })

@@ -4,48 +4,48 @@
  * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
  */
 
-import { bookReservations } from '../../../advice/warnings/reservations.ts'
-import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
-import { addressesOf } from '../../../ipam/address-lists.ts'
-import { converge } from '../../../ipam/converge.ts'
-import { Ledger } from '../../../ipam/ledger.ts'
+import { loadAndLintReservations } from '../../../advice/warnings/reservations.ts'
+import { buildWarning, type LintContext, listMetallbObjects } from '../../../advice/warnings/subject.ts'
+import { getStatusAddresses } from '../../../ipam/address-lists.ts'
+import { convergeService } from '../../../ipam/converge.ts'
+import { AllocationTable } from '../../../ipam/ledger.ts'
 import { findMoveSource } from '../../../ipam/promised.ts'
-import type { Refusal } from '../../../ipam/refusal.ts'
-import { requestOf } from '../../../ipam/request.ts'
-import type { Request } from '../../../ipam/request-types.ts'
-import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
+import type { AllocationError } from '../../../ipam/refusal.ts'
+import { parseAllocationRequest } from '../../../ipam/request.ts'
+import type { AllocationRequest } from '../../../ipam/request-types.ts'
+import { AddressUsers, type SharingConflict } from '../../../ipam/sharing.ts'
 import { formatIp } from '../../../lib/ip.ts'
-import { type KubeObject, keyOf, keyOfObject, RESERVATION } from '../../../lib/object.ts'
+import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { fieldText } from '../../../lib/problem.ts'
-import { type AnnotationName, LEGACY_PREFIX, PREFIX } from '../../../model/annotations.ts'
-import { FLEET_ADDRESS } from '../../../model/fleet.ts'
-import { BINDS } from '../../../model/reservation.ts'
+import { formatFieldPath } from '../../../lib/problem.ts'
+import { ANNOTATION_PREFIX, type AnnotationName, LEGACY_ANNOTATION_PREFIX } from '../../../model/annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../../../model/fleet.ts'
+import { RESERVATION_ANNOTATION } from '../../../model/reservation.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import type { Service } from '../../../model/service.ts'
-import { list, quote } from '../../../model/wording.ts'
+import { formatList, quote } from '../../../model/wording.ts'
 
 /**
  * Yields warnings for unsatisfiable address requests, in Service order. If two Services request or hold the same
  * address, the later one gets the warning.
  */
-export function* requestWarnings(subject: Subject): Generator<Problem> {
-  const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
-  const ledger = ledgerOf(subject)
-  if (ledger) yield* bookReservations(ledger, subject.objects)
-  const isUncertain = uncertainty(subject)
-  const usages = new Map<string, Usage>()
+export function* checkAddressRequests(subject: LintContext): Generator<Problem> {
+  const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
+  const allocations = buildAllocationTable(subject)
+  if (allocations) yield* loadAndLintReservations(allocations, subject.objects)
+  const isUncertain = createUncertaintyCheck(subject)
+  const usages = new Map<string, AddressUsers>()
   for (const service of subject.services) {
-    const object = objects.get(keyOf('Service', service.namespace, service.name))
+    const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
     if (!object) continue
-    const refusal = refusalOf(service, ledger)
-    if (refusal && !isUncertain(refusal, service) && !isSaidElsewhere(refusal, service)) {
-      const { code, message } = refusal
-      yield warning(object, { field: fieldOf(service, code), code, message })
+    const error = findAllocationError(service, allocations)
+    if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
+      const { code, message } = error
+      yield buildWarning(object, { field: findErrorField(service, code), code, message })
     }
-    const request = requestOf(service, ledger ?? undefined)
-    const wishes = refusal ? unchosenOf(request, refusal) : wishesOf(request, ledger)
-    yield* askedTwice({ ...request, wishes }, object, usages)
+    const request = parseAllocationRequest(service, allocations ?? undefined)
+    const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
+    yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
   }
 }
 
@@ -53,50 +53,54 @@ export function* requestWarnings(subject: Subject): Generator<Problem> {
  * Builds an allocation table that contains only the addresses of Services with another loadBalancerClass. Returns null
  * if the pools are not known.
  */
-export function ledgerOf(subject: Subject): Ledger | null {
-  if (!poolsAreKnown(subject)) return null
-  const ledger = new Ledger(subject.draft.model.pools)
-  for (const service of subject.others ?? []) ledger.reserveForeign(service.key, addressesOf(service))
-  return ledger
+export function buildAllocationTable(subject: LintContext): AllocationTable | null {
+  if (!arePoolsKnown(subject)) return null
+  const allocations = new AllocationTable(subject.draft.model.pools)
+  for (const service of subject.others ?? []) allocations.setForeignAddresses(service.key, getStatusAddresses(service))
+  return allocations
 }
 
 /**
  * Returns true if the manifests define pools and all of them are valid. Otherwise the pools may be in other files, or
  * allocation results would be unreliable.
  */
-function poolsAreKnown({ draft, unusable }: Subject): boolean {
-  const wrong = draft.problems.some(({ severity, object }) => severity === 'error' && object.kind === 'IPAddressPool')
-  return draft.model.pools.length > 0 && !wrong && !unusable.has('IPAddressPool')
+function arePoolsKnown({ draft, invalidKinds }: LintContext): boolean {
+  const hasPoolError = draft.problems.some(
+    ({ severity, object }) => severity === 'error' && object.kind === 'IPAddressPool',
+  )
+  return draft.model.pools.length > 0 && !hasPoolError && !invalidKinds.has('IPAddressPool')
 }
 
 /**
  * Returns the allocation error for the Service, or null if it can get an address. Without an allocation table, only
  * requests that are invalid in every cluster fail.
  */
-function refusalOf(service: Service, ledger: Ledger | null): Refusal | null {
-  if (!ledger) {
-    const { wanted } = requestOf(service)
-    return wanted.ok ? null : wanted.refusal
+function findAllocationError(service: Service, allocations: AllocationTable | null): AllocationError | null {
+  if (!allocations) {
+    const { requested } = parseAllocationRequest(service)
+    return requested.ok ? null : requested.error
   }
-  const { refusal } = converge(ledger, service)
-  ledger.release(service.key)
-  return refusal
+  const { error } = convergeService(allocations, service)
+  allocations.release(service.key)
+  return error
 }
 
 /**
  * Returns a predicate that reports whether an allocation error depends on a Namespace or AddressReservation that is not
  * in the manifests.
  */
-function uncertainty(subject: Subject): (refusal: Refusal, service: Service) => boolean {
+function createUncertaintyCheck(subject: LintContext): (error: AllocationError, service: Service) => boolean {
   const known = new Set(subject.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name))
-  const byLabels = metallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
+  const hasNamespaceSelectors = listMetallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
     const { serviceAllocation } = (spec ?? {}) as Partial<IPAddressPoolSpec>
     return (serviceAllocation?.namespaceSelectors ?? []).length > 0
   })
-  const hasReservations = subject.objects.some(({ kind }) => kind === RESERVATION)
+  const hasReservations = subject.objects.some(({ kind }) => kind === RESERVATION_KIND)
   return ({ code }, { namespace }) => {
     if (code === 'unknownReservation') return !hasReservations
-    return byLabels && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
+    return (
+      hasNamespaceSelectors && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
+    )
   }
 }
 
@@ -104,12 +108,15 @@ function uncertainty(subject: Subject): (refusal: Refusal, service: Service) => 
  * Returns true if the allocation error is already reported on the AddressReservation or GlobalService that specifies
  * the address.
  */
-function isSaidElsewhere({ code }: Refusal, { annotations }: Service): boolean {
-  return code === 'invalidReservation' || (code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS))
+function isReportedOnOtherObject({ code }: AllocationError, { annotations }: Service): boolean {
+  return (
+    code === 'invalidReservation' ||
+    (code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS_ANNOTATION))
+  )
 }
 
 /** Returns the path of the Service field that contains the failed request. */
-function fieldOf(service: Service, code: Refusal['code']): string {
+function findErrorField(service: Service, code: AllocationError['code']): string {
   switch (code) {
     case 'unknownFamily':
       return 'spec.clusterIP'
@@ -117,33 +124,40 @@ function fieldOf(service: Service, code: Refusal['code']): string {
       return 'spec.ipFamilyPolicy'
     case 'unknownPool':
     case 'poolMismatch':
-      return fieldOfAnnotation(service, 'address-pool') ?? ''
+      return findAnnotationField(service, 'address-pool') ?? ''
     default:
-      return fieldOfAddresses(service) ?? fieldOfAnnotation(service, 'address-pool') ?? 'spec.type'
+      return findAddressField(service) ?? findAnnotationField(service, 'address-pool') ?? 'spec.type'
   }
 }
 
-function fieldOfAddresses(service: Service): string | undefined {
-  if (Object.hasOwn(service.annotations, BINDS)) return fieldText(['metadata', 'annotations', BINDS])
+function findAddressField(service: Service): string | undefined {
+  if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION))
+    return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
   const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
   return (
-    fieldOfAnnotation(service, 'loadBalancerIPs') ?? (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
+    findAnnotationField(service, 'loadBalancerIPs') ??
+    (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
   )
 }
 
-function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): string | undefined {
-  const key = [PREFIX, LEGACY_PREFIX].map((prefix) => prefix + name).find((known) => Object.hasOwn(annotations, known))
-  return key === undefined ? undefined : fieldText(['metadata', 'annotations', key])
+function findAnnotationField({ annotations }: Service, name: AnnotationName): string | undefined {
+  const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
+    .map((prefix) => prefix + name)
+    .find((known) => Object.hasOwn(annotations, known))
+  return key === undefined ? undefined : formatFieldPath(['metadata', 'annotations', key])
 }
 
 /**
  * Returns the addresses that the Service requests or holds, excluding those that are being moved from it to another
  * Service.
  */
-function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly string[] {
-  const addresses = wanted.ok && wanted.ips.length > 0 ? wanted.ips.map(formatIp) : addressesOf(service)
+function listRequestedIps(
+  { service, requested }: AllocationRequest,
+  allocations: AllocationTable | null,
+): readonly string[] {
+  const addresses = requested.ok && requested.ips.length > 0 ? requested.ips.map(formatIp) : getStatusAddresses(service)
   return addresses.filter((address) => {
-    const reservation = ledger?.promises.reservationsOf(address)[0]
+    const reservation = allocations?.reservations.findReservations(address)[0]
     return !reservation || findMoveSource(reservation) !== service.key
   })
 }
@@ -151,41 +165,41 @@ function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly
 /**
  * Returns a placeholder for the address of the Service's AddressReservation if the controller has not allocated it yet.
  */
-function unchosenOf({ reservation }: Request, { code }: Refusal): readonly string[] {
-  const isOpen = code === 'invalidReservation' && reservation?.addresses.length === 0
-  return isOpen ? [`the address of AddressReservation ${reservation.name}`] : []
+function listUnallocatedReservation({ reservation }: AllocationRequest, { code }: AllocationError): readonly string[] {
+  const isUnallocated = code === 'invalidReservation' && reservation?.addresses.length === 0
+  return isUnallocated ? [`the address of AddressReservation ${reservation.name}`] : []
 }
 
-type Wishing = Request & Readonly<{ wishes: readonly string[] }>
+type ResolvedRequest = AllocationRequest & Readonly<{ requestedIps: readonly string[] }>
 
-function* askedTwice(
-  { service, terms, wishes }: Wishing,
+function* checkDuplicateRequests(
+  { service, sharing, requestedIps }: ResolvedRequest,
   object: KubeObject,
-  usages: Map<string, Usage>,
+  usages: Map<string, AddressUsers>,
 ): Generator<Problem> {
-  for (const address of wishes) {
-    const usage = usages.get(address) ?? new Usage()
+  for (const address of requestedIps) {
+    const usage = usages.get(address) ?? new AddressUsers()
     usages.set(address, usage)
-    const conflict = usage.conflict(service.key, terms)
-    if (!conflict) usage.add(service.key, terms)
+    const conflict = usage.findConflict(service.key, sharing)
+    if (!conflict) usage.add(service.key, sharing)
     else {
-      const message = `${address} ${describe(conflict, terms.sharingKey)}`
-      yield warning(object, { field: fieldOfAddresses(service) ?? '', code: 'addressAskedTwice', message })
+      const message = `${address} ${describeSharingConflict(conflict, sharing.sharingKey)}`
+      yield buildWarning(object, { field: findAddressField(service) ?? '', code: 'addressAskedTwice', message })
     }
   }
 }
 
-function describe(conflict: SharingConflict, ours: string): string {
+function describeSharingConflict(conflict: SharingConflict, sharingKey: string): string {
   if (conflict.type === 'port') {
     return `is asked for by ${conflict.user} too, with the same port ${conflict.port}; change the port or the address`
   }
-  const { users, theirs } = conflict
-  const also = `is asked for by ${list(users)} too`
-  if (ours === '' || theirs.sharingKey === '') {
-    return `${also}; ask for another address, or give all of them one value of ${PREFIX}allow-shared-ip`
+  const { users, existing } = conflict
+  const prefixText = `is asked for by ${formatList(users)} too`
+  if (sharingKey === '' || existing.sharingKey === '') {
+    return `${prefixText}; ask for another address, or give all of them one value of ${ANNOTATION_PREFIX}allow-shared-ip`
   }
-  if (ours !== theirs.sharingKey) {
-    return `${also}, under the sharing key ${quote(theirs.sharingKey)} and not ${quote(ours)}; make the keys equal`
+  if (sharingKey !== existing.sharingKey) {
+    return `${prefixText}, under the sharing key ${quote(existing.sharingKey)} and not ${quote(sharingKey)}; make the keys equal`
   }
-  return `${also}; to share it, make externalTrafficPolicy Cluster, or Local with one selector, for all of them`
+  return `${prefixText}; to share it, make externalTrafficPolicy Cluster, or Local with one selector, for all of them`
 }

@@ -1,72 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
 
-import type { CheckResult, Examination } from '../../../advice/examine.ts'
-import { concerned, type Finding } from '../../../advice/finding.ts'
-import { printable } from '../../daemon/text-table.ts'
-import { askController } from '../ask-daemon.ts'
-import type { ScreenFlags } from '../asking-flags.ts'
-import { EXIT, json, type Printout } from '../exit.ts'
-import { itemLines, itemOf } from '../finding-text.ts'
-import { type Layout, show, terminalLayout, wrapped } from '../layout.ts'
-import { count } from '../sections.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../../../advice/examine.ts'
+import { type Finding, getAffectedNames } from '../../../advice/finding.ts'
+import { sanitizeForTerminal } from '../../daemon/text-table.ts'
+import { queryController } from '../ask-daemon.ts'
+import type { TerminalFlags } from '../asking-flags.ts'
+import { type CommandOutput, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { renderProblemItems, toProblemItem } from '../finding-text.ts'
+import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from '../layout.ts'
+import { formatCount } from '../sections.ts'
 
-const INDENT = 6
-const MORE_ABOUT_SERVICES = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
+const INDENT_COLUMNS = 6
+const EXPLAIN_HINT = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
 
 /**
  * Runs `metallb doctor`. Exits with 0 if there are no problems, 1 if there are any, and 2 if none were found but a
  * check could not run.
  */
-export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags): Promise<void> {
-  const document = await askController<Examination>(runDir, 'doctor')
-  const report = reportOf(document, terminalLayout(flags))
-  show(output === 'json' ? { ...report, text: json(document) } : report)
+export async function main({ output, 'run-dir': runDir, ...flags }: TerminalFlags): Promise<void> {
+  const response = await queryController<DoctorResponse>(runDir, 'doctor')
+  const report = renderDoctorReport(response, detectTerminalLayout(flags))
+  printStyledOutput(output === 'json' ? { ...report, text: formatJsonOutput(response) } : report)
 }
 
 /**
  * Renders the `doctor` report as human-readable text, with a status mark for each check followed by its findings and
  * their fixes. Also returns the exit code for scripts.
  */
-export function reportOf({ findings, checks, remarks = [] }: Examination, layout: Layout): Printout {
+export function renderDoctorReport(
+  { findings, checks, remarks = [] }: DoctorResponse,
+  layout: TerminalLayout,
+): CommandOutput {
   const shown = new Set<Finding>()
-  const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, own]) => {
-    const lines = own.flatMap((check) => linesOf(check, { findings, shown }, layout))
+  const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, groupChecks]) => {
+    const lines = groupChecks.flatMap((check) => renderCheck(check, { findings, shown }, layout))
     return [layout.paint('title', group.toUpperCase()), ...lines, ''].join('\n')
   })
   const unknown = checks.filter((check) => check.unknown !== '').length
-  const status = findings.length > 0 ? EXIT.refused : unknown > 0 ? EXIT.unusable : EXIT.fine
-  const more = findings.some((one) => concerned(one, 'Service').length > 0) ? `${MORE_ABOUT_SERVICES}\n` : ''
-  const notes = remarks.flatMap((remark) => wrapped(printable(`Note: ${remark}`), { width: layout.width, indent: 0 }))
-  return { text: `${texts.join('\n')}\n${[sumOf(findings.length, unknown), ...notes].join('\n')}\n${more}`, status }
+  const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
+  const hint = findings.some((one) => getAffectedNames(one, 'Service').length > 0) ? `${EXPLAIN_HINT}\n` : ''
+  const notes = remarks.flatMap((remark) =>
+    wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
+  )
+  return {
+    text: `${texts.join('\n')}\n${[formatSummary(findings.length, unknown), ...notes].join('\n')}\n${hint}`,
+    status,
+  }
 }
 
-function sumOf(found: number, unknown: number): string {
-  const mended = found === 0 ? 'Nothing has to be mended' : `${count(found, 'thing has', 'things have')} to be mended`
-  const rest = unknown === 0 ? '' : `; ${count(unknown, 'check was', 'checks were')} not possible`
-  return `${mended}${rest}.`
+function formatSummary(found: number, unknown: number): string {
+  const problems =
+    found === 0 ? 'Nothing has to be mended' : `${formatCount(found, 'thing has', 'things have')} to be mended`
+  const skipped = unknown === 0 ? '' : `; ${formatCount(unknown, 'check was', 'checks were')} not possible`
+  return `${problems}${skipped}.`
 }
 
 /**
  * Renders one check. `shown` holds the findings that earlier checks have printed, and this check's findings are added
  * to it.
  */
-function linesOf(
-  { title, unknown, findings: places }: CheckResult,
+function renderCheck(
+  { title, unknown, findings: findingIndexes }: DoctorCheckResult,
   { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,
-  layout: Layout,
+  layout: TerminalLayout,
 ): readonly string[] {
   const { width, paint } = layout
-  const below = (text: string) => wrapped(printable(text), { width, indent: INDENT })
-  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...below(`not known: ${unknown}`)]
-  const own = places.flatMap((at) => findings[at] ?? [])
-  if (own.length === 0) return [`  ${paint('good', '✓')} ${title}`]
-  const fresh = own.filter((one) => !shown.has(one))
-  const earlier = new Set(own.filter((one) => shown.has(one)).map(({ code }) => code))
-  for (const one of fresh) shown.add(one)
+  const indentText = (text: string) => wrapText(sanitizeForTerminal(text), { width, indent: INDENT_COLUMNS })
+  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...indentText(`not known: ${unknown}`)]
+  const checkFindings = findingIndexes.flatMap((at) => findings[at] ?? [])
+  if (checkFindings.length === 0) return [`  ${paint('good', '✓')} ${title}`]
+  const newFindings = checkFindings.filter((one) => !shown.has(one))
+  const repeatedCodes = new Set(checkFindings.filter((one) => shown.has(one)).map(({ code }) => code))
+  for (const one of newFindings) shown.add(one)
   return [
-    `  ${paint('bad', own.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
-    ...itemLines(fresh.map(itemOf), layout, INDENT - 2),
-    ...(earlier.size > 0 ? below(`see ${[...earlier].join(', ')} above`) : []),
+    `  ${paint('bad', checkFindings.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
+    ...renderProblemItems(newFindings.map(toProblemItem), layout, INDENT_COLUMNS - 2),
+    ...(repeatedCodes.size > 0 ? indentText(`see ${[...repeatedCodes].join(', ')} above`) : []),
   ]
 }

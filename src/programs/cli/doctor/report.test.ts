@@ -2,26 +2,26 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { CheckResult } from '../../../advice/examine.ts'
-import { reportOf } from './main.ts'
+import type { DoctorCheckResult } from '../../../advice/examine.ts'
+import { renderDoctorReport } from './main.ts'
 
 const PLAIN = { width: 80, paint: (_: unknown, text: string) => text }
-const check = (group: string, title: string, fields: Partial<CheckResult> = {}): CheckResult => ({
+const buildCheck = (group: string, title: string, fields: Partial<DoctorCheckResult> = {}): DoctorCheckResult => ({
   group,
   title,
   unknown: '',
   findings: [],
   ...fields,
 })
-const FINE = check('speakers', 'Kubernetes creates the speakers')
-const STRICT = {
+const PASSING_CHECK = buildCheck('speakers', 'Kubernetes creates the speakers')
+const RP_FILTER_FINDING = {
   concerns: ['Node node-1'],
   code: 'reversePathFilter',
   severity: 'warning',
   message: 'the reverse-path filter of eth1 is strict, and drops requests of clients that are reached by eth0',
   fix: 'sysctl -w net.ipv4.conf.eth1.rp_filter=2',
 } as const
-const FULL = {
+const POOL_FULL_FINDING = {
   concerns: ['Service default/web'],
   code: 'poolExhausted',
   severity: 'error',
@@ -30,17 +30,17 @@ const FULL = {
 } as const
 
 test('renderDoctorReport prints a status mark per check, its findings, and each fix command on a separate line', () => {
-  const document = {
-    findings: [STRICT, FULL],
+  const response = {
+    findings: [RP_FILTER_FINDING, POOL_FULL_FINDING],
     checks: [
-      FINE,
-      check('nodes', 'the reverse-path filter lets clients in', { findings: [0] }),
-      check('services', 'all Services have an address', { findings: [1] }),
-      check('services', 'no pool is full', { findings: [1] }),
-      check('services', 'all addresses are announced', { unknown: 'no answer' }),
+      PASSING_CHECK,
+      buildCheck('nodes', 'the reverse-path filter lets clients in', { findings: [0] }),
+      buildCheck('services', 'all Services have an address', { findings: [1] }),
+      buildCheck('services', 'no pool is full', { findings: [1] }),
+      buildCheck('services', 'all addresses are announced', { unknown: 'no answer' }),
     ],
   }
-  assert.deepEqual(reportOf(document, PLAIN), {
+  assert.deepEqual(renderDoctorReport(response, PLAIN), {
     status: 1,
     text: `SPEAKERS
   ✓ Kubernetes creates the speakers
@@ -68,20 +68,28 @@ metallb explain service NAMESPACE/NAME finds the smallest change that helps.
   })
 })
 
-const ENDINGS: readonly (readonly [string, readonly CheckResult[], number, RegExp])[] = [
-  ['all checks pass', [FINE], 0, /\n\nNothing has to be mended\.\n$/],
-  ['a check finds a problem', [check('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
-  ['a check cannot run', [FINE, check('a', 'b', { unknown: 'x' })], 2, /mended; 1 check was not possible\.\n$/],
+const SUMMARY_CASES: readonly (readonly [string, readonly DoctorCheckResult[], number, RegExp])[] = [
+  ['all checks pass', [PASSING_CHECK], 0, /\n\nNothing has to be mended\.\n$/],
+  ['a check finds a problem', [buildCheck('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
+  [
+    'a check cannot run',
+    [PASSING_CHECK, buildCheck('a', 'b', { unknown: 'x' })],
+    2,
+    /mended; 1 check was not possible\.\n$/,
+  ],
 ]
-for (const [name, checks, status, ending] of ENDINGS) {
+for (const [name, checks, status, summary] of SUMMARY_CASES) {
   test(`renderDoctorReport returns exit code ${status} when ${name}`, () => {
-    const report = reportOf({ findings: status === 1 ? [STRICT] : [], checks }, PLAIN)
+    const report = renderDoctorReport({ findings: status === 1 ? [RP_FILTER_FINDING] : [], checks }, PLAIN)
     assert.equal(report.status, status)
-    assert.match(report.text, ending)
+    assert.match(report.text, summary)
   })
 }
 
 test('renderDoctorReport escapes terminal control characters in findings', () => {
-  const findings = [{ ...FULL, message: 'a\u001b[2Jb', fix: 'c\u001b[2J' }]
-  assert.doesNotMatch(reportOf({ findings, checks: [check('a', 'b', { findings: [0] })] }, PLAIN).text, /(?!\n)\p{Cc}/u)
+  const findings = [{ ...POOL_FULL_FINDING, message: 'a\u001b[2Jb', fix: 'c\u001b[2J' }]
+  assert.doesNotMatch(
+    renderDoctorReport({ findings, checks: [buildCheck('a', 'b', { findings: [0] })] }, PLAIN).text,
+    /(?!\n)\p{Cc}/u,
+  )
 })

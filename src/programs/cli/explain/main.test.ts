@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { subjectOf } from './main.ts'
+import { parseExplainTarget } from './main.ts'
 
 const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['service shop/web', '', 'service shop/web'],
@@ -17,10 +17,11 @@ const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['servce web', '', /did you mean service\?/],
   ['web', '', /"web" cannot be explained; there are service, /],
 ]
-for (const [typed, namespace, meant] of CASES) {
-  test(`parseExplainTarget resolves or rejects the arguments "${typed}${namespace && ` -n ${namespace}`}"`, () => {
-    const words = typed.split(' ')
-    if (typeof meant === 'string') assert.equal(Object.values(subjectOf(words, namespace)).join(' '), meant)
-    else assert.throws(() => subjectOf(words, namespace), meant)
+for (const [input, namespace, expected] of CASES) {
+  test(`parseExplainTarget resolves or rejects the arguments "${input}${namespace && ` -n ${namespace}`}"`, () => {
+    const args = input.split(' ')
+    if (typeof expected === 'string')
+      assert.equal(Object.values(parseExplainTarget(args, namespace)).join(' '), expected)
+    else assert.throws(() => parseExplainTarget(args, namespace), expected)
   })
 }

@@ -5,54 +5,58 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { EXPLAINED_KINDS, type ExplainDocument } from '../../../advice/explain-document.ts'
+import { EXPLAINED_KINDS, type ExplainResponse } from '../../../advice/explain-document.ts'
 import { parseIp } from '../../../lib/ip.ts'
-import { nearest } from '../../../lib/nearest.ts'
+import { findClosestMatch } from '../../../lib/nearest.ts'
 import { quote } from '../../../model/wording.ts'
-import { askController } from '../ask-daemon.ts'
-import type { ScreenFlags } from '../asking-flags.ts'
-import { EXIT, json, usage } from '../exit.ts'
-import { show, terminalLayout } from '../layout.ts'
-import { aboutCode, textOf } from './text.ts'
+import { queryController } from '../ask-daemon.ts'
+import type { TerminalFlags } from '../asking-flags.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { detectTerminalLayout, printStyledOutput } from '../layout.ts'
+import { renderCodeReference, renderExplanation } from './text.ts'
 
-const HERE = import.meta.dirname
-const PLACES = [join(HERE, 'errors.md'), join(HERE, '../../../../docs/errors.md')]
+const MODULE_DIR = import.meta.dirname
+const ERROR_REFERENCE_PATHS = [join(MODULE_DIR, 'errors.md'), join(MODULE_DIR, '../../../../docs/errors.md')]
 const KINDS = [...EXPLAINED_KINDS, 'code']
 
 /** Runs `metallb explain`. `args` name the object to explain (see `subjectOf`). */
 export async function main(
-  words: readonly string[],
+  args: readonly string[],
   {
     output,
     'run-dir': runDir,
     namespace,
     heard,
     ...flags
-  }: ScreenFlags & Readonly<{ namespace: string; heard: string }>,
+  }: TerminalFlags & Readonly<{ namespace: string; heard: string }>,
 ): Promise<void> {
-  const { kind, name } = subjectOf(words, namespace)
-  const layout = terminalLayout(flags)
+  const { kind, name } = parseExplainTarget(args, namespace)
+  const layout = detectTerminalLayout(flags)
   if (kind === 'code') {
-    const page = readErrorPage()
-    const section = page.get(name)
-    if (!section) throw usage(`there is no code ${quote(name)}${adviceOn(name, [...page.keys()])}`)
-    const text = output === 'json' ? json({ code: name, paragraphs: section }) : aboutCode(name, section, layout)
-    show({ text, status: EXIT.fine })
+    const reference = loadErrorReference()
+    const section = reference.get(name)
+    if (!section)
+      throw createUsageError(`there is no code ${quote(name)}${formatSuggestion(name, [...reference.keys()])}`)
+    const text =
+      output === 'json'
+        ? formatJsonOutput({ code: name, paragraphs: section })
+        : renderCodeReference(name, section, layout)
+    printStyledOutput({ text, status: EXIT_CODE.ok })
     return
   }
-  const document = await askController<ExplainDocument>(runDir, 'explain', {
+  const response = await queryController<ExplainResponse>(runDir, 'explain', {
     kind,
     name,
     ...(heard !== '' && { heard }),
   })
-  if (!document.found) throw usage(document.answer)
-  const section = document.code === null ? [] : (readErrorPage().get(document.code) ?? [])
-  const text = output === 'json' ? json(document) : textOf(document, section, layout)
-  show({ text, status: document.isTrouble ? EXIT.refused : EXIT.fine })
+  if (!response.found) throw createUsageError(response.answer)
+  const section = response.code === null ? [] : (loadErrorReference().get(response.code) ?? [])
+  const text = output === 'json' ? formatJsonOutput(response) : renderExplanation(response, section, layout)
+  printStyledOutput({ text, status: response.isTrouble ? EXIT_CODE.problemsFound : EXIT_CODE.ok })
 }
 
 /** Maps kubectl resource names and short names to the kinds that `explain` accepts. */
-const SYNONYMS: ReadonlyMap<string, string> = new Map([
+const KIND_ALIASES: ReadonlyMap<string, string> = new Map([
   ['svc', 'service'],
   ['ip', 'address'],
   ['ipaddresspool', 'pool'],
@@ -64,21 +68,25 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
  * Parses `KIND NAME` or `KIND/NAME` arguments as kubectl does. A Service name without a namespace is qualified with
  * `namespace`. Throws a usage error for an unknown kind or a missing name.
  */
-export function subjectOf(words: readonly string[], namespace: string): Readonly<{ kind: string; name: string }> {
-  const [typed = '', ...parts] = words.join('/').split('/')
-  if (parts.length === 0 && parseIp(typed)) return { kind: 'address', name: typed }
-  const word = typed.toLowerCase().replace(/\.metallb\.io$/, '')
-  const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => SYNONYMS.get(one) ?? one)
+export function parseExplainTarget(
+  args: readonly string[],
+  namespace: string,
+): Readonly<{ kind: string; name: string }> {
+  const [typedKind = '', ...parts] = args.join('/').split('/')
+  if (parts.length === 0 && parseIp(typedKind)) return { kind: 'address', name: typedKind }
+  const word = typedKind.toLowerCase().replace(/\.metallb\.io$/, '')
+  const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => KIND_ALIASES.get(one) ?? one)
   const kind = kinds.find((one) => KINDS.includes(one))
-  if (kind === undefined) throw usage(`${quote(typed)} cannot be explained${adviceOn(typed, KINDS)}`)
+  if (kind === undefined)
+    throw createUsageError(`${quote(typedKind)} cannot be explained${formatSuggestion(typedKind, KINDS)}`)
   const name = parts.join('/')
-  if (name === '') throw usage(`which ${kind}? Write: explain ${kind} NAME`)
+  if (name === '') throw createUsageError(`which ${kind}? Write: explain ${kind} NAME`)
   return { kind, name: kind === 'service' && parts.length === 1 && namespace !== '' ? `${namespace}/${name}` : name }
 }
 
-function adviceOn(word: string, known: readonly string[]): string {
-  const meant = nearest(word, known)
-  if (meant !== undefined) return `; did you mean ${meant}?`
+function formatSuggestion(word: string, known: readonly string[]): string {
+  const suggestion = findClosestMatch(word, known)
+  if (suggestion !== undefined) return `; did you mean ${suggestion}?`
   return known.length > KINDS.length ? '; docs/errors.md lists them' : `; there are ${known.join(', ')}`
 }
 
@@ -86,18 +94,18 @@ function adviceOn(word: string, known: readonly string[]): string {
  * Loads docs/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs without
  * links. Returns an empty map if the file is missing, as when only the bundle was copied.
  */
-export function readErrorPage(): ReadonlyMap<string, readonly string[]> {
-  const path = PLACES.find((place) => existsSync(place))
-  return path === undefined ? new Map() : sectionsOf(readFileSync(path, 'utf8'))
+export function loadErrorReference(): ReadonlyMap<string, readonly string[]> {
+  const path = ERROR_REFERENCE_PATHS.find((candidate) => existsSync(candidate))
+  return path === undefined ? new Map() : parseErrorReference(readFileSync(path, 'utf8'))
 }
 
 /**
  * Parses the Markdown of docs/errors.md into paragraphs by error code. A section ends at the next heading or subject
  * line (such as `*IPAddressPool*`).
  */
-export function sectionsOf(page: string): ReadonlyMap<string, readonly string[]> {
+export function parseErrorReference(markdown: string): ReadonlyMap<string, readonly string[]> {
   const sections = new Map<string, readonly string[]>()
-  for (const section of page.split(/^(?=#)/m)) {
+  for (const section of markdown.split(/^(?=#)/m)) {
     const code = /^## `(\w+)`\n/.exec(section)?.[1]
     if (code === undefined) continue
     const paragraphs = section.split(/\n{2,}/).map((text) => text.trim().replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1'))

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ExplainDocument } from '../../../advice/explain-document.ts'
-import { readErrorPage, sectionsOf } from './main.ts'
-import { textOf } from './text.ts'
+import type { ExplainResponse } from '../../../advice/explain-document.ts'
+import { loadErrorReference, parseErrorReference } from './main.ts'
+import { renderExplanation } from './text.ts'
 
-const FULL: ExplainDocument = {
+const POOL_FULL_RESPONSE: ExplainResponse = {
   at: '2026-12-21T12:00:00.000Z',
   version: '1.0.0',
   kind: 'service',
@@ -36,7 +36,11 @@ const FULL: ExplainDocument = {
 const plain = { width: 72, paint: (_: unknown, text: string) => text }
 
 test('renderExplanation prints the result, then the suggested fix, then the reasoning', () => {
-  const text = textOf(FULL, ['The pools have no free address.', 'Add a range\nto the pool.'], plain)
+  const text = renderExplanation(
+    POOL_FULL_RESPONSE,
+    ['The pools have no free address.', 'Add a range\nto the pool.'],
+    plain,
+  )
   assert.equal(
     text,
     `service default/web: it has no address: no available IPs: pool lan is
@@ -66,9 +70,9 @@ ABOUT poolExhausted
 })
 
 test('parseErrorReference splits the Markdown by error code and omits headings', () => {
-  const page = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
+  const markdown = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
   assert.deepEqual(
-    [...sectionsOf(page)],
+    [...parseErrorReference(markdown)],
     [
       ['one', ['Text.', 'Do it.']],
       ['two', ['More.']],
@@ -77,5 +81,5 @@ test('parseErrorReference splits the Markdown by error code and omits headings',
 })
 
 test('loadErrorReference finds docs/errors.md in a source checkout', () => {
-  assert.match(readErrorPage().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
+  assert.match(loadErrorReference().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
 })

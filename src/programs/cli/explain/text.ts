@@ -4,50 +4,60 @@
  * result.
  */
 
-import type { ExplainDocument, ExplainStep, Fact } from '../../../advice/explain-document.ts'
-import type { Remedy } from '../../../advice/finding.ts'
-import { printable } from '../../daemon/text-table.ts'
-import { commandLines, itemLines, itemOf } from '../finding-text.ts'
-import { type Layout, wrapped } from '../layout.ts'
-import { roughlySince } from '../peers/elapsed.ts'
+import type { ExplainFact, ExplainResponse, ExplainStep } from '../../../advice/explain-document.ts'
+import type { Remediation } from '../../../advice/finding.ts'
+import { sanitizeForTerminal } from '../../daemon/text-table.ts'
+import { renderProblemItems, toProblemItem, wrapShellCommand } from '../finding-text.ts'
+import { type TerminalLayout, wrapText } from '../layout.ts'
+import { formatApproximateAge } from '../peers/elapsed.ts'
 
 /**
  * Renders the output of `metallb explain`. `section` holds the paragraphs of docs/errors.md for the response's error
  * code, if any.
  */
-export function textOf(document: ExplainDocument, section: readonly string[], layout: Layout): string {
-  const { kind, name, answer, isTrouble, code, since, at, steps, history, remedy } = document
+export function renderExplanation(
+  response: ExplainResponse,
+  section: readonly string[],
+  layout: TerminalLayout,
+): string {
+  const { kind, name, answer, isTrouble, code, since, at, steps, history, remedy } = response
   const { width, paint } = layout
-  const duration = since === null ? '' : ` (for ${roughlySince(since, Date.parse(at))})`
-  const headline = wrapped(`${kind} ${name}: ${printable(answer)}${duration}`, { width, indent: 0 })
+  const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
+  const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(answer)}${duration}`, { width, indent: 0 })
   // The headline already contains the message of the finding with this code, but not its command.
-  const others = document.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
+  const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
   const parts = [
     headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
-    ...(others.length === 0 ? [] : [[paint('title', 'TO BE MENDED'), ...itemLines(others.map(itemOf), layout)]]),
-    ...(remedy ? [remedyLines(remedy, layout)] : []),
-    ...steps.map((step) => stepLines(step, layout)),
-    ...(history.length === 0 ? [] : [historyLines(document, layout)]),
+    ...(others.length === 0
+      ? []
+      : [[paint('title', 'TO BE MENDED'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
+    ...(remedy ? [renderRemediation(remedy, layout)] : []),
+    ...steps.map((step) => renderStep(step, layout)),
+    ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
   ]
   const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
-  return code === null || section.length === 0 ? text : `${text}\n${aboutCode(code, section, layout)}`
+  return code === null || section.length === 0 ? text : `${text}\n${renderCodeReference(code, section, layout)}`
 }
 
 /** Renders the section of docs/errors.md for an error code as wrapped terminal text. */
-export function aboutCode(code: string, section: readonly string[], { width, paint }: Layout): string {
+export function renderCodeReference(
+  code: string,
+  section: readonly string[],
+  { width, paint }: TerminalLayout,
+): string {
   const paragraphs = section.map((text) => {
     if (text.startsWith('```')) return text.replaceAll(/^/gm, '  ')
     if (/^[-|] /.test(text)) {
-      const items = itemsOf(text).map((item) => wrapped(item, { width, indent: 4 }))
+      const items = parseMarkdownItems(text).map((item) => wrapText(item, { width, indent: 4 }))
       return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
     }
-    return wrapped(text.replaceAll('\n', ' '), { width, indent: 2 }).join('\n')
+    return wrapText(text.replaceAll('\n', ' '), { width, indent: 2 }).join('\n')
   })
   return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
 }
 
 /** Returns the items of a Markdown list, or the rows of a Markdown table without its header. */
-function itemsOf(text: string): readonly string[] {
+function parseMarkdownItems(text: string): readonly string[] {
   if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
   return text
     .split('\n')
@@ -59,29 +69,29 @@ function itemsOf(text: string): readonly string[] {
  * Renders the suggested fix so that it can be pasted into a shell. Commands are not indented and manifests are not
  * wrapped, because the shell must recognize the heredoc terminator.
  */
-function remedyLines({ fix, message }: Remedy, { width, paint }: Layout): readonly string[] {
-  const copyable = (line: string) =>
-    line.startsWith('kubectl ') ? commandLines(line, { width, indent: 0 }) : printable(line)
+function renderRemediation({ fix, message }: Remediation, { width, paint }: TerminalLayout): readonly string[] {
+  const renderFixLine = (line: string) =>
+    line.startsWith('kubectl ') ? wrapShellCommand(line, { width, indent: 0 }) : sanitizeForTerminal(line)
   return [
     paint('title', 'WHAT HELPS'),
-    ...fix.split('\n').flatMap(copyable),
-    ...message.split('\n').flatMap((sentence) => wrapped(printable(sentence), { width, indent: 2 })),
+    ...fix.split('\n').flatMap(renderFixLine),
+    ...message.split('\n').flatMap((messageLine) => wrapText(sanitizeForTerminal(messageLine), { width, indent: 2 })),
   ]
 }
 
-function stepLines({ title, facts }: ExplainStep, layout: Layout): readonly string[] {
-  return [layout.paint('title', title.toUpperCase()), ...facts.flatMap((fact) => factLines(fact, layout))]
+function renderStep({ title, facts }: ExplainStep, layout: TerminalLayout): readonly string[] {
+  return [layout.paint('title', title.toUpperCase()), ...facts.flatMap((fact) => renderFact(fact, layout))]
 }
 
-function factLines({ holds, about, text }: Fact, { width, paint }: Layout): readonly string[] {
+function renderFact({ holds, about, text }: ExplainFact, { width, paint }: TerminalLayout): readonly string[] {
   const mark = holds === null ? ' ' : paint(holds ? 'good' : 'bad', holds ? '✓' : '✗')
-  const words = printable(about === '' ? text : `${about}: ${text}`)
-  return wrapped(words, { width, indent: 4 }).map((line, at) => (at === 0 ? `  ${mark} ${line.trimStart()}` : line))
+  const content = sanitizeForTerminal(about === '' ? text : `${about}: ${text}`)
+  return wrapText(content, { width, indent: 4 }).map((line, at) => (at === 0 ? `  ${mark} ${line.trimStart()}` : line))
 }
 
-function historyLines({ history }: ExplainDocument, { width, paint }: Layout): readonly string[] {
+function renderHistory({ history }: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {
   const lines = history.flatMap(({ at, message }) => {
-    return wrapped(`${at.slice(0, 19).replace('T', ' ')}  ${printable(message)}`, { width, indent: 2 })
+    return wrapText(`${at.slice(0, 19).replace('T', ' ')}  ${sanitizeForTerminal(message)}`, { width, indent: 2 })
   })
   return [paint('title', 'WHAT HAPPENED'), ...lines]
 }

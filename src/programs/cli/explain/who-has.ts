@@ -4,17 +4,17 @@
  * explain address` uses it.
  */
 import { parseIp } from '../../../lib/ip.ts'
-import { writeText } from '../../../lib/output.ts'
+import { writeEscaped } from '../../../lib/output.ts'
 import { quote } from '../../../model/wording.ts'
-import { orderLocal } from '../../listeners/ask-local.ts'
-import { whoHasRequest } from '../../listeners/orders.ts'
-import { usage } from '../exit.ts'
+import { sendLocalCommand } from '../../listeners/ask-local.ts'
+import { buildWhoHasRequest } from '../../listeners/orders.ts'
+import { createUsageError } from '../exit.ts'
 
 /**
  * Prints the probe result as one line of JSON. Throws a usage error for an invalid address, and the errors of
- * `orderLocal`.
+ * `sendLocalCommand`.
  */
 export async function main(address: string, runDirectory: string): Promise<void> {
-  if (!parseIp(address)) throw usage(`${quote(address)} is no IP address`)
-  writeText(`${await orderLocal({ program: 'speaker', runDirectory }, whoHasRequest(address))}\n`)
+  if (!parseIp(address)) throw createUsageError(`${quote(address)} is no IP address`)
+  writeEscaped(`${await sendLocalCommand({ component: 'speaker', runDirectory }, buildWhoHasRequest(address))}\n`)
 }

@@ -4,13 +4,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { checkFleet } from './check.ts'
 
 const ROOT = mkdtempSync(join(tmpdir(), 'metallb-fleet-'))
 after(() => rmSync(ROOT, { recursive: true }))
 
-function pool(name: string, addresses: string, annotations = '{}'): string {
+function buildPoolYaml(name: string, addresses: string, annotations = '{}'): string {
   return `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata:\n  name: ${name}\n  annotations: ${annotations}\nspec: {addresses: [${addresses}]}\n---\n`
 }
 const SHARED = '{fleet.metallb.io/shared: "true"}'
@@ -22,22 +22,22 @@ const SHARED = '{fleet.metallb.io/shared: "true"}'
 const CASES: readonly (readonly [string, readonly string[], readonly string[]])[] = [
   [
     'checkFleet accepts adjacent ranges in different clusters',
-    [pool('lan', '10.0.0.0/25'), pool('lan', '10.0.0.128/25')],
+    [buildPoolYaml('lan', '10.0.0.0/25'), buildPoolYaml('lan', '10.0.0.128/25')],
     [],
   ],
   [
     'checkFleet reports an address that is in the pools of two clusters',
-    [pool('lan', '10.0.0.1-10.0.0.9'), pool('lan', '10.0.0.9-10.0.0.20')],
+    [buildPoolYaml('lan', '10.0.0.1-10.0.0.9'), buildPoolYaml('lan', '10.0.0.9-10.0.0.20')],
     ['1:6 poolOverlapsCluster: 10.0.0.9-10.0.0.20 10.0.0.1-10.0.0.9'],
   ],
   [
     'checkFleet reports an overlap on the later cluster, regardless of which range starts first',
-    [pool('lan', '10.0.0.9-10.0.0.20'), pool('lan', '10.0.0.1-10.0.0.9')],
+    [buildPoolYaml('lan', '10.0.0.9-10.0.0.20'), buildPoolYaml('lan', '10.0.0.1-10.0.0.9')],
     ['1:6 poolOverlapsCluster: 10.0.0.1-10.0.0.9 10.0.0.9-10.0.0.20'],
   ],
   [
     'checkFleet reports the overlap for each pair of three clusters',
-    [pool('a', '10.0.0.0/24'), pool('b', '10.0.0.0/24'), pool('c', '10.0.0.0/24')],
+    [buildPoolYaml('a', '10.0.0.0/24'), buildPoolYaml('b', '10.0.0.0/24'), buildPoolYaml('c', '10.0.0.0/24')],
     [
       '1:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24',
       '2:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24 10.0.0.0/24',
@@ -45,7 +45,11 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
   ],
   [
     "checkFleet reports every small range inside another cluster's large range",
-    [pool('wide', '10.0.0.0/16'), pool('b', '10.0.1.0/24, 10.0.2.0/24'), pool('c', '10.0.3.0/24')],
+    [
+      buildPoolYaml('wide', '10.0.0.0/16'),
+      buildPoolYaml('b', '10.0.1.0/24, 10.0.2.0/24'),
+      buildPoolYaml('c', '10.0.3.0/24'),
+    ],
     [
       '1:6 poolOverlapsCluster: 10.0.1.0/24 10.0.0.0/16',
       '1:6 poolOverlapsCluster: 10.0.2.0/24 10.0.0.0/16',
@@ -54,27 +58,27 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
   ],
   [
     'checkFleet accepts an overlap if both pools are marked as shared',
-    [pool('any', '192.0.2.1/32', SHARED), pool('any', '192.0.2.1/32', SHARED)],
+    [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32', SHARED)],
     [],
   ],
   [
     'checkFleet reports an overlap if only one pool is marked as shared',
-    [pool('any', '192.0.2.1/32', SHARED), pool('any', '192.0.2.1/32')],
+    [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32')],
     ['1:6 poolOverlapsCluster: 192.0.2.1/32 192.0.2.1/32'],
   ],
   [
     'checkFleet does not compare IPv4 ranges with IPv6 ranges',
-    [pool('lan', '::a00:0/120'), pool('lan', '10.0.0.0/24')],
+    [buildPoolYaml('lan', '::a00:0/120'), buildPoolYaml('lan', '10.0.0.0/24')],
     [],
   ],
   [
     'checkFleet reports a reversed range and invalid YAML',
-    [pool('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
+    [buildPoolYaml('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
     ['0:6 reversedRange: 10.0.0.9-10.0.0.1 10.0.0.1-10.0.0.9', '1:1 notYaml: '],
   ],
   [
     'checkFleet warns about a cluster without pools',
-    [pool('lan', '10.0.0.0/24'), '# none yet\n'],
+    [buildPoolYaml('lan', '10.0.0.0/24'), '# none yet\n'],
     ['1:0 nothingFound: '],
   ],
 ]
@@ -101,6 +105,6 @@ for (const [at, [name, clusters, expected]] of CASES.entries()) {
 
 test('checkFleet requires at least two clusters', async () => {
   await assert.rejects(checkFleet([ROOT], { output: 'text', contexts: [] }), (thrown) => {
-    return thrown instanceof Fault && thrown.message.startsWith('name at least two clusters')
+    return thrown instanceof OperationalError && thrown.message.startsWith('name at least two clusters')
   })
 })

@@ -4,24 +4,24 @@
  * zones that the fleet's DNS servers serve.
  */
 
-import type { Values } from '../../flags/read-flags.ts'
-import type { DnsZoneDocument, FleetDocument } from '../../fleet/fleet-document.ts'
-import { askDaemon } from '../ask-daemon.ts'
-import type { RUN_DIR } from '../asking-flags.ts'
-import { EXIT, type Printout, print } from '../exit.ts'
+import type { FlagValues } from '../../flags/read-flags.ts'
+import type { DnsZoneSummary, FleetStatusResponse } from '../../fleet/fleet-document.ts'
+import { queryDaemon } from '../ask-daemon.ts'
+import type { RUN_DIR_FLAG } from '../asking-flags.ts'
+import { type CommandOutput, EXIT_CODE, printOutput } from '../exit.ts'
 
 /** Runs `metallb fleet dns`, printing the DNS configuration to stdout and setting the exit code. */
-export async function main({ 'run-dir': runDirectory }: Values<typeof RUN_DIR>): Promise<void> {
-  print(printed(await askDaemon({ program: 'fleet', runDirectory }, 'fleet')))
+export async function main({ 'run-dir': runDirectory }: FlagValues<typeof RUN_DIR_FLAG>): Promise<void> {
+  printOutput(renderDnsConfig(await queryDaemon({ component: 'fleet', runDirectory }, 'fleet')))
 }
 
-function printed({ cluster, dns }: FleetDocument): Printout {
-  if (dns.length > 0) return { text: dns.map(shownZone).join('\n'), status: EXIT.fine }
+function renderDnsConfig({ cluster, dns }: FleetStatusResponse): CommandOutput {
+  if (dns.length > 0) return { text: dns.map(renderZone).join('\n'), status: EXIT_CODE.ok }
   const text = `cluster ${cluster} has no DNS server; switch on fleet.dns in the values of the chart\n`
-  return { text, status: EXIT.refused }
+  return { text, status: EXIT_CODE.problemsFound }
 }
 
-function shownZone({ zone, delegation, forward }: DnsZoneDocument): string {
+function renderZone({ zone, delegation, forward }: DnsZoneSummary): string {
   return `; Clients find ${zone} if its parent zone has these lines:
 ${delegation.join('\n')}
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { FleetDocument, FleetMemberDocument, FleetServiceDocument } from '../../fleet/fleet-document.ts'
-import { fleetScreen } from './screen.ts'
+import type { FleetMemberSummary, FleetStatusResponse, GlobalServiceSummary } from '../../fleet/fleet-document.ts'
+import { renderFleetStatus } from './screen.ts'
 
 const NOW_MS = Date.parse('2026-12-21T03:12:40Z')
 const DAY_MS = 86_400_000
 
-const member = (cluster: string, changes: Partial<FleetMemberDocument> = {}): FleetMemberDocument => ({
+const buildMember = (cluster: string, changes: Partial<FleetMemberSummary> = {}): FleetMemberSummary => ({
   cluster,
   health: 'up',
   sinceMs: NOW_MS - 3 * DAY_MS,
@@ -18,7 +18,7 @@ const member = (cluster: string, changes: Partial<FleetMemberDocument> = {}): Fl
   problem: '',
   ...changes,
 })
-const SHOP: FleetServiceDocument = {
+const SHOP: GlobalServiceSummary = {
   namespace: 'default',
   name: 'shop',
   address: '203.0.113.10',
@@ -26,31 +26,31 @@ const SHOP: FleetServiceDocument = {
   policy: 'failover',
   serving: ['a'],
   message: 'a serves; b stands by',
-  members: [member('a'), member('b')],
+  members: [buildMember('a'), buildMember('b')],
 }
-const cluster = (name: string, pools: readonly string[]) => ({
+const buildCluster = (name: string, pools: readonly string[]) => ({
   name,
   isReached: true,
   sinceMs: NOW_MS - 9 * DAY_MS,
   problem: '',
   pools,
 })
-const FINE: FleetDocument = {
+const HEALTHY_FLEET: FleetStatusResponse = {
   cluster: 'a',
   witness: { address: '192.0.2.1', isReached: true },
-  clusters: [cluster('a', ['lan: 10.1.0.0/24', 'any: 203.0.113.10/32']), cluster('b', ['lan: 10.2.0.0/24'])],
+  clusters: [buildCluster('a', ['lan: 10.1.0.0/24', 'any: 203.0.113.10/32']), buildCluster('b', ['lan: 10.2.0.0/24'])],
   services: [SHOP],
   dns: [],
 }
-const LOST = {
-  ...cluster('b', []),
+const UNREACHABLE_CLUSTER = {
+  ...buildCluster('b', []),
   isReached: false,
   sinceMs: NOW_MS - 240_000,
   problem: 'cluster b cannot be reached: connect ETIMEDOUT 198.51.100.7:6443',
 }
 const DOWN = { health: 'down', sinceMs: NOW_MS - 230_000, announces: false, endpoints: null } as const
 
-const SCREENS: [string, Partial<FleetDocument>, string][] = [
+const CASES: [string, Partial<FleetStatusResponse>, string][] = [
   [
     'renderFleetStatus summarizes a healthy fleet',
     {},
@@ -70,18 +70,21 @@ RESERVE
   [
     'renderFleetStatus shows an unreachable cluster and lists unavailable Services first',
     {
-      clusters: [cluster('a', ['lan: 10.1.0.0/24']), LOST],
+      clusters: [buildCluster('a', ['lan: 10.1.0.0/24']), UNREACHABLE_CLUSTER],
       services: [
         {
           ...SHOP,
           message: 'a serves; b cannot be reached',
-          members: [member('a'), member('b', { ...DOWN, flaw: 'failing', problem: 'connect ETIMEDOUT' })],
+          members: [buildMember('a'), buildMember('b', { ...DOWN, flaw: 'failing', problem: 'connect ETIMEDOUT' })],
         },
         {
           ...SHOP,
           name: 'blog',
           address: '',
-          members: [member('a', { addresses: ['10.1.0.7'] }), member('b', { ...DOWN, addresses: ['10.2.0.7'] })],
+          members: [
+            buildMember('a', { addresses: ['10.1.0.7'] }),
+            buildMember('b', { ...DOWN, addresses: ['10.2.0.7'] }),
+          ],
           message: 'a serves; b fails the health check',
         },
         {
@@ -90,14 +93,14 @@ RESERVE
           address: '',
           serving: [],
           message: 'no cluster serves; a has no endpoints',
-          members: [member('a', { flaw: 'withoutEndpoints', endpoints: 0 })],
+          members: [buildMember('a', { flaw: 'withoutEndpoints', endpoints: 0 })],
         },
         {
           ...SHOP,
           name: 'docs',
           address: '',
           hostnames: ['docs.example.com'],
-          members: [member('a')],
+          members: [buildMember('a')],
           message: 'a serves',
         },
       ],
@@ -128,20 +131,20 @@ RESERVE
     {
       witness: null,
       services: [
-        { ...SHOP, members: [member('a'), member('b', { endpoints: 1 })] },
+        { ...SHOP, members: [buildMember('a'), buildMember('b', { endpoints: 1 })] },
         {
           ...SHOP,
           name: 'cdn',
           policy: 'all',
           serving: ['a', 'b'],
-          members: [member('a'), member('b')],
+          members: [buildMember('a'), buildMember('b')],
           message: 'a and b serve',
         },
         {
           ...SHOP,
           name: 'wiki',
           serving: ['b'],
-          members: [member('a', { flaw: 'drained', announces: false }), member('b')],
+          members: [buildMember('a', { flaw: 'drained', announces: false }), buildMember('b')],
           message: 'b serves; a is drained',
         },
       ],
@@ -163,7 +166,7 @@ RESERVE
   ],
   [
     'renderFleetStatus shows setup hints for an empty fleet',
-    { witness: null, clusters: [cluster('a', [])], services: [] },
+    { witness: null, clusters: [buildCluster('a', [])], services: [] },
     `As cluster a sees it, 2026-12-21 03:12:40 UTC
 
 SERVICES       none: create a GlobalService
@@ -174,42 +177,45 @@ WITNESS        none
   ],
 ]
 const plain = { width: 100, paint: (_: unknown, text: string) => text }
-for (const [name, changes, expected] of SCREENS) {
-  test(name, () => assert.equal(fleetScreen({ ...FINE, ...changes }, NOW_MS, plain).text, expected))
+for (const [name, changes, expected] of CASES) {
+  test(name, () => assert.equal(renderFleetStatus({ ...HEALTHY_FLEET, ...changes }, NOW_MS, plain).text, expected))
 }
 
 test('renderFleetStatus shows that an unreachable cluster may still announce, and lists warnings under the witness', () => {
-  const members = [member('a', { ...DOWN, health: 'unknown', flaw: 'unknown' }), member('b', { flaw: 'failing' })]
+  const members = [
+    buildMember('a', { ...DOWN, health: 'unknown', flaw: 'unknown' }),
+    buildMember('b', { flaw: 'failing' }),
+  ]
   const services = [{ ...SHOP, serving: ['b'], members, warnings: ['give both a witness'] }]
-  const { text } = fleetScreen({ ...FINE, witness: null, services }, NOW_MS, plain)
+  const { text } = renderFleetStatus({ ...HEALTHY_FLEET, witness: null, services }, NOW_MS, plain)
   assert.match(text, /a may still announce\n +b gets traffic with/)
   assert.match(text, /WITNESS .*\n +default\/shop: give both a witness\n/)
 })
 
-function strictScreen(...members: readonly FleetMemberDocument[]): string {
-  return fleetScreen({ ...FINE, services: [{ ...SHOP, isStrict: true, members }] }, NOW_MS, plain).text
+function renderStrictService(...members: readonly FleetMemberSummary[]): string {
+  return renderFleetStatus({ ...HEALTHY_FLEET, services: [{ ...SHOP, isStrict: true, members }] }, NOW_MS, plain).text
 }
 
 test('renderFleetStatus shows an unreachable cluster as not serving a strict GlobalService that another cluster serves', () => {
-  const text = strictScreen(member('a'), member('b', { ...DOWN, health: 'unknown', flaw: 'unknown' }))
+  const text = renderStrictService(buildMember('a'), buildMember('b', { ...DOWN, health: 'unknown', flaw: 'unknown' }))
   assert.match(text, /^ +b does not serve$/m)
 })
 
-for (const [code, reserve] of [
+for (const [code, impact] of [
   ['noQuorum', 'nobody can serve default/shop'],
   ['noSpeakerAsks', 'nobody can serve default/shop'],
   ['quorumAtRisk', 'nobody can serve default/shop'],
   ['clocksDiffer', 'the others have as many endpoints'],
 ] as const) {
-  test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${reserve}`, () => {
-    const text = strictScreen(member('a'), member('b', { announces: false, code, problem: 'why' }))
-    assert.ok(text.includes(`without a: ${reserve}\n`), text)
+  test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {
+    const text = renderStrictService(buildMember('a'), buildMember('b', { announces: false, code, problem: 'why' }))
+    assert.ok(text.includes(`without a: ${impact}\n`), text)
   })
 }
 
 test('renderFleetStatus shows the age of a stale GlobalService status', () => {
-  const stale = { ...FINE, services: [{ ...SHOP, staleSinceMs: NOW_MS - 300_000 }] }
-  const { text, status } = fleetScreen(stale, NOW_MS, plain)
+  const stale = { ...HEALTHY_FLEET, services: [{ ...SHOP, staleSinceMs: NOW_MS - 300_000 }] }
+  const { text, status } = renderFleetStatus(stale, NOW_MS, plain)
   assert.match(text, /default\/shop: its status was last written 5 min ago/)
   assert.equal(status, 1)
 })

@@ -4,38 +4,41 @@
  * The controller serves the live UI.
  */
 import { writeFile } from 'node:fs/promises'
-import type { ExplainDocument } from '../../../advice/explain-document.ts'
-import type { MovesDocument, StatusDocument } from '../../../advice/status-document.ts'
-import { reasonOf } from '../../../lib/fault.ts'
-import { writeText } from '../../../lib/output.ts'
-import type { Values } from '../../flags/read-flags.ts'
-import { NO_PAGE, pageWith, readPage } from '../../listeners/page-file.ts'
-import { askController } from '../ask-daemon.ts'
-import type { RUN_DIR } from '../asking-flags.ts'
-import { usage } from '../exit.ts'
+import type { ExplainResponse } from '../../../advice/explain-document.ts'
+import type { AddressMovesResponse, StatusResponse } from '../../../advice/status-document.ts'
+import { getErrorMessage } from '../../../lib/fault.ts'
+import { writeEscaped } from '../../../lib/output.ts'
+import type { FlagValues } from '../../flags/read-flags.ts'
+import { embedUiData, readUiHtml, UI_MISSING_MESSAGE } from '../../listeners/page-file.ts'
+import { queryController } from '../ask-daemon.ts'
+import type { RUN_DIR_FLAG } from '../asking-flags.ts'
+import { createUsageError } from '../exit.ts'
 
 /**
  * Maximum number of Services whose explanation is embedded in the snapshot. Each costs the controller up to 300 ms, and
  * unhealthy Services come first.
  */
-const MOST_EXPLAINED = 20
+const MAX_EXPLAINED_SERVICES = 20
 
 /** Writes an HTML snapshot of the web UI to the file `output`, or to stdout if it is `-`. */
-export async function main({ output, 'run-dir': runDir }: { output: string } & Values<typeof RUN_DIR>): Promise<void> {
-  if (output === '') throw usage('name the file to write with -o')
-  const html = readPage()
-  if (html === null) throw usage(NO_PAGE)
-  const status = await askController<StatusDocument>(runDir, 'status')
-  const moves = await askController<MovesDocument>(runDir, 'moves')
-  const explanations: Record<string, ExplainDocument> = {}
-  for (const { service: name } of status.services.slice(0, MOST_EXPLAINED)) {
-    explanations[name] = await askController<ExplainDocument>(runDir, 'explain', { kind: 'service', name })
+export async function main({
+  output,
+  'run-dir': runDir,
+}: { output: string } & FlagValues<typeof RUN_DIR_FLAG>): Promise<void> {
+  if (output === '') throw createUsageError('name the file to write with -o')
+  const html = readUiHtml()
+  if (html === null) throw createUsageError(UI_MISSING_MESSAGE)
+  const status = await queryController<StatusResponse>(runDir, 'status')
+  const moves = await queryController<AddressMovesResponse>(runDir, 'moves')
+  const explanations: Record<string, ExplainResponse> = {}
+  for (const { service: name } of status.services.slice(0, MAX_EXPLAINED_SERVICES)) {
+    explanations[name] = await queryController<ExplainResponse>(runDir, 'explain', { kind: 'service', name })
   }
-  const page = pageWith(html, { status, moves, explanations })
-  if (output === '-') writeText(page)
-  else await writeFile(output, page).catch(unwritable)
+  const snapshot = embedUiData(html, { status, moves, explanations })
+  if (output === '-') writeEscaped(snapshot)
+  else await writeFile(output, snapshot).catch(throwWriteError)
 }
 
-function unwritable(error: unknown): never {
-  throw usage(`the file cannot be written: ${reasonOf(error)}`)
+function throwWriteError(error: unknown): never {
+  throw createUsageError(`the file cannot be written: ${getErrorMessage(error)}`)
 }

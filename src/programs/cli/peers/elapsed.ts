@@ -10,7 +10,7 @@ const WEEK_S = 7 * DAY_S
  * Formats a duration in milliseconds with three components, such as `01:02:03`, `1d02h03m` or `12w3d04h`. Returns ''
  * for NaN.
  */
-export function elapsedText(ms: number): string {
+export function formatUptime(ms: number): string {
   if (Number.isNaN(ms)) return ''
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
   const [days, hours, minutes] = [
@@ -18,24 +18,24 @@ export function elapsedText(ms: number): string {
     Math.floor((seconds % DAY_S) / HOUR_S),
     Math.floor((seconds % HOUR_S) / MINUTE_S),
   ]
-  if (days === 0) return [hours, minutes, seconds % MINUTE_S].map(twoDigits).join(':')
-  if (days < 7) return `${days}d${twoDigits(hours)}h${twoDigits(minutes)}m`
-  return `${Math.floor(seconds / WEEK_S)}w${days % 7}d${twoDigits(hours)}h`
+  if (days === 0) return [hours, minutes, seconds % MINUTE_S].map(padTwoDigits).join(':')
+  if (days < 7) return `${days}d${padTwoDigits(hours)}h${padTwoDigits(minutes)}m`
+  return `${Math.floor(seconds / WEEK_S)}w${days % 7}d${padTwoDigits(hours)}h`
 }
 
 /** Formats the time from an ISO 8601 timestamp to `nowMs` as an uptime, such as `01:02:03`. */
-export function elapsedSince(iso: string, nowMs: number): string {
-  return elapsedText(nowMs - Date.parse(iso))
+export function formatUptimeSince(iso: string, nowMs: number): string {
+  return formatUptime(nowMs - Date.parse(iso))
 }
 
 /** Formats the time from an ISO 8601 timestamp to `nowMs` in a single unit, such as `12 s`, `5 min`, `3 h` or `4 d`. */
-export function roughlySince(iso: string, nowMs: number): string {
+export function formatApproximateAge(iso: string, nowMs: number): string {
   const seconds = Math.max(0, Math.floor((nowMs - Date.parse(iso)) / SECOND_MS))
   if (seconds < 2 * MINUTE_S) return `${seconds} s`
   if (seconds < 2 * HOUR_S) return `${Math.floor(seconds / MINUTE_S)} min`
   return seconds < 2 * DAY_S ? `${Math.floor(seconds / HOUR_S)} h` : `${Math.floor(seconds / DAY_S)} d`
 }
 
-function twoDigits(count: number): string {
+function padTwoDigits(count: number): string {
   return String(count).padStart(2, '0')
 }

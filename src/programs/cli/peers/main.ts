@@ -1,50 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb peers`, which shows the BGP sessions of the local speaker or of all nodes. */
 
-import type { StatusDocument } from '../../../advice/status-document.ts'
-import { nearest } from '../../../lib/nearest.ts'
-import { writeText } from '../../../lib/output.ts'
-import { listAt, textAt } from '../../../lib/unchecked.ts'
-import { columns } from '../../daemon/text-table.ts'
-import { askController } from '../ask-daemon.ts'
-import type { AskingFlags } from '../asking-flags.ts'
-import { EXIT, json, usage } from '../exit.ts'
-import { aboutPeer, askPeers } from './document.ts'
-import { onePeer } from './one-peer.ts'
-import { peersTable } from './table.ts'
+import type { StatusResponse } from '../../../advice/status-document.ts'
+import { findClosestMatch } from '../../../lib/nearest.ts'
+import { writeEscaped } from '../../../lib/output.ts'
+import { getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { formatTable } from '../../daemon/text-table.ts'
+import { queryController } from '../ask-daemon.ts'
+import type { ClientFlags } from '../asking-flags.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { filterResponseByPeer, queryPeers } from './document.ts'
+import { renderPeerDetails } from './one-peer.ts'
+import { renderPeersTable } from './table.ts'
 
 /** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
 export async function main(
   name: string | undefined,
-  flags: AskingFlags & Readonly<{ cluster: boolean }>,
+  flags: ClientFlags & Readonly<{ cluster: boolean }>,
 ): Promise<void> {
-  if (flags.cluster) return void writeText(await allSessions(name, flags))
+  if (flags.cluster) return void writeEscaped(await renderClusterSessions(name, flags))
   const { output, 'run-dir': runDirectory } = flags
   const isTable = name === undefined && output === 'table'
-  const daemon = { program: 'speaker', runDirectory }
-  const document = await askPeers(daemon, isTable ? ['node', 'peers', 'held'] : [])
-  const about = name === undefined ? document : aboutPeer(document, name)
-  if (about === null) {
-    writeText(`metallb peers: ${unknownPeer(document, name ?? '')}\n`, process.stderr)
-    process.exitCode = EXIT.refused
+  const daemon = { component: 'speaker', runDirectory }
+  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'held'] : [])
+  const selected = name === undefined ? response : filterResponseByPeer(response, name)
+  if (selected === null) {
+    writeEscaped(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)
+    process.exitCode = EXIT_CODE.problemsFound
     return
   }
   const nowMs = Date.now()
-  const forPeople = () => (name === undefined ? peersTable(about, nowMs) : onePeer(about, nowMs))
-  writeText(output === 'json' ? json(about) : forPeople())
+  const renderText = () => (name === undefined ? renderPeersTable(selected, nowMs) : renderPeerDetails(selected, nowMs))
+  writeEscaped(output === 'json' ? formatJsonOutput(selected) : renderText())
 }
 
 /** Queries the controller for the BGP sessions of all nodes and renders them as a table or JSON. */
-async function allSessions(
+async function renderClusterSessions(
   name: string | undefined,
-  { output, 'run-dir': runDirectory }: AskingFlags,
+  { output, 'run-dir': runDirectory }: ClientFlags,
 ): Promise<string> {
-  const known = await askController<StatusDocument>(runDirectory, 'status', { only: 'version,sessions' })
-  if (!known.sessions) throw usage('the controller cannot read the sessions from an API server')
-  const sessions = known.sessions.filter(({ peer }) => peer === (name ?? peer))
-  if (output === 'json') return json({ sessions })
+  const status = await queryController<StatusResponse>(runDirectory, 'status', { only: 'version,sessions' })
+  if (!status.sessions) throw createUsageError('the controller cannot read the sessions from an API server')
+  const sessions = status.sessions.filter(({ peer }) => peer === (name ?? peer))
+  if (output === 'json') return formatJsonOutput({ sessions })
   if (sessions.length === 0) return 'No node has a BGP session: create a BGPPeer, or look at its nodeSelectors.\n'
-  return columns(sessions, {
+  return formatTable(sessions, {
     NODE: ({ node }) => node,
     PEER: ({ peer }) => peer,
     ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),
@@ -55,10 +55,10 @@ async function allSessions(
 }
 
 /** Formats the error for an unknown peer name, with the closest match or else the names of all peers. */
-export function unknownPeer(document: unknown, name: string): string {
-  const names = listAt(document, 'peers').map((peer) => textAt(peer, 'name'))
-  const none = `this node has no BGP peer ${JSON.stringify(name)}`
-  if (names.length === 0) return `${none}, nor any other: no BGPPeer selects it`
-  const meant = nearest(name, names)
-  return `${none}; ${meant === undefined ? `there are ${names.join(', ')}` : `did you mean ${meant}?`}`
+export function formatUnknownPeerError(response: unknown, name: string): string {
+  const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
+  const notFound = `this node has no BGP peer ${JSON.stringify(name)}`
+  if (names.length === 0) return `${notFound}, nor any other: no BGPPeer selects it`
+  const suggestion = findClosestMatch(name, names)
+  return `${notFound}; ${suggestion === undefined ? `there are ${names.join(', ')}` : `did you mean ${suggestion}?`}`
 }

@@ -1,122 +1,143 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the detailed view of one BGP peer for `metallb peers NAME`. */
-import { fieldAt, fieldsOf, listAt, textAt } from '../../../lib/unchecked.ts'
-import { printable, type Row, section } from '../../daemon/text-table.ts'
-import { asOf, countAt, neighbourOf, wordAt, wordsAt } from './document.ts'
-import { elapsedSince } from './elapsed.ts'
-import { placeText } from './table.ts'
+import { asRecord, getNestedField, getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../daemon/text-table.ts'
+import { getNeighborName, getNumberOrZero, getPeerAsn, getScalarText, joinListField } from './document.ts'
+import { formatUptimeSince } from './elapsed.ts'
+import { formatPeerEndpoint } from './table.ts'
 
 /**
  * Renders the session details, sent routes and suppressed routes of one BGP peer. `response` must contain only that
- * peer (see `aboutPeer`).
+ * peer (see `filterResponseByPeer`).
  */
-export function onePeer(document: unknown, nowMs: number): string {
-  const [peer] = listAt(document, 'peers')
+export function renderPeerDetails(response: unknown, nowMs: number): string {
+  const [peer] = getNestedList(response, 'peers')
   return [
-    aboutSession(peer, nowMs),
-    section('ROUTES SENT', ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'], routeRows(document)),
-    section('ROUTES HELD BACK', ['PREFIX', 'WHY'], heldRows(document)),
+    renderSessionDetails(peer, nowMs),
+    formatTableSection(
+      'ROUTES SENT',
+      ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'],
+      buildRouteRows(response),
+    ),
+    formatTableSection('ROUTES HELD BACK', ['PREFIX', 'WHY'], buildSuppressedRows(response)),
   ].join('')
 }
 
 /** Renders the session state, timers, capabilities, message counters and BFD state of one BGP peer. */
-export function aboutSession(peer: unknown, nowMs: number): string {
-  const bfd = fieldAt(peer, 'bfd')
+export function renderSessionDetails(peer: unknown, nowMs: number): string {
+  const bfd = getNestedField(peer, 'bfd')
   return [
-    facts(`BGP PEER ${textAt(peer, 'name')}`, [...sessionRows(peer, nowMs), ...timerRows(peer)]),
-    facts('CAPABILITIES', capabilityRows(peer)),
-    section('MESSAGES', ['', 'SENT', 'RECEIVED'], messageRows(peer)),
-    ...(bfd ? [facts('BFD', bfdRows(bfd, nowMs))] : []),
+    renderDetailSection(`BGP PEER ${getNestedString(peer, 'name')}`, [
+      ...buildSessionRows(peer, nowMs),
+      ...buildTimerRows(peer),
+    ]),
+    renderDetailSection('CAPABILITIES', buildCapabilityRows(peer)),
+    formatTableSection('MESSAGES', ['', 'SENT', 'RECEIVED'], buildMessageRows(peer)),
+    ...(bfd ? [renderDetailSection('BFD', buildBfdRows(bfd, nowMs))] : []),
   ].join('')
 }
 
-type Fact = readonly [name: string, value: string]
+type DetailRow = readonly [name: string, value: string]
 
 /** Renders a titled list of name and value pairs, omitting empty values. */
-function facts(title: string, rows: readonly Fact[]): string {
-  const known = rows.filter(([, value]) => value !== '')
-  const width = Math.max(0, ...known.map(([name]) => name.length))
-  return `${printable(title)}\n${known.map(([name, value]) => `  ${name.padEnd(width)}  ${printable(value)}\n`).join('')}\n`
+function renderDetailSection(title: string, rows: readonly DetailRow[]): string {
+  const nonEmpty = rows.filter(([, value]) => value !== '')
+  const width = Math.max(0, ...nonEmpty.map(([name]) => name.length))
+  return `${sanitizeForTerminal(title)}\n${nonEmpty.map(([name, value]) => `  ${name.padEnd(width)}  ${sanitizeForTerminal(value)}\n`).join('')}\n`
 }
 
-function sessionRows(peer: unknown, nowMs: number): Fact[] {
-  const since = textAt(peer, 'since')
-  const [lost, error] = [errorText(peer, 'lastDown', nowMs), errorText(peer, 'lastError', nowMs)]
-  const found = textAt(peer, 'interface') === '' ? '' : textAt(peer, 'remote', 'address') || textAt(peer, 'address')
+function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
+  const since = getNestedString(peer, 'since')
+  const [lastDown, error] = [formatLastError(peer, 'lastDown', nowMs), formatLastError(peer, 'lastError', nowMs)]
+  const discoveredAddress =
+    getNestedString(peer, 'interface') === ''
+      ? ''
+      : getNestedString(peer, 'remote', 'address') || getNestedString(peer, 'address')
   return [
-    ['address', placeText(peer)],
-    ['found at', found === neighbourOf(peer) ? '' : found],
-    ['AS', `${asOf(peer)}, and we are ${wordAt(peer, 'localAsn')}`],
-    ['state', since === '' ? textAt(peer, 'state') : `${textAt(peer, 'state')} for ${elapsedSince(since, nowMs)}`],
-    ['not dialled', reasonText(peer)],
-    ['conflict', reasonText(peer) === '' ? textAt(peer, 'conflict') : ''],
-    ['connection', connectionText(peer)],
-    ['router ID', [textAt(peer, 'peerRouterId'), `ours ${textAt(peer, 'routerId')}`].filter(Boolean).join(', ')],
-    ['families', wordsAt(peer, 'families')],
-    ['stale', wordsAt(peer, 'staleFamilies')],
-    ['session lost', lost === error ? '' : lost],
+    ['address', formatPeerEndpoint(peer)],
+    ['found at', discoveredAddress === getNeighborName(peer) ? '' : discoveredAddress],
+    ['AS', `${getPeerAsn(peer)}, and we are ${getScalarText(peer, 'localAsn')}`],
+    [
+      'state',
+      since === ''
+        ? getNestedString(peer, 'state')
+        : `${getNestedString(peer, 'state')} for ${formatUptimeSince(since, nowMs)}`,
+    ],
+    ['not dialled', formatDialBlocker(peer)],
+    ['conflict', formatDialBlocker(peer) === '' ? getNestedString(peer, 'conflict') : ''],
+    ['connection', formatConnection(peer)],
+    [
+      'router ID',
+      [getNestedString(peer, 'peerRouterId'), `ours ${getNestedString(peer, 'routerId')}`].filter(Boolean).join(', '),
+    ],
+    ['families', joinListField(peer, 'families')],
+    ['stale', joinListField(peer, 'staleFamilies')],
+    ['session lost', lastDown === error ? '' : lastDown],
     ['last error', error],
-    ['attempts', attemptsText(peer)],
-    ['routes', `${countAt(peer, 'routes', 'sent')} sent, ${countAt(peer, 'routes', 'pending')} to be looked at`],
+    ['attempts', formatAttempts(peer)],
+    [
+      'routes',
+      `${getNumberOrZero(peer, 'routes', 'sent')} sent, ${getNumberOrZero(peer, 'routes', 'pending')} to be looked at`,
+    ],
     [
       'heard',
-      `${countAt(peer, 'received', 'announced')} routes, ${countAt(peer, 'received', 'withdrawn')} withdrawals; none is used`,
+      `${getNumberOrZero(peer, 'received', 'announced')} routes, ${getNumberOrZero(peer, 'received', 'withdrawn')} withdrawals; none is used`,
     ],
   ]
 }
 
-function reasonText(peer: unknown): string {
-  const reason = textAt(peer, 'withheld', 'reason')
-  return reason && `${textAt(peer, 'withheld', 'message')} (${reason})`
+function formatDialBlocker(peer: unknown): string {
+  const reason = getNestedString(peer, 'withheld', 'reason')
+  return reason && `${getNestedString(peer, 'withheld', 'message')} (${reason})`
 }
 
-function connectionText(peer: unknown): string {
-  const [local, remote] = ['local', 'remote'].map((side) => socketText(fieldAt(peer, side)))
+function formatConnection(peer: unknown): string {
+  const [local, remote] = ['local', 'remote'].map((side) => formatEndpoint(getNestedField(peer, side)))
   if (!local || !remote) return ''
-  return `${local} to ${remote}, dialled by ${textAt(peer, 'dialledBy')}`
+  return `${local} to ${remote}, dialled by ${getNestedString(peer, 'dialledBy')}`
 }
 
-function socketText(socket: unknown): string {
-  const address = textAt(socket, 'address')
-  return address && `${address.includes(':') ? `[${address}]` : address}:${countAt(socket, 'port')}`
+function formatEndpoint(socket: unknown): string {
+  const address = getNestedString(socket, 'address')
+  return address && `${address.includes(':') ? `[${address}]` : address}:${getNumberOrZero(socket, 'port')}`
 }
 
-function attemptsText(peer: unknown): string {
-  const [attempts, flaps] = [countAt(peer, 'attempts'), countAt(peer, 'flaps')]
+function formatAttempts(peer: unknown): string {
+  const [attempts, flaps] = [getNumberOrZero(peer, 'attempts'), getNumberOrZero(peer, 'flaps')]
   const failed = attempts === 0 ? [] : [`${attempts} in a row have failed`]
   return [...failed, ...(flaps === 0 ? [] : [`${flaps} sessions did not last`])].join(', ')
 }
 
-function timerRows(peer: unknown): Fact[] {
-  const left = Object.entries(fieldsOf(fieldAt(peer, 'timers', 'leftMs')))
-  const hold = fieldAt(peer, 'timers', 'holdMs')
-  const agreed = `hold ${seconds(hold)}, keepalive ${seconds(fieldAt(peer, 'timers', 'keepaliveMs'))}`
-  const theirs = fieldAt(peer, 'timers', 'peerHoldMs')
+function buildTimerRows(peer: unknown): DetailRow[] {
+  const remaining = Object.entries(asRecord(getNestedField(peer, 'timers', 'leftMs')))
+  const hold = getNestedField(peer, 'timers', 'holdMs')
+  const negotiated = `hold ${formatSeconds(hold)}, keepalive ${formatSeconds(getNestedField(peer, 'timers', 'keepaliveMs'))}`
+  const peerHoldMs = getNestedField(peer, 'timers', 'peerHoldMs')
   const offers = [
-    `we offer ${seconds(fieldAt(peer, 'timers', 'offeredHoldMs'))}`,
-    ...(typeof theirs === 'number' ? [`the peer ${seconds(theirs)}`] : []),
+    `we offer ${formatSeconds(getNestedField(peer, 'timers', 'offeredHoldMs'))}`,
+    ...(typeof peerHoldMs === 'number' ? [`the peer ${formatSeconds(peerHoldMs)}`] : []),
   ]
   return [
-    ['timers', typeof hold === 'number' ? agreed : ''],
+    ['timers', typeof hold === 'number' ? negotiated : ''],
     ['hold time', offers.join(', ')],
-    ['left', left.map(([name, ms]) => `${name} ${seconds(ms)}`).join(', ')],
+    ['left', remaining.map(([name, ms]) => `${name} ${formatSeconds(ms)}`).join(', ')],
   ]
 }
 
-function seconds(ms: unknown): string {
+function formatSeconds(ms: unknown): string {
   return typeof ms === 'number' ? `${Math.round(ms / 100) / 10} s` : '-'
 }
 
-function capabilityRows(peer: unknown): Fact[] {
+function buildCapabilityRows(peer: unknown): DetailRow[] {
   return [
-    ['ours', wordsAt(peer, 'capabilities', 'sent')],
-    ['the peer’s', wordsAt(peer, 'capabilities', 'received')],
-    ['left out', wordsAt(peer, 'capabilities', 'leftOut')],
-    ['lacking', wordsAt(peer, 'capabilities', 'lacking')],
+    ['ours', joinListField(peer, 'capabilities', 'sent')],
+    ['the peer’s', joinListField(peer, 'capabilities', 'received')],
+    ['left out', joinListField(peer, 'capabilities', 'leftOut')],
+    ['lacking', joinListField(peer, 'capabilities', 'lacking')],
   ]
 }
 
-const MESSAGES = [
+const MESSAGE_TYPES = [
   ['OPEN', 'open'],
   ['UPDATE', 'update'],
   ['NOTIFICATION', 'notification'],
@@ -124,36 +145,39 @@ const MESSAGES = [
   ['ROUTE-REFRESH', 'routeRefresh'],
 ] as const
 
-function messageRows(peer: unknown): Row[] {
-  const count = (...path: readonly string[]) => String(countAt(peer, 'counters', ...path))
+function buildMessageRows(peer: unknown): TableRow[] {
+  const formatCounter = (...path: readonly string[]) => String(getNumberOrZero(peer, 'counters', ...path))
   return [
-    ...MESSAGES.map(([word, type]) => [word, count('sent', type), count('received', type)]),
-    ['not readable', '', count('malformed')],
-    ['with a flaw', '', count('flaws')],
+    ...MESSAGE_TYPES.map(([label, type]) => [label, formatCounter('sent', type), formatCounter('received', type)]),
+    ['not readable', '', formatCounter('malformed')],
+    ['with a flaw', '', formatCounter('flaws')],
   ]
 }
 
-function bfdRows(session: unknown, nowMs: number): Fact[] {
-  const [state, diag] = [textAt(session, 'state'), textAt(session, 'diag')]
-  const remote = textAt(session, 'remoteDiag')
-  const count = (name: string) => countAt(session, 'counters', name)
+function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
+  const [state, diag] = [getNestedString(session, 'state'), getNestedString(session, 'diag')]
+  const remote = getNestedString(session, 'remoteDiag')
+  const getCounter = (name: string) => getNumberOrZero(session, 'counters', name)
   return [
-    ['profile', textAt(session, 'profile')],
+    ['profile', getNestedString(session, 'profile')],
     [
       'state',
-      `${state} for ${elapsedSince(textAt(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
+      `${state} for ${formatUptimeSince(getNestedString(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
     ],
-    ['the peer', `${textAt(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
+    ['the peer', `${getNestedString(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
     [
       'intervals',
-      `sends every ${countAt(session, 'intervalMs')} ms, down after ${countAt(session, 'detectMs')} ms of silence`,
+      `sends every ${getNumberOrZero(session, 'intervalMs')} ms, down after ${getNumberOrZero(session, 'detectMs')} ms of silence`,
     ],
-    ['control', `${count('controlOut')} packets sent, ${count('controlIn')} received`],
-    ['echo', `${count('echoOut')} packets sent, ${count('echoIn')} received`],
-    ['last down', errorText(session, 'lastDown', nowMs)],
-    ['wrong port', textAt(session, 'portMismatch')],
-    ['not opened', textAt(session, 'fault')],
-    ['came up', `${countAt(session, 'upEvents')} times, went down ${countAt(session, 'downEvents')} times`],
+    ['control', `${getCounter('controlOut')} packets sent, ${getCounter('controlIn')} received`],
+    ['echo', `${getCounter('echoOut')} packets sent, ${getCounter('echoIn')} received`],
+    ['last down', formatLastError(session, 'lastDown', nowMs)],
+    ['wrong port', getNestedString(session, 'portMismatch')],
+    ['not opened', getNestedString(session, 'fault')],
+    [
+      'came up',
+      `${getNumberOrZero(session, 'upEvents')} times, went down ${getNumberOrZero(session, 'downEvents')} times`,
+    ],
   ]
 }
 
@@ -161,32 +185,37 @@ function bfdRows(session: unknown, nowMs: number): Fact[] {
  * Formats the reason for a session's last error or last down transition, and how long ago it occurred. Returns '' if
  * there is none.
  */
-function errorText(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
-  const why = textAt(session, field, 'why')
-  return why && `${why} (${elapsedSince(textAt(session, field, 'at'), nowMs)} ago)`
+function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
+  const reason = getNestedString(session, field, 'why')
+  return reason && `${reason} (${formatUptimeSince(getNestedString(session, field, 'at'), nowMs)} ago)`
 }
 
-function routeRows(document: unknown): Row[] {
-  return listAt(document, 'routes').map((route) => [
-    textAt(route, 'prefix'),
-    wordsAt(route, 'nextHops'),
-    textAt(route, 'asPath'),
-    wordAt(route, 'med'),
-    wordAt(route, 'localPref'),
-    [wordsAt(route, 'communities'), wordsAt(route, 'largeCommunities')].filter((text) => text !== '').join(', '),
+function buildRouteRows(response: unknown): TableRow[] {
+  return getNestedList(response, 'routes').map((route) => [
+    getNestedString(route, 'prefix'),
+    joinListField(route, 'nextHops'),
+    getNestedString(route, 'asPath'),
+    getScalarText(route, 'med'),
+    getScalarText(route, 'localPref'),
+    [joinListField(route, 'communities'), joinListField(route, 'largeCommunities')]
+      .filter((text) => text !== '')
+      .join(', '),
   ])
 }
 
-const WHY: Readonly<Record<string, string>> = {
+const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
   notEstablished: 'the session is not established',
   familyNotNegotiated: 'the peer does not take this address family',
   noNextHop: 'this node has no address of the family on the session',
   attributesTooLong: 'its attributes are more than one message holds',
 }
 
-function heldRows(document: unknown): Row[] {
-  return listAt(document, 'held').map((held) => {
-    const why = textAt(held, 'why')
-    return [textAt(held, 'prefix'), Object.hasOwn(WHY, why) ? `${WHY[why]} (${why})` : why]
+function buildSuppressedRows(response: unknown): TableRow[] {
+  return getNestedList(response, 'held').map((route) => {
+    const reason = getNestedString(route, 'why')
+    return [
+      getNestedString(route, 'prefix'),
+      Object.hasOwn(SUPPRESSION_MESSAGES, reason) ? `${SUPPRESSION_MESSAGES[reason]} (${reason})` : reason,
+    ]
   })
 }

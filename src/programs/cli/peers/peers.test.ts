@@ -9,25 +9,25 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { NOW_MS, READINGS } from '../../../../test/speaker/peers-sample.ts'
+import { NOW_MS, SAMPLE_PEER_STATS } from '../../../../test/speaker/peers-sample.ts'
 import { createLog } from '../../../lib/log.ts'
-import { Metrics } from '../../../lib/metrics.ts'
-import { fieldsOf, listAt } from '../../../lib/unchecked.ts'
-import { type Documents, jsonPieces } from '../../listeners/documents.ts'
+import { MetricRegistry } from '../../../lib/metrics.ts'
+import { asRecord, getNestedList } from '../../../lib/unchecked.ts'
+import { type AdminApiHandlers, streamJsonObject } from '../../listeners/documents.ts'
 import { openLocalSocket } from '../../listeners/local-socket.ts'
-import { locally } from '../../listeners/reading.ts'
-import { peersDocument } from '../../speaker/routers/peers-document.ts'
-import { aboutPeer } from './document.ts'
-import { elapsedSince, elapsedText } from './elapsed.ts'
-import { unknownPeer } from './main.ts'
-import { onePeer } from './one-peer.ts'
-import { peersTable } from './table.ts'
+import { createLocalAdminHandler } from '../../listeners/reading.ts'
+import { buildPeersResponse } from '../../speaker/routers/peers-document.ts'
+import { filterResponseByPeer } from './document.ts'
+import { formatUptime, formatUptimeSince } from './elapsed.ts'
+import { formatUnknownPeerError } from './main.ts'
+import { renderPeerDetails } from './one-peer.ts'
+import { renderPeersTable } from './table.ts'
 
-const DOCUMENT: unknown = JSON.parse([...jsonPieces(peersDocument(READINGS))].join(''))
+const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join(''))
 
 test('renderPeersTable lists all peers and the number of suppressed routes', () => {
   assert.equal(
-    peersTable(DOCUMENT, NOW_MS),
+    renderPeersTable(RESPONSE, NOW_MS),
     `BGP PEERS OF iris1
   PEER    ADDRESS                    AS        STATE        FOR       ROUTES  BFD  LAST ERROR
   tor-a   10.0.0.1                   64501     Established  01:02:03  2       Up
@@ -43,7 +43,7 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
  * Test cases for a lost session that does not recover: name, peer fields, the end of the table row, and the expected
  * detail view.
  */
-const LOST: readonly (readonly [string, object, string, RegExp])[] = [
+const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[] = [
   [
     'reconnecting fails',
     {},
@@ -63,19 +63,19 @@ const LOST: readonly (readonly [string, object, string, RegExp])[] = [
     /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
   ],
 ]
-for (const [name, fields, last, about] of LOST) {
+for (const [name, fields, rowSuffix, details] of LOST_SESSION_CASES) {
   test(`metallb peers keeps showing why a session was lost when ${name}`, () => {
     const at = new Date(NOW_MS - 65_000).toISOString()
     const lastDown = { why: 'maximum number of prefixes reached', at }
-    const document = { peers: [{ ...fieldsOf(listAt(DOCUMENT, 'peers')[1]), lastDown, ...fields }] }
-    assert.ok(peersTable(document, NOW_MS).endsWith(` ${last}\n\n`))
-    assert.match(onePeer(document, NOW_MS), about)
+    const response = { peers: [{ ...asRecord(getNestedList(RESPONSE, 'peers')[1]), lastDown, ...fields }] }
+    assert.ok(renderPeersTable(response, NOW_MS).endsWith(` ${rowSuffix}\n\n`))
+    assert.match(renderPeerDetails(response, NOW_MS), details)
   })
 }
 
 test('renderPeerDetails shows an established session with its timers, counters, BFD state and routes', () => {
   assert.equal(
-    onePeer(aboutPeer(DOCUMENT, 'tor-a'), NOW_MS),
+    renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-a'), NOW_MS),
     `BGP PEER tor-a
   address     10.0.0.1
   AS          64501, and we are 4200000000
@@ -128,28 +128,32 @@ ROUTES HELD BACK
 })
 
 test('renderPeerDetails shows why a peer is not connected', () => {
-  const text = onePeer(aboutPeer(DOCUMENT, 'uplink'), NOW_MS)
+  const text = renderPeerDetails(filterResponseByPeer(RESPONSE, 'uplink'), NOW_MS)
   assert.match(text, /^ {2}not dialled {2}no router has been heard on eth1 \(noNeighbour\)$/m)
   assert.match(text, /^ROUTES SENT\n {2}none$/m)
-  assert.match(onePeer(aboutPeer(DOCUMENT, 'tor-b'), NOW_MS), /^ {2}attempts +7 in a row have failed$/m)
+  assert.match(
+    renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-b'), NOW_MS),
+    /^ {2}attempts +7 in a row have failed$/m,
+  )
 })
 
 test('metallb peers tolerates missing or malformed fields in the response and escapes control characters', () => {
-  assert.match(peersTable({}, NOW_MS), /^BGP PEERS OF THIS NODE\n {2}none\n/)
-  const strange = { peers: [{ name: 'a\u001b[2J', state: 7 }, null, 'text'], routes: 'none' }
-  assert.doesNotMatch(peersTable(strange, NOW_MS), /(?!\n)\p{Cc}/u)
-  const about = aboutPeer(strange, 'a\u001b[2J')
-  assert.ok(about)
-  assert.doesNotMatch(onePeer(about, NOW_MS), /(?!\n)\p{Cc}|undefined|NaN/u)
+  assert.match(renderPeersTable({}, NOW_MS), /^BGP PEERS OF THIS NODE\n {2}none\n/)
+  const malformed = { peers: [{ name: 'a\u001b[2J', state: 7 }, null, 'text'], routes: 'none' }
+  assert.doesNotMatch(renderPeersTable(malformed, NOW_MS), /(?!\n)\p{Cc}/u)
+  const details = filterResponseByPeer(malformed, 'a\u001b[2J')
+  assert.ok(details)
+  assert.doesNotMatch(renderPeerDetails(details, NOW_MS), /(?!\n)\p{Cc}|undefined|NaN/u)
 })
 
 const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
-  ['tor-c', DOCUMENT, 'this node has no BGP peer "tor-c"; did you mean tor-a?'],
-  ['leaf', DOCUMENT, 'this node has no BGP peer "leaf"; there are tor-a, tor-b, uplink'],
+  ['tor-c', RESPONSE, 'this node has no BGP peer "tor-c"; did you mean tor-a?'],
+  ['leaf', RESPONSE, 'this node has no BGP peer "leaf"; there are tor-a, tor-b, uplink'],
   ['leaf', { peers: [] }, 'this node has no BGP peer "leaf", nor any other: no BGPPeer selects it'],
 ]
-for (const [name, document, expected] of UNKNOWN) {
-  test(`formatUnknownPeerError returns: ${expected}`, () => assert.equal(unknownPeer(document, name), expected))
+for (const [name, response, expected] of UNKNOWN) {
+  test(`formatUnknownPeerError returns: ${expected}`, () =>
+    assert.equal(formatUnknownPeerError(response, name), expected))
 }
 
 const ELAPSED: readonly (readonly [number, string])[] = [
@@ -162,33 +166,33 @@ const ELAPSED: readonly (readonly [number, string])[] = [
   [Number.NaN, ''],
 ]
 for (const [ms, expected] of ELAPSED) {
-  test(`formatUptime formats ${ms} ms as ${JSON.stringify(expected)}`, () => assert.equal(elapsedText(ms), expected))
+  test(`formatUptime formats ${ms} ms as ${JSON.stringify(expected)}`, () => assert.equal(formatUptime(ms), expected))
 }
 test('formatUptimeSince returns an empty string for an invalid timestamp', () =>
-  assert.equal(elapsedSince('', NOW_MS), ''))
+  assert.equal(formatUptimeSince('', NOW_MS), ''))
 
 const METALLB = join(import.meta.dirname, '../../../../bin/metallb')
-const nothing = () => ({})
-const DOCUMENTS: Documents = {
-  state: nothing,
-  plan: nothing,
-  peers: () => peersDocument(READINGS),
-  members: nothing,
-  history: nothing,
+const returnEmpty = () => ({})
+const HANDLERS: AdminApiHandlers = {
+  state: returnEmpty,
+  plan: returnEmpty,
+  peers: () => buildPeersResponse(SAMPLE_PEER_STATS),
+  members: returnEmpty,
+  history: returnEmpty,
 }
 
 /**
  * Runs `metallb peers` against an admin socket in a temporary directory. If `documents` is null, the speaker is still
  * starting.
  */
-async function peers(args: readonly string[], documents: Documents | null = DOCUMENTS) {
-  const scratch = mkdtempSync(join(tmpdir(), 'metallb-peers-'))
-  after(() => rmSync(scratch, { recursive: true }))
-  const place = { program: 'speaker', directory: { usable: true, path: scratch } } as const
-  const readable = { metrics: new Metrics(), documents: () => documents }
-  const socket = await openLocalSocket(place, locally(readable), createLog('none'))
+async function runPeersCommand(args: readonly string[], documents: AdminApiHandlers | null = HANDLERS) {
+  const runDir = mkdtempSync(join(tmpdir(), 'metallb-peers-'))
+  after(() => rmSync(runDir, { recursive: true }))
+  const socketOptions = { component: 'speaker', directory: { usable: true, path: runDir } } as const
+  const readable = { metrics: new MetricRegistry(), adminHandlers: () => documents }
+  const socket = await openLocalSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
   const { promise, resolve } = Promise.withResolvers<{ status: unknown; stdout: string; stderr: string }>()
-  execFile(METALLB, ['peers', ...args, '--run-dir', scratch], (error, stdout, stderr) =>
+  execFile(METALLB, ['peers', ...args, '--run-dir', runDir], (error, stdout, stderr) =>
     resolve({ status: error?.code ?? 0, stdout, stderr }),
   )
   const result = await promise
@@ -197,26 +201,26 @@ async function peers(args: readonly string[], documents: Documents | null = DOCU
 }
 
 test('metallb peers prints the peer table and exits with 0', async () => {
-  const { status, stdout, stderr } = await peers([])
+  const { status, stdout, stderr } = await runPeersCommand([])
   assert.deepEqual([status, stderr], [0, ''])
   assert.match(stdout, /^BGP PEERS OF iris1\n/)
 })
 
 test("metallb peers -o json prints the speaker's response, filtered to one peer if a name is given", async () => {
-  assert.deepEqual(JSON.parse((await peers(['-o', 'json'])).stdout), DOCUMENT)
-  const one: unknown = JSON.parse((await peers(['tor-b', '-o', 'json'])).stdout)
-  assert.deepEqual(one, aboutPeer(DOCUMENT, 'tor-b'))
+  assert.deepEqual(JSON.parse((await runPeersCommand(['-o', 'json'])).stdout), RESPONSE)
+  const one: unknown = JSON.parse((await runPeersCommand(['tor-b', '-o', 'json'])).stdout)
+  assert.deepEqual(one, filterResponseByPeer(RESPONSE, 'tor-b'))
 })
 
-const FAILURES: readonly (readonly [string, readonly string[], Documents | null, number, RegExp])[] = [
-  ['an unknown peer', ['tor-c'], DOCUMENTS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
+const FAILURES: readonly (readonly [string, readonly string[], AdminApiHandlers | null, number, RegExp])[] = [
+  ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
   ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker says: this is still starting/],
-  ['an unknown output format', ['-o', 'xml'], DOCUMENTS, 2, /which is not one of table, json/],
+  ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /which is not one of table, json/],
 ]
-for (const [name, args, documents, expected, words] of FAILURES) {
+for (const [name, args, documents, expected, expectedError] of FAILURES) {
   test(`metallb peers exits with ${expected} and writes only to stderr for ${name}`, async () => {
-    const { status, stdout, stderr } = await peers(args, documents)
+    const { status, stdout, stderr } = await runPeersCommand(args, documents)
     assert.deepEqual([status, stdout], [expected, ''])
-    assert.match(stderr, words)
+    assert.match(stderr, expectedError)
   })
 }

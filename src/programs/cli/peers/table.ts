@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the table of a node's BGP peers for `metallb peers`. */
-import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
-import { printable, type Row, section } from '../../daemon/text-table.ts'
-import { asOf, isEstablished, neighbourOf, wordAt } from './document.ts'
-import { elapsedSince } from './elapsed.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../daemon/text-table.ts'
+import { getNeighborName, getPeerAsn, getScalarText, isEstablished } from './document.ts'
+import { formatUptimeSince } from './elapsed.ts'
 
-const HEADS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'FOR', 'ROUTES', 'BFD', 'LAST ERROR']
+const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'FOR', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
 
 /**
  * Renders the table of BGP peers, followed by session warnings and the number of suppressed routes. `nowMs` is the
  * wall-clock time on the daemon's host.
  */
-export function peersTable(document: unknown, nowMs: number): string {
-  const peers = listAt(document, 'peers')
-  const title = `BGP PEERS OF ${textAt(document, 'node') || 'THIS NODE'}`
-  const rows = peers.map((peer) => rowOf(peer, nowMs))
+export function renderPeersTable(response: unknown, nowMs: number): string {
+  const peers = getNestedList(response, 'peers')
+  const title = `BGP PEERS OF ${getNestedString(response, 'node') || 'THIS NODE'}`
+  const rows = peers.map((peer) => buildPeerRow(peer, nowMs))
   const table =
-    section(title, HEADS, rows) +
+    formatTableSection(title, HEADERS, rows) +
     peers.map(formatWarnings).join('') +
-    formatLine(textAt(document, 'conflictCheckFailure'))
-  const held = listAt(document, 'held').length
-  if (held === 0) return table
-  const subject = held === 1 ? '1 route is' : `${held} routes are`
+    formatLine(getNestedString(response, 'conflictCheckFailure'))
+  const suppressedCount = getNestedList(response, 'held').length
+  if (suppressedCount === 0) return table
+  const subject = suppressedCount === 1 ? '1 route is' : `${suppressedCount} routes are`
   return `${table}${subject} held back: metallb peers NAME says which, and why.\n`
 }
 
@@ -31,46 +31,46 @@ export function peersTable(document: unknown, nowMs: number): string {
  * shows it.
  */
 function formatWarnings(peer: unknown): string {
-  const conflict = isEstablished(peer) ? textAt(peer, 'conflict') : ''
-  const warnings = [textAt(peer, 'limits'), conflict, textAt(peer, 'bfd', 'portMismatch')]
-  return warnings.map((warning) => warning && formatLine(`${textAt(peer, 'name')}: ${warning}`)).join('')
+  const conflict = isEstablished(peer) ? getNestedString(peer, 'conflict') : ''
+  const warnings = [getNestedString(peer, 'limits'), conflict, getNestedString(peer, 'bfd', 'portMismatch')]
+  return warnings.map((warning) => warning && formatLine(`${getNestedString(peer, 'name')}: ${warning}`)).join('')
 }
 
 function formatLine(text: string): string {
-  return text && `${printable(`${text}.`)}\n`
+  return text && `${sanitizeForTerminal(`${text}.`)}\n`
 }
 
-function rowOf(peer: unknown, nowMs: number): Row {
+function buildPeerRow(peer: unknown, nowMs: number): TableRow {
   const up = isEstablished(peer)
   return [
-    textAt(peer, 'name'),
-    placeText(peer),
-    asOf(peer),
-    textAt(peer, 'withheld', 'reason') || textAt(peer, 'state'),
-    elapsedSince(textAt(peer, 'since'), nowMs),
-    up ? wordAt(peer, 'routes', 'sent') : '-',
-    bfdText(peer),
-    up ? '' : errorText(peer),
+    getNestedString(peer, 'name'),
+    formatPeerEndpoint(peer),
+    getPeerAsn(peer),
+    getNestedString(peer, 'withheld', 'reason') || getNestedString(peer, 'state'),
+    formatUptimeSince(getNestedString(peer, 'since'), nowMs),
+    up ? getScalarText(peer, 'routes', 'sent') : '-',
+    formatBfdState(peer),
+    up ? '' : formatSessionError(peer),
   ]
 }
 
 /** Formats why a BGP session was lost, followed by the current error. The original cause is usually the one to fix. */
-export function errorText(peer: unknown): string {
-  const lost = textAt(peer, 'lastDown', 'why')
-  const now = textAt(peer, 'withheld', 'message') || textAt(peer, 'lastError', 'why')
-  return lost === '' || lost === now ? now : `${lost}; now: ${now}`
+export function formatSessionError(peer: unknown): string {
+  const lastDown = getNestedString(peer, 'lastDown', 'why')
+  const current = getNestedString(peer, 'withheld', 'message') || getNestedString(peer, 'lastError', 'why')
+  return lastDown === '' || lastDown === current ? current : `${lastDown}; now: ${current}`
 }
 
 /** Formats a BGP peer's endpoint, such as `192.0.2.1`, `[2001:db8::1]:1790`, `eth0` or `192.0.2.1 in VRF red`. */
-export function placeText(peer: unknown): string {
-  const [neighbour, port, vrf] = [neighbourOf(peer), wordAt(peer, 'port'), textAt(peer, 'vrf')]
-  const shown = neighbour.includes(':') ? `[${neighbour}]` : neighbour
-  const place = port === '' || port === BGP_PORT ? neighbour : `${shown}:${port}`
-  return vrf === '' ? place : `${place} in VRF ${vrf}`
+export function formatPeerEndpoint(peer: unknown): string {
+  const [neighbor, port, vrf] = [getNeighborName(peer), getScalarText(peer, 'port'), getNestedString(peer, 'vrf')]
+  const host = neighbor.includes(':') ? `[${neighbor}]` : neighbor
+  const endpoint = port === '' || port === BGP_PORT ? neighbor : `${host}:${port}`
+  return vrf === '' ? endpoint : `${endpoint} in VRF ${vrf}`
 }
 
-function bfdText(peer: unknown): string {
-  if (fieldAt(peer, 'bfd') === null || fieldAt(peer, 'bfd') === undefined)
-    return textAt(peer, 'bfdProfile') && 'none yet'
-  return textAt(peer, 'bfd', 'state')
+function formatBfdState(peer: unknown): string {
+  if (getNestedField(peer, 'bfd') === null || getNestedField(peer, 'bfd') === undefined)
+    return getNestedString(peer, 'bfdProfile') && 'none yet'
+  return getNestedString(peer, 'bfd', 'state')
 }

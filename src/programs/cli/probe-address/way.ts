@@ -5,19 +5,19 @@
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { decode } from '../../../l2/arp.ts'
+import { decodeArpFrame } from '../../../l2/arp.ts'
 import { encodeArpProbe } from '../../../l2/asker.ts'
 import { selectProbeSource } from '../../../l2/probe-source.ts'
-import { localLinks } from '../../../l2/scan.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { filterExcludedLinks } from '../../../l2/scan.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { formatIp } from '../../../lib/ip.ts'
-import type { AnswerPort } from '../../../lib/neighbors.ts'
+import type { ProbeSocket } from '../../../lib/neighbors.ts'
 import type { Link } from '../../../lib/net.ts'
-import { openAnswerPort } from '../../../os/answer-port.ts'
+import { openProbeSocket } from '../../../os/answer-port.ts'
 
-const ROUTES = '/proc/net/route'
-const PATIENCE_MS = 1000
-const PAUSE_MS = 20
+const ROUTE_TABLE_PATH = '/proc/net/route'
+const ARP_TIMEOUT_MS = 1000
+const POLL_INTERVAL_MS = 20
 
 type Sender = Readonly<{ link: Link; source: string }>
 
@@ -25,33 +25,33 @@ type Sender = Readonly<{ link: Link; source: string }>
  * Tracks the MAC address of the next hop like a client's neighbor cache. It accepts any ARP packet that announces the
  * address, including gratuitous ARP, and is re-resolved when replies stop.
  */
-export class Way {
+export class NextHop {
   readonly link: Link
   /** Permanent IPv4 address of the link, used as the source of all packets. */
   readonly source: string
   mac: string
   readonly #ip: number
-  readonly #port: AnswerPort
+  readonly #socket: ProbeSocket
 
-  constructor({ link, source }: Sender, port: AnswerPort, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
+  constructor({ link, source }: Sender, port: ProbeSocket, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
     this.link = link
     this.source = source
     this.mac = mac
     this.#ip = ip
-    this.#port = port
+    this.#socket = port
   }
 
   /** Updates the MAC address from the ARP packets received since the last call. */
-  follow(): void {
-    this.mac = heard(this.#port, this.#ip) ?? this.mac
+  processArpUpdates(): void {
+    this.mac = readLatestMac(this.#socket, this.#ip) ?? this.mac
   }
 
-  ask(): void {
-    this.#port.send(encodeRequest(this.#ip, this))
+  sendArpRequest(): void {
+    this.#socket.send(encodeRequest(this.#ip, this))
   }
 
   close(): void {
-    this.#port.close()
+    this.#socket.close()
   }
 }
 
@@ -60,40 +60,40 @@ export class Way {
  * default gateways. `nodeAddress` is an address known to be permanent, or null. Throws an OperationalError if no host
  * replies, if no link has a permanent IPv4 address, or without CAP_NET_RAW.
  */
-export async function findWay(ip: number, links: readonly Link[], nodeAddress: string | null): Promise<Way> {
-  const local = [...localLinks(links, []).values()].filter(({ addresses, mac }) => addresses.length > 0 && mac)
+export async function resolveNextHop(ip: number, links: readonly Link[], nodeAddress: string | null): Promise<NextHop> {
+  const local = [...filterExcludedLinks(links, []).values()].filter(({ addresses, mac }) => addresses.length > 0 && mac)
   const listSenders = (target: number): readonly Sender[] =>
     local.flatMap((link) => {
       const source = selectProbeSource(link, formatIpv4(target), { nodeAddress, isServiceAddress: () => false })
       return source === null ? [] : { link, source }
     })
-  const targets = [ip, ...gatewaysIn(readFileSync(ROUTES, 'utf8'))]
+  const targets = [ip, ...parseDefaultGateways(readFileSync(ROUTE_TABLE_PATH, 'utf8'))]
   if (targets.every((target) => listSenders(target).length === 0)) {
     const message = `${formatIpv4(ip)} is not checked: no interface has a permanent IPv4 address to send from; run the command on another node`
-    throw new Fault({ code: 'noAddress' }, message)
+    throw new OperationalError({ code: 'noAddress' }, message)
   }
   for (const target of targets) {
-    const ports = listSenders(target).map((sender) => ({ sender, port: openAnswerPort('arp', sender.link) }))
+    const ports = listSenders(target).map((sender) => ({ sender, port: openProbeSocket('arp', sender.link) }))
     for (const { sender, port } of ports) port.send(encodeRequest(target, sender))
-    for (let leftMs = PATIENCE_MS; leftMs > 0; leftMs -= PAUSE_MS) {
-      await sleep(PAUSE_MS)
+    for (let remainingMs = ARP_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_INTERVAL_MS) {
+      await sleep(POLL_INTERVAL_MS)
       for (const { sender, port } of ports) {
-        const mac = heard(port, target)
+        const mac = readLatestMac(port, target)
         if (mac === null) continue
         for (const other of ports) if (other.port !== port) other.port.close()
-        return new Way(sender, port, { ip: target, mac })
+        return new NextHop(sender, port, { ip: target, mac })
       }
     }
     for (const { port } of ports) port.close()
   }
-  throw new Fault({ code: 'unreachable' }, 'nobody answers for the address, and no default gateway does')
+  throw new OperationalError({ code: 'unreachable' }, 'nobody answers for the address, and no default gateway does')
 }
 
 /**
  * Parses the contents of /proc/net/route, whose addresses are in host byte order, and returns the gateways of the
  * default routes.
  */
-export function gatewaysIn(table: string): readonly number[] {
+export function parseDefaultGateways(table: string): readonly number[] {
   const rows = table.split('\n').map((line) => line.split('\t'))
   return rows.flatMap(([, destination, gateway = '']) => {
     if (destination !== '00000000' || gateway === '00000000') return []
@@ -110,11 +110,11 @@ function formatIpv4(ip: number): string {
 }
 
 /** Drains the socket and returns the MAC address from the latest ARP packet sent by `ip`, or null if there is none. */
-function heard(port: AnswerPort, ip: number): string | null {
+function readLatestMac(port: ProbeSocket, ip: number): string | null {
   let mac: string | null = null
   for (let frame = port.receive(); frame; frame = port.receive()) {
-    const read = decode(frame)
-    if (!('malformed' in read) && read.senderIp === ip) mac = read.senderMac
+    const packet = decodeArpFrame(frame)
+    if (!('malformed' in packet) && packet.senderIp === ip) mac = packet.senderMac
   }
   return mac
 }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Simulates the speakers for one step of `simulate`: what each node announces for each Service, or why it does not. */
 
-import { type Route, uniteRoutes } from '../../../bgp/route.ts'
-import { compareTexts } from '../../../lib/order.ts'
+import { type BgpRoute, mergeRoutes } from '../../../bgp/route.ts'
+import { compareStrings } from '../../../lib/order.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
 import { type Endpoint, parseEndpointSlice } from '../../../model/endpoint.ts'
-import { alikeNodes } from '../../../plan/alike.ts'
+import { groupEquivalentBgpNodes } from '../../../plan/alike.ts'
 import { type BgpPlan, planBgp } from '../../../plan/bgp.ts'
-import { surveyL2 } from '../../../plan/l2.ts'
-import type { SilenceReason } from '../../../plan/silence.ts'
-import type { World } from '../../../plan/world.ts'
-import type { Assigned } from './assignment.ts'
-import { type Cluster, objectsOf } from './cluster.ts'
+import { planL2ForAllNodes } from '../../../plan/l2.ts'
+import type { SkipReason } from '../../../plan/silence.ts'
+import type { ClusterState } from '../../../plan/world.ts'
+import type { SimulatedService } from './assignment.ts'
+import { listClusterObjects, type SimulatedCluster } from './cluster.ts'
 
-export type L2Row = Readonly<{ ip: string; node: string; interfaces: readonly string[] | 'all' }>
+export type L2AnnouncementRow = Readonly<{ ip: string; node: string; interfaces: readonly string[] | 'all' }>
 
 /**
  * A BGP route as a node would send it to one peer, merged from all Services that originate its prefix on that session.
  */
-export type BgpRow = Readonly<{
+export type BgpRouteRow = Readonly<{
   node: string
   peer: string
   prefix: string
@@ -29,119 +29,125 @@ export type BgpRow = Readonly<{
   prepend: readonly number[]
 }>
 
-export type SilentRow = Readonly<{ node: string; protocol: 'layer2' | 'bgp'; reason: SilenceReason }>
+export type NotAnnouncedRow = Readonly<{ node: string; protocol: 'layer2' | 'bgp'; reason: SkipReason }>
 
-export type Announced = Readonly<{ l2: readonly L2Row[]; bgp: readonly BgpRow[]; silent: readonly SilentRow[] }>
+export type ServiceAnnouncements = Readonly<{
+  l2: readonly L2AnnouncementRow[]
+  bgp: readonly BgpRouteRow[]
+  silent: readonly NotAnnouncedRow[]
+}>
 
-const NOTHING: Announced = { l2: [], bgp: [], silent: [] }
+const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], silent: [] }
 
 /**
  * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
  * announced. `speakers` lists the nodes with a running speaker.
  */
-type Site = Readonly<{ world: World | null; speakers: readonly string[] }>
+type SpeakerContext = Readonly<{ state: ClusterState | null; speakers: readonly string[] }>
 
 /** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
-export class Announcements {
-  readonly #world: World | null
+export class AnnouncementSimulator {
+  readonly #state: ClusterState | null
   readonly #speakers: readonly string[]
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
   /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
-  readonly #united = new Map<string, Route>()
-  readonly #shared: ReadonlySet<string>
+  readonly #mergedRoutes = new Map<string, BgpRoute>()
+  readonly #sharedPrefixes: ReadonlySet<string>
 
   /**
    * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
    */
-  constructor(cluster: Cluster, { world, speakers }: Site, services: readonly Assigned[]) {
+  constructor(cluster: SimulatedCluster, { state, speakers }: SpeakerContext, services: readonly SimulatedService[]) {
     this.#speakers = speakers.toSorted()
-    this.#groups = world ? alikeNodes(world) : []
-    this.#endpoints = endpointsOf(cluster)
-    this.#world = world
-    this.#shared = this.#unite(services.filter(isAnnounced))
+    this.#groups = state ? groupEquivalentBgpNodes(state) : []
+    this.#endpoints = groupEndpointsByService(cluster)
+    this.#state = state
+    this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
   }
 
   /**
    * Returns the Layer 2 announcements, BGP routes and skip reasons of all nodes for a Service. The result is empty if
    * the speakers ignore the Service or it has no address.
    */
-  of(assigned: Assigned): Announced {
-    if (!isAnnounced(assigned)) return NOTHING
-    if (!this.#world) return { ...NOTHING, silent: this.#speakers.flatMap(withoutConfiguration) }
+  getAnnouncements(assigned: SimulatedService): ServiceAnnouncements {
+    if (!isAnnounced(assigned)) return NO_ANNOUNCEMENTS
+    if (!this.#state) return { ...NO_ANNOUNCEMENTS, silent: this.#speakers.flatMap(buildUnconfiguredRows) }
     const service = assigned.announced ?? assigned.service
-    const survey = surveyL2(service, this.#endpointsOf(assigned), this.#world)
-    const plans = this.#plans(assigned)
+    const survey = planL2ForAllNodes(service, this.#getEndpoints(assigned), this.#state)
+    const plans = this.#planBgpByNode(assigned)
     const { announcer } = survey
-    const silent = this.#speakers.flatMap((node): SilentRow[] => {
+    const silent = this.#speakers.flatMap((node): NotAnnouncedRow[] => {
       const plan = plans.get(node)
-      const isSilent = plan && !plan.announce
+      const isSkipped = plan && !plan.announce
       return [
-        ...(isSilent ? [{ node, protocol: 'bgp' as const, reason: plan.reason }] : []),
+        ...(isSkipped ? [{ node, protocol: 'bgp' as const, reason: plan.reason }] : []),
         ...(node === announcer?.node
           ? []
-          : [{ node, protocol: 'layer2' as const, reason: wordOf(survey.reasonOf(node)) }]),
+          : [{ node, protocol: 'layer2' as const, reason: toMetallbReason(survey.getSkipReason(node)) }]),
       ]
     })
     const l2 = (announcer?.claims ?? []).map(({ ip, interfaces }) => ({ ip, node: announcer?.node ?? '', interfaces }))
-    const bgp = this.#speakers.flatMap((node) => this.#rowsOf(node, plans.get(node)))
-    return { l2: l2.toSorted((a, b) => compareTexts(a.ip, b.ip)), bgp, silent }
+    const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
+    return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, silent }
   }
 
   /**
    * Returns true if the announcing node cannot be determined only because the manifests contain no EndpointSlices, as
    * is usual in a repository. That is the case if the Service would be announced given an endpoint on every node.
    */
-  isUnknown(assigned: Assigned): boolean {
-    const world = this.#world
-    if (!world || this.#endpoints.size > 0 || !isAnnounced(assigned)) return false
+  isAnnouncerUnknown(assigned: SimulatedService): boolean {
+    const state = this.#state
+    if (!state || this.#endpoints.size > 0 || !isAnnounced(assigned)) return false
     const service = assigned.announced ?? assigned.service
-    const everywhere = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
-    if (surveyL2(service, everywhere, world).announcer) return true
-    return this.#speakers.some((node) => planBgp(service, everywhere, { world, node }).announce)
+    const endpointsOnAllNodes = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+    if (planL2ForAllNodes(service, endpointsOnAllNodes, state).announcer) return true
+    return this.#speakers.some((node) => planBgp(service, endpointsOnAllNodes, { clusterState: state, node }).announce)
   }
 
   /** Returns the BGP plan of each node with a running speaker. Equivalent nodes share one plan. */
-  #plans(assigned: Assigned): ReadonlyMap<string, BgpPlan> {
+  #planBgpByNode(assigned: SimulatedService): ReadonlyMap<string, BgpPlan> {
     const plans = new Map<string, BgpPlan>()
-    if (!this.#world) return plans
-    const endpoints = this.#endpointsOf(assigned)
+    if (!this.#state) return plans
+    const endpoints = this.#getEndpoints(assigned)
     const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
     for (const group of this.#groups) {
       let common: BgpPlan | null = null
       for (const node of group) {
-        const isSpecial = isLocal && local.has(node)
+        const hasLocalEndpoints = isLocal && local.has(node)
         const plan: BgpPlan =
-          (isSpecial ? null : common) ??
-          planBgp(assigned.announced ?? assigned.service, endpoints, { world: this.#world, node })
-        if (!isSpecial) common = plan
+          (hasLocalEndpoints ? null : common) ??
+          planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState: this.#state, node })
+        if (!hasLocalEndpoints) common = plan
         plans.set(node, plan)
       }
     }
     return plans
   }
 
-  #rowsOf(node: string, plan: BgpPlan | undefined): readonly BgpRow[] {
+  #buildBgpRows(node: string, plan: BgpPlan | undefined): readonly BgpRouteRow[] {
     if (!plan?.announce) return []
     const rows = plan.routes.map(({ peer, route }) => {
       const prefix = formatCidr(route.prefix)
-      const united = this.#shared.has(prefix) ? this.#united.get(sessionKey(node, peer, prefix)) : undefined
-      return rowOf(node, { peer, prefix, route: united ?? route })
+      const merged = this.#sharedPrefixes.has(prefix)
+        ? this.#mergedRoutes.get(formatRouteKey(node, peer, prefix))
+        : undefined
+      return toBgpRow(node, { peer, prefix, route: merged ?? route })
     })
     return rows.length < 2
       ? rows
-      : rows.toSorted((a, b) => compareTexts(a.peer, b.peer) || compareTexts(a.prefix, b.prefix))
+      : rows.toSorted((a, b) => compareStrings(a.peer, b.peer) || compareStrings(a.prefix, b.prefix))
   }
 
   /**
    * Merges the routes for prefixes that several Services originate, and returns those prefixes. Most prefixes belong to
    * a single Service.
    */
-  #unite(services: readonly Assigned[]): ReadonlySet<string> {
-    const seen = new Map<string, Assigned[]>()
+  #mergeSharedRoutes(services: readonly SimulatedService[]): ReadonlySet<string> {
+    const seen = new Map<string, SimulatedService[]>()
     for (const assigned of services) {
-      const plans = new Set(this.#plans(assigned).values())
+      const plans = new Set(this.#planBgpByNode(assigned).values())
       const routes = [...plans].flatMap((plan) => (plan.announce ? plan.routes : []))
       for (const prefix of new Set(routes.map(({ route }) => formatCidr(route.prefix)))) {
         const others = seen.get(prefix)
@@ -151,33 +157,33 @@ export class Announcements {
     }
     const shared = new Set([...seen].flatMap(([prefix, users]) => (users.length > 1 ? prefix : [])))
     for (const assigned of new Set([...shared].flatMap((prefix) => seen.get(prefix) ?? [])))
-      for (const [node, plan] of this.#plans(assigned)) this.#add(node, plan, shared)
+      for (const [node, plan] of this.#planBgpByNode(assigned)) this.#mergeRoutes(node, plan, shared)
     return shared
   }
 
-  #add(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
+  #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
     if (!plan.announce) return
     for (const { peer, route } of plan.routes) {
       const prefix = formatCidr(route.prefix)
       if (!shared.has(prefix)) continue
-      const key = sessionKey(node, peer, prefix)
-      const before = this.#united.get(key)
-      this.#united.set(key, before ? uniteRoutes(before, route) : route)
+      const key = formatRouteKey(node, peer, prefix)
+      const before = this.#mergedRoutes.get(key)
+      this.#mergedRoutes.set(key, before ? mergeRoutes(before, route) : route)
     }
   }
 
-  #endpointsOf({ service }: Assigned): readonly Endpoint[] {
+  #getEndpoints({ service }: SimulatedService): readonly Endpoint[] {
     return this.#endpoints.get(service.key) ?? []
   }
 }
 
-function isAnnounced({ announced, service, ips }: Assigned): boolean {
+function isAnnounced({ announced, service, ips }: SimulatedService): boolean {
   return announced !== null && service.type === 'LoadBalancer' && ips.length > 0
 }
 
-function endpointsOf(cluster: Cluster): ReadonlyMap<string, readonly Endpoint[]> {
+function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string, readonly Endpoint[]> {
   const all = new Map<string, Endpoint[]>()
-  for (const object of objectsOf(cluster)) {
+  for (const object of listClusterObjects(cluster)) {
     const slice = object.kind === 'EndpointSlice' ? parseEndpointSlice(object) : null
     if (!slice) continue
     const known = all.get(slice.service)
@@ -188,7 +194,7 @@ function endpointsOf(cluster: Cluster): ReadonlyMap<string, readonly Endpoint[]>
 }
 
 /** Returns the skip reasons of a node when there is no configuration and therefore no advertisement selects it. */
-function withoutConfiguration(node: string): readonly SilentRow[] {
+function buildUnconfiguredRows(node: string): readonly NotAnnouncedRow[] {
   return [
     { node, protocol: 'bgp', reason: 'notOwner' },
     { node, protocol: 'layer2', reason: 'noMatchingAdvertisement' },
@@ -199,18 +205,18 @@ function withoutConfiguration(node: string): readonly SilentRow[] {
  * Maps a skip reason to one of MetalLB's, because the output of `simulate` is a stable interface. MetalLB reports a
  * node that is missing the interface as `notOwner`.
  */
-function wordOf(reason: SilenceReason): SilenceReason {
+function toMetallbReason(reason: SkipReason): SkipReason {
   return reason === 'announceFailed' ? 'notOwner' : reason
 }
 
-type Sent = Readonly<{ peer: string; prefix: string; route: Route }>
+type SentRoute = Readonly<{ peer: string; prefix: string; route: BgpRoute }>
 
-function rowOf(node: string, { peer, prefix, route }: Sent): BgpRow {
+function toBgpRow(node: string, { peer, prefix, route }: SentRoute): BgpRouteRow {
   const { localPref, communities, largeCommunities, med, prepend } = route
-  const words = communities.map((value) => `${value >>> 16}:${value & 0xffff}`)
-  return { node, peer, prefix, localPref, communities: words, largeCommunities, med, prepend }
+  const communityTexts = communities.map((value) => `${value >>> 16}:${value & 0xffff}`)
+  return { node, peer, prefix, localPref, communities: communityTexts, largeCommunities, med, prepend }
 }
 
-function sessionKey(node: string, peer: string, prefix: string): string {
+function formatRouteKey(node: string, peer: string, prefix: string): string {
   return `${node} ${peer} ${prefix}`
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { simulateArguments } from '../../../../test/worlds/simulate.ts'
-import { Fault } from '../../../lib/fault.ts'
-import { parseArguments } from './arguments.ts'
+import { parseSimulateArgs } from '../../../../test/worlds/simulate.ts'
+import { OperationalError } from '../../../lib/fault.ts'
+import { parseSimulateArguments } from './arguments.ts'
 
-const words = (line: string): string[] => line.split(' ').filter((word) => word !== '')
+const splitArgs = (line: string): string[] => line.split(' ').filter((word) => word !== '')
 
 const STEPS: readonly (readonly [string, string, unknown])[] = [
   ['parses paths without --then as one step', 'a.yaml b', [[['a.yaml', 'b'], []]]],
@@ -30,7 +30,7 @@ const STEPS: readonly (readonly [string, string, unknown])[] = [
 
 for (const [name, line, expected] of STEPS) {
   test(`parseSimulateArguments ${name}`, () => {
-    const { steps } = parseArguments(...simulateArguments(words(line)))
+    const { steps } = parseSimulateArguments(...parseSimulateArgs(splitArgs(line)))
     assert.deepEqual(
       steps.map(({ paths, deletions }) => [paths, deletions.map(({ key }) => key)]),
       expected,
@@ -40,14 +40,14 @@ for (const [name, line, expected] of STEPS) {
 
 test('parseSimulateArguments parses --ignore-exclude-lb as true, false or unset', () => {
   const lines = ['a', 'a --ignore-exclude-lb', 'a --ignore-exclude-lb=true', 'a --ignore-exclude-lb=false']
-  const given = lines.map((line) => parseArguments(...simulateArguments(words(line))).ignoreExcludeLabel)
-  assert.deepEqual(given, [null, true, true, false])
+  const parsed = lines.map((line) => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))).ignoreExcludeLabel)
+  assert.deepEqual(parsed, [null, true, true, false])
 })
 
 test('parseSimulateArguments parses every option', () => {
   const line = 'a -o table --speakers n1,n2 --interfaces n1=eth0,eth1 --interfaces n2= --namespace lb --lb-class x,y'
-  const { steps: _, ...options } = parseArguments(
-    ...simulateArguments([...words(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
+  const { steps: _, ...options } = parseSimulateArguments(
+    ...parseSimulateArgs([...splitArgs(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
   )
   assert.deepEqual(options, {
     output: 'table',
@@ -64,7 +64,7 @@ test('parseSimulateArguments parses every option', () => {
   })
 })
 
-const REFUSED: readonly (readonly [string, string, RegExp])[] = [
+const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
   ['nothing', '', /^expected PATH\.\.\., got none$/],
   ['a missing path before --then', '--then a', /^name a file or a directory/],
   ['an unknown flag', 'a --foo', /^there is no flag --foo$/],
@@ -92,12 +92,12 @@ const REFUSED: readonly (readonly [string, string, RegExp])[] = [
   ['--interfaces without a node name', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
 ]
 
-for (const [name, line, expected] of REFUSED) {
+for (const [name, line, expected] of ERROR_CASES) {
   test(`parseSimulateArguments rejects ${name}`, () => {
     assert.throws(
-      () => parseArguments(...simulateArguments(words(line))),
+      () => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))),
       (thrown: unknown) => {
-        return thrown instanceof Fault && expected.test(thrown.message)
+        return thrown instanceof OperationalError && expected.test(thrown.message)
       },
     )
   })

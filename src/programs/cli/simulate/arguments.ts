@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the command-line arguments of `simulate` into a sequence of steps and global options. */
-import { keyOf } from '../../../lib/object.ts'
+import { buildObjectKey } from '../../../lib/object.ts'
 import { type Cidr, parseCidr } from '../../../lib/prefix.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
-import { byCommas } from '../../flags/flag.ts'
-import { readFlags, type Values } from '../../flags/read-flags.ts'
-import { usage } from '../exit.ts'
+import { splitCommaList } from '../../flags/flag.ts'
+import { type FlagValues, parseFlags } from '../../flags/read-flags.ts'
+import { createUsageError } from '../exit.ts'
 import { SIMULATE_FLAGS } from './flags.ts'
 
-export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly Deletion[] }>
+export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
 
 /**
  * An object named by `--delete`. `key` is the object key as defined in lib/object.ts, and `text` is the flag value as
  * typed.
  */
-export type Deletion = Readonly<{ key: string; text: string }>
+export type ObjectDeletion = Readonly<{ key: string; text: string }>
 
 export type SimulateArguments = Readonly<{
   /** The steps in order. The first step has no deletions. */
@@ -35,21 +35,25 @@ export type SimulateArguments = Readonly<{
  * Parses the arguments of `simulate`. `values` are the flags parsed from all of `args`. Throws a usage error that
  * describes the invalid argument.
  */
-export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: readonly string[]): SimulateArguments {
-  const [first, ...later] = stepsIn(args)
-  if (!first || first.paths.length === 0) throw usage('name a file or a directory of manifests, or - for stdin')
-  if (first.deletions.length > 0) throw usage('--delete belongs to a --then: put it behind one')
+export function parseSimulateArguments(
+  values: FlagValues<typeof SIMULATE_FLAGS>,
+  args: readonly string[],
+): SimulateArguments {
+  const [first, ...later] = splitSteps(args)
+  if (!first || first.paths.length === 0)
+    throw createUsageError('name a file or a directory of manifests, or - for stdin')
+  if (first.deletions.length > 0) throw createUsageError('--delete belongs to a --then: put it behind one')
   if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
-    throw usage('--then needs a file, a directory or -, or a --delete behind it')
+    throw createUsageError('--then needs a file, a directory or -, or a --delete behind it')
   const steps = [first, ...later]
   if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
-    throw usage('- is named twice, and stdin can be read once')
+    throw createUsageError('- is named twice, and stdin can be read once')
   return {
     steps,
     output: values.output,
     speakers: values.speakers,
-    interfaces: byNode('--interfaces', values.interfaces, 'eth0,eth1'),
-    networks: readNetworks(values.networks),
+    interfaces: parsePerNodeFlag('--interfaces', values.interfaces, 'eth0,eth1'),
+    networks: parseNetworks(values.networks),
     namespace: values.namespace,
     classes: values['lb-class'],
     ignoreExcludeLabel: values['ignore-exclude-lb'],
@@ -58,14 +62,14 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
 }
 
 /** Splits the arguments at each `--then` and parses each part as a separate command line. */
-function stepsIn(args: readonly string[]): readonly StepArguments[] {
+function splitSteps(args: readonly string[]): readonly StepArguments[] {
   const then = args.findIndex((arg) => /^--?then$/.test(arg))
-  const { words, values } = readFlags(SIMULATE_FLAGS, then === -1 ? args : args.slice(0, then), {}, '[PATH]...')
-  const step = { paths: words, deletions: values.delete.map(readDeletion) }
-  return then === -1 ? [step] : [step, ...stepsIn(args.slice(then + 1))]
+  const { positionals, values } = parseFlags(SIMULATE_FLAGS, then === -1 ? args : args.slice(0, then), {}, '[PATH]...')
+  const step = { paths: positionals, deletions: values.delete.map(parseDeletion) }
+  return then === -1 ? [step] : [step, ...splitSteps(args.slice(then + 1))]
 }
 
-const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
+const CLUSTER_SCOPED_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 const NAMESPACED_KINDS: ReadonlySet<string> = new Set([
   'Service',
   'EndpointSlice',
@@ -74,37 +78,44 @@ const NAMESPACED_KINDS: ReadonlySet<string> = new Set([
   ...METALLB_KINDS,
 ])
 
-function readDeletion(text: string): Deletion {
+function parseDeletion(text: string): ObjectDeletion {
   const [kind = '', ...rest] = text.split('/')
-  const isCluster = CLUSTER_KINDS.has(kind)
-  if (!isCluster && !NAMESPACED_KINDS.has(kind)) {
-    const kinds = [...NAMESPACED_KINDS, ...CLUSTER_KINDS].join(', ')
-    throw usage(`--delete ${text}: "${kind}" is no kind that decides anything here; they are ${kinds}`)
+  const isClusterScoped = CLUSTER_SCOPED_KINDS.has(kind)
+  if (!isClusterScoped && !NAMESPACED_KINDS.has(kind)) {
+    const kinds = [...NAMESPACED_KINDS, ...CLUSTER_SCOPED_KINDS].join(', ')
+    throw createUsageError(`--delete ${text}: "${kind}" is no kind that decides anything here; they are ${kinds}`)
   }
-  const wanted = isCluster ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
-  if (rest.length !== (isCluster ? 1 : 2) || rest.includes('')) throw usage(`--delete ${text}: expected ${wanted}`)
-  const [namespace = '', name = ''] = isCluster ? ['', ...rest] : rest
-  return { key: keyOf(kind, namespace, name), text }
+  const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
+  if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes(''))
+    throw createUsageError(`--delete ${text}: expected ${expectedForm}`)
+  const [namespace = '', name = ''] = isClusterScoped ? ['', ...rest] : rest
+  return { key: buildObjectKey(kind, namespace, name), text }
 }
 
 /** Parses the values of a flag of the form `NODE=a,b`. Values for a repeated node are combined. */
-function byNode(flag: string, texts: readonly string[], example: string): ReadonlyMap<string, ReadonlySet<string>> {
-  const words = new Map<string, ReadonlySet<string>>()
+function parsePerNodeFlag(
+  flag: string,
+  texts: readonly string[],
+  example: string,
+): ReadonlyMap<string, ReadonlySet<string>> {
+  const valuesByNode = new Map<string, ReadonlySet<string>>()
   for (const text of texts) {
     const equals = text.indexOf('=')
-    if (equals < 1) throw usage(`${flag} ${text}: expected NODE=${example}`)
+    if (equals < 1) throw createUsageError(`${flag} ${text}: expected NODE=${example}`)
     const node = text.slice(0, equals)
-    words.set(node, new Set([...(words.get(node) ?? []), ...byCommas(text.slice(equals + 1))]))
+    valuesByNode.set(node, new Set([...(valuesByNode.get(node) ?? []), ...splitCommaList(text.slice(equals + 1))]))
   }
-  return words
+  return valuesByNode
 }
 
-function readNetworks(texts: readonly string[]): ReadonlyMap<string, readonly Cidr[]> {
+function parseNetworks(texts: readonly string[]): ReadonlyMap<string, readonly Cidr[]> {
   const example = '192.0.2.0/24,2001:db8::/64'
-  const read = (word: string): Cidr => {
-    const network = parseCidr(word)
-    if (!network) throw usage(`--networks: "${word}" is no network; expected NODE=${example}`)
+  const parseNetwork = (text: string): Cidr => {
+    const network = parseCidr(text)
+    if (!network) throw createUsageError(`--networks: "${text}" is no network; expected NODE=${example}`)
     return network
   }
-  return new Map([...byNode('--networks', texts, example)].map(([node, words]) => [node, [...words].map(read)]))
+  return new Map(
+    [...parsePerNodeFlag('--networks', texts, example)].map(([node, cidrs]) => [node, [...cidrs].map(parseNetwork)]),
+  )
 }

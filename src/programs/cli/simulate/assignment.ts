@@ -4,60 +4,60 @@
  * controller, one allocator is used for all steps. Each step passes it the current Services and reconciles all of them.
  */
 
-import { Allocator, type Applicant } from '../../../ipam/allocator.ts'
-import { ALLOCATED_FROM_POOL, withHolding } from '../../../ipam/converge.ts'
-import type { Ledger, PoolCounters } from '../../../ipam/ledger.ts'
+import { Allocator, type ServiceEntry } from '../../../ipam/allocator.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, withAssignedAddresses } from '../../../ipam/converge.ts'
+import type { AllocationTable, PoolCounters } from '../../../ipam/ledger.ts'
 import { isUnannounceable } from '../../../ipam/promised.ts'
-import type { Refusal } from '../../../ipam/refusal.ts'
+import type { AllocationError } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
-import { type NodeNetwork, takenAddresses } from '../../../ipam/taken.ts'
+import { buildExcludedAddresses, type NodeNetwork } from '../../../ipam/taken.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
-import { type KubeObject, RESERVATION } from '../../../lib/object.ts'
+import { type KubeObject, RESERVATION_KIND } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import type { Model } from '../../../model/model.ts'
-import { handles, listedPart, type Service } from '../../../model/service.ts'
-import { holdingOf, standInFor } from '../../controller/holding.ts'
-import { StoredPromises } from '../../controller/stored-promises.ts'
-import type { Cluster } from './cluster.ts'
+import type { ConfigModel } from '../../../model/model.ts'
+import { isHandledClass, type Service, selectAnnouncedAddresses } from '../../../model/service.ts'
+import { buildPlaceholderService, parseServiceStatus } from '../../controller/holding.ts'
+import { ReservationStore } from '../../controller/stored-promises.ts'
+import type { SimulatedCluster } from './cluster.ts'
 
 /**
  * The simulated allocation result for one Service. `service` carries the addresses that its status would contain after
  * the step.
  */
-export type Assigned = Readonly<{
+export type SimulatedService = Readonly<{
   service: Service
   handled: boolean
   /** The Service with the addresses that speakers try to announce, or null if speakers ignore it. */
   announced: Service | null
   ips: readonly string[]
   pool: string | null
-  refusal: Refusal | null
+  error: AllocationError | null
   events: readonly ServiceEvent[]
 }>
 
 /** The simulated allocation results of one step, by Service key (`namespace/name`). */
-export type Assignment = ReadonlyMap<string, Assigned>
+export type SimulatedServicesByKey = ReadonlyMap<string, SimulatedService>
 
-type Draft = Applicant & { refusal: Refusal | null; events: readonly ServiceEvent[] }
+type SimulatedEntry = ServiceEntry & { error: AllocationError | null; events: readonly ServiceEvent[] }
 
 /** A Service with its current addresses, and the manifest it was parsed from. */
-type Present = { readonly object: KubeObject; service: Service }
+type ExistingService = { readonly object: KubeObject; service: Service }
 
 /** Runs the controller's allocator over the steps of a simulation and keeps its state between steps. */
-export class Assigner {
+export class AllocationSimulator {
   readonly #classes: readonly string[]
   readonly #networks: readonly NodeNetwork[]
   /** The Services that MetalLB handles, plus placeholders for those that cannot be parsed. */
-  readonly #drafts = new Map<string, Draft>()
+  readonly #entries = new Map<string, SimulatedEntry>()
   /** Keys of the LoadBalancer Services with another loadBalancerClass. */
   #foreign: ReadonlySet<string> = new Set()
-  readonly #allocator = new Allocator(this.#drafts)
+  readonly #allocator = new Allocator(this.#entries)
   /** The Services after the previous step. */
-  #before: ReadonlyMap<string, Present> = new Map()
+  #previousServices: ReadonlyMap<string, ExistingService> = new Map()
   readonly #namespace: string
-  readonly #promises: StoredPromises
+  readonly #reservationCache: ReservationStore
   /** The AddressReservations after the previous step. */
-  #reservations: ReadonlySet<KubeObject> = new Set()
+  #previousReservations: ReadonlySet<KubeObject> = new Set()
   /**
    * Simulated time. It advances to the newest retention record, so that no retained address expires during a
    * simulation.
@@ -67,145 +67,156 @@ export class Assigner {
   /** Creates the simulator. `classes` is the value of --lb-class, and `networks` is the value of --networks. */
   constructor(classes: readonly string[], networks: readonly NodeNetwork[] = [], namespace = '') {
     this.#namespace = namespace
-    this.#promises = new StoredPromises(namespace)
+    this.#reservationCache = new ReservationStore(namespace)
     this.#networks = networks
     this.#classes = classes
   }
 
   /** Returns the usage counters of the pools, ordered by name. The list is empty without a configuration. */
-  counters(): readonly PoolCounters[] {
-    return this.#allocator.ledger.counters()
+  getPoolCounters(): readonly PoolCounters[] {
+    return this.#allocator.table.getCounters()
   }
 
   /** Returns the validation and allocation problems of the AddressReservations. */
-  problems(): readonly Problem[] {
-    const refused = [...this.#promises.reservations].flatMap(([name, { reservation }]): Problem[] => {
-      const { message = '' } = this.#allocator.reservations.stateOf(name) ?? {}
-      const object = { kind: RESERVATION, namespace: this.#namespace, name }
-      if (message === '' || reservation.flaw) return []
+  getReservationProblems(): readonly Problem[] {
+    const rejected = [...this.#reservationCache.reservations].flatMap(([name, { reservation }]): Problem[] => {
+      const { message = '' } = this.#allocator.reservations.getStatus(name) ?? {}
+      const object = { kind: RESERVATION_KIND, namespace: this.#namespace, name }
+      if (message === '' || reservation.error) return []
       return [{ severity: 'warning', object, field: 'spec', code: 'invalidReservation', message, transient: true }]
     })
-    return [...this.#promises.problems(), ...refused]
+    return [...this.#reservationCache.problems(), ...rejected]
   }
 
   /**
    * Runs the allocator for one step and returns the result for each Service. If `model` (the configuration) is null
    * because of `blockingError`, no address changes.
    */
-  step(cluster: Cluster, { model, obstacle }: Readonly<{ model: Model | null; obstacle: string }>): Assignment {
-    const there = this.#carryOver(cluster)
-    this.#allocator.notes.advance(++this.#nowMs)
-    this.#enter(there.values(), cluster)
-    this.#promise(cluster)
-    this.#allocator.avoid(takenAddresses(model, this.#networks))
-    if (model) this.#allocator.configure(model, obstacle)
-    for (const decision of model ? this.#allocator.work() : this.#allocator.postpone(obstacle)) {
+  step(
+    cluster: SimulatedCluster,
+    { model, blockingError }: Readonly<{ model: ConfigModel | null; blockingError: string }>,
+  ): SimulatedServicesByKey {
+    const services = this.#carryOverAddresses(cluster)
+    this.#allocator.retention.advance(++this.#nowMs)
+    this.#syncServices(services.values(), cluster)
+    this.#syncReservations(cluster)
+    this.#allocator.setExcludedAddresses(buildExcludedAddresses(model, this.#networks))
+    if (model) this.#allocator.configure(model, blockingError)
+    for (const decision of model ? this.#allocator.reconcile() : this.#allocator.reportNotConfigured(blockingError)) {
       if (!decision) continue
-      const { applicant, verdict, news } = decision
-      applicant.refusal = verdict.refusal
-      const events = Map.groupBy([...applicant.events, ...news], ({ reason }) => reason)
-      applicant.events = [...events.values()].flatMap(([first]) => first ?? [])
+      const { entry, result, newEvents } = decision
+      entry.error = result.error
+      const events = Map.groupBy([...entry.events, ...newEvents], ({ reason }) => reason)
+      entry.events = [...events.values()].flatMap(([first]) => first ?? [])
     }
-    for (const one of there.values()) one.service = this.#drafts.get(one.service.key)?.service ?? one.service
-    this.#before = there
+    for (const one of services.values()) one.service = this.#entries.get(one.service.key)?.service ?? one.service
+    this.#previousServices = services
     const notices = Map.groupBy(
-      this.#allocator.notices().filter((notice) => notice !== null),
+      this.#allocator.reportConflicts().filter((notice) => notice !== null),
       ({ key }) => key,
     )
     return new Map(
-      [...there].map(([key, { service }]) => {
-        const one = assigned(service, this.#drafts.get(key), { model, ledger: this.#allocator.ledger })
+      [...services].map(([key, { service }]) => {
+        const one = toSimulatedService(service, this.#entries.get(key), { model, allocations: this.#allocator.table })
         return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
       }),
     )
   }
 
-  #promise({ objects }: Cluster): void {
-    const now = new Set(Array.from(objects.values(), ({ object }) => object).filter(({ kind }) => kind === RESERVATION))
+  #syncReservations({ objects }: SimulatedCluster): void {
+    const now = new Set(
+      Array.from(objects.values(), ({ object }) => object).filter(({ kind }) => kind === RESERVATION_KIND),
+    )
     const events = [
-      ...Array.from(this.#reservations.difference(now), (object) => ({ type: 'deleted', object }) as const),
-      ...Array.from(now.difference(this.#reservations), (object) => ({ type: 'applied', object }) as const),
+      ...Array.from(this.#previousReservations.difference(now), (object) => ({ type: 'deleted', object }) as const),
+      ...Array.from(now.difference(this.#previousReservations), (object) => ({ type: 'applied', object }) as const),
     ]
-    this.#reservations = now
-    const { notes, reservations } = this.#allocator
-    const changes = events.flatMap((event) => this.#promises.take(event) ?? [])
+    this.#previousReservations = now
+    const { retention, reservations } = this.#allocator
+    const changes = events.flatMap((event) => this.#reservationCache.onEvent(event) ?? [])
     const loaded = changes.flatMap((change) => {
-      if ('service' in change) notes.forget(change.service)
+      if ('service' in change) retention.forget(change.service)
       else
-        reservations.set(change.reservation, this.#promises.reservations.get(change.reservation)?.reservation ?? null)
-      return 'service' in change ? (this.#promises.notes.get(change.service) ?? []) : []
+        reservations.set(
+          change.reservation,
+          this.#reservationCache.reservations.get(change.reservation)?.reservation ?? null,
+        )
+      return 'service' in change ? (this.#reservationCache.retentionRecords.get(change.service) ?? []) : []
     })
     for (const { sinceMs } of loaded) this.#nowMs = Math.max(this.#nowMs, sinceMs)
-    notes.advance(this.#nowMs)
-    notes.load(loaded)
+    retention.advance(this.#nowMs)
+    retention.load(loaded)
   }
 
   /**
    * Returns the Services of this step. They keep their addresses from the previous step unless a new manifest includes
    * a status.
    */
-  #carryOver({ objects }: Cluster): ReadonlyMap<string, Present> {
-    const there = new Map<string, Present>()
+  #carryOverAddresses({ objects }: SimulatedCluster): ReadonlyMap<string, ExistingService> {
+    const services = new Map<string, ExistingService>()
     for (const { object, service } of objects.values()) {
       if (!service) continue
-      const before = this.#before.get(service.key)
+      const before = this.#previousServices.get(service.key)
       const isNew = before?.object !== object && (object['status'] ?? null) !== null
-      const holding = before && !isNew ? heldBy(before.service) : holdingOf(object)
-      there.set(service.key, { object, service: withHolding(service, holding) })
+      const addresses = before && !isNew ? getAssignedAddresses(before.service) : parseServiceStatus(object)
+      services.set(service.key, { object, service: withAssignedAddresses(service, addresses) })
     }
-    return there
+    return services
   }
 
   /**
    * Passes the Services to the allocator. As in the controller, LoadBalancers of another class keep their addresses,
    * and Services of other types release theirs.
    */
-  #enter(there: Iterable<Present>, { unreadable }: Cluster): void {
-    const before = new Map(this.#drafts)
+  #syncServices(services: Iterable<ExistingService>, { unreadable }: SimulatedCluster): void {
+    const before = new Map(this.#entries)
     const foreign: Service[] = []
-    this.#drafts.clear()
-    const enter = (service: Service, readable: boolean): void => {
-      if (service.type === 'LoadBalancer' && !handles(this.#classes, service)) return void foreign.push(service)
-      const said = before.get(service.key)?.said ?? null
-      this.#drafts.set(service.key, { service, readable, said, refusal: null, events: [] })
-      this.#allocator.touch(service.key)
+    this.#entries.clear()
+    const addService = (service: Service, readable: boolean): void => {
+      if (service.type === 'LoadBalancer' && !isHandledClass(this.#classes, service)) return void foreign.push(service)
+      const lastReported = before.get(service.key)?.lastEvents ?? null
+      this.#entries.set(service.key, { service, readable, lastEvents: lastReported, error: null, events: [] })
+      this.#allocator.requeue(service.key)
     }
-    for (const { service } of there) enter(service, true)
+    for (const { service } of services) addService(service, true)
     for (const object of unreadable.values()) {
-      const standIn = standInFor(object)
-      if (standIn) enter(standIn, false)
+      const placeholder = buildPlaceholderService(object)
+      if (placeholder) addService(placeholder, false)
     }
-    for (const key of before.keys()) if (!this.#drafts.has(key)) this.#allocator.gone(key)
+    for (const key of before.keys()) if (!this.#entries.has(key)) this.#allocator.onServiceDeleted(key)
     const keys = new Set(foreign.map(({ key }) => key))
     for (const key of this.#foreign.difference(keys)) {
-      this.#allocator.gone(key)
-      this.#allocator.touch(key) // The Service may now have a class that MetalLB handles.
+      this.#allocator.onServiceDeleted(key)
+      this.#allocator.requeue(key) // The Service may now have a class that MetalLB handles.
     }
     this.#foreign = keys
-    for (const service of foreign) this.#allocator.foreign(service)
+    for (const service of foreign) this.#allocator.onForeignService(service)
   }
 }
 
-function heldBy({ ingress, annotations }: Service): Parameters<typeof withHolding>[1] {
-  return { ips: ingress.map(({ ip }) => ip), pool: annotations[ALLOCATED_FROM_POOL] ?? null }
+function getAssignedAddresses({ ingress, annotations }: Service): Parameters<typeof withAssignedAddresses>[1] {
+  return { ips: ingress.map(({ ip }) => ip), pool: annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null }
 }
 
-function assigned(
+function toSimulatedService(
   service: Service,
-  draft: Draft | undefined,
-  { model, ledger }: Readonly<{ model: Model | null; ledger: Ledger }>,
-): Assigned {
+  entry: SimulatedEntry | undefined,
+  { model, allocations }: Readonly<{ model: ConfigModel | null; allocations: AllocationTable }>,
+): SimulatedService {
   const parsed = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
-  const isWhole = parsed.length === service.ingress.length
+  const areAllIpsValid = parsed.length === service.ingress.length
   return {
     service,
-    handled: draft !== undefined,
-    announced: draft
+    handled: entry !== undefined,
+    announced: entry
       ? service
-      : model && listedPart(service, model.poolIndex, (address) => isUnannounceable(ledger, service.key, address)),
-    ips: isWhole ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
-    pool: (isWhole && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
-    refusal: draft?.refusal ?? null,
-    events: draft?.events ?? [],
+      : model &&
+        selectAnnouncedAddresses(service, model.poolIndex, (address) =>
+          isUnannounceable(allocations, service.key, address),
+        ),
+    ips: areAllIpsValid ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
+    pool: (areAllIpsValid && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
+    error: entry?.error ?? null,
+    events: entry?.events ?? [],
   }
 }

@@ -2,39 +2,52 @@
 /**
  * Defines the flags of `metallb simulate`. Their order matters, because the arguments after `--then` form a new step.
  */
-import { LB_CLASS } from '../../flags/daemon-flags.ts'
-import { choice, optionalToggle, optionalWordList, text, texts, toggle } from '../../flags/flag.ts'
+import { LB_CLASS_FLAG } from '../../flags/daemon-flags.ts'
+import {
+  defineBooleanFlag,
+  defineEnumFlag,
+  defineOptionalBooleanFlag,
+  defineOptionalStringListFlag,
+  defineRepeatedStringFlag,
+  defineStringFlag,
+} from '../../flags/flag.ts'
 
 export const SIMULATE_FLAGS = {
   // oxlint-disable-next-line unicorn/no-thenable
-  then: toggle({
+  then: defineBooleanFlag({
     help: 'apply the paths behind it over what is there, as kubectl apply would, and show what that changes',
-    initial: false,
+    defaultValue: false,
   }),
-  delete: texts({ help: 'delete KIND/NAMESPACE/NAME in the same step as the --then before it; KIND/NAME for a Node' }),
-  output: choice({
+  delete: defineRepeatedStringFlag({
+    help: 'delete KIND/NAMESPACE/NAME in the same step as the --then before it; KIND/NAME for a Node',
+  }),
+  output: defineEnumFlag({
     help: 'how to print it: json or table, which a terminal gets',
-    initial: process.stdout.isTTY ? 'table' : 'json',
-    words: ['json', 'table'],
-    letter: 'o',
+    defaultValue: process.stdout.isTTY ? 'table' : 'json',
+    choices: ['json', 'table'],
+    shorthand: 'o',
   }),
-  speakers: optionalWordList({
+  speakers: defineOptionalStringListFlag({
     help: 'nodes whose speaker is alive, by commas; without it: all Nodes, and without any Node: node-1',
   }),
-  interfaces: texts({
+  interfaces: defineRepeatedStringFlag({
     help: 'interfaces with a carrier that a node has, such as NODE=eth0,eth1; without it: every one',
   }),
-  networks: texts({
+  networks: defineRepeatedStringFlag({
     help: 'networks in which a node has an address, such as NODE=192.0.2.0/24; without it: every one',
   }),
-  namespace: text({ help: 'where metallb.io objects count', initial: 'metallb-system', env: 'METALLB_NAMESPACE' }),
-  'lb-class': LB_CLASS,
-  'ignore-exclude-lb': optionalToggle({
+  namespace: defineStringFlag({
+    help: 'where metallb.io objects count',
+    defaultValue: 'metallb-system',
+    env: 'METALLB_NAMESPACE',
+  }),
+  'lb-class': LB_CLASS_FLAG,
+  'ignore-exclude-lb': defineOptionalBooleanFlag({
     help: 'announce also from nodes labelled exclude-from-external-load-balancers',
   }),
-  'prefer-ready-endpoints': toggle({
+  'prefer-ready-endpoints': defineBooleanFlag({
     help: 'put ready endpoints before terminating ones, as speakers with this flag do',
-    initial: true,
+    defaultValue: true,
   }),
 }
 

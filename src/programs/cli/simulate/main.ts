@@ -4,25 +4,25 @@
  * without a cluster.
  */
 import { once } from 'node:events'
-import { writeText } from '../../../lib/output.ts'
-import { gather } from '../../../manifests/objects.ts'
-import { list } from '../../../model/wording.ts'
-import type { Values } from '../../flags/read-flags.ts'
-import { rivalFolders } from '../check/clusters.ts'
-import { EXIT, usage } from '../exit.ts'
-import { readFiles } from '../paths.ts'
-import { parseArguments } from './arguments.ts'
+import { writeEscaped } from '../../../lib/output.ts'
+import { mergeManifestFiles } from '../../../manifests/objects.ts'
+import { formatList } from '../../../model/wording.ts'
+import type { FlagValues } from '../../flags/read-flags.ts'
+import { findOverlayDirectories } from '../check/clusters.ts'
+import { createUsageError, EXIT_CODE } from '../exit.ts'
+import { loadManifests } from '../paths.ts'
+import { parseSimulateArguments } from './arguments.ts'
 import type { SIMULATE_FLAGS } from './flags.ts'
-import { jsonOf } from './json.ts'
-import { type Result, type SimulationStep, simulate } from './simulation.ts'
-import { tableOf } from './table.ts'
+import { renderSimulationJson } from './json.ts'
+import { type SimulationResult, type SimulationStep, simulate } from './simulation.ts'
+import { renderSimulationTable } from './table.ts'
 
 /** Approximate size of each write to stdout. One write per Service would take longer than planning the Service. */
-const PIECE_CHARS = 256 * 1024
+const WRITE_CHUNK_CHARS = 256 * 1024
 
-export async function main(values: Values<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {
-  const { pieces, status } = await answer(values, args)
-  await print(pieces)
+export async function main(values: FlagValues<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {
+  const { chunks, status } = await runSimulate(values, args)
+  await writeChunks(chunks)
   process.exitCode = status
 }
 
@@ -30,41 +30,44 @@ export async function main(values: Values<typeof SIMULATE_FLAGS>, args: readonly
  * Runs the simulation and returns its lazily generated output chunks and the exit code. Throws an OperationalError for
  * invalid arguments or unreadable files (exit code 2).
  */
-export async function answer(
-  values: Values<typeof SIMULATE_FLAGS>,
+export async function runSimulate(
+  values: FlagValues<typeof SIMULATE_FLAGS>,
   args: readonly string[],
-): Promise<{ pieces: Iterable<string>; status: number }> {
-  const { steps: given, output, ...settings } = parseArguments(values, args)
+): Promise<{ chunks: Iterable<string>; status: number }> {
+  const { steps: stepArguments, output, ...settings } = parseSimulateArguments(values, args)
   const asTable = output === 'table'
   const steps: SimulationStep[] = []
-  for (const { paths, deletions } of given) {
-    const { files } = await readFiles(paths, settings)
-    const folders = rivalFolders(files)
-    if (folders.size > 0) {
-      throw usage(
-        `${list([...folders])} have the same objects, as if for several clusters; name the files of one cluster`,
+  for (const { paths, deletions } of stepArguments) {
+    const { files } = await loadManifests(paths, settings)
+    const overlays = findOverlayDirectories(files)
+    if (overlays.size > 0) {
+      throw createUsageError(
+        `${formatList([...overlays])} have the same objects, as if for several clusters; name the files of one cluster`,
       )
     }
-    steps.push({ objects: gather(files), deletions })
+    steps.push({ objects: mergeManifestFiles(files), deletions })
   }
   const result = simulate(steps, settings)
-  return { pieces: asTable ? tableOf(result) : jsonOf(result), status: isRefused(result) ? EXIT.refused : EXIT.fine }
-}
-
-function isRefused({ problems, scene }: Result): boolean {
-  if (problems.some(({ severity }) => severity === 'error')) return true
-  return scene.services.values().some(({ refusal }) => refusal !== null)
-}
-
-async function print(pieces: Iterable<string>): Promise<void> {
-  let waiting = ''
-  const flush = async (): Promise<void> => {
-    if (!writeText(waiting)) await once(process.stdout, 'drain')
-    waiting = ''
+  return {
+    chunks: asTable ? renderSimulationTable(result) : renderSimulationJson(result),
+    status: hasErrors(result) ? EXIT_CODE.problemsFound : EXIT_CODE.ok,
   }
-  for (const piece of pieces) {
-    waiting += piece
-    if (waiting.length > PIECE_CHARS) await flush()
+}
+
+function hasErrors({ problems, snapshot }: SimulationResult): boolean {
+  if (problems.some(({ severity }) => severity === 'error')) return true
+  return snapshot.services.values().some(({ error }) => error !== null)
+}
+
+async function writeChunks(chunks: Iterable<string>): Promise<void> {
+  let buffer = ''
+  const flush = async (): Promise<void> => {
+    if (!writeEscaped(buffer)) await once(process.stdout, 'drain')
+    buffer = ''
+  }
+  for (const chunk of chunks) {
+    buffer += chunk
+    if (buffer.length > WRITE_CHUNK_CHARS) await flush()
   }
   await flush()
 }

@@ -2,41 +2,41 @@
 /** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
 import type { PoolCounters } from '../../../ipam/ledger.ts'
-import type { RefusalCode } from '../../../ipam/refusal.ts'
-import { compareTexts } from '../../../lib/order.ts'
+import type { AllocationErrorCode } from '../../../ipam/refusal.ts'
+import { compareStrings } from '../../../lib/order.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
-import { CEL_CODES, EXCLUDE_LABEL_CODES } from '../../../model/codes.ts'
-import { type Composition, composeModel, NOTHING } from '../../../model/compose.ts'
-import { drainedNodes, ignoresExcludeLabel } from '../../../model/node.ts'
-import type { Held } from '../../../model/reach.ts'
-import { alternatives } from '../../../model/wording.ts'
-import { NodeNetworks } from '../../../plan/networks.ts'
-import type { World } from '../../../plan/world.ts'
-import { obstacleTo } from '../../daemon/held-back.ts'
-import { usage } from '../exit.ts'
-import { globalServicesIn } from '../global-services.ts'
-import { passedOverIn, seemsMissing } from '../passed-over.ts'
-import { Announcements } from './announcements.ts'
-import type { Deletion, SimulateArguments } from './arguments.ts'
-import { type Assigned, Assigner, type Assignment } from './assignment.ts'
+import { CEL_VALIDATED_CODES, EXCLUDE_LABEL_CODES } from '../../../model/codes.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from '../../../model/compose.ts'
+import { ignoresExcludeLabel, listDrainedNodes } from '../../../model/node.ts'
+import type { StaleConfigPart } from '../../../model/reach.ts'
+import { suggestAlternatives } from '../../../model/wording.ts'
+import { NodeSubnetIndex } from '../../../plan/networks.ts'
+import type { ClusterState } from '../../../plan/world.ts'
+import { formatBlockingError } from '../../daemon/held-back.ts'
+import { createUsageError } from '../exit.ts'
+import { parseGlobalServices } from '../global-services.ts'
+import { findSkippedKinds, mayReferToSkippedObject } from '../passed-over.ts'
+import { AnnouncementSimulator } from './announcements.ts'
+import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
+import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './assignment.ts'
 import {
-  applied,
-  type Cluster,
-  EMPTY,
-  flawsOf,
-  locate,
-  nodesOf,
-  objectsOf,
-  unusableIn,
+  applyManifests,
+  EMPTY_CLUSTER,
+  listClusterObjects,
+  listConfigErrors,
+  listInvalidObjects,
+  listNodeNames,
+  locateProblem,
+  removeObjects,
+  type SimulatedCluster,
   withFleetAddresses,
-  without,
 } from './cluster.ts'
 
-export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly Deletion[] }>
+export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly ObjectDeletion[] }>
 
-export type Settings = Pick<
+export type SimulationSettings = Pick<
   SimulateArguments,
   'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel' | 'prefersReady'
 >
@@ -45,16 +45,19 @@ export type Settings = Pick<
  * The state after one simulation step: the LoadBalancer Services, ordered by namespace and name, with their addresses
  * and announcements.
  */
-export type Scene = Readonly<{ services: ReadonlyMap<string, Assigned>; announcements: Announcements }>
+export type StepSnapshot = Readonly<{
+  services: ReadonlyMap<string, SimulatedService>
+  announcements: AnnouncementSimulator
+}>
 
-export type Result = Readonly<{
+export type SimulationResult = Readonly<{
   problems: readonly Problem[]
   configured: boolean
-  held: readonly Held[]
+  held: readonly StaleConfigPart[]
   /** State after the last step. */
-  scene: Scene
+  snapshot: StepSnapshot
   /** State after the previous step, or null if there was only one step. */
-  before: Scene | null
+  before: StepSnapshot | null
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
 }>
@@ -63,148 +66,166 @@ export type Result = Readonly<{
  * Simulates the controller and speakers over a sequence of steps, without any I/O. Throws a usage error if the
  * arguments name an object or node that no step contains.
  */
-export function simulate(steps: readonly SimulationStep[], settings: Settings): Result {
+export function simulate(steps: readonly SimulationStep[], settings: SimulationSettings): SimulationResult {
   const networks = [...settings.networks.values()]
     .flat()
     .map((network) => ({ prefix: formatCidr(network), isSubnet: true }))
-  const assigner = new Assigner(settings.classes, networks, settings.namespace)
-  const scenes: Scene[] = []
+  const allocator = new AllocationSimulator(settings.classes, networks, settings.namespace)
+  const snapshots: StepSnapshot[] = []
   const nodes = new Set<string>()
-  let cluster = EMPTY
-  let inUse: Composition = NOTHING
-  let flaws: readonly Problem[] = []
-  let globalServices = globalServicesIn([])
+  let cluster = EMPTY_CLUSTER
+  let activeConfig: MergedConfig = EMPTY_MERGED_CONFIG
+  let configErrors: readonly Problem[] = []
+  let globalServices = parseGlobalServices([])
   for (const { objects, deletions } of steps) {
-    cluster = deleted(applied(cluster, objects), deletions)
-    for (const node of nodesOf(cluster)) nodes.add(node)
-    flaws = flawsOf(cluster)
-    const given = { objects: objectsOf(cluster), unusable: unusableIn(cluster, flaws) }
-    inUse = composeModel(given, inUse.valid, settings)
-    const { model } = inUse
-    const obstacle = obstacleTo('pools', [...flaws, ...inUse.problems])
-    globalServices = globalServicesIn(objectsOf(cluster))
-    const served = withFleetAddresses(cluster, globalServices)
-    scenes.push(sceneOf(served, { model, assignment: assigner.step(served, { model, obstacle }), settings }))
+    cluster = applyDeletions(applyManifests(cluster, objects), deletions)
+    for (const node of listNodeNames(cluster)) nodes.add(node)
+    configErrors = listConfigErrors(cluster)
+    const configInput = { objects: listClusterObjects(cluster), unusable: listInvalidObjects(cluster, configErrors) }
+    activeConfig = mergeLastGood(configInput, activeConfig.lastGood, settings)
+    const { model } = activeConfig
+    const blockingError = formatBlockingError('pools', [...configErrors, ...activeConfig.problems])
+    globalServices = parseGlobalServices(listClusterObjects(cluster))
+    const withFleet = withFleetAddresses(cluster, globalServices)
+    snapshots.push(
+      buildSnapshot(withFleet, { model, assignment: allocator.step(withFleet, { model, blockingError }), settings }),
+    )
   }
-  requireNodes(settings, nodes)
-  const scene = scenes.at(-1)
-  if (!scene) throw usage('there is no step')
-  const before = scenes.at(-2) ?? null
-  const configured = ![...flaws, ...inUse.problems].some(({ severity }) => severity === 'error')
-  const isDecided = settings.ignoreExcludeLabel !== null
-  const passedOver = passedOverIn([...cluster.documentProblems.values()].flat())
-  const ofModel = inUse.problems.filter((problem) => {
-    if (isDecided && EXCLUDE_LABEL_CODES.has(problem.code)) return false
-    return problem.severity === 'error' || !seemsMissing(problem, passedOver)
+  validateNodeNames(settings, nodes)
+  const snapshot = snapshots.at(-1)
+  if (!snapshot) throw createUsageError('there is no step')
+  const before = snapshots.at(-2) ?? null
+  const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
+  const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
+  const skippedKinds = findSkippedKinds([...cluster.documentProblems.values()].flat())
+  const modelProblems = activeConfig.problems.filter((problem) => {
+    if (isExcludeFlagSet && EXCLUDE_LABEL_CODES.has(problem.code)) return false
+    return problem.severity === 'error' || !mayReferToSkippedObject(problem, skippedKinds)
   })
-  const problems = problemsOf(cluster, [...ofModel, ...globalServices.problems, ...assigner.problems()])
+  const problems = collectProblems(cluster, [
+    ...modelProblems,
+    ...globalServices.problems,
+    ...allocator.getReservationProblems(),
+  ])
   return {
     problems,
     configured,
-    held: inUse.held,
-    scene,
+    held: activeConfig.staleParts,
+    snapshot,
     before,
-    pools: assigner.counters(),
+    pools: allocator.getPoolCounters(),
     ignored: cluster.ignored,
   }
 }
 
-function deleted(cluster: Cluster, deletions: readonly Deletion[]): Cluster {
+function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDeletion[]): SimulatedCluster {
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
-    throw usage(
-      `--delete ${text}: there is no such object; ${alternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
+    throw createUsageError(
+      `--delete ${text}: there is no such object; ${suggestAlternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
     )
   }
-  return without(
+  return removeObjects(
     cluster,
     deletions.map(({ key }) => key),
   )
 }
 
-type Decided = Readonly<{ model: Composition['model']; assignment: Assignment; settings: Settings }>
+type SnapshotInput = Readonly<{
+  model: MergedConfig['model']
+  assignment: SimulatedServicesByKey
+  settings: SimulationSettings
+}>
 
-function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Scene {
+function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings }: SnapshotInput): StepSnapshot {
   const sorted = [...assignment.values()]
     .filter(({ service }) => service.type === 'LoadBalancer')
-    .toSorted((a, b) => compareNames(a.service, b.service))
-  const why = passedOverPool(cluster)
-  const services = new Map(sorted.map((assigned) => [assigned.service.key, explained(assigned, why)]))
-  const nodes = model ? [...model.nodes.keys()] : nodesOf(cluster)
-  const { speakers: given, interfaces } = settings
-  const speakers = given ? nodes.filter((node) => given.includes(node)) : nodes
-  const world: World | null = model && {
+    .toSorted((a, b) => compareNamespacedNames(a.service, b.service))
+  const skippedPoolMessage = describeSkippedPool(cluster)
+  const services = new Map(
+    sorted.map((assigned) => [assigned.service.key, addSkippedPoolHint(assigned, skippedPoolMessage)]),
+  )
+  const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
+  const { speakers: speakerNodes, interfaces } = settings
+  const speakers = speakerNodes ? nodes.filter((node) => speakerNodes.includes(node)) : nodes
+  const state: ClusterState | null = model && {
     model,
     speakers: new Set(speakers),
     interfaces,
-    networks: new NodeNetworks(settings.networks),
+    networks: new NodeSubnetIndex(settings.networks),
     ignoreExcludeLabel: ignoresExcludeLabel(settings.ignoreExcludeLabel, model.nodes),
     treatsTerminatingAsReady: !settings.prefersReady,
-    drained: drainedNodes(model.nodes),
+    drained: listDrainedNodes(model.nodes),
   }
-  return { services, announcements: new Announcements(cluster, { world, speakers }, sorted) }
+  return { services, announcements: new AnnouncementSimulator(cluster, { state, speakers }, sorted) }
 }
 
 /**
  * Allocation error codes for a pool that does not exist, which may instead have been skipped as an unrendered template.
  */
-const FOR_WANT_OF_POOL: ReadonlySet<string> = new Set<RefusalCode>(['noPools', 'unknownPool', 'addressInNoPool'])
+const MISSING_POOL_CODES: ReadonlySet<string> = new Set<AllocationErrorCode>([
+  'noPools',
+  'unknownPool',
+  'addressInNoPool',
+])
 
 /**
  * Returns a message about the first IPAddressPool that was skipped as an unrendered template, or null if there is none.
  */
-function passedOverPool({ documentProblems }: Cluster): string | null {
+function describeSkippedPool({ documentProblems }: SimulatedCluster): string | null {
   const problems = [...documentProblems.values()].flat()
   const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
   if (!found) return null
-  const which = found.object.name === '' ? 'an IPAddressPool' : `IPAddressPool ${found.object.name}`
-  return `${which} was passed over, as values in it are filled in later; fill them in first`
+  const poolName = found.object.name === '' ? 'an IPAddressPool' : `IPAddressPool ${found.object.name}`
+  return `${poolName} was passed over, as values in it are filled in later; fill them in first`
 }
 
-function explained(assigned: Assigned, why: string | null): Assigned {
-  const { refusal } = assigned
-  if (!refusal || why === null || !FOR_WANT_OF_POOL.has(refusal.code)) return assigned
-  const message = refusal.code === 'noPools' ? why : `${refusal.message}; ${why}`
-  return { ...assigned, refusal: { ...refusal, message } }
+function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: string | null): SimulatedService {
+  const { error } = assigned
+  if (!error || skippedPoolMessage === null || !MISSING_POOL_CODES.has(error.code)) return assigned
+  const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message}; ${skippedPoolMessage}`
+  return { ...assigned, error: { ...error, message } }
 }
 
 type Named = Readonly<{ namespace: string; name: string }>
 
 /** Compares two objects by namespace and then by name, which is the order in which Services are listed. */
-export function compareNames(a: Named, b: Named): number {
-  return compareTexts(a.namespace, b.namespace) || compareTexts(a.name, b.name)
+export function compareNamespacedNames(a: Named, b: Named): number {
+  return compareStrings(a.namespace, b.namespace) || compareStrings(a.name, b.name)
 }
 
 /**
  * Returns all problems without duplicates, sorted by object, field and position so that the order of the file arguments
  * does not matter.
  */
-function problemsOf(cluster: Cluster, ofModel: readonly Problem[]): readonly Problem[] {
+function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Problem[]): readonly Problem[] {
   const all = [
     ...[...cluster.documentProblems.values()].flat(),
-    ...ofModel.map((problem) =>
-      locate(cluster, CEL_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem),
+    ...modelProblems.map((problem) =>
+      locateProblem(cluster, CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem),
     ),
   ]
-  const keyed = all.map((problem) => ({ problem, key: sortKey(problem) }))
-  keyed.sort((a, b) => compareTexts(a.key, b.key))
+  const keyed = all.map((problem) => ({ problem, key: getSortKey(problem) }))
+  keyed.sort((a, b) => compareStrings(a.key, b.key))
   return keyed.filter(({ key }, at) => key !== keyed[at - 1]?.key).map(({ problem }) => problem)
 }
 
-function sortKey({ object, field, code, message, file = '', line = 0 }: Problem): string {
+function getSortKey({ object, field, code, message, file = '', getLine = 0 }: Problem): string {
   const { kind, namespace, name } = object
-  return [kind, namespace, name, field, code, file, String(line).padStart(9, '0'), message].join('\0')
+  return [kind, namespace, name, field, code, file, String(getLine).padStart(9, '0'), message].join('\0')
 }
 
 /** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */
-function requireNodes({ speakers, interfaces, networks }: Settings, nodes: ReadonlySet<string>): void {
-  const refuse = (flag: string, names: Iterable<string>): void => {
+function validateNodeNames({ speakers, interfaces, networks }: SimulationSettings, nodes: ReadonlySet<string>): void {
+  const validateFlag = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {
       if (!nodes.has(name))
-        throw usage(`${flag} ${name}: there is no such Node; ${alternatives(name, [...nodes].toSorted(), 'Nodes')}`)
+        throw createUsageError(
+          `${flag} ${name}: there is no such Node; ${suggestAlternatives(name, [...nodes].toSorted(), 'Nodes')}`,
+        )
     }
   }
-  refuse('--speakers', speakers ?? [])
-  refuse('--interfaces', interfaces.keys())
-  refuse('--networks', networks.keys())
+  validateFlag('--speakers', speakers ?? [])
+  validateFlag('--interfaces', interfaces.keys())
+  validateFlag('--networks', networks.keys())
 }

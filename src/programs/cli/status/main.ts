@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb status`, which shows an overview of the cluster as reported by the local controller. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StatusDocument } from '../../../advice/status-document.ts'
-import { askController } from '../ask-daemon.ts'
-import type { ScreenFlags } from '../asking-flags.ts'
-import { clear, show, terminalLayout } from '../layout.ts'
-import { screenOf } from './screen.ts'
+import type { StatusResponse } from '../../../advice/status-document.ts'
+import { queryController } from '../ask-daemon.ts'
+import type { TerminalFlags } from '../asking-flags.ts'
+import { clearScreen, detectTerminalLayout, printStyledOutput } from '../layout.ts'
+import { renderClusterStatus } from './screen.ts'
 
-const WATCH_MS = 2000
+const WATCH_INTERVAL_MS = 2000
 
 /** Runs `metallb status`. With `watch`, refreshes the output until the process is interrupted. */
-export async function main(flags: ScreenFlags & { watch: boolean }): Promise<void> {
+export async function main(flags: TerminalFlags & { watch: boolean }): Promise<void> {
   const { output, watch, 'run-dir': runDir } = flags
   for (;;) {
-    const document = await askController<StatusDocument>(runDir, 'status')
-    const screen = screenOf(document, terminalLayout(flags))
-    const text = output === 'json' ? `${JSON.stringify(document, null, watch ? 0 : 2)}\n` : screen.text
-    if (watch && output === 'table') clear()
-    show({ ...screen, text })
+    const response = await queryController<StatusResponse>(runDir, 'status')
+    const rendered = renderClusterStatus(response, detectTerminalLayout(flags))
+    const text = output === 'json' ? `${JSON.stringify(response, null, watch ? 0 : 2)}\n` : rendered.text
+    if (watch && output === 'table') clearScreen()
+    printStyledOutput({ ...rendered, text })
     if (!watch) return
-    await sleep(WATCH_MS)
+    await sleep(WATCH_INTERVAL_MS)
   }
 }

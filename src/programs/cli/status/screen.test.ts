@@ -2,11 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { serviceFinding } from '../../../advice/row-findings.ts'
-import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../../../advice/status-document.ts'
-import { screenOf } from './screen.ts'
+import { buildServiceFinding } from '../../../advice/row-findings.ts'
+import type {
+  BgpSessionStatusRow,
+  NodeStatusRow,
+  ServiceStatusRow,
+  StatusResponse,
+} from '../../../advice/status-document.ts'
+import { renderClusterStatus } from './screen.ts'
 
-const NODE: NodeRow = {
+const NODE: NodeStatusRow = {
   name: 'node-1',
   ready: true,
   speaker: true,
@@ -17,7 +22,7 @@ const NODE: NodeRow = {
   addresses: [],
   announces: { layer2: 1, bgp: 0 },
 }
-const WEB: ServiceRow = {
+const WEB: ServiceStatusRow = {
   service: 'default/web',
   state: 'announced',
   addresses: ['192.0.2.1'],
@@ -27,7 +32,7 @@ const WEB: ServiceRow = {
   since: '2026-12-21T11:00:00Z',
   announcers: [{ node: 'node-1', protocol: 'layer2' }],
 }
-const TOR: SessionRow = {
+const TOR: BgpSessionStatusRow = {
   node: 'node-1',
   peer: 'tor',
   router: '192.0.2.254',
@@ -36,7 +41,7 @@ const TOR: SessionRow = {
   bfd: 'up',
   message: '',
 }
-const FINE: StatusDocument = {
+const HEALTHY_STATUS: StatusResponse = {
   at: '2026-12-21T12:00:00.000Z',
   version: '1.0.0',
   leads: true,
@@ -55,7 +60,7 @@ const FINE: StatusDocument = {
   findings: [],
   unchecked: [],
 }
-const DB: ServiceRow = {
+const DB: ServiceStatusRow = {
   ...WEB,
   service: 'default/db',
   state: 'pending',
@@ -64,7 +69,7 @@ const DB: ServiceRow = {
   message: 'no available IPs',
 }
 
-const SCREENS: [string, Partial<StatusDocument>, string][] = [
+const CASES: [string, Partial<StatusResponse>, string][] = [
   [
     'renderClusterStatus prints one summary line per section for a healthy cluster',
     {},
@@ -84,7 +89,7 @@ POOLS
       heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
       sessions: [{ ...TOR, state: 'Active' }],
       findings: [
-        { ...serviceFinding(DB), group: 'services' },
+        { ...buildServiceFinding(DB), group: 'services' },
         {
           code: 'noSession',
           severity: 'error',
@@ -167,13 +172,16 @@ POOLS          none: create an IPAddressPool
   ],
 ]
 const plain = { width: 80, paint: (_: unknown, text: string) => text }
-for (const [name, changes, expected] of SCREENS) {
-  test(name, () => assert.equal(screenOf({ ...FINE, ...changes }, plain).text, expected))
+for (const [name, changes, expected] of CASES) {
+  test(name, () => assert.equal(renderClusterStatus({ ...HEALTHY_STATUS, ...changes }, plain).text, expected))
 }
 
 test('renderClusterStatus escapes terminal control characters in object names', () => {
   const row = { ...DB, service: 'a/\u001B[2Jb' }
-  const { text } = screenOf({ ...FINE, services: [row], findings: [serviceFinding(row)] }, plain)
+  const { text } = renderClusterStatus(
+    { ...HEALTHY_STATUS, services: [row], findings: [buildServiceFinding(row)] },
+    plain,
+  )
   assert.match(text, /a\/\uFFFD\[2Jb pending/)
 })
 
@@ -186,17 +194,17 @@ test('renderClusterStatus omits the total for an IPv6 pool that is too large to 
     ipv4: null,
     ipv6: { used: 5, total: null },
   }
-  assert.match(screenOf({ ...FINE, pools: [pool] }, plain).text, /  5 IPv6 addresses in use$/m)
+  assert.match(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text, /  5 IPv6 addresses in use$/m)
 })
 
-const FILLS: [number, number | null, string][] = [
+const USAGE_BAR_CASES: [number, number | null, string][] = [
   [0, 10, '[....................]'],
   [1, 1000, '[#...................]'],
   [999, 1000, '[###################.]'],
   [10, 10, '[####################]'],
   [5, null, '[#...................]'],
 ]
-for (const [used, total, bar] of FILLS) {
+for (const [used, total, bar] of USAGE_BAR_CASES) {
   test(`renderClusterStatus draws the usage bar for ${used} of ${total ?? 'unlimited'} addresses`, () => {
     const pool = {
       name: 'lan',
@@ -206,6 +214,6 @@ for (const [used, total, bar] of FILLS) {
       ipv4: { used, total },
       ipv6: null,
     }
-    assert.ok(screenOf({ ...FINE, pools: [pool] }, plain).text.includes(bar))
+    assert.ok(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text.includes(bar))
   })
 }

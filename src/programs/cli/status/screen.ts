@@ -1,167 +1,180 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
-import { concerned, type Finding } from '../../../advice/finding.ts'
-import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
+import { type Finding, getAffectedNames } from '../../../advice/finding.ts'
+import { canNodeAnnounce, listNodeOptOutReasons } from '../../../advice/row-findings.ts'
 import {
-  connectionsText,
-  fillText,
-  lookText,
-  type PoolFill,
-  type PoolRow,
-  remarksIn,
+  formatForwardingSummary,
+  formatL2ProbeSummary,
+  formatPoolUtilization,
+  formatServiceRemarks,
+  type PoolStatusRow,
+  type PoolUtilization,
   SERVICE_STATES,
-  type StatusDocument,
+  type StatusResponse,
 } from '../../../advice/status-document.ts'
-import { type Printout } from '../exit.ts'
-import { type Item, itemOf } from '../finding-text.ts'
-import { type Layout, wrapped } from '../layout.ts'
-import { roughlySince } from '../peers/elapsed.ts'
-import { count, type ScreenSection, screenWith } from '../sections.ts'
+import { type CommandOutput } from '../exit.ts'
+import { type ProblemItem, toProblemItem } from '../finding-text.ts'
+import { type TerminalLayout, wrapText } from '../layout.ts'
+import { formatApproximateAge } from '../peers/elapsed.ts'
+import { formatCount, renderSections, type StatusSection } from '../sections.ts'
 
-const FOLLOWS = '\nThe controller that answers does not lead and does not know who announces what.'
-const BAR_WIDTH = 20
+const NOT_LEADER_NOTICE = '\nThe controller that answers does not lead and does not know who announces what.'
+const BAR_WIDTH_COLUMNS = 20
 /** Maximum number of GlobalServices, and of reserved or retained addresses, that are listed individually. */
-const MOST_SHARED = 8
+const MAX_LISTED_ROWS = 8
 
 /** A section without its items, which are filled in from the findings whose group matches the title. */
-type Part = Omit<ScreenSection, 'items'>
+type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
  * Renders the output of `metallb status`, with exit code 1 if there is any finding. Control characters in text from the
  * cluster are escaped.
  */
-export function screenOf(document: StatusDocument, layout: Layout): Printout {
-  const groups = Map.groupBy(document.findings, ({ group = 'cluster' }) => group.toUpperCase())
+export function renderClusterStatus(response: StatusResponse, layout: TerminalLayout): CommandOutput {
+  const groups = Map.groupBy(response.findings, ({ group = 'cluster' }) => group.toUpperCase())
   const known = [
-    configuration,
-    services,
-    globalServices,
-    layer2,
-    sessions,
-    connections,
-    nodes,
-    pools,
-    promised,
-    unchecked,
-  ].flatMap((part) => part(document) ?? [])
-  const others = [...groups].flatMap(([title, own]): Part | readonly Part[] => {
-    return known.some((part) => part.title === title) ? [] : { title, summary: `${count(own.length, 'thing')} to mend` }
+    summarizeConfiguration,
+    summarizeServices,
+    summarizeGlobalServices,
+    summarizeLayer2,
+    summarizeBgpSessions,
+    summarizeForwarding,
+    summarizeNodes,
+    summarizePools,
+    summarizeReservations,
+    summarizeSkippedChecks,
+  ].flatMap((part) => part(response) ?? [])
+  const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
+    return known.some((part) => part.title === title)
+      ? []
+      : { title, summary: `${formatCount(groupFindings.length, 'thing')} to mend` }
   })
   const { width } = layout
-  const fitted = (line: string) => (line.length + 2 <= width ? line : wrapped(line, { width: width - 2, indent: 0 }))
+  const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
   const sections = [...others, ...known].map(({ title, summary, rest = [] }) => {
-    const items = (groups.get(title) ?? []).map((finding) => itemWithState(finding, document))
-    return { title, summary, items, rest: rest.flatMap(fitted) }
+    const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
+    return { title, summary, items, rest: rest.flatMap(fitLine) }
   })
-  return screenWith(
-    wrapped(headline(document), { width, indent: 0 }).join('\n') + (document.leads ? '' : FOLLOWS),
+  return renderSections(
+    wrapText(formatHeadline(response), { width, indent: 0 }).join('\n') + (response.leads ? '' : NOT_LEADER_NOTICE),
     sections,
     layout,
   )
 }
 
-function headline({ version, leader, at }: StatusDocument): string {
-  const who = leader === null ? '' : `, led by ${leader}`
-  return `metallb-ts ${version}${who}, ${at.slice(0, 19).replace('T', ' ')} UTC`
+function formatHeadline({ version, leader, at }: StatusResponse): string {
+  const leaderText = leader === null ? '' : `, led by ${leader}`
+  return `metallb-ts ${version}${leaderText}, ${at.slice(0, 19).replace('T', ' ')} UTC`
 }
 
 /**
  * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
  * and its duration.
  */
-function itemWithState(finding: Finding, { services: rows, at }: StatusDocument): Item {
-  const [only] = finding.concerns?.length === 1 ? concerned(finding, 'Service') : []
+function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): ProblemItem {
+  const [only] = finding.concerns?.length === 1 ? getAffectedNames(finding, 'Service') : []
   const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
-  if (!row) return itemOf(finding)
-  const duration = row.since === null ? '' : ` for ${roughlySince(row.since, Date.parse(at))}`
-  return { ...itemOf(finding), head: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
+  if (!row) return toProblemItem(finding)
+  const duration = row.since === null ? '' : ` for ${formatApproximateAge(row.since, Date.parse(at))}`
+  return { ...toProblemItem(finding), headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
 }
 
-function configuration({ heldBack, findings }: StatusDocument): Part | null {
+function summarizeConfiguration({ heldBack, findings }: StatusResponse): SectionSummary | null {
   const title = 'CONFIGURATION'
   if (heldBack.length > 0)
     return { title, summary: 'held back by errors', rest: heldBack.map(({ message }) => message) }
-  const own = findings.filter(({ group }) => group === 'configuration')
+  const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
-  const errors = own.filter(({ severity }) => severity === 'error').length
-  const found = errors > 0 ? count(errors, 'error') : count(own.length, 'warning')
-  return own.length === 0 ? null : { title, summary: `in use, with ${found}` }
+  const errors = groupFindings.filter(({ severity }) => severity === 'error').length
+  const found = errors > 0 ? formatCount(errors, 'error') : formatCount(groupFindings.length, 'warning')
+  return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
-function services({ services: rows }: StatusDocument): Part {
+function summarizeServices({ services: rows }: StatusResponse): SectionSummary {
   const counts = SERVICE_STATES.flatMap((state) => {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
   })
-  return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer', rest: remarksIn(rows) }
+  return {
+    title: 'SERVICES',
+    summary: counts.join(', ') || 'none of type LoadBalancer',
+    rest: formatServiceRemarks(rows),
+  }
 }
 
 /** Summarizes which clusters receive the traffic of each GlobalService. */
-function globalServices({ globalServices: rows }: StatusDocument): Part | null {
+function summarizeGlobalServices({ globalServices: rows }: StatusResponse): SectionSummary | null {
   if (!rows || rows.length === 0) return null
-  const told = rows.slice(0, MOST_SHARED).map(({ service, address, traffic, message }) => {
-    const who = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
-    return [`${service}${address === '' ? '' : ` ${address}`} ${who}`, message].filter(Boolean).join(': ')
+  const lines = rows.slice(0, MAX_LISTED_ROWS).map(({ service, address, traffic, message }) => {
+    const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
+    return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
   })
-  const left = rows.length - MOST_SHARED
-  const rest = left > 0 ? [...told, `and ${left} more: -o json has all`] : told
-  return { title: 'CLUSTERS', summary: `share ${count(rows.length, 'Service')}`, rest }
+  const omitted = rows.length - MAX_LISTED_ROWS
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
+  return { title: 'CLUSTERS', summary: `share ${formatCount(rows.length, 'Service')}`, rest }
 }
 
-function layer2({ look }: StatusDocument): Part | null {
-  return look ? { title: 'LAYER 2', summary: lookText(look) } : null
+function summarizeLayer2({ look: probeSummary }: StatusResponse): SectionSummary | null {
+  return probeSummary ? { title: 'LAYER 2', summary: formatL2ProbeSummary(probeSummary) } : null
 }
 
-function connections({ connections: summary }: StatusDocument): Part | null {
-  return summary ? { title: 'CONNECTIONS', summary: connectionsText(summary) } : null
+function summarizeForwarding({ connections: summary }: StatusResponse): SectionSummary | null {
+  return summary ? { title: 'CONNECTIONS', summary: formatForwardingSummary(summary) } : null
 }
 
-function sessions({ sessions: rows }: StatusDocument): Part | null {
+function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummary | null {
   if (!rows || rows.length === 0) return null
   const up = rows.filter(({ state }) => state === 'Established')
   return { title: 'BGP SESSIONS', summary: `${up.length} of ${rows.length} established` }
 }
 
-function nodes({ nodes: rows }: StatusDocument): Part {
+function summarizeNodes({ nodes: rows }: StatusResponse): SectionSummary {
   const rest = rows.flatMap((row) =>
-    intentionsOf(row).length > 0 ? `${row.name} ${intentionsOf(row).join(', ')}` : [],
+    listNodeOptOutReasons(row).length > 0 ? `${row.name} ${listNodeOptOutReasons(row).join(', ')}` : [],
   )
-  return { title: 'NODES', summary: `${rows.filter(canAnnounce).length} of ${rows.length} can announce`, rest }
+  return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} can announce`, rest }
 }
 
-function unchecked({ unchecked: rest }: StatusDocument): Part | null {
+function summarizeSkippedChecks({ unchecked: rest }: StatusResponse): SectionSummary | null {
   return rest.length === 0 ? null : { title: 'NOT CHECKED', summary: '', rest }
 }
 
-function pools({ pools: rows }: StatusDocument): Part {
+function summarizePools({ pools: rows }: StatusResponse): SectionSummary {
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
-  const rest = rows.flatMap((row) => poolLines(row, width))
+  const rest = rows.flatMap((row) => renderPoolLines(row, width))
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
 }
 
-function promised({ promised: rows }: StatusDocument): Part | null {
+function summarizeReservations({ promised: rows }: StatusResponse): SectionSummary | null {
   if (!rows) return null
-  const told = rows
-    .slice(0, MOST_SHARED)
-    .map(({ addresses, what }) => `${addresses.join(' ') || 'no address yet'} is ${what}`)
-  const left = rows.length - MOST_SHARED
-  const rest = left > 0 ? [...told, `and ${left} more: -o json has all`] : told
+  const lines = rows
+    .slice(0, MAX_LISTED_ROWS)
+    .map(({ addresses, description }) => `${addresses.join(' ') || 'no address yet'} is ${description}`)
+  const omitted = rows.length - MAX_LISTED_ROWS
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
   return { title: 'ADDRESSES', summary: `${rows.length} reserved or kept`, rest }
 }
 
-function poolLines({ name, ipv4, ipv6 }: PoolRow, width: number): readonly string[] {
+function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): readonly string[] {
   const families = [
     ['IPv4', ipv4],
     ['IPv6', ipv6],
   ] as const
-  const lines = families.flatMap(([family, fill]) => (fill ? `${barOf(fill)}  ${fillText(fill, family)}` : []))
+  const lines = families.flatMap(([family, usage]) =>
+    usage ? `${renderUsageBar(usage)}  ${formatPoolUtilization(usage, family)}` : [],
+  )
   return lines.map((line, at) => `${(at === 0 ? name : '').padEnd(width)}  ${line}`)
 }
 
 /** Renders a pool's usage bar. Any pool in use shows at least one mark, and only a full pool shows all of them. */
-function barOf({ used, total }: PoolFill): string {
-  const exact = total === null ? 0 : (used / total) * BAR_WIDTH
-  const marks = used === 0 ? 0 : used === total ? BAR_WIDTH : Math.min(BAR_WIDTH - 1, Math.max(1, Math.round(exact)))
-  return `[${'#'.repeat(marks).padEnd(BAR_WIDTH, '.')}]`
+function renderUsageBar({ used, total }: PoolUtilization): string {
+  const exact = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
+  const marks =
+    used === 0
+      ? 0
+      : used === total
+        ? BAR_WIDTH_COLUMNS
+        : Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(1, Math.round(exact)))
+  return `[${'#'.repeat(marks).padEnd(BAR_WIDTH_COLUMNS, '.')}]`
 }

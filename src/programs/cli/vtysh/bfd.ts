@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the vtysh command `show bfd peers`, which lists the BFD sessions with BGP peers. */
-import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
-import { columns } from '../../daemon/text-table.ts'
-import { countAt, wordAt, wordsAt } from '../peers/document.ts'
-import { elapsedSince } from '../peers/elapsed.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { formatTable } from '../../daemon/text-table.ts'
+import { getNumberOrZero, getScalarText, joinListField } from '../peers/document.ts'
+import { formatUptimeSince } from '../peers/elapsed.ts'
 
 /** Renders `show bfd peers` as a human-readable table. */
-export function bfdText(document: unknown, nowMs: number): string {
-  const sessions = listAt(document, 'bfd')
+export function renderBfdPeers(response: unknown, nowMs: number): string {
+  const sessions = getNestedList(response, 'bfd')
   if (sessions.length === 0)
     return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or none is known to be anywhere\n'
-  const table = columns(sessions, {
-    Peer: (session) => textAt(session, 'address'),
-    Local: (session) => textAt(session, 'local'),
-    Interface: (session) => textAt(session, 'link'),
-    Status: statusOf,
-    'Up/Down': (session) => elapsedSince(textAt(session, 'since'), nowMs),
-    Transmit: (session) => `${countAt(session, 'intervalMs')} ms`,
-    Detection: (session) => `${countAt(session, 'detectMs')} ms`,
-    Diagnostic: (session) => diagnostic(textAt(session, 'diag')),
-    Remote: (session) => diagnostic(textAt(session, 'remoteDiag')),
-    For: (session) => wordsAt(session, 'peers'),
+  const table = formatTable(sessions, {
+    Peer: (session) => getNestedString(session, 'address'),
+    Local: (session) => getNestedString(session, 'local'),
+    Interface: (session) => getNestedString(session, 'link'),
+    Status: formatStatus,
+    'Up/Down': (session) => formatUptimeSince(getNestedString(session, 'since'), nowMs),
+    Transmit: (session) => `${getNumberOrZero(session, 'intervalMs')} ms`,
+    Detection: (session) => `${getNumberOrZero(session, 'detectMs')} ms`,
+    Diagnostic: (session) => formatDiagnostic(getNestedString(session, 'diag')),
+    Remote: (session) => formatDiagnostic(getNestedString(session, 'remoteDiag')),
+    For: (session) => joinListField(session, 'peers'),
   })
   return `${table}\n${sessions.length} sessions\n`
 }
@@ -29,28 +29,29 @@ export function bfdText(document: unknown, nowMs: number): string {
  * Builds the output of `show bfd peers json` with FRR's field names. The intervals are those configured at each end, in
  * milliseconds.
  */
-export function bfdJson(document: unknown, nowMs: number): unknown {
-  return listAt(document, 'bfd').map((session) => {
-    const seconds = Math.floor((nowMs - Date.parse(textAt(session, 'since'))) / 1000)
+export function buildBfdPeersJson(response: unknown, nowMs: number): unknown {
+  return getNestedList(response, 'bfd').map((session) => {
+    const seconds = Math.floor((nowMs - Date.parse(getNestedString(session, 'since'))) / 1000)
     return {
-      ...placeFields(session),
-      id: countAt(session, 'localDiscriminator'),
-      'remote-id': countAt(session, 'remoteDiscriminator'),
-      'passive-mode': fieldAt(session, 'timers', 'passive') === true,
-      status: statusOf(session),
-      [statusOf(session) === 'up' ? 'uptime' : 'downtime']: seconds,
-      diagnostic: diagnostic(textAt(session, 'diag')),
-      'remote-diagnostic': diagnostic(textAt(session, 'remoteDiag')),
-      'receive-interval': countAt(session, 'timers', 'receiveMs'),
-      'transmit-interval': countAt(session, 'timers', 'transmitMs'),
+      ...buildSessionKeyFields(session),
+      id: getNumberOrZero(session, 'localDiscriminator'),
+      'remote-id': getNumberOrZero(session, 'remoteDiscriminator'),
+      'passive-mode': getNestedField(session, 'timers', 'passive') === true,
+      status: formatStatus(session),
+      [formatStatus(session) === 'up' ? 'uptime' : 'downtime']: seconds,
+      diagnostic: formatDiagnostic(getNestedString(session, 'diag')),
+      'remote-diagnostic': formatDiagnostic(getNestedString(session, 'remoteDiag')),
+      'receive-interval': getNumberOrZero(session, 'timers', 'receiveMs'),
+      'transmit-interval': getNumberOrZero(session, 'timers', 'transmitMs'),
       // Multihop sessions do not use the Echo function (RFC 5883 §3).
-      'echo-receive-interval': textAt(session, 'link') === '' ? 0 : countAt(session, 'timers', 'echoMs'),
-      'echo-transmit-interval': countAt(session, 'echo', 'intervalMs'),
-      'detect-multiplier': countAt(session, 'timers', 'detectMult'),
-      'remote-receive-interval': countAt(session, 'remoteTimers', 'receiveMs'),
-      'remote-transmit-interval': countAt(session, 'remoteTimers', 'transmitMs'),
-      'remote-echo-receive-interval': countAt(session, 'remoteTimers', 'echoMs'),
-      'remote-detect-multiplier': countAt(session, 'remoteTimers', 'detectMult'),
+      'echo-receive-interval':
+        getNestedString(session, 'link') === '' ? 0 : getNumberOrZero(session, 'timers', 'echoMs'),
+      'echo-transmit-interval': getNumberOrZero(session, 'echo', 'intervalMs'),
+      'detect-multiplier': getNumberOrZero(session, 'timers', 'detectMult'),
+      'remote-receive-interval': getNumberOrZero(session, 'remoteTimers', 'receiveMs'),
+      'remote-transmit-interval': getNumberOrZero(session, 'remoteTimers', 'transmitMs'),
+      'remote-echo-receive-interval': getNumberOrZero(session, 'remoteTimers', 'echoMs'),
+      'remote-detect-multiplier': getNumberOrZero(session, 'remoteTimers', 'detectMult'),
     }
   })
 }
@@ -66,45 +67,47 @@ const COUNTERS = [
 ] as const
 
 /** Builds the output of `show bfd peers counters json` with FRR's field names. */
-export function countersJson(document: unknown): unknown {
-  return listAt(document, 'bfd').map((session) => {
-    const counts = COUNTERS.map(([name, , path]) => [name, countAt(session, ...path)])
-    return { ...placeFields(session), ...Object.fromEntries(counts) }
+export function buildBfdCountersJson(response: unknown): unknown {
+  return getNestedList(response, 'bfd').map((session) => {
+    const counts = COUNTERS.map(([name, , path]) => [name, getNumberOrZero(session, ...path)])
+    return { ...buildSessionKeyFields(session), ...Object.fromEntries(counts) }
   })
 }
 
 /** Renders `show bfd peers counters` as a human-readable table. */
-export function countersText(document: unknown): string {
-  const counts = COUNTERS.map(([, head, path]) => [head, (session: unknown) => wordAt(session, ...path)] as const)
-  return columns(listAt(document, 'bfd'), {
-    Peer: (session) => textAt(session, 'address'),
+export function renderBfdCounters(response: unknown): string {
+  const counts = COUNTERS.map(
+    ([, header, path]) => [header, (session: unknown) => getScalarText(session, ...path)] as const,
+  )
+  return formatTable(getNestedList(response, 'bfd'), {
+    Peer: (session) => getNestedString(session, 'address'),
     ...Object.fromEntries(counts),
   })
 }
 
 /** Returns the FRR JSON fields that identify a BFD session. Undefined fields are omitted during serialization. */
-function placeFields(session: unknown): object {
+function buildSessionKeyFields(session: unknown): object {
   return {
-    multihop: textAt(session, 'link') === '',
-    peer: textAt(session, 'address'),
-    local: textAt(session, 'local') || undefined,
-    vrf: textAt(session, 'device') || 'default',
-    interface: textAt(session, 'link') || undefined,
+    multihop: getNestedString(session, 'link') === '',
+    peer: getNestedString(session, 'address'),
+    local: getNestedString(session, 'local') || undefined,
+    vrf: getNestedString(session, 'device') || 'default',
+    interface: getNestedString(session, 'link') || undefined,
   }
 }
 
-function statusOf(session: unknown): string {
-  const state = textAt(session, 'state')
+function formatStatus(session: unknown): string {
+  const state = getNestedString(session, 'state')
   return state === 'AdminDown' ? 'shutdown' : state.toLowerCase()
 }
 
 /** Display texts for the BFD diagnostic codes (RFC 5880 §4.1) whose text cannot be derived from the code's name. */
-const DIAGNOSTICS: ReadonlyMap<string, string> = new Map([
+const DIAGNOSTIC_TEXTS: ReadonlyMap<string, string> = new Map([
   ['none', 'ok'],
   ['timeExpired', 'detection time expired'],
   ['adminDown', 'administratively down'],
 ])
 
-function diagnostic(code: string): string {
-  return DIAGNOSTICS.get(code) ?? code.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
+function formatDiagnostic(code: string): string {
+  return DIAGNOSTIC_TEXTS.get(code) ?? code.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
 }

@@ -3,78 +3,79 @@
  * Implements the vtysh commands `show bgp summary` and `show bgp neighbors`, as human-readable text and as JSON with
  * FRR's field names.
  */
-import { fieldAt, fieldsOf, listAt, textAt } from '../../../lib/unchecked.ts'
-import { columns } from '../../daemon/text-table.ts'
-import { asOf, countAt, isEstablished, neighbourOf, wordAt } from '../peers/document.ts'
-import { elapsedSince, elapsedText } from '../peers/elapsed.ts'
-import { errorText } from '../peers/table.ts'
-import { FAMILIES, type FamilyName, routesByPeer } from './routes.ts'
+import { asRecord, getNestedField, getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { formatTable } from '../../daemon/text-table.ts'
+import { getNeighborName, getNumberOrZero, getPeerAsn, getScalarText, isEstablished } from '../peers/document.ts'
+import { formatUptime, formatUptimeSince } from '../peers/elapsed.ts'
+import { formatSessionError } from '../peers/table.ts'
+import { ADDRESS_FAMILIES, type AddressFamilyName, groupRoutesByPeer } from './routes.ts'
 
-const VERSION = 4
+const BGP_VERSION = 4
 
 /**
  * Renders `show bgp summary` with one line per neighbor. Received routes are ignored, so an established peer always
  * shows 0 received prefixes.
  */
-export function summaryText(document: unknown, family: FamilyName | null, nowMs: number): string {
-  const peers = peersOf(document, family)
+export function renderBgpSummary(response: unknown, family: AddressFamilyName | null, nowMs: number): string {
+  const peers = filterPeersByFamily(response, family)
   const [first] = peers
   if (first === undefined) return 'no BGP neighbors: no BGPPeer selects this node\n'
-  const table = columns(peers, {
-    Neighbor: placeOf,
-    V: () => String(VERSION),
-    AS: asOf,
-    MsgRcvd: (peer) => String(messages(peer, 'received')),
-    MsgSent: (peer) => String(messages(peer, 'sent')),
-    'Up/Down': (peer) => upOrDown(peer, nowMs),
-    'State/PfxRcd': (peer) => (isEstablished(peer) ? '0' : textAt(peer, 'withheld', 'reason') || textAt(peer, 'state')),
-    PfxSnt: (peer) => String(isEstablished(peer) ? countAt(peer, 'routes', 'sent') : 0),
-    Peer: (peer) => textAt(peer, 'name'),
+  const table = formatTable(peers, {
+    Neighbor: getNeighborKey,
+    V: () => String(BGP_VERSION),
+    AS: getPeerAsn,
+    MsgRcvd: (peer) => String(countMessages(peer, 'received')),
+    MsgSent: (peer) => String(countMessages(peer, 'sent')),
+    'Up/Down': (peer) => formatUpDown(peer, nowMs),
+    'State/PfxRcd': (peer) =>
+      isEstablished(peer) ? '0' : getNestedString(peer, 'withheld', 'reason') || getNestedString(peer, 'state'),
+    PfxSnt: (peer) => String(isEstablished(peer) ? getNumberOrZero(peer, 'routes', 'sent') : 0),
+    Peer: (peer) => getNestedString(peer, 'name'),
   })
-  const us = `router identifier ${textAt(first, 'routerId')}, local AS ${wordAt(first, 'localAsn')}`
+  const localRouter = `router identifier ${getNestedString(first, 'routerId')}, local AS ${getScalarText(first, 'localAsn')}`
   const up = peers.filter(isEstablished).length
-  return `node ${textAt(document, 'node')}, ${us}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
+  return `node ${getNestedString(response, 'node')}, ${localRouter}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
 }
 
 /**
  * Builds the output of `show bgp summary json`, keyed by address family. If the command included `unicast`, returns
  * that family's summary directly, as FRR does.
  */
-export function summaryJson(
-  document: unknown,
-  { family, unicast }: Readonly<{ family: FamilyName | null; unicast: boolean }>,
+export function buildBgpSummaryJson(
+  response: unknown,
+  { family, unicast }: Readonly<{ family: AddressFamilyName | null; unicast: boolean }>,
   nowMs: number,
 ): unknown {
-  if (family !== null && unicast) return familyJson(document, family, nowMs)
-  const asked = family === null ? FAMILIES : [family]
-  const families = asked.filter((one) => peersOf(document, one).length > 0)
-  return Object.fromEntries(families.map((one) => [`${one}Unicast`, familyJson(document, one, nowMs)]))
+  if (family !== null && unicast) return buildFamilySummaryJson(response, family, nowMs)
+  const requested = family === null ? ADDRESS_FAMILIES : [family]
+  const families = requested.filter((one) => filterPeersByFamily(response, one).length > 0)
+  return Object.fromEntries(families.map((one) => [`${one}Unicast`, buildFamilySummaryJson(response, one, nowMs)]))
 }
 
-function familyJson(document: unknown, family: FamilyName, nowMs: number): unknown {
-  const peers = peersOf(document, family)
-  const sent = routesByPeer(document)
+function buildFamilySummaryJson(response: unknown, family: AddressFamilyName, nowMs: number): unknown {
+  const peers = filterPeersByFamily(response, family)
+  const sent = groupRoutesByPeer(response)
   const entries = peers.map((peer) => {
-    const name = textAt(peer, 'name')
-    const upMs = isEstablished(peer) ? nowMs - Date.parse(textAt(peer, 'since')) : 0
+    const name = getNestedString(peer, 'name')
+    const upMs = isEstablished(peer) ? nowMs - Date.parse(getNestedString(peer, 'since')) : 0
     const fields = {
-      ...commonJson(peer),
-      version: VERSION,
-      msgRcvd: messages(peer, 'received'),
-      msgSent: messages(peer, 'sent'),
-      peerUptime: upOrDown(peer, nowMs),
+      ...buildCommonFields(peer),
+      version: BGP_VERSION,
+      msgRcvd: countMessages(peer, 'received'),
+      msgSent: countMessages(peer, 'sent'),
+      peerUptime: formatUpDown(peer, nowMs),
       peerUptimeMsec: upMs,
       pfxRcd: 0,
       pfxSnt: sent.get(`${family} ${name}`)?.length ?? 0,
-      state: textAt(peer, 'state'),
+      state: getNestedString(peer, 'state'),
       peerState: 'OK',
       desc: name,
     }
-    return [placeOf(peer), fields]
+    return [getNeighborKey(peer), fields]
   })
   return {
-    routerId: textAt(peers[0], 'routerId'),
-    as: countAt(peers[0], 'localAsn'),
+    routerId: getNestedString(peers[0], 'routerId'),
+    as: getNumberOrZero(peers[0], 'localAsn'),
     vrfName: 'default',
     peerCount: peers.length,
     peers: Object.fromEntries(entries),
@@ -86,48 +87,55 @@ function familyJson(document: unknown, family: FamilyName, nowMs: number): unkno
 /**
  * Builds the output of `show bgp neighbors json` for the given peers. `response` must include the routes sent to them.
  */
-export function neighboursJson(document: unknown, peers: readonly unknown[], nowMs: number): unknown {
-  const sent = routesByPeer(document)
+export function buildNeighborsJson(response: unknown, peers: readonly unknown[], nowMs: number): unknown {
+  const sent = groupRoutesByPeer(response)
   const entries = peers.map((peer) => {
-    const families = FAMILIES.filter((family) => listAt(peer, 'families').includes(family)).map((family) => {
-      const sentPrefixCounter = sent.get(`${family} ${textAt(peer, 'name')}`)?.length ?? 0
-      return [`${family}Unicast`, { acceptedPrefixCounter: 0, sentPrefixCounter }]
-    })
-    return [placeOf(peer), { ...neighbourJson(peer, nowMs), addressFamilyInfo: Object.fromEntries(families) }]
+    const families = ADDRESS_FAMILIES.filter((family) => getNestedList(peer, 'families').includes(family)).map(
+      (family) => {
+        const sentPrefixCounter = sent.get(`${family} ${getNestedString(peer, 'name')}`)?.length ?? 0
+        return [`${family}Unicast`, { acceptedPrefixCounter: 0, sentPrefixCounter }]
+      },
+    )
+    return [
+      getNeighborKey(peer),
+      { ...buildNeighborJson(peer, nowMs), addressFamilyInfo: Object.fromEntries(families) },
+    ]
   })
   return Object.fromEntries(entries)
 }
 
 /** Builds FRR's JSON for one neighbor. Undefined fields are omitted during serialization. */
-function neighbourJson(peer: unknown, nowMs: number): object {
-  const internal = fieldAt(peer, 'peerAsn') === fieldAt(peer, 'localAsn') || fieldAt(peer, 'expectedAsn') === 'internal'
-  const sinceMs = isEstablished(peer) ? Date.parse(textAt(peer, 'since')) : undefined
+function buildNeighborJson(peer: unknown, nowMs: number): object {
+  const internal =
+    getNestedField(peer, 'peerAsn') === getNestedField(peer, 'localAsn') ||
+    getNestedField(peer, 'expectedAsn') === 'internal'
+  const sinceMs = isEstablished(peer) ? Date.parse(getNestedString(peer, 'since')) : undefined
   return {
-    ...commonJson(peer),
+    ...buildCommonFields(peer),
     [internal ? 'nbrInternalLink' : 'nbrExternalLink']: true,
-    nbrDesc: textAt(peer, 'name'),
-    bgpVersion: VERSION,
-    remoteRouterId: textAt(peer, 'peerRouterId') || '0.0.0.0',
-    localRouterId: textAt(peer, 'routerId'),
-    bgpState: textAt(peer, 'state'),
+    nbrDesc: getNestedString(peer, 'name'),
+    bgpVersion: BGP_VERSION,
+    remoteRouterId: getNestedString(peer, 'peerRouterId') || '0.0.0.0',
+    localRouterId: getNestedString(peer, 'routerId'),
+    bgpState: getNestedString(peer, 'state'),
     bgpTimerUpMsec: sinceMs && nowMs - sinceMs,
-    bgpTimerUpString: sinceMs && elapsedText(nowMs - sinceMs),
+    bgpTimerUpString: sinceMs && formatUptime(nowMs - sinceMs),
     bgpTimerUpEstablishedEpoch: sinceMs && Math.floor(sinceMs / 1000),
-    bgpTimerConfiguredHoldTimeMsecs: countAt(peer, 'timers', 'offeredHoldMs'),
-    bgpTimerHoldTimeMsecs: countAt(peer, 'timers', 'holdMs'),
-    bgpTimerKeepAliveIntervalMsecs: countAt(peer, 'timers', 'keepaliveMs'),
-    messageStats: messageStats(peer),
-    lastResetDueTo: errorText(peer) || undefined,
-    hostLocal: textAt(peer, 'local', 'address') || undefined,
-    portLocal: countAt(peer, 'local', 'port') || undefined,
-    hostForeign: textAt(peer, 'remote', 'address') || undefined,
-    portForeign: countAt(peer, 'remote', 'port') || undefined,
-    peerBfdInfo: fieldAt(peer, 'bfd') ? { status: textAt(peer, 'bfd', 'state') } : undefined,
+    bgpTimerConfiguredHoldTimeMsecs: getNumberOrZero(peer, 'timers', 'offeredHoldMs'),
+    bgpTimerHoldTimeMsecs: getNumberOrZero(peer, 'timers', 'holdMs'),
+    bgpTimerKeepAliveIntervalMsecs: getNumberOrZero(peer, 'timers', 'keepaliveMs'),
+    messageStats: buildMessageStats(peer),
+    lastResetDueTo: formatSessionError(peer) || undefined,
+    hostLocal: getNestedString(peer, 'local', 'address') || undefined,
+    portLocal: getNumberOrZero(peer, 'local', 'port') || undefined,
+    hostForeign: getNestedString(peer, 'remote', 'address') || undefined,
+    portForeign: getNumberOrZero(peer, 'remote', 'port') || undefined,
+    peerBfdInfo: getNestedField(peer, 'bfd') ? { status: getNestedString(peer, 'bfd', 'state') } : undefined,
   }
 }
 
 /** BGP message types, as pairs of FRR's name and the name in the `peers` response. */
-const MESSAGES = [
+const MESSAGE_TYPES = [
   ['opens', 'open'],
   ['notifications', 'notification'],
   ['updates', 'update'],
@@ -135,21 +143,25 @@ const MESSAGES = [
   ['routeRefresh', 'routeRefresh'],
 ] as const
 
-function messageStats(peer: unknown): object {
-  const counts = MESSAGES.flatMap(([name, type]) => [
-    [`${name}Sent`, countAt(peer, 'counters', 'sent', type)],
-    [`${name}Recv`, countAt(peer, 'counters', 'received', type)],
+function buildMessageStats(peer: unknown): object {
+  const counts = MESSAGE_TYPES.flatMap(([name, type]) => [
+    [`${name}Sent`, getNumberOrZero(peer, 'counters', 'sent', type)],
+    [`${name}Recv`, getNumberOrZero(peer, 'counters', 'received', type)],
   ])
-  return { ...Object.fromEntries(counts), totalSent: messages(peer, 'sent'), totalRecv: messages(peer, 'received') }
+  return {
+    ...Object.fromEntries(counts),
+    totalSent: countMessages(peer, 'sent'),
+    totalRecv: countMessages(peer, 'received'),
+  }
 }
 
-function commonJson(peer: unknown): object {
+function buildCommonFields(peer: unknown): object {
   return {
     // This is 0 if the peer's AS number is not known yet.
-    remoteAs: countAt(peer, 'peerAsn') || countAt(peer, 'expectedAsn'),
-    localAs: countAt(peer, 'localAsn'),
-    connectionsEstablished: countAt(peer, 'counters', 'ups'),
-    connectionsDropped: countAt(peer, 'counters', 'downs'),
+    remoteAs: getNumberOrZero(peer, 'peerAsn') || getNumberOrZero(peer, 'expectedAsn'),
+    localAs: getNumberOrZero(peer, 'localAsn'),
+    connectionsEstablished: getNumberOrZero(peer, 'counters', 'ups'),
+    connectionsDropped: getNumberOrZero(peer, 'counters', 'downs'),
   }
 }
 
@@ -157,28 +169,28 @@ function commonJson(peer: unknown): object {
  * Returns the peers whose session negotiated the address family. For a session that is down, the family of the peer's
  * address is used instead.
  */
-function peersOf(document: unknown, family: FamilyName | null): readonly unknown[] {
-  const peers = listAt(document, 'peers')
+function filterPeersByFamily(response: unknown, family: AddressFamilyName | null): readonly unknown[] {
+  const peers = getNestedList(response, 'peers')
   if (family === null) return peers
   return peers.filter((peer) => {
-    const families = listAt(peer, 'families')
+    const families = getNestedList(peer, 'families')
     if (families.length > 0) return families.includes(family)
-    const address = textAt(peer, 'address')
+    const address = getNestedString(peer, 'address')
     return address === '' || address.includes(':') === (family === 'ipv6')
   })
 }
 
-function placeOf(peer: unknown): string {
-  return neighbourOf(peer) || textAt(peer, 'name')
+function getNeighborKey(peer: unknown): string {
+  return getNeighborName(peer) || getNestedString(peer, 'name')
 }
 
-function upOrDown(peer: unknown, nowMs: number): string {
-  const wasUp = isEstablished(peer) || countAt(peer, 'counters', 'ups') > 0
-  return wasUp ? elapsedSince(textAt(peer, 'since'), nowMs) : 'never'
+function formatUpDown(peer: unknown, nowMs: number): string {
+  const wasUp = isEstablished(peer) || getNumberOrZero(peer, 'counters', 'ups') > 0
+  return wasUp ? formatUptimeSince(getNestedString(peer, 'since'), nowMs) : 'never'
 }
 
 /** Returns the total number of BGP messages of all types sent to or received from the peer. */
-function messages(peer: unknown, direction: 'sent' | 'received'): number {
-  const counts = fieldsOf(fieldAt(peer, 'counters', direction))
-  return Object.keys(counts).reduce((sum, type) => sum + countAt(counts, type), 0)
+function countMessages(peer: unknown, direction: 'sent' | 'received'): number {
+  const counts = asRecord(getNestedField(peer, 'counters', direction))
+  return Object.keys(counts).reduce((sum, type) => sum + getNumberOrZero(counts, type), 0)
 }

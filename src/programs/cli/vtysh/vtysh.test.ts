@@ -6,20 +6,20 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { NOW_MS, READINGS } from '../../../../test/speaker/peers-sample.ts'
+import { NOW_MS, SAMPLE_PEER_STATS } from '../../../../test/speaker/peers-sample.ts'
 import { createLog } from '../../../lib/log.ts'
-import { Metrics } from '../../../lib/metrics.ts'
-import { fieldAt, fieldsOf, listAt } from '../../../lib/unchecked.ts'
-import { type Documents, jsonPieces } from '../../listeners/documents.ts'
+import { MetricRegistry } from '../../../lib/metrics.ts'
+import { asRecord, getNestedField, getNestedList } from '../../../lib/unchecked.ts'
+import { type AdminApiHandlers, streamJsonObject } from '../../listeners/documents.ts'
 import { openLocalSocket } from '../../listeners/local-socket.ts'
-import { locally } from '../../listeners/reading.ts'
-import { peersDocument } from '../../speaker/routers/peers-document.ts'
-import { answer } from './main.ts'
-import { parseWords, type VtyshCommand } from './words.ts'
+import { createLocalAdminHandler } from '../../listeners/reading.ts'
+import { buildPeersResponse } from '../../speaker/routers/peers-document.ts'
+import { renderShowCommand } from './main.ts'
+import { parseVtyshCommand, type VtyshCommand } from './words.ts'
 
-const DOCUMENT: unknown = JSON.parse([...jsonPieces(peersDocument(READINGS))].join(''))
+const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join(''))
 
-const WORDS: readonly (readonly [string, VtyshCommand | null])[] = [
+const PARSE_CASES: readonly (readonly [string, VtyshCommand | null])[] = [
   ['show bgp summary', { what: 'summary', family: null, unicast: false, json: false }],
   ['  SHOW  bgp   Summary json ', { what: 'summary', family: null, unicast: false, json: true }],
   ['show ip bgp summary', { what: 'summary', family: 'ipv4', unicast: false, json: false }],
@@ -55,26 +55,26 @@ const WORDS: readonly (readonly [string, VtyshCommand | null])[] = [
   ['debug bgp neighbor a b', null],
   ['configure terminal', null],
 ]
-for (const [text, expected] of WORDS) {
+for (const [text, expected] of PARSE_CASES) {
   test(`parseVtyshCommand parses ${JSON.stringify(text)} as ${expected === null ? 'unsupported' : expected.what}`, () => {
-    assert.deepEqual(parseWords(text), expected)
+    assert.deepEqual(parseVtyshCommand(text), expected)
   })
 }
 
 /** Returns the output of a vtysh `show` command for the given `peers` response. */
-function printed(text: string, document: unknown = DOCUMENT): string {
-  const request = parseWords(text)
+function renderCommand(text: string, response: unknown = RESPONSE): string {
+  const request = parseVtyshCommand(text)
   assert.ok(request !== null && request.what !== 'debug')
-  return answer(request, document, NOW_MS)
+  return renderShowCommand(request, response, NOW_MS)
 }
 
-function json(text: string, document: unknown = DOCUMENT): unknown {
-  return JSON.parse(printed(`${text} json`, document))
+function renderCommandJson(text: string, response: unknown = RESPONSE): unknown {
+  return JSON.parse(renderCommand(`${text} json`, response))
 }
 
 test('vtysh "show bgp summary" prints one line per neighbor', () => {
   assert.equal(
-    printed('show bgp summary'),
+    renderCommand('show bgp summary'),
     `node iris1, router identifier 10.0.0.11, local AS 4200000000
 
 Neighbor  V  AS        MsgRcvd  MsgSent  Up/Down   State/PfxRcd  PfxSnt  Peer
@@ -88,13 +88,13 @@ eth1      4  external  0        0        never     noNeighbour   0       uplink
 })
 
 test('vtysh "show bgp summary" reports that there are no neighbors', () => {
-  assert.equal(printed('show bgp summary', { peers: [] }), 'no BGP neighbors: no BGPPeer selects this node\n')
-  assert.deepEqual(json('show bgp summary', { peers: [] }), {})
+  assert.equal(renderCommand('show bgp summary', { peers: [] }), 'no BGP neighbors: no BGPPeer selects this node\n')
+  assert.deepEqual(renderCommandJson('show bgp summary', { peers: [] }), {})
 })
 
 test('vtysh "show bgp summary json" groups peers by address family and uses FRR\'s field names', () => {
-  const told = json('show bgp summary')
-  assert.deepEqual(fieldAt(told, 'ipv4Unicast', 'peers', '10.0.0.1'), {
+  const output = renderCommandJson('show bgp summary')
+  assert.deepEqual(getNestedField(output, 'ipv4Unicast', 'peers', '10.0.0.1'), {
     remoteAs: 64_501,
     localAs: 4_200_000_000,
     version: 4,
@@ -110,20 +110,23 @@ test('vtysh "show bgp summary json" groups peers by address family and uses FRR\
     desc: 'tor-a',
     pfxSnt: 2,
   })
-  const peersOf = (family: string) => Object.keys(fieldAt(told, family, 'peers') ?? {})
+  const listPeers = (family: string) => Object.keys(getNestedField(output, family, 'peers') ?? {})
   assert.deepEqual(
-    [peersOf('ipv4Unicast'), peersOf('ipv6Unicast')],
+    [listPeers('ipv4Unicast'), listPeers('ipv6Unicast')],
     [
       ['10.0.0.1', 'eth1'],
       ['fd00::2', 'eth1'],
     ],
   )
-  assert.deepEqual([fieldAt(told, 'ipv4Unicast', 'failedPeers'), fieldAt(told, 'ipv4Unicast', 'totalPeers')], [1, 2])
+  assert.deepEqual(
+    [getNestedField(output, 'ipv4Unicast', 'failedPeers'), getNestedField(output, 'ipv4Unicast', 'totalPeers')],
+    [1, 2],
+  )
 })
 
 test('vtysh "show ip bgp" lists the advertised routes', () => {
   assert.equal(
-    printed('show ip bgp'),
+    renderCommand('show ip bgp'),
     `Routes as peers were told them; of what they tell, nothing is used.
 
 Network         Next Hop   Metric  LocPrf  Path                     Communities                              Told to
@@ -136,20 +139,22 @@ Network         Next Hop   Metric  LocPrf  Path                     Communities 
 })
 
 /** Returns tor-a's routes for tor-b as well. */
-const alike = (name: string) => (name === 'uplink' ? [] : READINGS.sent('tor-a'))
+const getSameRoutes = (name: string) => (name === 'uplink' ? [] : SAMPLE_PEER_STATS.sent('tor-a'))
 
 test('vtysh "show ip bgp" prints one line for a route advertised identically to several peers', () => {
-  const document: unknown = JSON.parse([...jsonPieces(peersDocument({ ...READINGS, sent: alike }))].join(''))
+  const response: unknown = JSON.parse(
+    [...streamJsonObject(buildPeersResponse({ ...SAMPLE_PEER_STATS, sent: getSameRoutes }))].join(''),
+  )
   assert.match(
-    printed('show ip bgp', document),
+    renderCommand('show ip bgp', response),
     /^192\.0\.2\.1\/32 .* {2}tor-a, tor-b\n192\.0\.2\.128\/25 .* {2}tor-a, tor-b\n\n2 routes$/m,
   )
 })
 
 test('vtysh "show ip bgp json" lists routes by prefix with FRR\'s field names', () => {
-  const told = json('show ip bgp')
-  assert.equal(fieldAt(told, 'routerId'), '10.0.0.11')
-  assert.deepEqual(fieldAt(told, 'routes', '192.0.2.1/32'), [
+  const output = renderCommandJson('show ip bgp')
+  assert.equal(getNestedField(output, 'routerId'), '10.0.0.11')
+  assert.deepEqual(getNestedField(output, 'routes', '192.0.2.1/32'), [
     {
       valid: true,
       bestpath: true,
@@ -164,61 +169,61 @@ test('vtysh "show ip bgp json" lists routes by prefix with FRR\'s field names', 
       nexthops: [{ ip: '10.0.0.11', afi: 'ipv4', used: true }],
     },
   ])
-  assert.deepEqual(fieldAt(json('show bgp ipv6'), 'routes'), {})
+  assert.deepEqual(getNestedField(renderCommandJson('show bgp ipv6'), 'routes'), {})
 })
 
 test('vtysh "show bgp neighbors" prints the details of all neighbors or of the named one', () => {
-  const text = printed('show bgp neighbors')
+  const text = renderCommand('show bgp neighbors')
   assert.deepEqual(text.match(/^BGP PEER .*$/gm), ['BGP PEER tor-a', 'BGP PEER tor-b', 'BGP PEER uplink'])
   assert.match(text, /^ {2}state +Established for 01:02:03$/m)
-  assert.doesNotMatch(printed('show bgp neighbors fd00::2'), /tor-a/)
+  assert.doesNotMatch(renderCommand('show bgp neighbors fd00::2'), /tor-a/)
 })
 
 test('vtysh "show bgp neighbors json" reports session state and counters with FRR\'s field names', () => {
-  const up = fieldAt(json('show bgp neighbors'), '10.0.0.1')
+  const up = getNestedField(renderCommandJson('show bgp neighbors'), '10.0.0.1')
   const fields = ['bgpState', 'remoteAs', 'nbrExternalLink', 'bgpTimerUpString', 'bgpTimerHoldTimeMsecs', 'portForeign']
   assert.deepEqual(
-    fields.map((field) => fieldAt(up, field)),
+    fields.map((field) => getNestedField(up, field)),
     ['Established', 64_501, true, '01:02:03', 30_000, 179],
   )
-  assert.deepEqual(fieldAt(up, 'addressFamilyInfo'), {
+  assert.deepEqual(getNestedField(up, 'addressFamilyInfo'), {
     ipv4Unicast: { acceptedPrefixCounter: 0, sentPrefixCounter: 2 },
   })
-  assert.equal(fieldAt(up, 'messageStats', 'updatesSent'), 3)
-  assert.deepEqual(fieldAt(up, 'peerBfdInfo'), { status: 'Up' })
-  const down = fieldAt(json('show bgp neighbors eth1'), 'eth1')
+  assert.equal(getNestedField(up, 'messageStats', 'updatesSent'), 3)
+  assert.deepEqual(getNestedField(up, 'peerBfdInfo'), { status: 'Up' })
+  const down = getNestedField(renderCommandJson('show bgp neighbors eth1'), 'eth1')
   assert.deepEqual(
-    [fieldAt(down, 'lastResetDueTo'), fieldAt(down, 'remoteAs')],
+    [getNestedField(down, 'lastResetDueTo'), getNestedField(down, 'remoteAs')],
     ['no router has been heard on eth1', 0],
   )
 })
 
 test('vtysh "show bgp neighbors NEIGHBOR advertised-routes" lists the routes sent to that neighbor', () => {
-  assert.match(printed('show bgp neighbors tor-a advertised-routes'), /^Routes told to 10\.0\.0\.1$/m)
-  const told = json('show bgp neighbors 10.0.0.1 advertised-routes')
-  assert.equal(fieldAt(told, 'totalPrefixCounter'), 2)
-  assert.equal(fieldAt(json('show bgp neighbors eth1 advertised-routes'), 'totalPrefixCounter'), 0)
+  assert.match(renderCommand('show bgp neighbors tor-a advertised-routes'), /^Routes told to 10\.0\.0\.1$/m)
+  const output = renderCommandJson('show bgp neighbors 10.0.0.1 advertised-routes')
+  assert.equal(getNestedField(output, 'totalPrefixCounter'), 2)
+  assert.equal(getNestedField(renderCommandJson('show bgp neighbors eth1 advertised-routes'), 'totalPrefixCounter'), 0)
 })
 
 test('vtysh rejects an unknown neighbor and lists the available ones', () => {
   const message = /there is no BGP neighbor "10\.0\.0\.9" on this node; there are 10\.0\.0\.1, fd00::2, eth1/
-  assert.throws(() => printed('show bgp neighbors 10.0.0.9'), message)
+  assert.throws(() => renderCommand('show bgp neighbors 10.0.0.9'), message)
 })
 
 test('vtysh "show bfd peers" prints BFD sessions and counters as text and JSON', () => {
   assert.equal(
-    printed('show bfd peers'),
+    renderCommand('show bfd peers'),
     `Peer      Local      Interface  Status  Up/Down   Transmit  Detection  Diagnostic  Remote  For
 10.0.0.1  10.0.0.11             up      01:02:03  50 ms     150 ms     ok          ok      tor-a
 
 1 sessions
 `,
   )
-  assert.match(printed('show bfd peers', {}), /^no BFD sessions: /)
-  const place = { multihop: true, peer: '10.0.0.1', local: '10.0.0.11', vrf: 'default' }
-  assert.deepEqual(json('show bfd peers'), [
+  assert.match(renderCommand('show bfd peers', {}), /^no BFD sessions: /)
+  const sessionKey = { multihop: true, peer: '10.0.0.1', local: '10.0.0.11', vrf: 'default' }
+  assert.deepEqual(renderCommandJson('show bfd peers'), [
     {
-      ...place,
+      ...sessionKey,
       id: 7,
       'remote-id': 9,
       'passive-mode': false,
@@ -238,12 +243,12 @@ test('vtysh "show bfd peers" prints BFD sessions and counters as text and JSON',
     },
   ])
   const counters = [100, 101, 3, 4, 2, 1]
-  assert.deepEqual(printed('show bfd peers counters').split('\n')[1]?.split(/ +/), [
+  assert.deepEqual(renderCommand('show bfd peers counters').split('\n')[1]?.split(/ +/), [
     '10.0.0.1',
     ...counters.map(String),
   ])
-  const [told] = listAt(json('show bfd peers counters'))
-  assert.deepEqual(Object.values(fieldsOf(told)), [...Object.values(place), ...counters])
+  const [output] = getNestedList(renderCommandJson('show bfd peers counters'))
+  assert.deepEqual(Object.values(asRecord(output)), [...Object.values(sessionKey), ...counters])
 })
 
 const PLANNED = {
@@ -267,42 +272,52 @@ const PLAN = {
 }
 
 test("vtysh on a controller prints each node's planned routes and labels them as planned", () => {
-  const text = printed('show ip bgp', PLAN)
+  const text = renderCommand('show ip bgp', PLAN)
   assert.match(text, /^These routes come from the plan of the controller: /)
   assert.match(
     text,
     /^192\.0\.2\.1\/32 +the node +64500 i +iris1 +tor-a\n192\.0\.2\.1\/32 +10\.0\.0\.12 +64500 i +iris2 +tor-a$/m,
   )
   assert.throws(
-    () => printed('show bgp summary', PLAN),
+    () => renderCommand('show bgp summary', PLAN),
     /a controller has no sessions: ask vtysh in the container of a speaker/,
   )
 })
 
 const METALLB = join(import.meta.dirname, '../../../../bin/metallb')
-const nothing = () => ({})
+const returnEmpty = () => ({})
 
-type Daemon = Readonly<{
+type FakeDaemon = Readonly<{
   program: 'speaker' | 'controller'
   peers(): Readonly<Record<string, unknown>>
-  orders?: [string, boolean][]
+  debugCalls?: [string, boolean][]
 }>
-const SPEAKER: Daemon = { program: 'speaker', peers: () => peersDocument(READINGS) }
+const SPEAKER: FakeDaemon = { program: 'speaker', peers: () => buildPeersResponse(SAMPLE_PEER_STATS) }
 
 /** Runs `metallb vtysh` against one fake daemon whose admin socket is in a temporary directory. */
-async function vtysh(args: readonly string[], { program, peers, orders = [] }: Daemon = SPEAKER) {
-  const scratch = mkdtempSync(join(tmpdir(), 'metallb-vtysh-'))
-  after(() => rmSync(scratch, { recursive: true }))
+async function runVtysh(args: readonly string[], { program, peers, debugCalls = [] }: FakeDaemon = SPEAKER) {
+  const runDir = mkdtempSync(join(tmpdir(), 'metallb-vtysh-'))
+  after(() => rmSync(runDir, { recursive: true }))
   const debugBgp = (neighbour: string, on: boolean) => {
-    orders.push([neighbour, on])
+    debugCalls.push([neighbour, on])
     return neighbour === '10.0.0.1' ? ['tor-a'] : []
   }
-  const place = { program, directory: { usable: true, path: scratch }, orders: () => ({ debugBgp }) } as const
-  const documents: Documents = { state: nothing, plan: nothing, peers, members: nothing, history: nothing }
-  const readable = { metrics: new Metrics(), documents: () => documents }
-  const socket = await openLocalSocket(place, locally(readable), createLog('none'))
+  const socketOptions = {
+    component: program,
+    directory: { usable: true, path: runDir },
+    adminCommands: () => ({ debugBgp }),
+  } as const
+  const documents: AdminApiHandlers = {
+    state: returnEmpty,
+    plan: returnEmpty,
+    peers,
+    members: returnEmpty,
+    history: returnEmpty,
+  }
+  const readable = { metrics: new MetricRegistry(), adminHandlers: () => documents }
+  const socket = await openLocalSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
   const { promise, resolve } = Promise.withResolvers<{ status: unknown; stdout: string; stderr: string }>()
-  execFile(METALLB, ['vtysh', ...args, '--run-dir', scratch], (error, stdout, stderr) =>
+  execFile(METALLB, ['vtysh', ...args, '--run-dir', runDir], (error, stdout, stderr) =>
     resolve({ status: error?.code ?? 0, stdout, stderr }),
   )
   const result = await promise
@@ -311,25 +326,25 @@ async function vtysh(args: readonly string[], { program, peers, orders = [] }: D
 }
 
 test('metallb vtysh runs several -c commands in order', async () => {
-  const { status, stdout, stderr } = await vtysh(['-c', 'show bgp summary', '-c', 'show bfd peers json'])
+  const { status, stdout, stderr } = await runVtysh(['-c', 'show bgp summary', '-c', 'show bfd peers json'])
   assert.deepEqual([status, stderr], [0, ''])
   assert.match(stdout, /^node iris1, [\s\S]*\[\n {2}\{\n {4}"multihop": true,\n {4}"peer": "10\.0\.0\.1",/)
 })
 
 test('metallb vtysh forwards "debug" and "no debug" to the speaker and prints its response', async () => {
-  const orders: [string, boolean][] = []
-  const on = await vtysh(['-c', 'debug bgp neighbor 10.0.0.1'], { ...SPEAKER, orders })
+  const debugCalls: [string, boolean][] = []
+  const on = await runVtysh(['-c', 'debug bgp neighbor 10.0.0.1'], { ...SPEAKER, debugCalls })
   assert.deepEqual([on.status, on.stdout], [0, 'messages of BGP peer tor-a are in the log from now on\n'])
-  const off = await vtysh(['-c', 'no debug bgp neighbor 10.0.0.9'], { ...SPEAKER, orders })
+  const off = await runVtysh(['-c', 'no debug bgp neighbor 10.0.0.9'], { ...SPEAKER, debugCalls })
   assert.deepEqual([off.status, off.stdout], [1, ''])
   assert.match(off.stderr, /^vtysh: the speaker says: there is no BGP peer "10\.0\.0\.9" on this node\n$/)
-  assert.deepEqual(orders, [
+  assert.deepEqual(debugCalls, [
     ['10.0.0.1', true],
     ['10.0.0.9', false],
   ])
 })
 
-const WRONG: readonly (readonly [string, readonly string[], RegExp])[] = [
+const ERROR_CASES: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
     'an unknown command',
     ['-c', 'show running-config'],
@@ -337,9 +352,9 @@ const WRONG: readonly (readonly [string, readonly string[], RegExp])[] = [
   ],
   ['a missing -c flag', [], /^vtysh: this is no interactive shell: use -c with "show bgp summary"/],
 ]
-for (const [name, args, expected] of WRONG) {
+for (const [name, args, expected] of ERROR_CASES) {
   test(`metallb vtysh exits with 1 and prints an error for ${name}`, async () => {
-    const { status, stdout, stderr } = await vtysh(args)
+    const { status, stdout, stderr } = await runVtysh(args)
     assert.deepEqual([status, stdout], [1, ''])
     assert.match(stderr, expected)
   })

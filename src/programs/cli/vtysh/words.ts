@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the supported subset of FRR's vtysh commands. */
-import type { FamilyName } from './routes.ts'
+import type { AddressFamilyName } from './routes.ts'
 
 /**
  * A parsed vtysh command. A null `family` means both IPv4 and IPv6, and a null `neighbour` means all neighbors.
  * `unicast` is true if that keyword followed the family, which changes the JSON layout.
  */
 export type VtyshCommand =
-  | Readonly<{ what: 'summary'; family: FamilyName | null; unicast: boolean; json: boolean }>
-  | Readonly<{ what: 'routes'; family: FamilyName | null; json: boolean }>
+  | Readonly<{ what: 'summary'; family: AddressFamilyName | null; unicast: boolean; json: boolean }>
+  | Readonly<{ what: 'routes'; family: AddressFamilyName | null; json: boolean }>
   | Readonly<{ what: 'neighbours'; neighbour: string | null; json: boolean }>
-  | Readonly<{ what: 'advertised'; neighbour: string; family: FamilyName | null; json: boolean }>
+  | Readonly<{ what: 'advertised'; neighbour: string; family: AddressFamilyName | null; json: boolean }>
   | Readonly<{ what: 'bfd' | 'bfdCounters'; json: boolean }>
   | Readonly<{ what: 'debug'; neighbour: string; on: boolean }>
 
 /** Syntax of the supported vtysh commands, listed in the error for an unknown command. */
-export const KNOWN_WORDS = [
+export const SUPPORTED_VTYSH_COMMANDS = [
   'show bgp summary',
   'show ip bgp',
   'show bgp neighbors [NEIGHBOR]',
@@ -25,32 +25,33 @@ export const KNOWN_WORDS = [
   'no debug bgp neighbor NEIGHBOR',
 ] as const
 
-const DEBUG = /^(no )?debug bgp neighbor (\S+)$/i
-const BFD = /^show bfd peers( counters)?$/i
-const BGP = /^show (ip )?bgp(?: (ipv[46])( unicast)?)?(?: (.+))?$/i
-const NEIGHBOURS = /^neighbors?(?: (\S+)( advertised-routes)?)?$/i
+const DEBUG_PATTERN = /^(no )?debug bgp neighbor (\S+)$/i
+const BFD_PATTERN = /^show bfd peers( counters)?$/i
+const BGP_PATTERN = /^show (ip )?bgp(?: (ipv[46])( unicast)?)?(?: (.+))?$/i
+const NEIGHBORS_PATTERN = /^neighbors?(?: (\S+)( advertised-routes)?)?$/i
 
 /**
  * Parses a vtysh command, ignoring case. `bgp` may be followed by `ipv4 unicast` or `ipv6 unicast`. Returns null if the
  * command is not supported.
  */
-export function parseWords(text: string): VtyshCommand | null {
-  const words = text.trim().replaceAll(/\s+/g, ' ')
-  const debug = DEBUG.exec(words)
+export function parseVtyshCommand(text: string): VtyshCommand | null {
+  const normalized = text.trim().replaceAll(/\s+/g, ' ')
+  const debug = DEBUG_PATTERN.exec(normalized)
   if (debug) return { what: 'debug', neighbour: debug[2] ?? '', on: debug[1] === undefined }
-  const question = words.replace(/ json$/i, '')
-  const json = question !== words
-  const bfd = BFD.exec(question)
+  const command = normalized.replace(/ json$/i, '')
+  const json = command !== normalized
+  const bfd = BFD_PATTERN.exec(command)
   if (bfd) return { what: bfd[1] === undefined ? 'bfd' : 'bfdCounters', json }
-  const bgp = BGP.exec(question)
+  const bgp = BGP_PATTERN.exec(command)
   if (!bgp) return null
-  const [, ip, given, unicast, rest = ''] = bgp
-  const family = given === undefined ? (ip === undefined ? null : 'ipv4') : given.endsWith('4') ? 'ipv4' : 'ipv6'
+  const [, ip, familyText, unicast, rest = ''] = bgp
+  const family =
+    familyText === undefined ? (ip === undefined ? null : 'ipv4') : familyText.endsWith('4') ? 'ipv4' : 'ipv6'
   if (rest === '') return { what: 'routes', family, json }
   if (rest.toLowerCase() === 'summary') return { what: 'summary', family, unicast: unicast !== undefined, json }
-  const neighbours = NEIGHBOURS.exec(rest)
-  if (!neighbours) return null
-  const [, neighbour = null, advertised] = neighbours
+  const neighborsMatch = NEIGHBORS_PATTERN.exec(rest)
+  if (!neighborsMatch) return null
+  const [, neighbour = null, advertised] = neighborsMatch
   if (neighbour === null || advertised === undefined) return { what: 'neighbours', neighbour, json }
   return { what: 'advertised', neighbour, family, json }
 }

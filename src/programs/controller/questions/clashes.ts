@@ -2,47 +2,52 @@
 /** Finds Services that use pool addresses which this controller did not allocate to them. */
 
 import type { Finding } from '../../../advice/finding.ts'
-import { addressesOf } from '../../../ipam/address-lists.ts'
-import { Clashes } from '../../../ipam/clashes.ts'
+import { getStatusAddresses } from '../../../ipam/address-lists.ts'
+import { AddressConflictChecker } from '../../../ipam/clashes.ts'
 import { isUnannounceable } from '../../../ipam/promised.ts'
-import { isClassMistaken, whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
-import { listedPart, type Service } from '../../../model/service.ts'
-import { list } from '../../../model/wording.ts'
+import { checkForeignClassService, explainForeignClassPending, isClassMistaken } from '../../../ipam/unserved.ts'
+import { type Service, selectAnnouncedAddresses } from '../../../model/service.ts'
+import { formatList } from '../../../model/wording.ts'
 import type { ControllerView } from '../controller.ts'
-import { Rehearsal } from './rehearsal.ts'
+import { DryRun } from './rehearsal.ts'
 
 /**
  * Returns findings for address conflicts, matching the Warning events of those Services, and for Services of other
  * classes that expect an announcement but get none.
  */
-export async function clashesIn(view: ControllerView): Promise<readonly Finding[]> {
+export async function findAddressConflicts(view: ControllerView): Promise<readonly Finding[]> {
   const { model } = view.configuration
-  const own = Array.from(view.services.values(), ({ service }) => service)
+  const handled = Array.from(view.services.values(), ({ service }) => service)
   const foreign = Array.from(view.services.foreign.values(), ({ service }) => service)
-  if (!model || (foreign.length === 0 && own.every(({ externalIps }) => externalIps.length === 0))) return []
-  const ledger = await new Rehearsal({ view, key: '', endpoints: [], speakers: null }).ledgerOf(model)
-  const clashes = new Clashes(ledger, (_, other) => other)
-  for (const service of [...own, ...foreign]) clashes.note(service)
-  const warningsOf = (service: Service, isForeign: boolean) => {
-    return clashes.warningsOf({ service, isForeign }).map(({ reason, message }) => warning(service, reason, message))
+  if (!model || (foreign.length === 0 && handled.every(({ externalIps }) => externalIps.length === 0))) return []
+  const table = await new DryRun({ view, key: '', endpoints: [], speakers: null }).buildAllocationTable(model)
+  const checker = new AddressConflictChecker(table, (_, other) => other)
+  for (const service of [...handled, ...foreign]) checker.observe(service)
+  const listConflictFindings = (service: Service, isForeign: boolean) => {
+    return checker
+      .getWarnings({ service, isForeign })
+      .map(({ reason, message }) => buildWarning(service, reason, message))
   }
-  const announcers = view.announcers()
-  const unservedOf = (service: Service) => {
-    const unserved = whyUnserved(service, model)
-    if (unserved) return [warning(service, 'otherClass', unserved.message)]
-    if (isClassMistaken(service, model)) return [warning(service, 'otherClass', whyWaiting(service))]
-    const listed = listedPart(service, model.poolIndex, (address) => isUnannounceable(ledger, service.key, address))
-    const addresses = listed ? addressesOf(listed) : []
+  const announcers = view.listAnnouncers()
+  const listForeignClassFindings = (service: Service) => {
+    const problem = checkForeignClassService(service, model)
+    if (problem) return [buildWarning(service, 'otherClass', problem.message)]
+    if (isClassMistaken(service, model))
+      return [buildWarning(service, 'otherClass', explainForeignClassPending(service))]
+    const listed = selectAnnouncedAddresses(service, model.poolIndex, (address) =>
+      isUnannounceable(table, service.key, address),
+    )
+    const addresses = listed ? getStatusAddresses(listed) : []
     if (addresses.length === 0 || announcers?.has(service.key) !== false) return []
-    const message = `no speaker announces ${list(addresses)}; check the advertisements of the pool, and the Pods`
-    return [warning(service, 'otherClass', message)]
+    const message = `no speaker announces ${formatList(addresses)}; check the advertisements of the pool, and the Pods`
+    return [buildWarning(service, 'otherClass', message)]
   }
   return [
-    ...own.flatMap((service) => warningsOf(service, false)),
-    ...foreign.flatMap((service) => [...warningsOf(service, true), ...unservedOf(service)]),
+    ...handled.flatMap((service) => listConflictFindings(service, false)),
+    ...foreign.flatMap((service) => [...listConflictFindings(service, true), ...listForeignClassFindings(service)]),
   ]
 }
 
-function warning({ key }: Service, code: string, message: string): Finding {
+function buildWarning({ key }: Service, code: string, message: string): Finding {
   return { code, severity: 'warning', message, fix: '', concerns: [`Service ${key}`] }
 }

@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Input and result types shared by the modules that implement `metallb explain`. */
-import type { ExplainDocument } from '../../../advice/explain-document.ts'
-import type { LinkAnswers } from '../../../advice/link-answers.ts'
-import type { AnnouncedBy, StatusDocument } from '../../../advice/status-document.ts'
-import type { History } from '../../listeners/history.ts'
+import type { ExplainResponse } from '../../../advice/explain-document.ts'
+import type { WhoHasResult } from '../../../advice/link-answers.ts'
+import type { ServiceAnnouncer, StatusResponse } from '../../../advice/status-document.ts'
+import type { FlightRecorder } from '../../listeners/history.ts'
 import type { StatusSources } from './status.ts'
 
 /** The data sources of an explanation. */
-export type Origins = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
+export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
   Readonly<{
-    history: Pick<History, 'mentioning'>
+    history: Pick<FlightRecorder, 'findEntries'>
     /** The hosts that replied to an ARP or NDP probe for the queried address. */
-    heard?: LinkAnswers | null
+    probeReplies?: WhoHasResult | null
   }>
 
 /** The data sources of an explanation, together with the cluster status computed from them. */
-export type Sources = Origins & Readonly<{ status: StatusDocument }>
+export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }>
 
 /**
  * The explanation of one object. `concerns` lists the objects whose findings are included in the response; the response
  * reports a problem only if there are findings. `network` also includes the findings of speakers about the network of
  * that pool, restricted to `announcers` if they are given.
  */
-export type Explanation = Pick<ExplainDocument, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
+export type Explanation = Pick<ExplainResponse, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
   Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
 
 /** The pool of the explained object and, optionally, the nodes that announce its addresses. */
-export type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly AnnouncedBy[] | null }>
+export type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>

@@ -1,50 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, core, l2, node, peer, pool } from '../../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
-import type { ExplainDocument } from '../../../advice/explain-document.ts'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+} from '../../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../../test/sim/memory-objects.ts'
+import type { ExplainResponse } from '../../../advice/explain-document.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { Controller, type ControllerView } from '../controller.ts'
 import type { LinkFindings } from '../speaker-survey.ts'
-import { NO_CLUSTER } from './cluster-reader.ts'
+import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 
-const service = (name: string, annotations: Record<string, string> = {}) =>
-  core('Service', name, { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { namespace: 'shop', annotations })
+const buildService = (name: string, annotations: Record<string, string> = {}) =>
+  buildCoreObject(
+    'Service',
+    name,
+    { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } },
+    { namespace: 'shop', annotations },
+  )
 const OBJECTS = [
-  pool('lan', ['192.0.2.1/32']),
-  pool('vip', ['198.51.100.1/32'], { autoAssign: false }),
-  l2('lan', { ipAddressPools: ['lan'] }),
-  node('node-1'),
-  node('node-2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }),
-  service('a'),
-  service('b'),
+  buildPoolObject('lan', ['192.0.2.1/32']),
+  buildPoolObject('vip', ['198.51.100.1/32'], { autoAssign: false }),
+  buildL2Advertisement('lan', { ipAddressPools: ['lan'] }),
+  buildNodeObject('node-1'),
+  buildNodeObject('node-2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }),
+  buildService('a'),
+  buildService('b'),
 ]
 
-async function asked(
+async function runExplain(
   kind: string,
   name: string,
-  { objects = OBJECTS, cluster = NO_CLUSTER, announcers = null as ReturnType<ControllerView['announcers']> } = {},
-): Promise<ExplainDocument> {
-  const api = new MemoryObjects()
+  {
+    objects = OBJECTS,
+    cluster = NOOP_CLUSTER_READER,
+    announcers = null as ReturnType<ControllerView['listAnnouncers']>,
+  } = {},
+): Promise<ExplainResponse> {
+  const api = new MemoryApiServer()
   api.apply(...objects)
-  const client = api.open()
+  const client = api.createClient()
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
   await controller.start()
   const sources = {
-    view: { ...controller.view, announcers: () => announcers },
+    view: { ...controller.view, listAnnouncers: () => announcers },
     cluster,
-    history: { mentioning: () => [] },
+    history: { findEntries: () => [] },
   }
-  const document = await explain(sources, { kind, name, nowMs: 0 })
+  const response = await explain(sources, { kind, name, nowMs: 0 })
   await controller.stop()
-  return document
+  return response
 }
 
-const ANSWERS: [string, string, boolean, RegExp][] = [
+const SUMMARY_CASES: [string, string, boolean, RegExp][] = [
   ['service', 'shop/a', true, /^it has 192\.0\.2\.1 from pool lan; who announces it is not known here$/],
   ['service', 'b', true, /^it has no address: no available IPs/],
   ['service', 'shop/bb', false, /did you mean shop\/b\?$|there are shop\/a and shop\/b$/],
@@ -63,20 +79,20 @@ const ANSWERS: [string, string, boolean, RegExp][] = [
   ['node', 'node-1', true, /^it can announce$/],
   ['node', 'node-2', true, /^nothing new is announced from it: it is excluded by its label/],
 ]
-for (const [kind, name, found, answer] of ANSWERS) {
+for (const [kind, name, found, answer] of SUMMARY_CASES) {
   test(`explain returns the expected summary for ${kind} ${name}`, async () => {
-    const document = await asked(kind, name)
-    assert.equal(document.found, found)
-    assert.match(document.answer, answer)
+    const response = await runExplain(kind, name)
+    assert.equal(response.found, found)
+    assert.match(response.answer, answer)
   })
 }
 
-const factsOf = ({ steps }: ExplainDocument) =>
+const listFacts = ({ steps }: ExplainResponse) =>
   steps.map(({ title, facts }) => [title, facts.map(({ holds, about, text }) => `${holds} ${about}: ${text}`)])
 
 test('explain lists why each pool was skipped for a Service without an address', async () => {
-  const document = await asked('service', 'shop/b')
-  assert.deepEqual(factsOf(document).slice(1), [
+  const response = await runExplain('service', 'shop/b')
+  assert.deepEqual(listFacts(response).slice(1), [
     [
       'Pools',
       [
@@ -88,8 +104,8 @@ test('explain lists why each pool was skipped for a Service without an address',
 })
 
 test('explain lists whether each node announces a Service with an address', async () => {
-  const document = await asked('service', 'shop/a')
-  assert.deepEqual(factsOf(document).slice(2), [
+  const response = await runExplain('service', 'shop/a')
+  assert.deepEqual(listFacts(response).slice(2), [
     [
       'Layer 2',
       [
@@ -101,20 +117,24 @@ test('explain lists whether each node announces a Service with an address', asyn
 })
 
 test('explain shows the capability fallback message of an established BGP session', async () => {
-  const objects = [...OBJECTS, peer('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
+  const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
   const message = 'the router refused our OPEN, so we left out hostname'
   const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
-  const cluster = { ...NO_CLUSTER, sessions: () => Promise.resolve([row]) }
-  const [sessions] = factsOf(await asked('peer', 'tor', { objects, cluster }))
+  const cluster = { ...NOOP_CLUSTER_READER, sessions: () => Promise.resolve([row]) }
+  const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
 
 test('explain shows which clusters receive the traffic of a shared Service and why this one does not announce it', async () => {
   const shared = { 'fleet.metallb.io/address': '192.0.2.1', 'fleet.metallb.io/rank': 'withdrawn' }
-  const objects = [...OBJECTS.filter(({ metadata }) => metadata.name !== 'a'), service('a', shared), bgp('wan')]
+  const objects = [
+    ...OBJECTS.filter(({ metadata }) => metadata.name !== 'a'),
+    buildService('a', shared),
+    buildBgpAdvertisement('wan'),
+  ]
   const row = { service: 'shop/a', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' }
-  const cluster = { ...NO_CLUSTER, globalServices: () => Promise.resolve([row]) }
-  const [, clusters, , layer2, routes] = factsOf(await asked('service', 'shop/a', { objects, cluster }))
+  const cluster = { ...NOOP_CLUSTER_READER, globalServices: () => Promise.resolve([row]) }
+  const [, clusters, , layer2, routes] = listFacts(await runExplain('service', 'shop/a', { objects, cluster }))
   assert.deepEqual(clusters, [
     'Clusters',
     [
@@ -128,8 +148,8 @@ test('explain shows which clusters receive the traffic of a shared Service and w
 })
 
 test('explain does not expect a cordoned node to announce if its speaker runs with --drain-on-cordon', async () => {
-  const cordoned = core('Node', 'node-1', { spec: { unschedulable: true } }, { namespace: '' })
-  const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), cordoned, node('node-2')]
+  const cordoned = buildCoreObject('Node', 'node-1', { spec: { unschedulable: true } }, { namespace: '' })
+  const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), cordoned, buildNodeObject('node-2')]
   for (const [drainsOnCordon, facts] of [
     [
       true,
@@ -141,8 +161,8 @@ test('explain does not expect a cordoned node to announce if its speaker runs wi
     [false, ['null node-1: should answer ARP and NDP requests', 'null node-2: node node-1 answers for 192.0.2.1']],
   ] as const) {
     const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
-    const cluster = { ...NO_CLUSTER, speakers: () => Promise.resolve(speakers) }
-    assert.deepEqual(factsOf(await asked('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
+    const cluster = { ...NOOP_CLUSTER_READER, speakers: () => Promise.resolve(speakers) }
+    assert.deepEqual(listFacts(await runExplain('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
   }
 })
 
@@ -152,7 +172,7 @@ const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
  * Each case has a name, the fields of node-1 (the hash winner), its speaker's findings, the announcing node, and the
  * expected facts.
  */
-const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
+const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
   [
     'is waiting for failback',
     {},
@@ -205,17 +225,17 @@ const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags
     ],
   ],
 ]
-for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
+for (const [name, first, links, answering, facts, flags] of SKIPPED_NODE_CASES) {
   test(`explain gives the reason when the Layer 2 hash winner ${name}`, async () => {
-    const nodes = [core('Node', 'node-1', first, { namespace: '' }), node('node-2')]
+    const nodes = [buildCoreObject('Node', 'node-1', first, { namespace: '' }), buildNodeObject('node-2')]
     const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
     const speakers = new Map([
       ['node-1', { drainsOnCordon: false, links, ...flags }],
       ['node-2', { drainsOnCordon: false, links: {} }],
     ])
-    const cluster = { ...NO_CLUSTER, speakers: () => Promise.resolve(speakers) }
+    const cluster = { ...NOOP_CLUSTER_READER, speakers: () => Promise.resolve(speakers) }
     const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
-    const steps = factsOf(await asked('service', 'shop/a', { objects, cluster, announcers }))
+    const steps = listFacts(await runExplain('service', 'shop/a', { objects, cluster, announcers }))
     assert.deepEqual(
       steps.find(([title]) => title === 'Layer 2'),
       ['Layer 2', facts],
@@ -225,7 +245,13 @@ for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
 
 const POOL = { 'metallb.io/address-pool': 'lan' }
 const CLASS = (loadBalancerClass: string) => ({ type: 'LoadBalancer', loadBalancerClass })
-const NOT_OURS: [name: string, spec: object, annotations: Record<string, string>, answer: RegExp, codes: string[]][] = [
+const UNHANDLED_CASES: [
+  name: string,
+  spec: object,
+  annotations: Record<string, string>,
+  answer: RegExp,
+  codes: string[],
+][] = [
   [
     'a ClusterIP Service with a pool annotation',
     { type: 'ClusterIP' },
@@ -244,22 +270,22 @@ const NOT_OURS: [name: string, spec: object, annotations: Record<string, string>
     [],
   ],
 ]
-for (const [name, spec, annotations, answer, codes] of NOT_OURS) {
+for (const [name, spec, annotations, answer, codes] of UNHANDLED_CASES) {
   test(`explain describes ${name}`, async () => {
     const sections = { spec: { ports: [{ port: 80 }], ...spec } }
-    const objects = [...OBJECTS, core('Service', 'c', sections, { namespace: 'shop', annotations })]
-    const document = await asked('service', 'c', { objects })
-    assert.match(document.answer, answer)
+    const objects = [...OBJECTS, buildCoreObject('Service', 'c', sections, { namespace: 'shop', annotations })]
+    const response = await runExplain('service', 'c', { objects })
+    assert.match(response.answer, answer)
     assert.deepEqual(
-      document.findings.map(({ code }) => code),
+      response.findings.map(({ code }) => code),
       codes,
     )
   })
 }
 
 test('explain lists the reservation annotation among the requests of a Service', async () => {
-  const objects = [...OBJECTS, service('c', { 'ipam.metallb.io/reservation': 'door' })]
-  assert.match(String(factsOf(await asked('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
+  const objects = [...OBJECTS, buildService('c', { 'ipam.metallb.io/reservation': 'door' })]
+  assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
 })
 
 const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isTold: boolean][] = [
@@ -271,7 +297,7 @@ const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, is
   ['pool', 'lan', 'lan', 'node-2', true],
   ['pool', 'vip', 'lan', 'node-1', false],
 ]
-for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
+for (const [kind, name, pools, announcer, isIncluded] of OUTSIDE) {
   test(`explain ${kind} ${name} filters the finding that node-1 is outside the network of pool ${pools} (announcer ${announcer})`, async () => {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
@@ -279,10 +305,10 @@ for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
     const states = () =>
       Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }])
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
-    const { findings } = await asked(kind, name, { cluster: { ...NO_CLUSTER, states }, announcers })
+    const { findings } = await runExplain(kind, name, { cluster: { ...NOOP_CLUSTER_READER, states }, announcers })
     assert.equal(
       findings.some(({ code }) => code === 'poolOutsideNetworks'),
-      isTold,
+      isIncluded,
     )
   })
 }
@@ -294,13 +320,17 @@ const requestShared = (key: string) => ({
 
 test('explain names the holder of an address in another namespace but does not suggest its sharing key', async () => {
   const spec = { type: 'LoadBalancer', ports: [{ port: 443 }] }
-  const explainBeside = (namespace: string) => {
-    const holder = core('Service', 'a', { spec }, { namespace, annotations: requestShared('secret') })
-    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Service'), holder, service('b', requestShared('guess'))]
-    return asked('service', 'shop/b', { objects })
+  const explainWithHolderIn = (namespace: string) => {
+    const holder = buildCoreObject('Service', 'a', { spec }, { namespace, annotations: requestShared('secret') })
+    const objects = [
+      ...OBJECTS.filter(({ kind }) => kind !== 'Service'),
+      holder,
+      buildService('b', requestShared('guess')),
+    ]
+    return runExplain('service', 'shop/b', { objects })
   }
-  const foreign = JSON.stringify(await explainBeside('bank'))
+  const foreign = JSON.stringify(await explainWithHolderIn('bank'))
   assert.match(foreign, /in use by bank\/a/)
   assert.doesNotMatch(foreign, /secret/)
-  assert.match((await explainBeside('shop')).remedy?.fix ?? '', /secret/)
+  assert.match((await explainWithHolderIn('shop')).remedy?.fix ?? '', /secret/)
 })

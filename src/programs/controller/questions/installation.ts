@@ -1,72 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
-import type { InstallationFacts, Lookup } from '../../../advice/checks.ts'
-import { KUBE_PROXY, KUBE_PROXY_KEY } from '../../../advice/kube-proxy.ts'
-import { type KubeApi, orNull } from '../../../kube/api.ts'
-import { CONFIG_MAPS, pathOf } from '../../../kube/resource.ts'
-import { type Clock, within } from '../../../lib/clock.ts'
-import { Fault } from '../../../lib/fault.ts'
-import { textAt } from '../../../lib/unchecked.ts'
-import type { BarredSpeakers } from '../barred-speakers.ts'
-import { oldConfigMapIn, oldKindsIn } from '../old-kinds.ts'
-import { whyUncalled } from './webhook-trial.ts'
+import type { DeferredResult, InstallationState } from '../../../advice/checks.ts'
+import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../../advice/kube-proxy.ts'
+import { ignoreNotFound, type KubeApi } from '../../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../../kube/resource.ts'
+import { type Clock, withTimeout } from '../../../lib/clock.ts'
+import { OperationalError } from '../../../lib/fault.ts'
+import { getNestedString } from '../../../lib/unchecked.ts'
+import type { PodSecurityCheck } from '../barred-speakers.ts'
+import { findLegacyConfigMap, findObsoleteCrds } from '../old-kinds.ts'
+import { checkWebhookReachability } from './webhook-trial.ts'
 
-export type InstallationPlace = Readonly<{
+export type InstallationReaderDeps = Readonly<{
   api: KubeApi
   namespace: string
   clock: Clock
-  barred: Pick<BarredSpeakers, 'obstacle'>
+  podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
   hasWebhooks: boolean
 }>
 
 /** Timeout for each lookup. A user is waiting, and a partial result is more useful than a slow one. */
-const PATIENCE_MS = 3500
+const LOOKUP_TIMEOUT_MS = 3500
 /** Time for which the facts are cached. The UI polls every 2 s, and the webhook probe can take 3 s. */
-const FRESH_MS = 10_000
+const CACHE_TTL_MS = 10_000
 
 /** Returns a function that reads the installation facts. It reuses a recent result unless `refresh` is set. */
-export function installationReader(place: InstallationPlace): (anew: boolean) => Promise<InstallationFacts> {
-  let known: Readonly<{ facts: Promise<InstallationFacts>; atMs: number }> | null = null
-  return (anew) => {
-    const atMs = place.clock.monotonicMs()
-    if (anew || !known || atMs - known.atMs >= FRESH_MS) known = { facts: factsIn(place), atMs }
-    return known.facts
+export function createInstallationReader(
+  deps: InstallationReaderDeps,
+): (refresh: boolean) => Promise<InstallationState> {
+  let cached: Readonly<{ facts: Promise<InstallationState>; atMs: number }> | null = null
+  return (refresh) => {
+    const atMs = deps.clock.monotonicMs()
+    if (refresh || !cached || atMs - cached.atMs >= CACHE_TTL_MS) cached = { facts: fetchInstallationFacts(deps), atMs }
+    return cached.facts
   }
 }
 
-async function factsIn(place: InstallationPlace): Promise<InstallationFacts> {
-  const { api, clock } = place
-  const [barred, kubeProxy, oldKinds, uncalled] = await Promise.all([
-    lookup(clock, place.barred.obstacle()),
-    lookup(clock, kubeProxyIn(api)),
-    lookup(
+async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
+  const { api, clock } = deps
+  const [creationFailure, kubeProxy, oldKinds, uncalled] = await Promise.all([
+    runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
+    runLookup(clock, fetchKubeProxyConfig(api)),
+    runLookup(
       clock,
-      Promise.all([oldKindsIn(api), oldConfigMapIn(api, place.namespace)]).then((found) => found.flat()),
+      Promise.all([findObsoleteCrds(api), findLegacyConfigMap(api, deps.namespace)]).then((found) => found.flat()),
     ),
-    lookup(clock, place.hasWebhooks ? whyUncalled(place) : Promise.resolve(null)),
+    runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
   ])
-  return { barred, kubeProxy, oldKinds, uncalled }
+  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds: oldKinds, webhookError: uncalled }
 }
 
-function unread(fault: Fault<{ code: string }>): Lookup<never> {
+function toFailedLookup(error: OperationalError<{ code: string }>): DeferredResult<never> {
   return () => {
-    throw fault
+    throw error
   }
 }
 
-async function lookup<T>(clock: Clock, work: Promise<T>): Promise<Lookup<T>> {
-  const late = new Fault({ code: 'late' }, `no answer within ${PATIENCE_MS / 1000} s`)
-  const known = work.then(
+async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<DeferredResult<T>> {
+  const timeoutError = new OperationalError({ code: 'late' }, `no answer within ${LOOKUP_TIMEOUT_MS / 1000} s`)
+  const result = work.then(
     (value) => () => value,
-    (thrown: unknown) => {
-      if (thrown instanceof Fault) return unread(thrown)
-      throw thrown
+    (error: unknown) => {
+      if (error instanceof OperationalError) return toFailedLookup(error)
+      throw error
     },
   )
-  return (await within(clock, PATIENCE_MS, known)) ?? unread(late)
+  return (await withTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? toFailedLookup(timeoutError)
 }
 
-async function kubeProxyIn(api: KubeApi): Promise<string> {
-  const map = await orNull(api.request({ method: 'GET', path: pathOf(CONFIG_MAPS, KUBE_PROXY) }))
-  return textAt(map, 'data', KUBE_PROXY_KEY)
+async function fetchKubeProxyConfig(api: KubeApi): Promise<string> {
+  const configMap = await ignoreNotFound(
+    api.request({ method: 'GET', path: buildResourcePath(CONFIG_MAPS, KUBE_PROXY_CONFIG_MAP) }),
+  )
+  return getNestedString(configMap, 'data', KUBE_PROXY_CONFIG_KEY)
 }

@@ -4,27 +4,27 @@
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 import { connect, isIP } from 'node:net'
-import { type Backends, type PodSight, type PortSight, podSightOf } from '../../../advice/pods.ts'
+import { type PodSummary, parsePodSummary, type ServiceBackends, type TargetPortProbe } from '../../../advice/pods.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import { copyString } from '../../../kube/limiter.ts'
 import { listFirstPage } from '../../../kube/list.ts'
-import { PODS, pathOf } from '../../../kube/resource.ts'
-import { Slices } from '../../../kube/slices.ts'
-import { type Clock, within } from '../../../lib/clock.ts'
-import { FairQueue, interleave, TenantQuota } from '../../../lib/fair-share.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { buildResourcePath, PODS } from '../../../kube/resource.ts'
+import { TimeSlicer } from '../../../kube/slices.ts'
+import { type Clock, withTimeout } from '../../../lib/clock.ts'
+import { FairQueue, interleaveByTenant, TenantQuota } from '../../../lib/fair-share.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { fieldAt, listAt, textAt, textsOf } from '../../../lib/unchecked.ts'
+import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../../lib/unchecked.ts'
 
 /**
  * Maximum number of Services whose Pods one query checks, shared round-robin between namespaces. It also limits the
  * queued lists per namespace.
  */
-export const MOST_SERVICES = 30
+export const MAX_SERVICES_PER_QUERY = 30
 /** Limits per Service: Pods that are read, ports that are probed, and ready Pods on which they are probed. */
-const MOST_PODS = 10
-const MOST_PORTS = 4
-const MOST_TRIED = 3
+const MAX_PODS = 10
+const MAX_PORTS = 4
+const MAX_PROBED_PODS = 3
 /**
  * Maximum number of concurrent Pod lists, in total and per namespace. Very many or very large Pods make a list slow.
  */
@@ -36,60 +36,64 @@ const LIST_TIMEOUT_MS = 5000
  * or label value.
  */
 const MAX_TEXT_CHARS = 317
-const CONNECT_MS = 300
-const PATIENCE_MS = 1500
+const CONNECT_TIMEOUT_MS = 300
+const QUERY_TIMEOUT_MS = 1500
 /**
  * Results are cached because the UI polls constantly. An entry is refreshed after the first duration and evicted after
  * the second.
  */
-const FRESH_MS = 5000
-const KEPT_MS = 15_000
+const REFRESH_AFTER_MS = 5000
+const CACHE_TTL_MS = 15_000
 
-type Answer = Exclude<PortSight['answer'], 'undeclared'>
-type Look = Readonly<{ version: string | undefined; atMs: number; backends: Backends }>
+type ConnectResult = Exclude<TargetPortProbe['result'], 'undeclared'>
+type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends: ServiceBackends }>
 
 /**
  * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
  * `namespace/name`.
  */
-export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, Backends>>
+export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
 
 /**
  * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list
  * Pods.
  */
-export function podReader(api: KubeApi, clock: Clock): PodReader {
-  const looks = new Map<string, Look>()
+export function createPodReader(api: KubeApi, clock: Clock): PodReader {
+  const cache = new Map<string, CacheEntry>()
   /** In-flight checks keyed by Service and resourceVersion, so that concurrent queries share one request. */
   const pending = new Map<string, Promise<void>>()
   const slots = new ListSlots()
-  const slices = new Slices()
-  const lookOf = (service: KubeObject, withinMs: number) => {
-    const look = looks.get(keyOf(service))
-    const isValid = look?.version === service.metadata.resourceVersion
-    return look && isValid && clock.monotonicMs() - look.atMs < withinMs ? look : undefined
+  const slicer = new TimeSlicer()
+  const getCached = (service: KubeObject, maxAgeMs: number) => {
+    const entry = cache.get(formatServiceKey(service))
+    const isValid = entry?.version === service.metadata.resourceVersion
+    return entry && isValid && clock.monotonicMs() - entry.atMs < maxAgeMs ? entry : undefined
   }
-  const examine = async (service: KubeObject) => {
+  const fetchBackends = async (service: KubeObject) => {
     const { namespace, resourceVersion: version } = service.metadata
-    const found = await slots.run(namespace, () => readPods(service, { api, clock, slices }))
+    const found = await slots.run(namespace, () => readPods(service, { api, clock, slices: slicer }))
     if (!found) return
-    const backends = { ...found, ports: await tryPorts(service.spec, found.pods) }
-    looks.set(keyOf(service), { version, atMs: clock.monotonicMs(), backends })
+    const backends = { ...found, ports: await probePorts(service.spec, found.pods) }
+    cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
   }
   const refresh = (service: KubeObject) => {
-    const id = `${keyOf(service)}/${service.metadata.resourceVersion}`
-    const running = pending.get(id) ?? examine(service).finally(() => pending.delete(id))
+    const id = `${formatServiceKey(service)}/${service.metadata.resourceVersion}`
+    const running = pending.get(id) ?? fetchBackends(service).finally(() => pending.delete(id))
     pending.set(id, running)
     return running
   }
   return async (all) => {
-    const services = interleave(all, keyOf).slice(0, MOST_SERVICES)
-    for (const [key, { atMs }] of looks) if (clock.monotonicMs() - atMs >= KEPT_MS) looks.delete(key)
-    await within(clock, PATIENCE_MS, Promise.all(services.filter((service) => !lookOf(service, FRESH_MS)).map(refresh)))
+    const services = interleaveByTenant(all, formatServiceKey).slice(0, MAX_SERVICES_PER_QUERY)
+    for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
+    await withTimeout(
+      clock,
+      QUERY_TIMEOUT_MS,
+      Promise.all(services.filter((service) => !getCached(service, REFRESH_AFTER_MS)).map(refresh)),
+    )
     return new Map(
       services.flatMap((service) => {
-        const look = lookOf(service, KEPT_MS)
-        return look ? [[keyOf(service), look.backends] as const] : []
+        const entry = getCached(service, CACHE_TTL_MS)
+        return entry ? [[formatServiceKey(service), entry.backends] as const] : []
       }),
     )
   }
@@ -103,7 +107,7 @@ class ListSlots {
 
   /** Calls `list` once a slot is free. Returns null immediately if too many lists of the namespace are queued. */
   async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
-    if (this.#waiting.count(namespace) >= MOST_SERVICES) return null
+    if (this.#waiting.count(namespace) >= MAX_SERVICES_PER_QUERY) return null
     await new Promise<void>((resolve) => {
       this.#waiting.add(namespace, () => {
         this.#charge(namespace, 1)
@@ -129,35 +133,35 @@ class ListSlots {
   }
 }
 
-function keyOf({ metadata }: KubeObject): string {
+function formatServiceKey({ metadata }: KubeObject): string {
   return `${metadata.namespace}/${metadata.name}`
 }
 
 async function readPods(
   { metadata, spec }: KubeObject,
-  { api, clock, slices }: Readonly<{ api: KubeApi; clock: Clock; slices: Slices }>,
+  { api, clock, slices: slicer }: Readonly<{ api: KubeApi; clock: Clock; slices: TimeSlicer }>,
 ) {
-  const selector = textsOf(fieldAt(spec, 'selector'))
+  const selector = toStringMap(getNestedField(spec, 'selector'))
   const query = {
     labelSelector: Object.entries(selector)
       .map(([key, value]) => `${key}=${value}`)
       .join(),
     fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
   }
-  const pods: PodSight[] = []
-  const take = (pod: unknown) => {
-    if (pods.length < MOST_PODS) pods.push(limitTexts(podSightOf(pod)))
+  const pods: PodSummary[] = []
+  const onPod = (pod: unknown) => {
+    if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
     return null
   }
-  const path = pathOf(PODS, { namespace: metadata.namespace })
+  const path = buildResourcePath(PODS, { namespace: metadata.namespace })
   const timeout = new AbortController()
   const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
   try {
-    const isAll = await listFirstPage({ api, slices, signal: timeout.signal, path, query, take }, MOST_PODS)
-    return { selector, pods, isAll }
-  } catch (thrown) {
-    if (thrown instanceof Fault) return null
-    throw thrown
+    const isAll = await listFirstPage({ api, slicer, signal: timeout.signal, path, query, transform: onPod }, MAX_PODS)
+    return { selector, pods, isComplete: isAll }
+  } catch (error) {
+    if (error instanceof OperationalError) return null
+    throw error
   } finally {
     timer.cancel()
   }
@@ -165,61 +169,70 @@ async function readPods(
 
 /**
  * Truncates and copies each string of a Pod summary, because a substring would keep its whole original in memory.
- * `podSightOf` has already limited the lists.
+ * `parsePodSummary` has already limited the lists.
  */
-function limitTexts({ name, address, isReady, waiting, unplaced, nodeSelector, ports }: PodSight): PodSight {
+function truncatePodStrings({
+  name,
+  address,
+  isReady,
+  waitingReason,
+  schedulingError,
+  nodeSelector,
+  ports,
+}: PodSummary): PodSummary {
   return {
-    name: limitText(name),
-    address: limitText(address),
+    name: truncateString(name),
+    address: truncateString(address),
     isReady,
-    waiting: limitText(waiting),
-    unplaced: limitText(unplaced),
+    waitingReason: truncateString(waitingReason),
+    schedulingError: truncateString(schedulingError),
     nodeSelector: Object.fromEntries(
-      Object.entries(nodeSelector).map(([key, value]) => [limitText(key), limitText(value)]),
+      Object.entries(nodeSelector).map(([key, value]) => [truncateString(key), truncateString(value)]),
     ),
-    ports: ports.map((port) => ({ ...port, name: limitText(port.name) })),
+    ports: ports.map((port) => ({ ...port, name: truncateString(port.name) })),
   }
 }
 
-function limitText(text: string): string {
+function truncateString(text: string): string {
   return copyString(text.slice(0, MAX_TEXT_CHARS))
 }
 
 /** Probes the TCP target ports in a Service's `spec` on some of its ready Pods. */
-export async function tryPorts(spec: unknown, pods: readonly PodSight[]): Promise<readonly PortSight[]> {
-  const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MOST_TRIED)
-  const ports = listAt(spec, 'ports').filter((port) => textAt(port, 'protocol') === 'TCP')
-  return ready.length === 0 ? [] : await Promise.all(ports.slice(0, MOST_PORTS).map((port) => tryPort(port, ready)))
+export async function probePorts(spec: unknown, pods: readonly PodSummary[]): Promise<readonly TargetPortProbe[]> {
+  const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PROBED_PODS)
+  const ports = getNestedList(spec, 'ports').filter((port) => getNestedString(port, 'protocol') === 'TCP')
+  return ready.length === 0 ? [] : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready)))
 }
 
-async function tryPort(servicePort: unknown, pods: readonly PodSight[]): Promise<PortSight> {
-  const outer = Number(fieldAt(servicePort, 'port'))
-  const target = textAt(servicePort, 'targetPort') || Number(fieldAt(servicePort, 'targetPort') ?? outer)
-  let refusing: PodSight | undefined
+async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Promise<TargetPortProbe> {
+  const servicePortNumber = Number(getNestedField(servicePort, 'port'))
+  const target =
+    getNestedString(servicePort, 'targetPort') || Number(getNestedField(servicePort, 'targetPort') ?? servicePortNumber)
+  let refusing: PodSummary | undefined
   for (const pod of pods) {
     const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
-    const answer = port === undefined ? null : await knock(pod.address, port)
-    if (answer === 'open' || answer === 'silent') return { target, answer }
+    const answer = port === undefined ? null : await probeTcpPort(pod.address, port)
+    if (answer === 'open' || answer === 'silent') return { target, result: answer }
     if (answer) refusing = pod
   }
-  if (!refusing) return { target, answer: 'undeclared' }
+  if (!refusing) return { target, result: 'undeclared' }
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
   const { address, ports } = refusing
-  const others = [...new Set([...ports.slice(0, MOST_PORTS).map(({ port }) => port), outer, 80])]
-  const answers = await Promise.all(others.map((port) => knock(address, port)))
-  const instead = others[answers.indexOf('open')]
-  return { target, answer: 'refused', ...(instead !== undefined && { instead }) }
+  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePortNumber, 80])]
+  const results = await Promise.all(others.map((port) => probeTcpPort(address, port)))
+  const instead = others[results.indexOf('open')]
+  return { target, result: 'refused', ...(instead !== undefined && { openPort: instead }) }
 }
 
-function knock(host: string, port: number): Promise<Answer> {
+function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
   if (!(port >= 1 && port <= 65_535)) return Promise.resolve('silent')
   return new Promise((resolve) => {
-    const end = (answer: Answer) => {
+    const finish = (answer: ConnectResult) => {
       socket.destroy()
       resolve(answer)
     }
-    const socket = connect({ host, port, timeout: CONNECT_MS }, () => end('open'))
-    socket.on('timeout', () => end('silent'))
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNREFUSED' ? 'refused' : 'silent'))
+    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS }, () => finish('open'))
+    socket.on('timeout', () => finish('silent'))
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'silent'))
   })
 }

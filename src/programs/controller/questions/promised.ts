@@ -1,27 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists reserved and retained addresses for `status`, `explain address` and the UI. */
-import type { PromisedRow } from '../../../advice/status-document.ts'
-import { textAt } from '../../../lib/unchecked.ts'
-import { noteName, untilOf } from '../../../model/reservation.ts'
-import { list } from '../../../model/wording.ts'
+import type { ReservationStatusRow } from '../../../advice/status-document.ts'
+import { getNestedString } from '../../../lib/unchecked.ts'
+import { formatRetentionExpiry, getRetentionRecordName } from '../../../model/reservation.ts'
+import { formatList } from '../../../model/wording.ts'
 import type { ControllerView } from '../controller.ts'
 
 /** Returns a status row for each reservation, followed by the retained addresses in order of expiry. */
-export function promisedRows({ reservations, notes }: ControllerView['promises']): readonly PromisedRow[] {
+export function buildReservationRows({
+  reservations,
+  retentionRecords,
+}: ControllerView['reservationStore']): readonly ReservationStatusRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
-    const whom = service || (namespaces.length === 0 ? 'nobody' : `namespace ${list(namespaces)}`)
-    const holder = textAt(status, 'service')
-    const use = holder === '' ? '' : `; ${holder} has had it since ${textAt(status, 'since').replace(/\.\d+/, '')}`
-    const what = `reserved for ${whom} by AddressReservation ${name}${use}`
-    return { name, addresses, what, refusal: textAt(status, 'message') }
+    const owner = service || (namespaces.length === 0 ? 'nobody' : `namespace ${formatList(namespaces)}`)
+    const holder = getNestedString(status, 'service')
+    const use =
+      holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`
+    const what = `reserved for ${owner} by AddressReservation ${name}${use}`
+    return { name, addresses, description: what, refusal: getNestedString(status, 'message') }
   })
-  const kept = [...notes.values()]
-    .flatMap((note) => (note?.state === 'Kept' ? note : []))
-    .toSorted((a, b) => a.sinceMs + a.keepMs - b.sinceMs - b.keepMs)
-    .map((note) => {
-      const { service, addresses } = note
-      return { name: noteName(service), addresses, what: `kept for ${service} until ${untilOf(note)}`, refusal: '' }
+  const retained = [...retentionRecords.values()]
+    .flatMap((record) => (record?.state === 'Kept' ? record : []))
+    .toSorted((a, b) => a.sinceMs + a.retainMs - b.sinceMs - b.retainMs)
+    .map((record) => {
+      const { service, addresses } = record
+      return {
+        name: getRetentionRecordName(service),
+        addresses,
+        what: `kept for ${service} until ${formatRetentionExpiry(record)}`,
+        refusal: '',
+      }
     })
-  return [...reserved, ...kept]
+  return [...reserved, ...retained]
 }

@@ -4,31 +4,31 @@
  * runs the same configuration, allocation and planning code as the daemons and `simulate`, and writes nothing.
  */
 
-import { type Edit, edited } from '../../../advice/edit.ts'
-import { addressesOf } from '../../../ipam/address-lists.ts'
-import { converge } from '../../../ipam/converge.ts'
-import { Ledger } from '../../../ipam/ledger.ts'
-import { displacedBy } from '../../../ipam/promised.ts'
-import type { Refusal } from '../../../ipam/refusal.ts'
-import { requestOf } from '../../../ipam/request.ts'
-import { termsOf } from '../../../ipam/sharing.ts'
-import { Slices } from '../../../kube/slices.ts'
+import { applyObjectEdit, type ObjectEdit } from '../../../advice/edit.ts'
+import { getStatusAddresses } from '../../../ipam/address-lists.ts'
+import { convergeService } from '../../../ipam/converge.ts'
+import { AllocationTable } from '../../../ipam/ledger.ts'
+import { getDisplacedService } from '../../../ipam/promised.ts'
+import type { AllocationError } from '../../../ipam/refusal.ts'
+import { parseAllocationRequest } from '../../../ipam/request.ts'
+import { getSharingParams } from '../../../ipam/sharing.ts'
+import { TimeSlicer } from '../../../kube/slices.ts'
 import { parseIp } from '../../../lib/ip.ts'
-import { type KubeObject, keyOfObject } from '../../../lib/object.ts'
+import { getObjectKey, type KubeObject } from '../../../lib/object.ts'
 import type { Endpoint } from '../../../model/endpoint.ts'
-import type { Model } from '../../../model/model.ts'
-import { ignoresExcludeLabel, isDrained, type Node } from '../../../model/node.ts'
+import type { ConfigModel } from '../../../model/model.ts'
+import { ignoresExcludeLabel, isNodeDrained, type Node } from '../../../model/node.ts'
 import { parseService, type Service } from '../../../model/service.ts'
 import { planBgp } from '../../../plan/bgp.ts'
-import { surveyL2 } from '../../../plan/l2.ts'
-import type { World } from '../../../plan/world.ts'
-import { obstacleTo } from '../../daemon/held-back.ts'
+import { planL2ForAllNodes } from '../../../plan/l2.ts'
+import type { ClusterState } from '../../../plan/world.ts'
+import { formatBlockingError } from '../../daemon/held-back.ts'
 import type { ControllerView } from '../controller.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 
 /** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
-export type Stage = Readonly<{
-  view: Pick<ControllerView, 'configuration' | 'services' | 'taken' | 'promises'>
+export type DryRunInput = Readonly<{
+  view: Pick<ControllerView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
   /** The Service to evaluate, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]
@@ -36,113 +36,116 @@ export type Stage = Readonly<{
   speakers: RunningSpeakers | null
 }>
 
-export type Outcome = Readonly<{
+export type DryRunResult = Readonly<{
   /** The Service with the addresses that it would get. */
   service: Service
-  refusal: Refusal | null
+  error: AllocationError | null
   /** A node that would announce the Service, or null if none would. */
   announcer: string | null
-  model: Model
+  model: ConfigModel
   /** The allocations of all other Services. */
-  ledger: Ledger
+  table: AllocationTable
 }>
 
-const slices = new Slices()
+const slicer = new TimeSlicer()
 
 /** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
-export class Rehearsal {
-  readonly #stage: Stage
+export class DryRun {
+  readonly #input: DryRunInput
   /** Cached allocations of all Services except the evaluated one; rebuilt when the pools change. */
-  #ledger: Ledger | null = null
-  #pools: Model['pools'] | null = null
+  #table: AllocationTable | null = null
+  #pools: ConfigModel['pools'] | null = null
 
-  constructor(stage: Stage) {
-    this.#stage = stage
+  constructor(input: DryRunInput) {
+    this.#input = input
   }
 
   /**
    * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
    * one.
    */
-  async ledgerOf({ pools, heldPools }: Pick<Model, 'pools' | 'heldPools'>): Promise<Ledger> {
-    if (this.#ledger && this.#pools === pools) return this.#ledger
-    const { services } = this.#stage.view
-    const ledger = new Ledger(pools)
-    ledger.setTaken(this.#stage.view.taken())
-    this.#stage.view.promises.bookIn(ledger)
-    const error = obstacleTo('pools', this.#stage.view.configuration.problems)
-    ledger.heldBack = heldPools.length === 0 ? null : { later: new Ledger(heldPools), error }
+  async buildAllocationTable({ pools, heldPools }: Pick<ConfigModel, 'pools' | 'heldPools'>): Promise<AllocationTable> {
+    if (this.#table && this.#pools === pools) return this.#table
+    const { services } = this.#input.view
+    const table = new AllocationTable(pools)
+    table.setExcluded(this.#input.view.getExcludedAddresses())
+    this.#input.view.reservationStore.copyTo(table)
+    const error = formatBlockingError('pools', this.#input.view.configuration.problems)
+    table.staleConfig = heldPools.length === 0 ? null : { pending: new AllocationTable(heldPools), error }
     for (const { service } of services.values()) {
-      if (service.key !== this.#stage.key) book(ledger, service)
-      if (slices.isOver) await slices.nextTurn()
+      if (service.key !== this.#input.key) recordAllocation(table, service)
+      if (slicer.isExhausted) await slicer.waitForNextSlice()
     }
-    for (const { service } of services.foreign.values()) ledger.reserveForeign(service.key, addressesOf(service))
-    this.#ledger = ledger
+    for (const { service } of services.foreign.values())
+      table.setForeignAddresses(service.key, getStatusAddresses(service))
+    this.#table = table
     this.#pools = pools
-    return ledger
+    return table
   }
 
   /**
    * Returns the allocation and announcer that the Service would get after the edits, or null if they make the Service
    * or the pools invalid.
    */
-  async try(edits: readonly Edit[]): Promise<Outcome | null> {
-    const { view, key, endpoints, speakers } = this.#stage
-    const changed = new Map(edits.map(edited).map((object) => [keyOfObject(object), object]))
-    const service = serviceWith(view.services.get(key), changed)
-    const model = modelWith(view.configuration, changed)
+  async evaluate(edits: readonly ObjectEdit[]): Promise<DryRunResult | null> {
+    const { view, key, endpoints, speakers } = this.#input
+    const changed = new Map(edits.map(applyObjectEdit).map((object) => [getObjectKey(object), object]))
+    const service = applyServiceEdits(view.services.get(key), changed)
+    const model = applyConfigEdits(view.configuration, changed)
     if (!service || !model) return null
-    const ledger = await this.ledgerOf(model)
-    const { lease, refusal } = converge(ledger, service)
-    ledger.release(key)
+    const table = await this.buildAllocationTable(model)
+    const { allocation, error } = convergeService(table, service)
+    table.release(key)
     // An address move removes the allocation of another Service, so restore it.
-    const moved = view.services.get(displacedBy(requestOf(service, ledger)))
-    if (moved) book(ledger, moved.service)
-    const after = { ...service, ingress: (lease?.ips ?? []).map((ip) => ({ ip })) }
-    const announcer = announcerOf(after, endpoints, worldOf(model, speakers))
-    return { service: after, refusal, announcer, model, ledger }
+    const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
+    if (moved) recordAllocation(table, moved.service)
+    const after = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
+    const announcer = findAnnouncer(after, endpoints, buildClusterState(model, speakers))
+    return { service: after, error, announcer, model, table }
   }
 }
 
-function book(ledger: Ledger, service: Service): void {
+function recordAllocation(table: AllocationTable, service: Service): void {
   const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   const [first] = ips
-  const pool = first && ledger.poolAt(first)
-  if (pool && ips.every((ip) => ledger.poolAt(ip) === pool))
-    ledger.claim(service.key, { pool: pool.name, ips, terms: termsOf(service) })
+  const pool = first && table.findPool(first)
+  if (pool && ips.every((ip) => table.findPool(ip) === pool))
+    table.claim(service.key, { pool: pool.name, ips, sharing: getSharingParams(service) })
 }
 
-function serviceWith(
-  entry: ReturnType<Stage['view']['services']['get']>,
+function applyServiceEdits(
+  entry: ReturnType<DryRunInput['view']['services']['get']>,
   changed: ReadonlyMap<string, KubeObject>,
 ): Service | null {
   if (!entry) return null
-  const object = changed.get(keyOfObject(entry.object))
+  const object = changed.get(getObjectKey(entry.object))
   if (!object) return entry.service
   const isFromFile = entry.object.metadata.resourceVersion === undefined
   const parsed = parseService(object, { fillDefaults: isFromFile })
   return parsed.ok ? { ...parsed.service, ingress: entry.service.ingress } : null
 }
 
-function modelWith(
-  configuration: Stage['view']['configuration'],
+function applyConfigEdits(
+  configuration: DryRunInput['view']['configuration'],
   changed: ReadonlyMap<string, KubeObject>,
-): Model | null {
+): ConfigModel | null {
   const others = [...changed.values()].filter(({ kind }) => kind !== 'Service')
   if (others.length === 0) return configuration.model
-  return configuration.composedWith(others).model
+  return configuration.previewMerge(others).model
 }
 
 /**
  * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
  * assumes one on every reachable node.
  */
-export function worldOf(model: Model, speakers: RunningSpeakers | null): World {
-  const there = model.nodes.values().filter(({ name, isLost }) => !isLost && (speakers?.has(name) ?? true))
-  const drained = model.nodes.values().filter((node) => isDrained(node, drainsOf(node, speakers)))
+export function buildClusterState(model: ConfigModel, speakers: RunningSpeakers | null): ClusterState {
+  const available = model.nodes
+    .values()
+    .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
+  const drained = model.nodes.values().filter((node) => isNodeDrained(node, getCordonPolicy(node, speakers)))
   return {
     model,
-    speakers: new Set(there.map(({ name }) => name)),
+    speakers: new Set(available.map(({ name }) => name)),
     interfaces: new Map(),
     ignoreExcludeLabel: ignoresExcludeLabel(null, model.nodes),
     treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
@@ -151,15 +154,17 @@ export function worldOf(model: Model, speakers: RunningSpeakers | null): World {
 }
 
 /** Returns whether the node's speaker drains when the node is cordoned. */
-export function drainsOf(
+export function getCordonPolicy(
   { name }: Pick<Node, 'name'>,
   speakers: RunningSpeakers | null,
 ): Readonly<{ onCordon: boolean }> {
   return { onCordon: speakers?.get(name)?.drainsOnCordon ?? false }
 }
 
-function announcerOf(service: Service, endpoints: readonly Endpoint[], world: World): string | null {
-  const { announcer } = surveyL2(service, endpoints, world)
+function findAnnouncer(service: Service, endpoints: readonly Endpoint[], clusterState: ClusterState): string | null {
+  const { announcer } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer) return announcer.node
-  return world.speakers.values().find((node) => planBgp(service, endpoints, { world, node }).announce) ?? null
+  return (
+    clusterState.speakers.values().find((node) => planBgp(service, endpoints, { clusterState, node }).announce) ?? null
+  )
 }

@@ -1,106 +1,115 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Searches with dry runs for the smallest change that gives a Service an address and an announcing node. */
 
-import { commandOf, edited } from '../../../advice/edit.ts'
-import type { ExplainDocument } from '../../../advice/explain-document.ts'
-import { corrections, type Proposal, proposalsFor } from '../../../advice/proposals.ts'
-import { keyOfObject } from '../../../lib/object.ts'
-import { printable } from '../../daemon/text-table.ts'
+import { applyObjectEdit, formatKubectlCommand } from '../../../advice/edit.ts'
+import type { ExplainResponse } from '../../../advice/explain-document.ts'
+import { type FixCandidate, generateAnnotationTypoFixes, generateFixCandidates } from '../../../advice/proposals.ts'
+import { getObjectKey } from '../../../lib/object.ts'
+import { sanitizeForTerminal } from '../../daemon/text-table.ts'
 import type { ControllerView } from '../controller.ts'
-import type { ServiceEntry } from '../services.ts'
-import type { Outcome, Rehearsal } from './rehearsal.ts'
+import type { CachedService } from '../services.ts'
+import type { DryRun, DryRunResult } from './rehearsal.ts'
 
 /**
  * Maximum number of changes in one suggested fix. A Service may need several, such as a pool and an advertisement for
  * it.
  */
-const MOST_CHANGES = 3
+const MAX_CHANGES = 3
 
-type Found = Readonly<{ proposal: Proposal; outcome: Outcome }>
+type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
 
 /**
  * Returns the commands that would get the Service an address and an announcer, or null if no change is needed or no
  * known change helps.
  */
-export async function remedyFor(
+export async function suggestFix(
   { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
   key: string,
-  rehearsal: Pick<Rehearsal, 'try'>,
-): Promise<ExplainDocument['remedy']> {
+  dryRun: Pick<DryRun, 'evaluate'>,
+): Promise<ExplainResponse['remedy']> {
   const entry = services.get(key)
-  let now = await rehearsal.try([])
-  if (!entry || !now) return null
-  if (rankOf(now) === DONE) {
+  let current = await dryRun.evaluate([])
+  if (!entry || !current) return null
+  if (rankResult(current) === RANK_HEALTHY) {
     // The Service works, but a misspelled annotation may keep it from getting what was intended.
-    for (const proposal of corrections(entry).filter(isCopyable)) {
-      const outcome = await rehearsal.try([proposal])
-      if (outcome && rankOf(outcome) === DONE) return remedyOf([proposal], outcome)
+    for (const proposal of generateAnnotationTypoFixes(entry).filter(isCopyable)) {
+      const outcome = await dryRun.evaluate([proposal])
+      if (outcome && rankResult(outcome) === RANK_HEALTHY) return formatFix([proposal], outcome)
     }
   }
-  const chosen: Proposal[] = []
-  while (rankOf(now) < DONE && chosen.length < MOST_CHANGES) {
-    const found = await better({ configuration, entry, now, chosen, rehearsal })
+  const chosen: FixCandidate[] = []
+  while (rankResult(current) < RANK_HEALTHY && chosen.length < MAX_CHANGES) {
+    const found = await findBestNextFix({ configuration, entry, current, chosen, dryRun })
     if (!found) break
     chosen.push(found.proposal)
-    now = found.outcome
+    current = found.outcome
   }
-  return chosen.length === 0 ? null : remedyOf(chosen, now)
+  return chosen.length === 0 ? null : formatFix(chosen, current)
 }
 
-function remedyOf(chosen: readonly Proposal[], { service, announcer }: Outcome): ExplainDocument['remedy'] {
+function formatFix(chosen: readonly FixCandidate[], { service, announcer }: DryRunResult): ExplainResponse['remedy'] {
   const addresses = service.ingress.map(({ ip }) => ip)
-  const then = announcer === null ? '' : `, and ${announcer} announces it`
-  const outcome = `Tried in memory: the Service then has ${addresses.join(' and ')}${then}.`
+  const announcerClause = announcer === null ? '' : `, and ${announcer} announces it`
+  const outcome = `Tried in memory: the Service then has ${addresses.join(' and ')}${announcerClause}.`
   const message = [...chosen.flatMap(({ caution }) => caution || []), outcome].join('\n')
-  return { message, fix: chosen.map(commandOf).join('\n'), addresses }
+  return { message, fix: chosen.map(formatKubectlCommand).join('\n'), addresses }
 }
 
-const DONE = 2
+const RANK_HEALTHY = 2
 
 /** Ranks a dry run result: 0 for no address, 1 for an address that no node announces, 2 for healthy. */
-function rankOf({ service, announcer }: Outcome): number {
-  return service.ingress.length === 0 ? 0 : announcer === null ? 1 : DONE
+function rankResult({ service, announcer }: DryRunResult): number {
+  return service.ingress.length === 0 ? 0 : announcer === null ? 1 : RANK_HEALTHY
 }
 
 /**
  * Returns whether the Service keeps all its addresses after a change. Clients may know an address even while it is not
  * announced.
  */
-function keepsAddresses({ service }: Outcome, after: Outcome): boolean {
+function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean {
   return service.ingress.every(({ ip }) => after.service.ingress.some((one) => one.ip === ip))
 }
 
-type Search = Readonly<{
+type SearchState = Readonly<{
   configuration: ControllerView['configuration']
-  entry: ServiceEntry
-  now: Outcome
-  chosen: readonly Proposal[]
-  rehearsal: Pick<Rehearsal, 'try'>
+  entry: CachedService
+  current: DryRunResult
+  chosen: readonly FixCandidate[]
+  dryRun: Pick<DryRun, 'evaluate'>
 }>
 
 /**
  * Returns the first candidate change that makes the Service healthy, else the first that improves its rank, else null.
  */
-async function better({ configuration, entry, now, chosen, rehearsal }: Search): Promise<Found | null> {
-  const changed = new Map(chosen.map((edit) => [keyOfObject(edit.object), edited(edit)]))
-  const objects = [...configuration.objects.filter((object) => !changed.has(keyOfObject(object))), ...changed.values()]
-  const object = changed.get(keyOfObject(entry.object)) ?? entry.object
-  let helpful: Found | null = null
-  for (const proposal of proposalsFor({ ...now, object, objects, namespace: configuration.namespace }).filter(
-    isCopyable,
-  )) {
-    const outcome = await rehearsal.try([...chosen, proposal])
-    if (!outcome || rankOf(outcome) <= rankOf(now) || !keepsAddresses(now, outcome)) continue
-    if (rankOf(outcome) === DONE) return { proposal, outcome }
-    helpful ??= { proposal, outcome }
+async function findBestNextFix({
+  configuration,
+  entry,
+  current,
+  chosen,
+  dryRun,
+}: SearchState): Promise<EvaluatedFix | null> {
+  const changed = new Map(chosen.map((edit) => [getObjectKey(edit.object), applyObjectEdit(edit)]))
+  const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
+  const object = changed.get(getObjectKey(entry.object)) ?? entry.object
+  let partialFix: EvaluatedFix | null = null
+  for (const proposal of generateFixCandidates({
+    ...current,
+    object,
+    objects,
+    namespace: configuration.namespace,
+  }).filter(isCopyable)) {
+    const outcome = await dryRun.evaluate([...chosen, proposal])
+    if (!outcome || rankResult(outcome) <= rankResult(current) || !keepsAddresses(current, outcome)) continue
+    if (rankResult(outcome) === RANK_HEALTHY) return { proposal, outcome }
+    partialFix ??= { proposal, outcome }
   }
-  return helpful
+  return partialFix
 }
 
 /**
  * Returns whether the command is safe to copy and paste. A tenant's value could contain a line that looks like another
  * command.
  */
-function isCopyable(edit: Proposal): boolean {
-  return 'isNew' in edit || printable(commandOf(edit)) === commandOf(edit)
+function isCopyable(edit: FixCandidate): boolean {
+  return 'isNew' in edit || sanitizeForTerminal(formatKubectlCommand(edit)) === formatKubectlCommand(edit)
 }

@@ -3,20 +3,20 @@
  * Adds the suggested command to the status rows of unannounced Services. Their condition contains it only as part of
  * the message text.
  */
-import type { InstallationFacts } from '../../../advice/checks.ts'
-import { buildRemedy } from '../../../advice/cures.ts'
-import { type Remedy, sentenceFor } from '../../../advice/finding.ts'
-import { type NotAnnouncedEntry, parseNotAnnounced, readSilence } from '../../../advice/silence-report.ts'
-import type { ServiceRow } from '../../../advice/status-document.ts'
-import { Fault } from '../../../lib/fault.ts'
-import { listAt } from '../../../lib/unchecked.ts'
+import type { InstallationState } from '../../../advice/checks.ts'
+import { buildRemediation } from '../../../advice/cures.ts'
+import { formatRemediation, type Remediation } from '../../../advice/finding.ts'
+import { expandNotAnnouncedEntry, type NotAnnouncedEntry, parseNotAnnounced } from '../../../advice/silence-report.ts'
+import type { ServiceStatusRow } from '../../../advice/status-document.ts'
+import { OperationalError } from '../../../lib/fault.ts'
+import { getNestedList } from '../../../lib/unchecked.ts'
 import type { ControllerView } from '../controller.ts'
 
-type RemedySources = Readonly<{
+type RemediationSources = Readonly<{
   services: ControllerView['services']
   /** The speakers' ConfigurationStates. */
   states: readonly unknown[]
-  barred: InstallationFacts['barred']
+  getCreationFailure: InstallationState['speakerCreationError']
 }>
 
 /**
@@ -24,37 +24,43 @@ type RemedySources = Readonly<{
  * condition. A source is used only if it reproduces the condition's message exactly, so a speaker report that the
  * leader ignores has no effect.
  */
-export function createRemedyResolver({ services, states, barred }: RemedySources): (row: ServiceRow) => ServiceRow {
+export function createRemediationResolver({
+  services,
+  states,
+  getCreationFailure,
+}: RemediationSources): (row: ServiceStatusRow) => ServiceStatusRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
   for (const state of states) {
-    for (const [key, entry] of parseNotAnnounced(listAt(state, 'status', 'notAnnounced'))) {
-      const known = entries.get(key)
-      if (known) known.push(entry)
+    for (const [key, entry] of parseNotAnnounced(getNestedList(state, 'status', 'notAnnounced'))) {
+      const existing = entries.get(key)
+      if (existing) existing.push(entry)
       else if (services.get(key)) entries.set(key, [entry])
     }
   }
-  const installationRemedy = readInstallationRemedy(barred)
+  const installationFix = readInstallationRemediation(getCreationFailure)
   return (row) => {
     const service = services.get(row.service)?.service
     if (row.state !== 'silent' || !service) return row
-    if (installationRemedy && sentenceFor(installationRemedy) === row.message)
-      return { ...row, remedy: installationRemedy }
+    if (installationFix && formatRemediation(installationFix) === row.message)
+      return { ...row, remedy: installationFix }
     for (const entry of entries.get(row.service) ?? []) {
-      const why = readSilence(entry, service)
-      const remedy = why && buildRemedy(why)
-      if (why && remedy && sentenceFor(remedy) === row.message)
-        return { ...row, cause: why.message, ...(remedy.fix !== '' && { remedy }) }
+      const reason = expandNotAnnouncedEntry(entry, service)
+      const remedy = reason && buildRemediation(reason)
+      if (reason && remedy && formatRemediation(remedy) === row.message)
+        return { ...row, cause: reason.message, ...(remedy.fix !== '' && { remedy }) }
     }
     return row
   }
 }
 
-function readInstallationRemedy(barred: InstallationFacts['barred']): Remedy | undefined {
+function readInstallationRemediation(
+  getCreationFailure: InstallationState['speakerCreationError'],
+): Remediation | undefined {
   try {
-    return barred()?.remedy
-  } catch (thrown) {
+    return getCreationFailure()?.remedy
+  } catch (error) {
     // The installation check reports this error.
-    if (thrown instanceof Fault) return undefined
-    throw thrown
+    if (error instanceof OperationalError) return undefined
+    throw error
   }
 }

@@ -1,20 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { core, l2, node, pool } from '../../../../test/model/objects.ts'
-import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../../test/model/objects.ts'
+import { MemoryApiServer } from '../../../../test/sim/memory-objects.ts'
 import { buildConflictAnnotations } from '../../../advice/conflict-event.ts'
-import type { StatusDocument } from '../../../advice/status-document.ts'
+import type { StatusResponse } from '../../../advice/status-document.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { podOf } from '../../daemon/own-pod.ts'
+import { getLeaderPodName } from '../../daemon/own-pod.ts'
 import { Controller } from '../controller.ts'
-import { type ClusterReader, conflictsIn, NO_CLUSTER } from './cluster-reader.ts'
-import { serviceRow, statusOf } from './status.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER, parseRecentConflicts } from './cluster-reader.ts'
+import { buildServiceRow, buildStatusResponse } from './status.ts'
 
-const service = (name: string, annotations: Record<string, string> = {}) =>
-  core(
+const buildService = (name: string, annotations: Record<string, string> = {}) =>
+  buildCoreObject(
     'Service',
     name,
     { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } },
@@ -32,10 +37,10 @@ const SPEAKERS = () =>
     ]),
   )
 
-async function asked(objects: readonly KubeObject[], around: Partial<ClusterReader> = {}, standby = false) {
-  const api = new MemoryObjects()
+async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterReader> = {}, standby = false) {
+  const api = new MemoryApiServer()
   api.apply(...objects)
-  const client = api.open()
+  const client = api.createClient()
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, standby }
   const controller = new Controller({
     source: client,
@@ -45,19 +50,19 @@ async function asked(objects: readonly KubeObject[], around: Partial<ClusterRead
     ...common,
   })
   await controller.start()
-  const cluster = { ...NO_CLUSTER, ...around }
-  const status = await statusOf({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
+  const cluster = { ...NOOP_CLUSTER_READER, ...overrides }
+  const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
   await controller.stop()
   return status
 }
 
-const LAN = pool('lan', ['192.0.2.10/32'])
-const BAD = pool('wrong', ['192.0.2.10'])
+const LAN = buildPoolObject('lan', ['192.0.2.10/32'])
+const BAD = buildPoolObject('wrong', ['192.0.2.10'])
 
-const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknown, unknown][] = [
+const CASES: [string, readonly KubeObject[], (document: StatusResponse) => unknown, unknown][] = [
   [
     'status lists unhealthy Services first, with the reason and message of their conditions',
-    [LAN, service('a'), service('b')],
+    [LAN, buildService('a'), buildService('b')],
     ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
     [
       ['default/b', 'pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
@@ -66,7 +71,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
   ],
   [
     'status reports the usage of each pool by IP family',
-    [LAN, pool('vast', ['2001:db8::/48']), service('a')],
+    [LAN, buildPoolObject('vast', ['2001:db8::/48']), buildService('a')],
     ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
     [
       ['lan', { used: 1, total: 1 }, null],
@@ -75,7 +80,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
   ],
   [
     'status reports which part of the configuration is stale and the error that causes it',
-    [BAD, l2('lan')],
+    [BAD, buildL2Advertisement('lan')],
     ({ heldBack, warnings }) => [
       heldBack.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
       warnings,
@@ -84,7 +89,12 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
   ],
   [
     'status lists nodes that cannot announce first',
-    [LAN, node('a'), node('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }), node('c')],
+    [
+      LAN,
+      buildNodeObject('a'),
+      buildNodeObject('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }),
+      buildNodeObject('c'),
+    ],
     ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
     [
       ['b', false, true],
@@ -94,7 +104,10 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
   ],
   [
     'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
-    [LAN, ...['a', 'd'].map((name) => core('Node', name, { spec: { unschedulable: true } }, { namespace: '' }))],
+    [
+      LAN,
+      ...['a', 'd'].map((name) => buildCoreObject('Node', name, { spec: { unschedulable: true } }, { namespace: '' })),
+    ],
     ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
     [
       ['d', 'cordoned'],
@@ -102,34 +115,34 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
     ],
   ],
 ]
-for (const [name, objects, part, expected] of ROWS) {
+for (const [name, objects, part, expected] of CASES) {
   test(name, async () => {
-    assert.deepEqual(part(await asked(objects, { speakers: SPEAKERS })), expected)
+    assert.deepEqual(part(await buildStatus(objects, { speakers: SPEAKERS })), expected)
   })
 }
 
 test('status reads GlobalServices only if a local Service belongs to one', async () => {
   const row = { service: 'default/a', address: '192.0.2.10', traffic: 'b', message: 'a is drained' }
-  const around = { globalServices: () => Promise.resolve([row]) }
-  assert.deepEqual((await asked([LAN, service('a')], around)).globalServices, [])
-  const shared = service('a', { 'fleet.metallb.io/address': '192.0.2.10' })
-  assert.deepEqual((await asked([LAN, shared], around)).globalServices, [row])
+  const overrides = { globalServices: () => Promise.resolve([row]) }
+  assert.deepEqual((await buildStatus([LAN, buildService('a')], overrides)).globalServices, [])
+  const shared = buildService('a', { 'fleet.metallb.io/address': '192.0.2.10' })
+  assert.deepEqual((await buildStatus([LAN, shared], overrides)).globalServices, [row])
 })
 
 test('status on a follower names the leader and is built from the cached objects', async () => {
-  const { leads, leader, services, pools } = await asked([LAN, service('a')], {}, true)
+  const { leads, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
   assert.deepEqual([leads, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
   assert.deepEqual(pools[0]?.name, 'lan')
 })
 
 test("the leader's Pod name is parsed from the Lease holder identity", () => {
-  assert.equal(podOf('controller-7d5-x_1b2c_9f'), 'controller-7d5-x')
-  assert.equal(podOf(null), null)
+  assert.equal(getLeaderPodName('controller-7d5-x_1b2c_9f'), 'controller-7d5-x')
+  assert.equal(getLeaderPodName(null), null)
 })
 
-const claims = (ip: string) =>
+const formatConflictMessage = (ip: string) =>
   `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
-const conflict = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
+const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
   metadata: {
     annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),
   },
@@ -140,8 +153,12 @@ const conflict = (name: string, lastTimestamp: string, address = '192.0.2.10') =
 })
 
 test('parseRecentConflicts returns only conflicts that a speaker has reported recently', () => {
-  const events = [conflict('old', '1970-01-01T00:00:00Z'), conflict('new', '1970-01-01T00:04:00Z'), conflict('bad', '')]
-  const found = conflictsIn(events, 300_000)
+  const events = [
+    buildConflictEvent('old', '1970-01-01T00:00:00Z'),
+    buildConflictEvent('new', '1970-01-01T00:04:00Z'),
+    buildConflictEvent('bad', ''),
+  ]
+  const found = parseRecentConflicts(events, 300_000)
   assert.deepEqual(
     found.map(({ service: name }) => name),
     ['default/new'],
@@ -150,36 +167,44 @@ test('parseRecentConflicts returns only conflicts that a speaker has reported re
 
 test("status ignores forged text and other Services' addresses in conflict events that a tenant wrote", async () => {
   const at = '1970-01-01T00:04:00Z'
-  const events = [conflict('a', at, '192.0.2.10: run x'), conflict('b', at), conflict('a', at, '::1')]
-  const conflicts = () => Promise.resolve(conflictsIn([...events, conflict('a', at)], 300_000))
-  const told = (await asked([LAN, service('a'), service('b')], { conflicts })).conflicts
-  assert.deepEqual(told, [
+  const events = [
+    buildConflictEvent('a', at, '192.0.2.10: run x'),
+    buildConflictEvent('b', at),
+    buildConflictEvent('a', at, '::1'),
+  ]
+  const conflicts = () => Promise.resolve(parseRecentConflicts([...events, buildConflictEvent('a', at)], 300_000))
+  const reported = (await buildStatus([LAN, buildService('a'), buildService('b')], { conflicts })).conflicts
+  assert.deepEqual(reported, [
     {
       service: 'default/a',
       address: '192.0.2.10',
-      message: claims('192.0.2.10'),
+      message: formatConflictMessage('192.0.2.10'),
       since: events[0]?.firstTimestamp,
       lastSeen: at,
     },
   ])
 })
 
-const HELD = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null }
-const SILENT = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
-const REFUSED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
-const HOLDINGS: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
+const WITH_ADDRESS = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null }
+const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
+const REJECTED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
+const STATE_CASES: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
   ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'announced'],
   ['no node has reported announcing it yet', {}, [], 'assigned'],
   ['the announcing nodes are unknown', {}, null, 'assigned'],
-  ['its Announced condition is False', { announced: SILENT }, [], 'silent'],
-  ['other clusters serve it', { announced: { ...SILENT, reason: 'clusterWithdrawn' } }, [], 'elsewhere'],
-  ['it keeps its address after a rejected request', { condition: REFUSED }, null, 'refused'],
-  ['it has no address', { ips: [], condition: REFUSED }, null, 'pending'],
+  ['its Announced condition is False', { announced: NOT_ANNOUNCED }, [], 'silent'],
+  ['other clusters serve it', { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } }, [], 'elsewhere'],
+  ['it keeps its address after a rejected request', { condition: REJECTED }, null, 'refused'],
+  ['it has no address', { ips: [], condition: REJECTED }, null, 'pending'],
 ]
-for (const [name, holding, announcers, state] of HOLDINGS) {
+for (const [name, statusFields, announcers, state] of STATE_CASES) {
   test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {
-    const entry = { service: { key: 'default/web' }, held: { ...HELD, ...holding }, object: service('web') }
+    const entry = {
+      service: { key: 'default/web' },
+      current: { ...WITH_ADDRESS, ...statusFields },
+      object: buildService('web'),
+    }
     const all = announcers && new Map([['default/web', announcers]])
-    assert.equal(serviceRow(entry, all).state, state)
+    assert.equal(buildServiceRow(entry, all).state, state)
   })
 }

@@ -15,11 +15,11 @@ export type StoredCertificate = Readonly<Record<(typeof SECRET_KEYS)[number], st
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** Remaining validity at which a certificate is renewed, as in MetalLB. */
-export const REFRESH_MS = 90 * DAY_MS
+export const RENEW_BEFORE_MS = 90 * DAY_MS
 /** Time by which a new certificate's notBefore is backdated, to tolerate clock skew in the cluster. */
-export const BACKDATED_MS = HOUR_MS
+export const CERT_BACKDATE_MS = HOUR_MS
 
-export type Usable = Readonly<{
+export type ServingCertificate = Readonly<{
   identity: Readonly<{ cert: string; key: string }>
   /** PEM of the CA that signed the serving certificate. */
   issuer: string
@@ -29,38 +29,43 @@ export type Usable = Readonly<{
  * Returns the stored serving certificate if it is currently valid for `host`, matches its key and is signed by a stored
  * CA. Returns null otherwise.
  */
-export function usableOf(stored: StoredCertificate, { nowMs, host }: { nowMs: number; host: string }): Usable | null {
+export function findServingCertificate(
+  stored: StoredCertificate,
+  { nowMs, host }: { nowMs: number; host: string },
+): ServingCertificate | null {
   const cert = readCertificate(stored['tls.crt'])
   const key = readKey(stored['tls.key'])
   if (!cert || !key || !cert.checkPrivateKey(key) || !isValidAt(cert, nowMs)) return null
   if (cert.checkHost(host, { subject: 'never' }) === undefined) return null
-  const issuer = authoritiesOf(stored, nowMs).find((authority) => cert.verify(authority.publicKey))
+  const issuer = listValidCas(stored, nowMs).find((ca) => cert.verify(ca.publicKey))
   if (!issuer) return null
   return { identity: { cert: stored['tls.crt'], key: stored['tls.key'] }, issuer: issuer.toString() }
 }
 
 /** Returns whether a new certificate is needed, because the stored one is unusable or it or its CA expires soon. */
-export function isDue(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
-  const usable = usableOf(stored, at)
-  return !usable || [usable.identity.cert, usable.issuer].some((pem) => isEnding(new X509Certificate(pem), at.nowMs))
+export function needsRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
+  const serving = findServingCertificate(stored, at)
+  return (
+    !serving || [serving.identity.cert, serving.issuer].some((pem) => expiresSoon(new X509Certificate(pem), at.nowMs))
+  )
 }
 
 /** Returns the PEM bundle of all stored CAs that are currently valid. */
-export function bundleOf(stored: StoredCertificate, nowMs: number): string {
-  return authoritiesOf(stored, nowMs)
-    .map((authority) => authority.toString())
+export function buildCaBundle(stored: StoredCertificate, nowMs: number): string {
+  return listValidCas(stored, nowMs)
+    .map((ca) => ca.toString())
     .join('')
 }
 
 /** Returns whether a PEM bundle contains the given certificate, ignoring whitespace. */
-export function bundleHas(bundle: string, certificate: string): boolean {
-  return splitPem(bundle).some((pem) => normal(pem) === normal(certificate))
+export function bundleContains(bundle: string, certificate: string): boolean {
+  return splitPem(bundle).some((pem) => normalizePem(pem) === normalizePem(certificate))
 }
 
-function authoritiesOf(stored: StoredCertificate, nowMs: number): X509Certificate[] {
+function listValidCas(stored: StoredCertificate, nowMs: number): X509Certificate[] {
   return splitPem(stored['ca.crt']).flatMap((pem) => {
-    const authority = readCertificate(pem)
-    return authority?.ca && isValidAt(authority, nowMs) ? [authority] : []
+    const ca = readCertificate(pem)
+    return ca?.ca && isValidAt(ca, nowMs) ? [ca] : []
   })
 }
 
@@ -68,14 +73,14 @@ function splitPem(text: string): readonly string[] {
   return text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []
 }
 
-const normal = (pem: string) => pem.replaceAll(/\s/g, '')
+const normalizePem = (pem: string) => pem.replaceAll(/\s/g, '')
 
 function isValidAt({ validFromDate, validToDate }: X509Certificate, nowMs: number): boolean {
   return validFromDate.getTime() <= nowMs && nowMs < validToDate.getTime()
 }
 
-function isEnding({ validToDate }: X509Certificate, nowMs: number): boolean {
-  return validToDate.getTime() - nowMs < REFRESH_MS
+function expiresSoon({ validToDate }: X509Certificate, nowMs: number): boolean {
+  return validToDate.getTime() - nowMs < RENEW_BEFORE_MS
 }
 
 /**

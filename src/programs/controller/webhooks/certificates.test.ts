@@ -4,40 +4,40 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { until } from '../../../../lab/wait.ts'
-import { refused } from '../../../../test/sim/scripted-api.ts'
+import { pollUntil } from '../../../../lab/wait.ts'
+import { createApiError } from '../../../../test/sim/scripted-api.ts'
 import type { KubeApi, KubeRequest } from '../../../kube/api.ts'
-import { makeCertificate } from '../../../lib/certificate.ts'
+import { createSelfSignedCertificate } from '../../../lib/certificate.ts'
 import { type Clock, systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
-import { fieldAt, textAt } from '../../../lib/unchecked.ts'
-import { Certificates } from './certificates.ts'
+import { getNestedField, getNestedString } from '../../../lib/unchecked.ts'
+import { CertRotator } from './certificates.ts'
 
-const PLACE = { name: 'cert', namespace: 'metallb-system' }
+const SECRET_REF = { name: 'cert', namespace: 'metallb-system' }
 const DAY_MS = 86_400_000
 
 /**
  * A fake API server with one initially empty Secret. Its watch delivers each change before the writer receives the
  * response.
  */
-class HastyApi implements KubeApi {
+class EarlyWatchApi implements KubeApi {
   writes = 0
-  refusals = 0
-  #secret = { metadata: { ...PLACE, resourceVersion: '1' }, data: {} }
-  #news = Promise.withResolvers<void>()
-  #heard = Promise.withResolvers<void>()
+  conflicts = 0
+  #secret = { metadata: { ...SECRET_REF, resourceVersion: '1' }, data: {} }
+  #changed = Promise.withResolvers<void>()
+  #delivered = Promise.withResolvers<void>()
 
   async request({ body }: KubeRequest): Promise<unknown> {
     const { resourceVersion } = this.#secret.metadata
-    if (textAt(body, 'metadata', 'resourceVersion') !== resourceVersion) {
-      this.refusals++
-      throw refused('conflict')
+    if (getNestedString(body, 'metadata', 'resourceVersion') !== resourceVersion) {
+      this.conflicts++
+      throw createApiError('conflict')
     }
-    const metadata = { ...PLACE, resourceVersion: String(Number(resourceVersion) + 1) }
-    this.#secret = { metadata, data: Object(fieldAt(body, 'data')) }
-    this.#news.resolve()
-    await this.#heard.promise
-    this.#heard = Promise.withResolvers()
+    const metadata = { ...SECRET_REF, resourceVersion: String(Number(resourceVersion) + 1) }
+    this.#secret = { metadata, data: Object(getNestedField(body, 'data')) }
+    this.#changed.resolve()
+    await this.#delivered.promise
+    this.#delivered = Promise.withResolvers()
     this.writes++
     return this.#secret
   }
@@ -52,11 +52,11 @@ class HastyApi implements KubeApi {
     const ended = new Promise((resolve) => signal?.addEventListener('abort', resolve))
     if (!isSecrets) await ended
     for (;;) {
-      await Promise.race([this.#news.promise, ended])
-      this.#news = Promise.withResolvers()
+      await Promise.race([this.#changed.promise, ended])
+      this.#changed = Promise.withResolvers()
       if (signal?.aborted) return
       yield Buffer.from(`${JSON.stringify({ type: 'MODIFIED', object: this.#secret })}\n`)
-      this.#heard.resolve()
+      this.#delivered.resolve()
     }
   }
 
@@ -64,9 +64,9 @@ class HastyApi implements KubeApi {
 }
 
 /** A clock whose days advance on request, which also fires the certificate's resync timer. */
-class Calendar implements Clock {
+class ManualDayClock implements Clock {
   #days = 0
-  readonly #looks = new Set<() => void>()
+  readonly #resyncTimers = new Set<() => void>()
 
   monotonicMs(): number {
     return systemClock.monotonicMs()
@@ -78,28 +78,28 @@ class Calendar implements Clock {
 
   after(delayMs: number, fire: () => void) {
     if (delayMs < DAY_MS / 2) return systemClock.after(delayMs, fire)
-    this.#looks.add(fire)
-    return { cancel: () => void this.#looks.delete(fire) }
+    this.#resyncTimers.add(fire)
+    return { cancel: () => void this.#resyncTimers.delete(fire) }
   }
 
-  get isQuiet(): boolean {
-    return this.#looks.size > 0
+  get isIdle(): boolean {
+    return this.#resyncTimers.size > 0
   }
 
-  pass(days: number): void {
+  advanceDays(days: number): void {
     this.#days += days
-    for (const fire of this.#looks) fire()
+    for (const fire of this.#resyncTimers) fire()
   }
 }
 
-function keeping(api: KubeApi, clock: Clock): Certificates {
-  return new Certificates({
+function createRotator(api: KubeApi, clock: Clock): CertRotator {
+  return new CertRotator({
     api,
     clock,
     random: Math.random,
     log: createLog('none'),
-    namespace: PLACE.namespace,
-    secretName: PLACE.name,
+    namespace: SECRET_REF.namespace,
+    secretName: SECRET_REF.name,
     host: 'webhooks.metallb-system.svc',
     onIdentity: () => undefined,
     onState: () => undefined,
@@ -108,24 +108,24 @@ function keeping(api: KubeApi, clock: Clock): Certificates {
 }
 
 test('CertRotator renews with a single write when the watch event of the previous write arrived before its response', async () => {
-  const api = new HastyApi()
-  const clock = new Calendar()
-  const certificates = keeping(api, clock)
-  await certificates.start()
-  const isKept = (writes: number) => () => (api.writes + api.refusals >= writes && clock.isQuiet) || undefined
-  await until(isKept(1), () => 'no certificate was created', 20_000)
-  clock.pass(3600)
-  await until(
-    () => api.writes + api.refusals > 1 || undefined,
+  const api = new EarlyWatchApi()
+  const clock = new ManualDayClock()
+  const rotator = createRotator(api, clock)
+  await rotator.start()
+  const isReconciled = (writes: number) => () => (api.writes + api.conflicts >= writes && clock.isIdle) || undefined
+  await pollUntil(isReconciled(1), () => 'no certificate was created', 20_000)
+  clock.advanceDays(3600)
+  await pollUntil(
+    () => api.writes + api.conflicts > 1 || undefined,
     () => 'the certificate was not renewed',
     20_000,
   )
-  await certificates.stop()
-  assert.deepEqual([api.writes, api.refusals], [2, 0])
+  await rotator.stop()
+  assert.deepEqual([api.writes, api.conflicts], [2, 0])
 })
 
 /** Serves a list with the given Secret, and a watch that immediately delivers one event. */
-async function* changedAtOnce(
+async function* streamOneEvent(
   { path, query, signal }: KubeRequest,
   secret: object,
   event: object,
@@ -140,10 +140,10 @@ async function* changedAtOnce(
 }
 
 /** A fake API server on which a Helm-managed Secret is deleted immediately, as by a `helm rollback` to MetalLB 0.13. */
-class DeletedSecret implements KubeApi {
+class DeletedSecretApi implements KubeApi {
   readonly #secret = {
     metadata: {
-      ...PLACE,
+      ...SECRET_REF,
       resourceVersion: '1',
       labels: { 'app.kubernetes.io/managed-by': 'Helm' },
       annotations: { 'meta.helm.sh/release-name': 'metallb' },
@@ -153,34 +153,34 @@ class DeletedSecret implements KubeApi {
 
   async request({ method, body }: KubeRequest): Promise<unknown> {
     await Promise.resolve()
-    if (method !== 'POST') throw refused('conflict')
+    if (method !== 'POST') throw createApiError('conflict')
     this.created ??= body
     return body
   }
 
   stream(request: KubeRequest): AsyncGenerator<Buffer> {
-    return changedAtOnce(request, this.#secret, { type: 'DELETED', object: this.#secret })
+    return streamOneEvent(request, this.#secret, { type: 'DELETED', object: this.#secret })
   }
 
   close(): void {}
 }
 
 test('CertRotator recreates a deleted Secret with its Helm ownership labels and annotations', async () => {
-  const api = new DeletedSecret()
-  const certificates = keeping(api, systemClock)
-  await certificates.start()
-  await until(
+  const api = new DeletedSecretApi()
+  const rotator = createRotator(api, systemClock)
+  await rotator.start()
+  await pollUntil(
     () => api.created ?? undefined,
     () => 'the Secret was not recreated',
     20_000,
   )
-  await certificates.stop()
-  assert.equal(textAt(api.created, 'metadata', 'labels', 'app.kubernetes.io/managed-by'), 'Helm')
-  assert.equal(textAt(api.created, 'metadata', 'annotations', 'meta.helm.sh/release-name'), 'metallb')
+  await rotator.stop()
+  assert.equal(getNestedString(api.created, 'metadata', 'labels', 'app.kubernetes.io/managed-by'), 'Helm')
+  assert.equal(getNestedString(api.created, 'metadata', 'annotations', 'meta.helm.sh/release-name'), 'metallb')
 })
 
 /** A fake API server on which the Secret is emptied while its certificate is being renewed. */
-class EmptiedSecret implements KubeApi {
+class EmptiedSecretApi implements KubeApi {
   readonly #data: object
   written: unknown = null
 
@@ -190,15 +190,15 @@ class EmptiedSecret implements KubeApi {
 
   async request({ body }: KubeRequest): Promise<unknown> {
     await Promise.resolve()
-    if (textAt(body, 'metadata', 'resourceVersion') !== '2') throw refused('conflict')
+    if (getNestedString(body, 'metadata', 'resourceVersion') !== '2') throw createApiError('conflict')
     this.written ??= body
     return body
   }
 
   stream(request: KubeRequest): AsyncGenerator<Buffer> {
-    const secret = { metadata: { ...PLACE, resourceVersion: '1' }, data: this.#data }
-    const emptied = { metadata: { ...PLACE, resourceVersion: '2' }, data: {} }
-    return changedAtOnce(request, secret, { type: 'MODIFIED', object: emptied })
+    const secret = { metadata: { ...SECRET_REF, resourceVersion: '1' }, data: this.#data }
+    const emptied = { metadata: { ...SECRET_REF, resourceVersion: '2' }, data: {} }
+    return streamOneEvent(request, secret, { type: 'MODIFIED', object: emptied })
   }
 
   close(): void {}
@@ -206,16 +206,16 @@ class EmptiedSecret implements KubeApi {
 
 test('CertRotator does not restore a removed private key through an in-flight write', async () => {
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + 80 * DAY_MS }
-  const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames: [] }, validity)
+  const { cert, key } = await createSelfSignedCertificate({ commonName: 'cert', dnsNames: [] }, validity)
   const removed = Buffer.from(key).toString('base64')
-  const api = new EmptiedSecret({ 'ca.crt': Buffer.from(cert).toString('base64'), 'ca.key': removed })
-  const certificates = keeping(api, systemClock)
-  await certificates.start()
-  await until(
+  const api = new EmptiedSecretApi({ 'ca.crt': Buffer.from(cert).toString('base64'), 'ca.key': removed })
+  const rotator = createRotator(api, systemClock)
+  await rotator.start()
+  await pollUntil(
     () => api.written ?? undefined,
     () => 'the Secret stays empty',
     20_000,
   )
-  await certificates.stop()
-  assert.notEqual(textAt(api.written, 'data', 'ca.key'), removed)
+  await rotator.stop()
+  assert.notEqual(getNestedString(api.written, 'data', 'ca.key'), removed)
 })

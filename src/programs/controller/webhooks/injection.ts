@@ -5,50 +5,56 @@
  * configurations.
  */
 import { randomBytes } from 'node:crypto'
-import { CUSTOM_RESOURCE_DEFINITIONS, type Resource, resourceOf } from '../../../kube/resource.ts'
+import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../../kube/resource.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
-import { bundleHas } from './certificate-state.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../../lib/unchecked.ts'
+import { bundleContains } from './certificate-state.ts'
 
-export const WEBHOOK_CONFIGURATIONS: Resource = {
-  ...resourceOf('admissionregistration.k8s.io/v1', 'validatingwebhookconfigurations', 'ValidatingWebhookConfiguration'),
+export const WEBHOOK_CONFIGURATIONS: ApiResource = {
+  ...defineResource(
+    'admissionregistration.k8s.io/v1',
+    'validatingwebhookconfigurations',
+    'ValidatingWebhookConfiguration',
+  ),
   namespaced: false,
 }
 /** Names of the webhook configuration and the CRD with a conversion webhook, the same as in MetalLB. */
-export const CONFIGURATION_NAME = 'metallb-webhook-configuration'
-export const CRD_NAME = 'bgppeers.metallb.io'
+export const WEBHOOK_CONFIGURATION_NAME = 'metallb-webhook-configuration'
+export const BGP_PEER_CRD_NAME = 'bgppeers.metallb.io'
 /**
  * The webhook whose URL path is secret. It has `failurePolicy: Ignore`, because with any other policy an error message
  * would reveal the path.
  */
-const COMPARISON = 'comparisonwebhook.metallb.io'
+const COMPARISON_WEBHOOK_NAME = 'comparisonwebhook.metallb.io'
 
 /**
  * Returns the secret URL path in the webhook configuration, which only API servers and administrators know, or null if
  * none is set.
  */
-export function secretPathIn(configuration: KubeObject | undefined): string | null {
-  const comparison = listAt(configuration, 'webhooks').find((webhook) => textAt(webhook, 'name') === COMPARISON)
-  const path = textAt(comparison, 'clientConfig', 'service', 'path')
+export function parseSecretPath(configuration: KubeObject | undefined): string | null {
+  const comparison = getNestedList(configuration, 'webhooks').find(
+    (webhook) => getNestedString(webhook, 'name') === COMPARISON_WEBHOOK_NAME,
+  )
+  const path = getNestedString(comparison, 'clientConfig', 'service', 'path')
   return /^\/[0-9a-f]{32}$/.test(path) ? path : null
 }
 
 /** Returns whether the caBundle of every webhook in a webhook configuration or CRD contains the given CA. */
-export function trusts(object: KubeObject, authority: string): boolean {
-  const bundles = callsIn(object).map((call) => textAt(call, 'clientConfig', 'caBundle'))
-  return bundles.every((caBundle) => bundleHas(Buffer.from(caBundle, 'base64').toString(), authority))
+export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
+  const bundles = listWebhooks(object).map((webhook) => getNestedString(webhook, 'clientConfig', 'caBundle'))
+  return bundles.every((caBundle) => bundleContains(Buffer.from(caBundle, 'base64').toString(), ca))
 }
 
 /**
  * Builds a strategic merge patch that sets `bundle` wherever the caBundle differs, together with a new secret path.
  * Returns null if nothing needs to change. Pass '' if the bundles are managed externally.
  */
-export function injectionOf(object: KubeObject, bundle: string): object | null {
+export function buildCaInjectionPatch(object: KubeObject, bundle: string): object | null {
   const caBundle = Buffer.from(bundle).toString('base64')
-  const changes = callsIn(object).flatMap((call) => {
-    const name = textAt(call, 'name')
-    const isNew = bundle !== '' && textAt(call, 'clientConfig', 'caBundle') !== caBundle
-    const needsPath = name === COMPARISON && (isNew || secretPathIn(object) === null)
+  const changes = listWebhooks(object).flatMap((webhook) => {
+    const name = getNestedString(webhook, 'name')
+    const isNew = bundle !== '' && getNestedString(webhook, 'clientConfig', 'caBundle') !== caBundle
+    const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseSecretPath(object) === null)
     const path = needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }
     return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
   })
@@ -60,11 +66,11 @@ export function injectionOf(object: KubeObject, bundle: string): object | null {
 }
 
 /** Returns the webhooks of a webhook configuration or CRD. A CRD has one only if its conversion strategy is Webhook. */
-function callsIn({ kind, spec, ...object }: KubeObject): readonly unknown[] {
-  if (kind !== CUSTOM_RESOURCE_DEFINITIONS.kind) return listAt(object, 'webhooks')
-  const isWebhook = fieldAt(spec, 'conversion', 'strategy') === 'Webhook'
-  return isWebhook ? [fieldAt(spec, 'conversion', 'webhook')] : []
+function listWebhooks({ kind, spec, ...object }: KubeObject): readonly unknown[] {
+  if (kind !== CUSTOM_RESOURCE_DEFINITIONS.kind) return getNestedList(object, 'webhooks')
+  const isWebhook = getNestedField(spec, 'conversion', 'strategy') === 'Webhook'
+  return isWebhook ? [getNestedField(spec, 'conversion', 'webhook')] : []
 }
 
 /** Name of the invalid object that the controller creates as a dry run to probe the webhooks. */
-export const TRIAL_NAME = 'metallb-doctor'
+export const WEBHOOK_PROBE_OBJECT_NAME = 'metallb-doctor'

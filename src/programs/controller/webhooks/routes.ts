@@ -1,58 +1,63 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isDeepStrictEqual } from 'node:util'
-import { type Occupied, overlapWarnings } from '../../../advice/warnings/overlaps.ts'
+import { type InfrastructureAddresses, lintPoolOverlaps } from '../../../advice/warnings/overlaps.ts'
 import type { WebhookRoute } from '../../../kube/admission.ts'
 import type {
+  AdmissionDecision,
   AdmissionRequest,
-  AdmissionVerdict,
-  Conversion,
   ConversionRequest,
+  ConversionResult,
 } from '../../../kube/admission-review.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import { IP_ADDRESS_POOLS, SERVICES } from '../../../kube/resource.ts'
 import type { Log } from '../../../lib/log.ts'
-import { type KubeObject, RESERVATION } from '../../../lib/object.ts'
-import type { Compute } from '../../../lib/turns.ts'
+import { type KubeObject, RESERVATION_KIND } from '../../../lib/object.ts'
+import type { ScheduleWork } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
-import { unknownAnnotations } from '../../../model/annotations.ts'
-import { convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
-import { admit, describe } from './admit.ts'
-import { TRIAL_NAME } from './injection.ts'
-import type { ObjectChange } from './losses.ts'
-import { RULES, type Rule } from './rules.ts'
+import { findUnknownAnnotations } from '../../../model/annotations.ts'
+import { convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
+import { formatAdmissionProblem, reviewAdmissionRequest } from './admit.ts'
+import { WEBHOOK_PROBE_OBJECT_NAME } from './injection.ts'
+import type { ConfigObjectChange } from './losses.ts'
+import { ADMISSION_RULES, type AdmissionRule } from './rules.ts'
 
-type Context = Readonly<{
+type WebhookRouteDeps = Readonly<{
   api: KubeApi
   namespace: string
   log: Log
-  losses(change: ObjectChange): readonly string[]
-  reservation?: (object: KubeObject) => AdmissionVerdict
-  occupied?: () => Promise<Occupied>
+  getImpactWarnings(change: ConfigObjectChange): readonly string[]
+  validateReservation?: (object: KubeObject) => AdmissionDecision
+  getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
 
 /**
  * Returns the webhook handler for a URL path. On the secret path, which only API servers know, objects are validated
  * against other objects. Any other path, including MetalLB's, validates an object only in isolation.
  */
-export function routeOf(path: string, isSecret: boolean, context: Context): WebhookRoute {
-  if (path === '/convert') return { review: 'conversion', decide: convert }
+export function createWebhookRoute(path: string, isSecretPath: boolean, context: WebhookRouteDeps): WebhookRoute {
+  if (path === '/convert') return { review: 'conversion', decide: convertBgpPeers }
   const { api, namespace, log } = context
-  const decide = async (request: AdmissionRequest, compute: Compute): Promise<AdmissionVerdict> => {
+  const decide = async (request: AdmissionRequest, compute: ScheduleWork): Promise<AdmissionDecision> => {
     const { object, oldObject } = request
     const kind = (object ?? oldObject)?.kind
-    if (object && kind === SERVICES.kind) return await warnOfAnnotations(object, compute)
-    const { reservation } = context
-    if (object && kind === RESERVATION && isSecret && reservation) return await compute(() => reservation(object))
-    const rule = RULES.find(({ resource }) => resource.kind === kind)
-    if (!rule) return { refusal: null, warnings: [] }
-    const { refusal, warnings } = await admit(rule, request, { api: isSecret ? api : null, namespace, compute })
-    if (!isSecret) return { refusal, warnings }
-    const overlaps = refusal ? [] : await warningsOfOverlap(request, context, compute)
-    const losses = refusal ? [] : await compute(() => warningsOfLoss(request, context))
-    const verdict = { refusal, warnings: [...warnings, ...overlaps, ...losses] }
-    report(log, { rule, request, verdict })
-    return verdict
+    if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
+    const { validateReservation } = context
+    if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation)
+      return await compute(() => validateReservation(object))
+    const rule = ADMISSION_RULES.find(({ resource }) => resource.kind === kind)
+    if (!rule) return { denial: null, warnings: [] }
+    const { denial, warnings } = await reviewAdmissionRequest(rule, request, {
+      api: isSecretPath ? api : null,
+      namespace,
+      compute,
+    })
+    if (!isSecretPath) return { denial, warnings }
+    const overlaps = denial ? [] : await listOverlapWarnings(request, context, compute)
+    const impacts = denial ? [] : await compute(() => listImpactWarnings(request, context))
+    const decision = { denial, warnings: [...warnings, ...overlaps, ...impacts] }
+    logDecision(log, { rule, request, decision })
+    return decision
   }
   return { review: 'admission', decide }
 }
@@ -61,36 +66,39 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
  * Returns warnings about unknown annotations and never denies a Service. The API server calls this only for Services
  * that have such an annotation.
  */
-async function warnOfAnnotations({ metadata }: KubeObject, compute: Compute): Promise<AdmissionVerdict> {
-  const unknown = await compute(() => unknownAnnotations(metadata, WARNED))
-  return { refusal: null, warnings: unknown.map(({ message }) => message) }
+async function checkServiceAnnotations({ metadata }: KubeObject, compute: ScheduleWork): Promise<AdmissionDecision> {
+  const unknown = await compute(() => findUnknownAnnotations(metadata, MAX_WARNINGS))
+  return { denial: null, warnings: unknown.map(({ message }) => message) }
 }
 
 /** Returns warnings for the addresses of a pool that something else uses. The pool is still admitted. */
-async function warningsOfOverlap(
+async function listOverlapWarnings(
   { object }: AdmissionRequest,
-  { namespace, occupied }: Context,
-  compute: Compute,
+  { namespace, getExcludedAddresses }: WebhookRouteDeps,
+  compute: ScheduleWork,
 ): Promise<readonly string[]> {
-  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !occupied) return []
-  const around = await occupied()
+  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses)
+    return []
+  const excluded = await getExcludedAddresses()
   return await compute(() => {
     const structure = validateStructure(object)
-    return structure.ok ? Array.from(overlapWarnings(structure.object, around).take(WARNED), describe) : []
+    return structure.ok
+      ? Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
+      : []
   })
 }
 
-function warningsOfLoss({ object, oldObject }: AdmissionRequest, context: Context): readonly string[] {
-  const [old, fresh] = [oldObject, object].map((one) => one && validateStructure(one))
-  if (!old?.ok || fresh?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
-  return context.losses({ old: old.object, fresh: fresh?.object ?? null })
+function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
+  const [old, updated] = [oldObject, object].map((one) => one && validateStructure(one))
+  if (!old?.ok || updated?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+  return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
 
 /** Maximum number of warnings of one kind; further ones usually have the same cause. */
-const WARNED = 10
+const MAX_WARNINGS = 10
 
 /** Converts BGPPeers between v1beta1 and v1beta2. */
-function convert({ desiredApiVersion, objects }: ConversionRequest): Conversion {
+function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): ConversionResult {
   const version = VERSIONS.find((known) => known === desiredApiVersion)
   if (version === undefined) {
     return {
@@ -98,29 +106,29 @@ function convert({ desiredApiVersion, objects }: ConversionRequest): Conversion 
       message: `BGPPeer has no version ${desiredApiVersion.slice(0, 64)}, only ${VERSIONS.join(', ')}`,
     }
   }
-  const stranger = objects.find(({ apiVersion, kind }) => {
+  const unsupported = objects.find(({ apiVersion, kind }) => {
     return kind !== 'BGPPeer' || !VERSIONS.some((known) => known === apiVersion)
   })
-  if (stranger) return { ok: false, message: `only BGPPeers of ${VERSIONS.join(', ')} are converted` }
-  return { ok: true, objects: objects.map((object) => convertPeer(object, version)) }
+  if (unsupported) return { ok: false, message: `only BGPPeers of ${VERSIONS.join(', ')} are converted` }
+  return { ok: true, objects: objects.map((object) => convertBgpPeer(object, version)) }
 }
 
 const VERSIONS = [PEER_V1BETA1, PEER_V1BETA2] as const
 
-type Decided = Readonly<{ rule: Rule; request: AdmissionRequest; verdict: AdmissionVerdict }>
+type ReviewRecord = Readonly<{ rule: AdmissionRule; request: AdmissionRequest; decision: AdmissionDecision }>
 
 /**
  * Logs an admission decision. Denials and all decisions on BGP objects are logged, because users search for them; the
  * rest only at debug level.
  */
-function report(log: Log, { rule, request, verdict }: Decided): void {
+function logDecision(log: Log, { rule, request, decision }: ReviewRecord): void {
   const { object, oldObject, operation } = request
   const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
   // The webhook probe runs every 10 s while the UI is open.
-  if (name === TRIAL_NAME && rule.resource.kind === 'Community') return
-  const what = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
+  if (name === WEBHOOK_PROBE_OBJECT_NAME && rule.resource.kind === 'Community') return
+  const fields = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
   const subject = rule.isBgp ? 'bgp object' : 'object'
-  if (verdict.refusal) log.warn(`${subject} refused`, { ...what, error: verdict.refusal.message })
-  else if (rule.isBgp) log.info(`${subject} admitted`, what)
-  else log.debug?.(`${subject} admitted`, what)
+  if (decision.denial) log.warn(`${subject} refused`, { ...fields, error: decision.denial.message })
+  else if (rule.isBgp) log.info(`${subject} admitted`, fields)
+  else log.debug?.(`${subject} admitted`, fields)
 }

@@ -11,11 +11,11 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
 import type { KubeApi } from '../../../kube/api.ts'
-import { makeCertificate } from '../../../lib/certificate.ts'
+import { createSelfSignedCertificate } from '../../../lib/certificate.ts'
 import { systemClock } from '../../../lib/clock.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { createLog } from '../../../lib/log.ts'
-import { Readiness } from '../../listeners/readiness.ts'
+import { ReadinessChecks } from '../../listeners/readiness.ts'
 import { startWebhooks, type WebhooksOptions } from './webhooks.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'webhooks-'))
@@ -23,24 +23,29 @@ after(() => rmSync(directory, { recursive: true }))
 const period = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
 
 async function writeCertificate(): Promise<void> {
-  const { cert, key } = await makeCertificate({ commonName: 'somebody', dnsNames: ['localhost'] }, period)
+  const { cert, key } = await createSelfSignedCertificate({ commonName: 'somebody', dnsNames: ['localhost'] }, period)
   writeFileSync(join(directory, 'tls.key'), key)
   writeFileSync(join(directory, 'tls.crt'), cert)
 }
 
-const nobody: KubeApi = {
+const unusedApi: KubeApi = {
   request: () => Promise.reject(new Error('unexpected API request')),
   async *stream() {},
   close() {},
 }
 
-function optionsOf(readiness: Readiness, port = 0): WebhooksOptions {
-  const common = { api: nobody, log: createLog('none'), clock: systemClock, random: Math.random }
-  const place = { namespace: 'metallb-system', host: '127.0.0.1', port, tls: { minVersion: 'TLSv1.2' } } as const
-  return { ...common, ...place, certificate: { directory }, readiness, losses: () => [] }
+function buildOptions(readiness: ReadinessChecks, port = 0): WebhooksOptions {
+  const common = { api: unusedApi, log: createLog('none'), clock: systemClock, random: Math.random }
+  const serverOptions = {
+    namespace: 'metallb-system',
+    host: '127.0.0.1',
+    port,
+    tls: { minVersion: 'TLSv1.2' },
+  } as const
+  return { ...common, ...serverOptions, certificate: { directory }, readiness, getImpactWarnings: () => [] }
 }
 
-async function serialOf(port: number): Promise<string> {
+async function fetchSerialNumber(port: number): Promise<string> {
   const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false })
   await once(socket, 'secureConnect')
   const { serialNumber } = socket.getPeerCertificate()
@@ -49,39 +54,39 @@ async function serialOf(port: number): Promise<string> {
 }
 
 test('webhook server reports why it is not ready until the certificate directory has a certificate', async () => {
-  const readiness = new Readiness()
-  const webhooks = await startWebhooks(optionsOf(readiness))
-  assert.deepEqual([webhooks.ready(), webhooks.expiresAtMs()], [false, null])
+  const readiness = new ReadinessChecks()
+  const webhooks = await startWebhooks(buildOptions(readiness))
+  assert.deepEqual([webhooks.isReady(), webhooks.expiresAtMs()], [false, null])
   assert.match(readiness.describe(), new RegExp(`^\\[-\\]webhooks the certificate in ${directory} cannot be used: `))
   await writeCertificate()
-  for (let tries = 0; tries < 100 && !webhooks.ready(); tries++) await sleep(50)
-  assert.deepEqual([webhooks.ready(), readiness.ready], [true, true])
+  for (let tries = 0; tries < 100 && !webhooks.isReady(); tries++) await sleep(50)
+  assert.deepEqual([webhooks.isReady(), readiness.ready], [true, true])
   const wholeSeconds = Math.floor(period.notAfterMs / 1000) * 1000
   assert.equal(webhooks.expiresAtMs(), wholeSeconds)
-  assert.notEqual(await serialOf(webhooks.port), '')
+  assert.notEqual(await fetchSerialNumber(webhooks.port), '')
   await webhooks.close()
 })
 
 test('webhook server serves the certificate from a directory immediately and reloads it on change', async () => {
   await writeCertificate()
-  const readiness = new Readiness()
-  const webhooks = await startWebhooks(optionsOf(readiness))
-  assert.deepEqual([webhooks.ready(), readiness.describe()], [true, '[+]webhooks ok\n'])
-  const before = await serialOf(webhooks.port)
+  const readiness = new ReadinessChecks()
+  const webhooks = await startWebhooks(buildOptions(readiness))
+  assert.deepEqual([webhooks.isReady(), readiness.describe()], [true, '[+]webhooks ok\n'])
+  const before = await fetchSerialNumber(webhooks.port)
   await writeCertificate()
   let serial = before
   for (let tries = 0; tries < 100 && serial === before; tries++) {
     await sleep(50)
-    serial = await serialOf(webhooks.port)
+    serial = await fetchSerialNumber(webhooks.port)
   }
   assert.notEqual(serial, before)
   await webhooks.close()
 })
 
 test('startWebhooks throws an OperationalError that names the port if it is in use', async () => {
-  const first = await startWebhooks(optionsOf(new Readiness()))
-  await assert.rejects(startWebhooks(optionsOf(new Readiness(), first.port)), (thrown) => {
-    return thrown instanceof Fault && thrown.message.includes(String(first.port))
+  const first = await startWebhooks(buildOptions(new ReadinessChecks()))
+  await assert.rejects(startWebhooks(buildOptions(new ReadinessChecks(), first.port)), (error) => {
+    return error instanceof OperationalError && error.message.includes(String(first.port))
   })
   await first.close()
 })

@@ -2,26 +2,26 @@
 /** Runs the admission and conversion webhooks of one replica: the HTTPS server, its certificate and its readiness. */
 
 import { X509Certificate } from 'node:crypto'
-import type { Occupied } from '../../../advice/warnings/overlaps.ts'
-import { AdmissionServer } from '../../../kube/admission.ts'
-import type { AdmissionVerdict } from '../../../kube/admission-review.ts'
+import type { InfrastructureAddresses } from '../../../advice/warnings/overlaps.ts'
+import { WebhookServer } from '../../../kube/admission.ts'
+import type { AdmissionDecision } from '../../../kube/admission-review.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { holdBackRushes } from '../../../os/rush.ts'
-import { followCertificate } from '../../listeners/certificate.ts'
-import type { Readiness } from '../../listeners/readiness.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { limitAcceptRate } from '../../../os/rush.ts'
+import { watchCertificateDirectory } from '../../listeners/certificate.ts'
+import type { ReadinessChecks } from '../../listeners/readiness.ts'
 import type { TlsSettings } from '../../listeners/tls-settings.ts'
-import type { Usable } from './certificate-state.ts'
-import { Certificates } from './certificates.ts'
-import type { ObjectChange } from './losses.ts'
-import { routeOf } from './routes.ts'
+import type { ServingCertificate } from './certificate-state.ts'
+import { CertRotator } from './certificates.ts'
+import type { ConfigObjectChange } from './losses.ts'
+import { createWebhookRoute } from './routes.ts'
 
 /** Port of the webhook server, to which the webhook Service in the manifests forwards. */
 export const WEBHOOK_PORT = 9443
-const CONDITION = 'webhooks'
+const READINESS_CONDITION = 'webhooks'
 
 export type WebhooksOptions = Readonly<{
   api: KubeApi
@@ -43,19 +43,19 @@ export type WebhooksOptions = Readonly<{
   /** Address to listen on; defaults to all addresses. */
   host?: string
   /** The readiness check to which the condition `webhooks` is added. */
-  readiness: Readiness
+  readiness: ReadinessChecks
   /** Returns warnings about what running Services would lose through a change. */
-  losses: (change: ObjectChange) => readonly string[]
+  getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
   /** Returns the admission decision for an AddressReservation. */
-  reservation?: (object: KubeObject) => AdmissionVerdict
+  validateReservation?: (object: KubeObject) => AdmissionDecision
   /** Returns the addresses and networks that no pool should contain. */
-  occupied?: () => Promise<Occupied>
+  getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
 
 export interface Webhooks {
   readonly port: number
   /** Returns whether the webhooks are serving a certificate that the API server trusts. */
-  ready(): boolean
+  isReady(): boolean
   /**
    * Returns the expiry of the serving certificate in milliseconds since the Unix epoch, or null while there is none.
    */
@@ -70,71 +70,77 @@ export interface Webhooks {
  */
 export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks> {
   const { tls, port, host, readiness, log } = options
-  readiness.waitFor(CONDITION, 'there is no certificate yet')
+  readiness.markNotReady(READINESS_CONDITION, 'there is no certificate yet')
   let secretPath: string | null = null
-  const server = new AdmissionServer({
-    routeOf: (path) => routeOf(path, path === secretPath, options),
+  const server = new WebhookServer({
+    getRoute: (path) => createWebhookRoute(path, path === secretPath, options),
     identity: null,
     tls,
     port,
     ...(host !== undefined && { host }),
-    prepare: holdBackRushes,
+    prepare: limitAcceptRate,
     onFailure: ({ status, message }) => {
       // Client errors are logged at debug level, because any client can send an invalid request.
-      const say = status < 500 ? log.debug : log.warn
-      say?.(`a webhook call was answered with status ${status}`, { error: message })
+      const logAtLevel = status < 500 ? log.debug : log.warn
+      logAtLevel?.(`a webhook call was answered with status ${status}`, { error: message })
     },
   })
   let isReady = false
-  const report = (missing: string | null) => {
-    if (isReady !== (missing === null)) log.info(missing === null ? 'webhooks are ready' : 'webhooks are not ready', {})
-    isReady = missing === null
-    if (missing === null) readiness.met(CONDITION)
-    else readiness.waitFor(CONDITION, missing)
+  const reportReadiness = (notReadyReason: string | null) => {
+    if (isReady !== (notReadyReason === null))
+      log.info(notReadyReason === null ? 'webhooks are ready' : 'webhooks are not ready', {})
+    isReady = notReadyReason === null
+    if (notReadyReason === null) readiness.markReady(READINESS_CONDITION)
+    else readiness.markNotReady(READINESS_CONDITION, notReadyReason)
   }
-  const chosen = await server.listen()
+  const boundPort = await server.listen()
   let expiresAtMs: number | null = null
-  const onIdentity = (identity: Usable['identity']) => {
-    server.useIdentity(identity)
+  const onIdentity = (identity: ServingCertificate['identity']) => {
+    server.setCertificate(identity)
     expiresAtMs = new X509Certificate(identity.cert).validToDate.getTime()
   }
   const onSecretPath = (path: string | null) => void (secretPath = path)
-  const keeper = keepCertificate(options, { onIdentity, report, onSecretPath })
-  log.debug?.(`webhooks listen on port ${chosen}`)
+  const certificateSource = startCertificateSource(options, { onIdentity, reportReadiness, onSecretPath })
+  log.debug?.(`webhooks listen on port ${boundPort}`)
   const close = async () => {
-    await keeper.stop()
+    await certificateSource.stop()
     await server.close()
   }
-  return { port: chosen, ready: () => isReady, expiresAtMs: () => expiresAtMs, close }
+  return { port: boundPort, isReady: () => isReady, expiresAtMs: () => expiresAtMs, close }
 }
 
 type Listeners = Readonly<{
-  onIdentity(identity: Usable['identity']): void
+  onIdentity(identity: ServingCertificate['identity']): void
   onSecretPath(path: string | null): void
-  report(missing: string | null): void
+  reportReadiness(notReadyReason: string | null): void
 }>
 
-type Keeper = Readonly<{ stop(): Promise<void> }>
+type CertificateSource = Readonly<{ stop(): Promise<void> }>
 
-function keepCertificate(options: WebhooksOptions, listeners: Listeners): Keeper {
+function startCertificateSource(options: WebhooksOptions, listeners: Listeners): CertificateSource {
   const { certificate, namespace } = options
-  const { onIdentity, onSecretPath, report } = listeners
-  const isForeign = 'directory' in certificate
-  const following = isForeign
-    ? followCertificate({ ...options, directory: certificate.directory, onChange: onIdentity, onState: report })
+  const { onIdentity, onSecretPath, reportReadiness } = listeners
+  const isExternal = 'directory' in certificate
+  const watcher = isExternal
+    ? watchCertificateDirectory({
+        ...options,
+        directory: certificate.directory,
+        onChange: onIdentity,
+        onState: reportReadiness,
+      })
     : null
-  const certificates = new Certificates({
+  const rotator = new CertRotator({
     ...options,
-    secretName: isForeign ? '' : certificate.secretName,
-    host: isForeign ? '' : `${certificate.serviceName}.${namespace}.svc`,
+    secretName: isExternal ? '' : certificate.secretName,
+    host: isExternal ? '' : `${certificate.serviceName}.${namespace}.svc`,
     onIdentity,
-    onState: isForeign ? () => undefined : report,
+    onState: isExternal ? () => undefined : reportReadiness,
     onSecretPath,
   })
-  supervise('following the certificate of the webhooks', certificates.start())
+  runInBackground('following the certificate of the webhooks', rotator.start())
   const stop = async () => {
-    following?.close()
-    await certificates.stop()
+    watcher?.close()
+    await rotator.stop()
   }
   return { stop }
 }

@@ -2,96 +2,97 @@
 /** Publishes the serving clusters of each GlobalService to the HAProxy Pods. */
 import { isDeepStrictEqual } from 'node:util'
 import {
-  type BalancerPort,
-  balancerCommands,
-  type Destinations,
-  deadlineCommands,
+  type BackendTargets,
+  buildDeadlineCommands,
+  buildHaproxyCommands,
+  type HaproxyBackend,
 } from '../../../fleet/balancer-port.ts'
-import type { ServiceProblem } from '../../../fleet/service-problems.ts'
+import type { GlobalServiceProblem } from '../../../fleet/service-problems.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Publisher } from '../publisher.ts'
-import type { ControlPort } from '../servers/control-port.ts'
-import { Fillers, type Servers } from '../servers/fillers.ts'
-import { Haproxy } from './haproxy.ts'
+import type { TrafficPublisher } from '../publisher.ts'
+import type { ControlPortClient } from '../servers/control-port.ts'
+import { PodSyncerSet, type ServerPodSource } from '../servers/fillers.ts'
+import { HaproxySyncer } from './haproxy.ts'
 
-type BalancerOptions = Readonly<{
-  servers: Servers
+type HaproxyPublisherOptions = Readonly<{
+  servers: ServerPodSource
   clock: Clock
   log: Log
   /** Called when HAProxy's runtime API starts or stops failing. */
   onChange(): void
 }>
 
-const NOTHING: Destinations = { members: [], targets: [] }
+const NO_TARGETS: BackendTargets = { members: [], targets: [] }
 
 /** Keeps the backends of all HAProxy Pods pointed at the serving clusters. */
-export class Balancer implements Publisher {
-  readonly #options: BalancerOptions
+export class HaproxyPublisher implements TrafficPublisher {
+  readonly #options: HaproxyPublisherOptions
   /** Desired targets, keyed by the `namespace/name` of the GlobalService. */
-  readonly #decided = new Map<string, Destinations>()
+  readonly #desired = new Map<string, BackendTargets>()
   /** Backends as last read from HAProxy, or null before the first read. */
-  #ports: readonly BalancerPort[] | null = null
-  readonly #fillers: Fillers<Haproxy>
+  #backends: readonly HaproxyBackend[] | null = null
+  readonly #syncers: PodSyncerSet<HaproxySyncer>
   /** Names of the backends whose GlobalService does not exist. */
-  #idle: ReadonlySet<string> = new Set()
+  #orphanedBackends: ReadonlySet<string> = new Set()
 
-  constructor(options: BalancerOptions) {
+  constructor(options: HaproxyPublisherOptions) {
     this.#options = options
-    const commandsFor = (ports: readonly BalancerPort[]) => this.#commandsFor(ports)
-    const deadlinesFor = (ports: readonly BalancerPort[]) =>
-      ports.flatMap((port) => deadlineCommands(port, this.#decided.get(port.service) ?? NOTHING))
-    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor, deadlinesFor })
-    this.#fillers = new Fillers({ ...options, open, onChange: () => this.#tell() })
+    const buildCommands = (backends: readonly HaproxyBackend[]) => this.#buildCommands(backends)
+    const buildDeadlines = (backends: readonly HaproxyBackend[]) =>
+      backends.flatMap((port) => buildDeadlineCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
+    const createSyncer = (port: ControlPortClient) =>
+      new HaproxySyncer({ ...options, port, buildCommands, buildDeadlines })
+    this.#syncers = new PodSyncerSet({ ...options, createSyncer, onChange: () => this.#reportSyncState() })
   }
 
   /**
    * Sets the desired targets of a GlobalService. HAProxy keeps its current servers if the GlobalService is deleted:
    * only removing the port from its configuration ends the service.
    */
-  take(key: string, outcome: Destinations | null): void {
-    const decided = outcome && { members: outcome.members, targets: outcome.targets }
-    if (isDeepStrictEqual(this.#decided.get(key) ?? null, decided)) return
-    if (decided) this.#decided.set(key, decided)
-    else this.#decided.delete(key)
-    for (const haproxy of this.#fillers.all) haproxy.wake()
+  publish(key: string, evaluation: BackendTargets | null): void {
+    const desired = evaluation && { members: evaluation.members, targets: evaluation.targets }
+    if (isDeepStrictEqual(this.#desired.get(key) ?? null, desired)) return
+    if (desired) this.#desired.set(key, desired)
+    else this.#desired.delete(key)
+    for (const haproxy of this.#syncers.all) haproxy.wake()
   }
 
-  problemOf(key: string): ServiceProblem | null {
-    const isBalanced = this.#ports?.some(({ service }) => service === key) ?? true
-    return isBalanced ? this.#problem() : null
+  getProblem(key: string): GlobalServiceProblem | null {
+    const isBalanced = this.#backends?.some(({ service }) => service === key) ?? true
+    return isBalanced ? this.#getSyncProblem() : null
   }
 
   close(): void {
-    this.#fillers.close()
+    this.#syncers.close()
   }
 
-  #commandsFor(ports: readonly BalancerPort[]): readonly string[] {
-    this.#ports = ports
-    this.#sayIdle(ports)
-    return ports.flatMap((port) => balancerCommands(port, this.#decided.get(port.service) ?? NOTHING))
+  #buildCommands(backends: readonly HaproxyBackend[]): readonly string[] {
+    this.#backends = backends
+    this.#warnOrphanedBackends(backends)
+    return backends.flatMap((port) => buildHaproxyCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
   }
 
-  #sayIdle(ports: readonly BalancerPort[]): void {
-    if (this.#decided.size === 0) return // The first reconcile may not have run yet.
-    const idle = ports.filter(({ service }) => !this.#decided.has(service))
-    for (const { name, service } of idle) {
-      if (this.#idle.has(name)) continue
+  #warnOrphanedBackends(backends: readonly HaproxyBackend[]): void {
+    if (this.#desired.size === 0) return // The first reconcile may not have run yet.
+    const orphaned = backends.filter(({ service }) => !this.#desired.has(service))
+    for (const { name, service } of orphaned) {
+      if (this.#orphanedBackends.has(name)) continue
       const port = name.split(':', 1)[0]
       this.#options.log.warn(`port ${port} of the balancer leads to a GlobalService that does not exist`, { service })
     }
-    this.#idle = new Set(idle.map(({ name }) => name))
+    this.#orphanedBackends = new Set(orphaned.map(({ name }) => name))
   }
 
-  #problem(): ServiceProblem | null {
-    const { complaint } = this.#fillers
-    const message = `HAProxy takes no orders, and goes on with those it had: ${complaint}`
-    return complaint === '' ? null : { code: 'balancerUnreachable', message }
+  #getSyncProblem(): GlobalServiceProblem | null {
+    const { persistentFailure } = this.#syncers
+    const message = `HAProxy takes no orders, and goes on with those it had: ${persistentFailure}`
+    return persistentFailure === '' ? null : { code: 'balancerUnreachable', message }
   }
 
-  #tell(): void {
+  #reportSyncState(): void {
     const { log, onChange } = this.#options
-    const problem = this.#problem()
+    const problem = this.#getSyncProblem()
     if (problem) log.warn(problem.message, { code: problem.code })
     else log.info('HAProxy takes orders again')
     onChange()

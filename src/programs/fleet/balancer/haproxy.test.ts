@@ -4,20 +4,20 @@ import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { Haproxy } from './haproxy.ts'
+import { HaproxySyncer } from './haproxy.ts'
 
 /** Runs one sync against a fake Pod that responds with these chunks. Returns the lines sent and the failure. */
-async function fill(chunks: readonly Buffer[]) {
+async function runSync(chunks: readonly Buffer[]) {
   const [clock, sent] = [new SimClock(), new Array<string>()]
   const open = async () => {
     const socket = Object.assign(new Socket(), { write: (line: string) => sent.push(line) > 0, _read() {} })
     for (const chunk of [...chunks, null]) socket.push(chunk)
     return socket
   }
-  const haproxy = new Haproxy({
+  const haproxy = new HaproxySyncer({
     port: { open },
-    commandsFor: (ports) => ports.map(({ name }) => `fill ${name}`),
-    deadlinesFor: (ports) => ports.map(({ name }) => `deadline ${name}`),
+    buildCommands: (backends) => backends.map(({ name }) => `fill ${name}`),
+    buildDeadlines: (backends) => backends.map(({ name }) => `deadline ${name}`),
     clock,
     log: { error() {}, warn() {}, info() {}, debug: undefined },
   })
@@ -27,7 +27,7 @@ async function fill(chunks: readonly Buffer[]) {
 }
 
 test('HaproxySyncer sends deadlines for the backends that it read from the same Pod', async () => {
-  const { sent } = await fill([Buffer.from('# be_name srv_admin_state\n80:default:shop 0\n')])
+  const { sent } = await runSync([Buffer.from('# be_name srv_admin_state\n80:default:shop 0\n')])
   assert.deepEqual(sent, [
     'show servers state\n',
     'fill 80:default:shop\n',
@@ -36,13 +36,13 @@ test('HaproxySyncer sends deadlines for the backends that it read from the same 
 })
 
 test('HaproxySyncer rejects a response larger than 32 MiB', async () => {
-  const { failure } = await fill([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
+  const { failure } = await runSync([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
   assert.equal(failure, 'its answer is larger than 32 MiB')
 })
 
 test('HaproxySyncer quotes no command or response in its failure, which appears in the status of every GlobalService', async () => {
-  for (const answer of ['# be_name srv_admin_state\n80:secret:secret 0\n', 'secret']) {
-    const { failure } = await fill([Buffer.from(answer)])
+  for (const response of ['# be_name srv_admin_state\n80:secret:secret 0\n', 'secret']) {
+    const { failure } = await runSync([Buffer.from(response)])
     assert.match(failure, /the log of the fleet controller/)
     assert.doesNotMatch(failure, /secret/)
   }

@@ -3,24 +3,31 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { streamList } from '../../../../test/sim/list-stream.ts'
-import type { FleetOutcome } from '../../../fleet/outcome-types.ts'
-import { type KubeApi, KubeFault, type KubeFaultKind, type KubeRequest } from '../../../kube/api.ts'
+import type { GlobalServiceEvaluation } from '../../../fleet/outcome-types.ts'
+import { type KubeApi, KubeError, type KubeErrorDetails, type KubeRequest } from '../../../kube/api.ts'
 import { parseIp } from '../../../lib/ip.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { fieldAt } from '../../../lib/unchecked.ts'
-import { DnsEndpoints } from './dns-endpoints.ts'
+import { getNestedField } from '../../../lib/unchecked.ts'
+import { ExternalDnsPublisher } from './dns-endpoints.ts'
 
 const KEY = 'default/shop'
 const METADATA = { namespace: 'default', name: 'shop', labels: {}, annotations: {}, uid: '1' }
 
-function globalService(name: string): KubeObject {
+function buildGlobalService(name: string): KubeObject {
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata: { ...METADATA, name } }
 }
 
 /** Returns the evaluation in cluster `self` when it reaches no other cluster. */
-function outcomeOf(self: string): FleetOutcome {
-  const report = { cluster: self, endpoints: 1, isDrained: false, rank: 0, isConnected: true, sightings: new Map() }
+function buildEvaluation(self: string): GlobalServiceEvaluation {
+  const report = {
+    cluster: self,
+    endpoints: 1,
+    isDrained: false,
+    rank: 0,
+    isConnected: true,
+    observedHealth: new Map(),
+  }
   return {
     service: {
       namespace: 'default',
@@ -37,14 +44,14 @@ function outcomeOf(self: string): FleetOutcome {
       isStrict: false,
     },
     members: ['a', 'b'],
-    memory: null,
+    decision: null,
     isServed: true,
-    isUninformed: false,
+    areTargetsGuessed: false,
     warnings: [],
     hasService: true,
     route: { announces: true, rank: 0 },
     status: { report, serving: [self], message: '', probeAt: [], addresses: new Map(), problems: new Map() },
-    choices: [],
+    candidates: [],
     targets: [{ cluster: self, ips: [parseIp('192.0.2.1') ?? assert.fail()], weight: 1, isServing: true }],
     reports: new Map([[self, report]]),
   }
@@ -54,31 +61,31 @@ function outcomeOf(self: string): FleetOutcome {
  * Creates a publisher with a fake API server that stores one DNSEndpoint, which ExternalDNS never processes. If
  * `writeError` is set, writes to the DNSEndpoint of `shop` fail with it.
  */
-function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readonly unknown[] = []) {
+function createFixture(writeError?: Pick<KubeErrorDetails, 'code' | 'status'>, foreign: readonly unknown[] = []) {
   const clock = new SimClock()
   const writes: string[] = []
-  let kept: unknown
+  let stored: unknown
   const request = ({ method, path, body }: KubeRequest): Promise<unknown> => {
-    if (refusal && path.endsWith('/metallb-shop')) {
-      return Promise.reject(new KubeFault({ ...refusal, retryAfterMs: null }, 'the quota is used up'))
+    if (writeError && path.endsWith('/metallb-shop')) {
+      return Promise.reject(new KubeError({ ...writeError, retryAfterMs: null }, 'the quota is used up'))
     }
     writes.push(method)
-    const metadata = { ...Object(fieldAt(body, 'metadata')), generation: writes.length }
-    kept = method === 'DELETE' ? undefined : { ...Object(body), metadata }
+    const metadata = { ...Object(getNestedField(body, 'metadata')), generation: writes.length }
+    stored = method === 'DELETE' ? undefined : { ...Object(body), metadata }
     return Promise.resolve({})
   }
-  const stream = () => streamList(kept === undefined ? foreign : [kept, ...foreign])
+  const stream = () => streamList(stored === undefined ? foreign : [stored, ...foreign])
   const api: KubeApi = { request, stream, close: () => {} }
   const changes: string[] = []
-  const endpoints = new DnsEndpoints({
+  const endpoints = new ExternalDnsPublisher({
     api,
-    own: {
-      globalServices: new Map(['shop', 'new'].map((name) => [`default/${name}`, globalService(name)])),
+    local: {
+      globalServices: new Map(['shop', 'new'].map((name) => [`default/${name}`, buildGlobalService(name)])),
       service: () => null,
     },
     annotationPrefix: 'external-dns.kubernetes.io/',
     hasWitness: false,
-    leads: () => true,
+    isLeader: () => true,
     clock,
     log: createLog('none'),
     onChange: (key) => changes.push(key),
@@ -87,66 +94,66 @@ function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readon
 }
 
 /** Waits for several event loop iterations, which a list may need. */
-async function settled(): Promise<void> {
-  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
+async function flushEventLoop(): Promise<void> {
+  for (let tick = 0; tick < 10; tick++) await new Promise(setImmediate)
 }
 
 test('ExternalDnsPublisher writes immediately in the first member cluster and skips unchanged records', async () => {
-  const { endpoints, writes } = scene()
-  endpoints.take(KEY, outcomeOf('a'))
-  endpoints.take(KEY, outcomeOf('a'))
-  await settled()
+  const { endpoints, writes } = createFixture()
+  endpoints.publish(KEY, buildEvaluation('a'))
+  endpoints.publish(KEY, buildEvaluation('a'))
+  await flushEventLoop()
   assert.deepEqual(writes, ['PATCH'])
   endpoints.close()
 })
 
 test('ExternalDnsPublisher waits 5 s before the second cluster takes over as the writer', async () => {
-  const { endpoints, writes, clock, changes } = scene()
-  endpoints.take(KEY, outcomeOf('b'))
-  await settled()
+  const { endpoints, writes, clock, changes } = createFixture()
+  endpoints.publish(KEY, buildEvaluation('b'))
+  await flushEventLoop()
   assert.deepEqual(writes, [])
   await clock.advance(5000)
   assert.deepEqual(changes, [KEY])
-  endpoints.take(KEY, outcomeOf('b'))
-  await settled()
+  endpoints.publish(KEY, buildEvaluation('b'))
+  await flushEventLoop()
   assert.deepEqual(writes, ['PATCH'])
   endpoints.close()
 })
 
 test('ExternalDnsPublisher gives a conflicting hostname to the older GlobalService', async () => {
-  const { endpoints, writes } = scene()
-  const { service, ...outcome } = outcomeOf('a')
-  endpoints.take(KEY, { ...outcome, service })
-  endpoints.take('default/new', { ...outcome, service: { ...service, createdMs: 1 } })
-  await settled()
+  const { endpoints, writes } = createFixture()
+  const { service, ...evaluation } = buildEvaluation('a')
+  endpoints.publish(KEY, { ...evaluation, service })
+  endpoints.publish('default/new', { ...evaluation, service: { ...service, createdMs: 1 } })
+  await flushEventLoop()
   assert.deepEqual(writes, ['PATCH'])
-  assert.equal(endpoints.problemOf(KEY), null)
+  assert.equal(endpoints.getProblem(KEY), null)
   assert.match(
-    endpoints.problemOf('default/new')?.message ?? '',
+    endpoints.getProblem('default/new')?.message ?? '',
     /^GlobalService default\/shop is older and has shop\./,
   )
   endpoints.close()
 })
 
 test('ExternalDnsPublisher writes the other DNSEndpoints when the API server rejects one', async () => {
-  const { endpoints, writes } = scene({ code: 'forbidden', status: 403 })
-  const { service, ...outcome } = outcomeOf('a')
-  endpoints.take(KEY, { ...outcome, service })
-  endpoints.take('default/new', { ...outcome, service: { ...service, hostnames: ['new.example.com'] } })
-  await settled()
+  const { endpoints, writes } = createFixture({ code: 'forbidden', status: 403 })
+  const { service, ...evaluation } = buildEvaluation('a')
+  endpoints.publish(KEY, { ...evaluation, service })
+  endpoints.publish('default/new', { ...evaluation, service: { ...service, hostnames: ['new.example.com'] } })
+  await flushEventLoop()
   assert.deepEqual(writes, ['PATCH'])
-  assert.match(endpoints.problemOf(KEY)?.message ?? '', /the quota is used up$/)
-  assert.equal(endpoints.problemOf('default/new'), null)
+  assert.match(endpoints.getProblem(KEY)?.message ?? '', /the quota is used up$/)
+  assert.equal(endpoints.getProblem('default/new'), null)
   endpoints.close()
 })
 
 test('ExternalDnsPublisher reports a DNSEndpoint that ExternalDNS has not processed for several minutes', async () => {
-  const { endpoints, clock } = scene()
-  endpoints.take(KEY, outcomeOf('a'))
+  const { endpoints, clock } = createFixture()
+  endpoints.publish(KEY, buildEvaluation('a'))
   const codes: (string | undefined)[] = []
   for (let minute = 0; minute < 5; minute++) {
-    await settled()
-    codes.push(endpoints.problemOf(KEY)?.code)
+    await flushEventLoop()
+    codes.push(endpoints.getProblem(KEY)?.code)
     await clock.advance(60_000)
   }
   assert.deepEqual(codes, [undefined, undefined, undefined, undefined, 'dnsEndpointNotRead'])
@@ -155,9 +162,9 @@ test('ExternalDnsPublisher reports a DNSEndpoint that ExternalDNS has not proces
 
 test('ExternalDnsPublisher reports a conflicting DNSEndpoint in another namespace even if it has the fleet label', async () => {
   const metadata = { namespace: 'tenant', name: 'metallb-x', labels: { 'fleet.metallb.io/global-service': 'x' } }
-  const { endpoints } = scene(undefined, [{ metadata, spec: { endpoints: [{ dnsName: 'shop.example.com' }] } }])
-  endpoints.take(KEY, outcomeOf('a'))
-  await settled()
-  assert.equal(endpoints.problemOf(KEY)?.code, 'hostnameWrittenTwice')
+  const { endpoints } = createFixture(undefined, [{ metadata, spec: { endpoints: [{ dnsName: 'shop.example.com' }] } }])
+  endpoints.publish(KEY, buildEvaluation('a'))
+  await flushEventLoop()
+  assert.equal(endpoints.getProblem(KEY)?.code, 'hostnameWrittenTwice')
   endpoints.close()
 })

@@ -3,20 +3,20 @@
  * Lists the DNSEndpoints of all namespaces with bounded memory. Tenants control their number and size, so the list is
  * parsed one object at a time, and only one DNSEndpoint per GlobalService and one conflict per hostname are stored.
  */
-import { type FoundEndpoint, foundEndpoint, rivalsIn } from '../../../fleet/dns-rivals.ts'
+import { type DnsEndpointSummary, indexForeignDnsEndpoints, parseDnsEndpoint } from '../../../fleet/dns-rivals.ts'
 import type { HostnameClaim } from '../../../fleet/hostnames.ts'
 import type { KubeApi } from '../../../kube/api.ts'
-import { copyString, Limiter, measureJson } from '../../../kube/limiter.ts'
-import { listAll } from '../../../kube/list.ts'
-import { DNS_ENDPOINTS, pathOf } from '../../../kube/resource.ts'
-import { Slices } from '../../../kube/slices.ts'
-import { Strings } from '../../../kube/strings.ts'
+import { copyString, FieldLimiter, measureJson } from '../../../kube/limiter.ts'
+import { listAllObjects } from '../../../kube/list.ts'
+import { buildResourcePath, DNS_ENDPOINTS } from '../../../kube/resource.ts'
+import { TimeSlicer } from '../../../kube/slices.ts'
+import { StringInterner } from '../../../kube/strings.ts'
 
-export type EndpointIndex = Readonly<{
+export type DnsEndpointIndex = Readonly<{
   /** Managed DNSEndpoints, keyed by the `namespace/name` of their GlobalService. */
-  ours: ReadonlyMap<string, FoundEndpoint>
+  managed: ReadonlyMap<string, DnsEndpointSummary>
   /** Unmanaged DNSEndpoints, without their records, keyed by the GlobalService hostname that they also publish. */
-  rivals: ReadonlyMap<string, FoundEndpoint>
+  conflicting: ReadonlyMap<string, DnsEndpointSummary>
 }>
 
 /**
@@ -29,34 +29,43 @@ const UNKNOWN_RECORDS = [null]
  * Lists the managed and conflicting DNSEndpoints of these GlobalServices, which are keyed by `namespace/name`. Throws
  * OperationalError if the list fails.
  */
-export async function listEndpoints(
+export async function listDnsEndpoints(
   api: KubeApi,
   services: ReadonlyMap<string, Pick<HostnameClaim, 'hostnames'>>,
   signal: AbortSignal,
-): Promise<EndpointIndex> {
+): Promise<DnsEndpointIndex> {
   const hostnames = new Set(services.values().flatMap((service) => service.hostnames))
-  const ours = new Map<string, FoundEndpoint>()
-  const rivals = new Map<string, FoundEndpoint>()
-  const take = (object: unknown) => {
-    const found = foundEndpoint(object)
-    const { owner, name } = found
+  const managed = new Map<string, DnsEndpointSummary>()
+  const conflicting = new Map<string, DnsEndpointSummary>()
+  const indexEndpoint = (object: unknown) => {
+    const endpoint = parseDnsEndpoint(object)
+    const { owner, name } = endpoint
     // Any tenant can set the fleet label, so it is trusted on only one DNSEndpoint per existing GlobalService. A
     // restarted list returns that object again.
-    if (owner !== null && services.has(owner) && (ours.get(owner)?.name ?? name) === name) {
-      ours.set(owner, limitRecords(found))
+    if (owner !== null && services.has(owner) && (managed.get(owner)?.name ?? name) === name) {
+      managed.set(owner, limitRecords(endpoint))
       return null
     }
-    const rival = { ...found, owner: null }
-    for (const hostname of rivalsIn([rival]).keys()) {
-      if (hostnames.has(hostname)) rivals.set(copyString(hostname), { ...rival, records: [] })
+    const foreign = { ...endpoint, owner: null }
+    for (const hostname of indexForeignDnsEndpoints([foreign]).keys()) {
+      if (hostnames.has(hostname)) conflicting.set(copyString(hostname), { ...foreign, records: [] })
     }
     return null
   }
-  await listAll({ api, slices: new Slices(), signal, path: pathOf(DNS_ENDPOINTS), query: {}, take })
-  return { ours, rivals }
+  await listAllObjects({
+    api,
+    slicer: new TimeSlicer(),
+    signal,
+    path: buildResourcePath(DNS_ENDPOINTS),
+    query: {},
+    transform: indexEndpoint,
+  })
+  return { managed, conflicting }
 }
 
-function limitRecords(found: FoundEndpoint): FoundEndpoint {
-  const size = { items: found.records.length, chars: measureJson(found.records) }
-  return new Limiter(new Strings()).fits('spec.endpoints', size) ? found : { ...found, records: UNKNOWN_RECORDS }
+function limitRecords(endpoint: DnsEndpointSummary): DnsEndpointSummary {
+  const size = { items: endpoint.records.length, chars: measureJson(endpoint.records) }
+  return new FieldLimiter(new StringInterner()).fits('spec.endpoints', size)
+    ? endpoint
+    : { ...endpoint, records: UNKNOWN_RECORDS }
 }

@@ -4,25 +4,25 @@
  */
 import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
-import type { Hostnames } from '../../../fleet/hostnames.ts'
-import { type DnsSetup, delegationOf, hostOf } from '../../../fleet/name-servers.ts'
-import type { FleetOutcome } from '../../../fleet/outcome-types.ts'
+import type { HostnameOwnership } from '../../../fleet/hostnames.ts'
+import { buildDelegationRecords, type FleetDnsConfig, formatNameServerHostname } from '../../../fleet/name-servers.ts'
+import type { GlobalServiceEvaluation } from '../../../fleet/outcome-types.ts'
 import type { RemoteHostnames } from '../../../fleet/remote-spec.ts'
-import type { ServiceCode, ServiceProblem } from '../../../fleet/service-problems.ts'
-import { startOf, type ZoneContent } from '../../../fleet/zone.ts'
-import { ZoneBuilder } from '../../../fleet/zone-builder.ts'
+import type { GlobalServiceProblem, GlobalServiceProblemCode } from '../../../fleet/service-problems.ts'
+import { buildSoaRecord, type DnsZoneContent } from '../../../fleet/zone.ts'
+import { DnsZoneBuilder } from '../../../fleet/zone-builder.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import type { Publisher } from '../publisher.ts'
-import type { ControlPort } from '../servers/control-port.ts'
-import { Fillers, type Servers } from '../servers/fillers.ts'
-import { PowerDns } from './power-dns.ts'
-import { ZoneWriter } from './zone-writer.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import type { TrafficPublisher } from '../publisher.ts'
+import type { ControlPortClient } from '../servers/control-port.ts'
+import { PodSyncerSet, type ServerPodSource } from '../servers/fillers.ts'
+import { PowerDnsClient } from './power-dns.ts'
+import { PowerDnsZoneSyncer } from './zone-writer.ts'
 
-type NamesPublisherOptions = Readonly<{
-  setup: DnsSetup
-  servers: Servers
+type PowerDnsPublisherOptions = Readonly<{
+  config: FleetDnsConfig
+  servers: ServerPodSource
   /** Resolver for the delegation check as `address:port`, or null for the system resolver. */
   resolver: string | null
   /** Returns whether the GlobalServices of all remote clusters are known. */
@@ -37,40 +37,40 @@ type NamesPublisherOptions = Readonly<{
 }>
 
 /** Keeps the zones of all PowerDNS Pods in sync with the hostnames of local and remote GlobalServices. */
-export class NamesPublisher implements Publisher {
-  readonly #options: NamesPublisherOptions
-  readonly #writers: Fillers<ZoneWriter>
+export class PowerDnsPublisher implements TrafficPublisher {
+  readonly #options: PowerDnsPublisherOptions
+  readonly #syncers: PodSyncerSet<PowerDnsZoneSyncer>
   /**
    * Desired content of each zone. Empty until the GlobalServices are known, so that a running server keeps its records
    * and a new one responds with REFUSED.
    */
-  readonly #contents = new Map<string, ZoneContent>()
-  readonly #delegations: DelegationWatch
-  readonly #builder = new ZoneBuilder()
-  #hostnames: Hostnames = { owners: new Map(), problems: new Map() }
-  #isTurning = false
+  readonly #contents = new Map<string, DnsZoneContent>()
+  readonly #delegations: DelegationChecker
+  readonly #builder = new DnsZoneBuilder()
+  #hostnames: HostnameOwnership = { owners: new Map(), problems: new Map() }
+  #isRebuildScheduled = false
   /** Whether the initial GlobalServices have been received. */
-  #isTold = false
+  #hasSynced = false
   #isComplete = false
   /** The name servers that the zones currently list. */
-  #nameServers: DnsSetup['nameServers'] = []
+  #nameServers: FleetDnsConfig['nameServers'] = []
 
-  constructor(options: NamesPublisherOptions) {
-    const { setup, servers, clock, resolver } = options
+  constructor(options: PowerDnsPublisherOptions) {
+    const { config, servers, clock, resolver } = options
     this.#options = options
-    this.#writers = new Fillers({
+    this.#syncers = new PodSyncerSet({
       servers,
-      open: (port) => this.#openWriter(port),
+      createSyncer: (port) => this.#createSyncer(port),
       clock,
       onChange: () => {
-        for (const zone of setup.zones) this.#tell(zone, 'dnsUnreachable', this.#writers.complaint)
+        for (const zone of config.zones) this.#reportZoneState(zone, 'dnsUnreachable', this.#syncers.persistentFailure)
       },
     })
-    this.#delegations = new DelegationWatch({
-      setup,
+    this.#delegations = new DelegationChecker({
+      config,
       resolver,
       clock,
-      onChange: (zone) => this.#tell(zone, 'zoneNotDelegated', this.#delegations.problemOf(zone)),
+      onChange: (zone) => this.#reportZoneState(zone, 'zoneNotDelegated', this.#delegations.getProblem(zone)),
     })
   }
 
@@ -78,74 +78,74 @@ export class NamesPublisher implements Publisher {
    * Publishes the hostnames of a local GlobalService. The initial GlobalServices must all be passed in one event loop
    * iteration, or the hostnames of the remaining ones would be deleted temporarily.
    */
-  take(key: string, outcome: FleetOutcome | null): void {
-    if (this.#builder.setOwn(key, outcome) || !this.#isTold) this.#schedule()
+  publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    if (this.#builder.setLocal(key, evaluation) || !this.#hasSynced) this.#schedule()
   }
 
-  takeRemote(key: string, remote: RemoteHostnames, outcome: FleetOutcome | null): void {
-    if (this.#builder.setRemote(key, remote, outcome)) this.#schedule()
+  publishRemote(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): void {
+    if (this.#builder.setRemote(key, remote, evaluation)) this.#schedule()
   }
 
-  settled(): void {
-    const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.setup.nameServers)
-    if (!this.#isTold || !hasServers || this.#isComplete !== this.#options.isEveryClusterRead()) this.#schedule()
+  onSyncComplete(): void {
+    const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.config.nameServers)
+    if (!this.#hasSynced || !hasServers || this.#isComplete !== this.#options.isEveryClusterRead()) this.#schedule()
   }
 
-  problemOf(key: string): ServiceProblem | null {
-    const own = this.#hostnames.problems.get(key)
-    if (own) return own
-    const names = this.#builder.listOwnHostnames(key)
+  getProblem(key: string): GlobalServiceProblem | null {
+    const hostnameProblem = this.#hostnames.problems.get(key)
+    if (hostnameProblem) return hostnameProblem
+    const names = this.#builder.listLocalHostnames(key)
     const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
       names.some((name) => owners.get(name) === key) ? zone : [],
     )
     for (const zone of zones) {
-      const why = this.#writers.complaint
-      if (why !== '') return { code: 'dnsUnreachable', message: `the names of ${zone} stay as they are: ${why}` }
+      const reason = this.#syncers.persistentFailure
+      if (reason !== '') return { code: 'dnsUnreachable', message: `the names of ${zone} stay as they are: ${reason}` }
     }
     for (const zone of zones) {
-      const why = this.#delegations.problemOf(zone)
-      if (why !== '') return { code: 'zoneNotDelegated', message: `clients do not find ${zone}: ${why}` }
+      const reason = this.#delegations.getProblem(zone)
+      if (reason !== '') return { code: 'zoneNotDelegated', message: `clients do not find ${zone}: ${reason}` }
     }
     return null
   }
 
   close(): void {
-    this.#writers.close()
+    this.#syncers.close()
     this.#delegations.close()
   }
 
-  #openWriter(port: ControlPort): ZoneWriter {
-    const { setup, clock, random } = this.#options
-    const writer = new ZoneWriter({
-      server: new PowerDns(port, this.#options.log),
-      startOf: (zone) => startOf(zone, setup),
+  #createSyncer(port: ControlPortClient): PowerDnsZoneSyncer {
+    const { config, clock, random } = this.#options
+    const syncer = new PowerDnsZoneSyncer({
+      server: new PowerDnsClient(port, this.#options.log),
+      buildSoa: (zone) => buildSoaRecord(zone, config),
       clock,
       random,
     })
-    for (const [zone, content] of this.#contents) writer.set(zone, content)
-    return writer
+    for (const [zone, content] of this.#contents) syncer.set(zone, content)
+    return syncer
   }
 
   #schedule(): void {
-    this.#isTold = true
-    if (this.#isTurning) return
-    this.#isTurning = true
+    this.#hasSynced = true
+    if (this.#isRebuildScheduled) return
+    this.#isRebuildScheduled = true
     // Batch all changes of this event loop iteration into one write.
-    this.#options.clock.after(0, () => this.#turn())
+    this.#options.clock.after(0, () => this.#rebuildZones())
   }
 
-  #turn(): void {
-    this.#isTurning = false
-    const { setup, hasExternalDns, log, onChange } = this.#options
+  #rebuildZones(): void {
+    this.#isRebuildScheduled = false
+    const { config, hasExternalDns, log, onChange } = this.#options
     const before = this.#hostnames.problems
     this.#isComplete = this.#options.isEveryClusterRead()
-    this.#nameServers = setup.nameServers
-    const { owners, problems: found, zones } = this.#builder.build(setup, this.#isComplete)
+    this.#nameServers = config.nameServers
+    const { owners, problems: found, zones } = this.#builder.build(config, this.#isComplete)
     const problems = new Map([...found].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone'))
     this.#hostnames = { owners, problems }
     for (const [zone, content] of zones) {
       this.#contents.set(zone, content)
-      for (const writer of this.#writers.all) writer.set(zone, content)
+      for (const syncer of this.#syncers.all) syncer.set(zone, content)
     }
     for (const key of new Set([...before.keys(), ...problems.keys()])) {
       const problem = problems.get(key)
@@ -155,20 +155,20 @@ export class NamesPublisher implements Publisher {
     }
   }
 
-  #ownersIn(zone: string): readonly string[] {
+  #listZoneOwners(zone: string): readonly string[] {
     return [...new Set(this.#hostnames.owners.get(zone)?.values())]
   }
 
-  #tell(zone: string, code: ServiceCode, why: string): void {
+  #reportZoneState(zone: string, code: GlobalServiceProblemCode, reason: string): void {
     const { log, onChange } = this.#options
-    if (why === '') log.info(`the DNS zone ${zone} is as it should be again`, { details: { was: code } })
-    else log.warn(`DNS zone ${zone}: ${why}`, { code })
-    for (const key of this.#ownersIn(zone)) onChange(key)
+    if (reason === '') log.info(`the DNS zone ${zone} is as it should be again`, { details: { was: code } })
+    else log.warn(`DNS zone ${zone}: ${reason}`, { code })
+    for (const key of this.#listZoneOwners(zone)) onChange(key)
   }
 }
 
-type DelegationWatchOptions = Readonly<{
-  setup: DnsSetup
+type DelegationCheckerOptions = Readonly<{
+  config: FleetDnsConfig
   /** Resolver as `address:port` with IPv6 in brackets, or null for the system resolver. */
   resolver: string | null
   clock: Clock
@@ -177,29 +177,29 @@ type DelegationWatchOptions = Readonly<{
 }>
 
 /** Delay before the first delegation check, by which time the local name server has its zones and an address. */
-const FIRST_MS = 10_000
-const AGAIN_MS = 60_000
+const INITIAL_DELAY_MS = 10_000
+const CHECK_INTERVAL_MS = 60_000
 /** Error codes that mean the resolver itself did not respond, which reveals nothing about the zone. */
-const WITHOUT_ANSWER: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
+const RESOLVER_FAILURE_CODES: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
 
 /** Periodically queries a resolver to check that the parent zones delegate to the fleet's name servers. */
-class DelegationWatch {
-  readonly #options: DelegationWatchOptions
+class DelegationChecker {
+  readonly #options: DelegationCheckerOptions
   readonly #resolver = new Resolver({ timeout: 5000, tries: 2 })
   readonly #problems = new Map<string, string>()
   #timer: Timer
 
-  constructor(options: DelegationWatchOptions) {
+  constructor(options: DelegationCheckerOptions) {
     this.#options = options
     if (options.resolver !== null) this.#resolver.setServers([options.resolver])
-    this.#timer = options.clock.after(FIRST_MS, () => this.#lookAtAll())
+    this.#timer = options.clock.after(INITIAL_DELAY_MS, () => this.#checkAllZones())
   }
 
   /**
    * Returns why resolvers cannot find the zone's name servers, with the records to add. Returns '' if the delegation
    * works or has not been checked.
    */
-  problemOf(zone: string): string {
+  getProblem(zone: string): string {
     return this.#problems.get(zone) ?? ''
   }
 
@@ -208,29 +208,32 @@ class DelegationWatch {
     this.#resolver.cancel()
   }
 
-  #lookAtAll(): void {
-    this.#timer = this.#options.clock.after(AGAIN_MS, () => this.#lookAtAll())
-    for (const zone of this.#options.setup.zones) supervise(`asking for the name servers of ${zone}`, this.#look(zone))
+  #checkAllZones(): void {
+    this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.#checkAllZones())
+    for (const zone of this.#options.config.zones)
+      runInBackground(`asking for the name servers of ${zone}`, this.#checkZone(zone))
   }
 
-  async #look(zone: string): Promise<void> {
-    const { setup, onChange } = this.#options
-    const found = await this.#resolver.resolveNs(zone).catch((thrown: unknown) => codeOf(thrown))
-    if (typeof found === 'string' && WITHOUT_ANSWER.has(found)) return
-    const ours = new Set(setup.nameServers.map((server) => hostOf(server, zone)))
-    const isOurs = typeof found !== 'string' && found.some((name) => ours.has(name.toLowerCase()))
-    const problem = isOurs ? '' : `${whyOf(found)}. The parent zone needs: ${delegationOf(zone, setup).join('; ')}`
-    if (this.problemOf(zone) === problem) return
+  async #checkZone(zone: string): Promise<void> {
+    const { config, onChange } = this.#options
+    const found = await this.#resolver.resolveNs(zone).catch((error: unknown) => getErrorCode(error))
+    if (typeof found === 'string' && RESOLVER_FAILURE_CODES.has(found)) return
+    const expected = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
+    const isDelegated = typeof found !== 'string' && found.some((name) => expected.has(name.toLowerCase()))
+    const problem = isDelegated
+      ? ''
+      : `${describeLookupResult(found)}. The parent zone needs: ${buildDelegationRecords(zone, config).join('; ')}`
+    if (this.getProblem(zone) === problem) return
     this.#problems.set(zone, problem)
     onChange(zone)
   }
 }
 
-function codeOf(thrown: unknown): string {
-  return thrown instanceof Error && 'code' in thrown ? String(thrown.code) : String(thrown)
+function getErrorCode(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : String(error)
 }
 
-function whyOf(found: readonly string[] | string): string {
+function describeLookupResult(found: readonly string[] | string): string {
   if (typeof found !== 'string') return `the resolver finds other name servers: ${found.join(', ')}`
   if (found !== 'ESERVFAIL') return 'the resolver finds no name servers'
   return 'the resolver reaches none of its name servers; they must be reachable at port 53 by UDP and TCP'

@@ -6,41 +6,41 @@
 
 import { Agent, request } from 'node:http'
 import { Socket } from 'node:net'
-import type { RecordSet } from '../../../fleet/zone.ts'
-import { Fault, reasonOf } from '../../../lib/fault.ts'
+import type { DnsRecordSet } from '../../../fleet/zone.ts'
+import { getErrorMessage, OperationalError } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
-import { fieldAt, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
-import { answerIn, type ControlPort, controlFailureOf } from '../servers/control-port.ts'
+import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../../lib/unchecked.ts'
+import { type ControlPortClient, describeControlPortError, readControlResponse } from '../servers/control-port.ts'
 
-type Answer = Readonly<{ status: number; body: unknown }>
+type ApiResponse = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
 
 /** Request timeout. It is generous because one request may contain a whole zone. */
 const TIMEOUT_MS = 10_000
 /** Lowest HTTP status that comes from the proxy on the control port and not from PowerDNS (RFC 9110 §15.6.3). */
-const FIRST_OF_CONTROL_PORT = 502
-const LONGEST_REASON = 200
+const MIN_PROXY_ERROR_STATUS = 502
+const MAX_REASON_LENGTH = 200
 
 /**
  * Reads and writes zones through the HTTP API of one PowerDNS Pod. Its methods throw OperationalError `dnsUnreachable`.
  */
-export class PowerDns {
-  readonly #port: ControlPort
+export class PowerDnsClient {
+  readonly #port: ControlPortClient
   readonly #log: Pick<Log, 'warn'> | undefined
-  #lastRefusal = ''
+  #lastLoggedError = ''
   readonly #agent = new Agent({ keepAlive: true })
 
   /**
    * `log` receives the errors with which PowerDNS rejects requests. They may contain hostnames of any namespace, so
    * thrown errors do not include them.
    */
-  constructor(port: ControlPort, log?: Pick<Log, 'warn'>) {
+  constructor(port: ControlPortClient, log?: Pick<Log, 'warn'>) {
     this.#port = port
     this.#log = log
     this.#agent.createConnection = (_, onOpen) => {
       port.open().then(
         (socket) => onOpen?.(null, socket),
-        (thrown: unknown) => onOpen?.(failure(reasonOf(thrown)), new Socket()),
+        (error: unknown) => onOpen?.(createDnsError(getErrorMessage(error)), new Socket()),
       )
       return undefined
     }
@@ -49,83 +49,95 @@ export class PowerDns {
   /**
    * Returns the serial number of a zone, which each change increments, or null if the server does not have the zone.
    */
-  async serialOf(zone: string): Promise<number | null> {
-    const { status, body } = await this.#ask('GET', `/${zone}.?rrsets=false`)
-    return status === 404 ? null : Number(fieldAt(body, 'serial'))
+  async getSerial(zone: string): Promise<number | null> {
+    const { status, body } = await this.#request('GET', `/${zone}.?rrsets=false`)
+    return status === 404 ? null : Number(getNestedField(body, 'serial'))
   }
 
   /** Returns all record sets of a zone, or null if the server does not have the zone. */
-  async read(zone: string): Promise<readonly RecordSet[] | null> {
-    const { status, body } = await this.#ask('GET', `/${zone}.`)
+  async readZone(zone: string): Promise<readonly DnsRecordSet[] | null> {
+    const { status, body } = await this.#request('GET', `/${zone}.`)
     if (status === 404) return null
-    return listAt(body, 'rrsets').map((set) => ({
-      name: textAt(set, 'name'),
-      type: textAt(set, 'type'),
-      ttlSeconds: Number(fieldAt(set, 'ttl')),
-      contents: listAt(set, 'records').map((record) => textAt(record, 'content')),
+    return getNestedList(body, 'rrsets').map((set) => ({
+      name: getNestedString(set, 'name'),
+      type: getNestedString(set, 'type'),
+      ttlSeconds: Number(getNestedField(set, 'ttl')),
+      contents: getNestedList(set, 'records').map((record) => getNestedString(record, 'content')),
     }))
   }
 
   /** Creates a zone with all its record sets in one request, so that no hostname gets NXDOMAIN in the meantime. */
-  async create(zone: string, sets: readonly RecordSet[]): Promise<void> {
-    await this.#ask('POST', '', { name: `${zone}.`, kind: 'Native', nameservers: [], rrsets: sets.map(written) })
+  async createZone(zone: string, sets: readonly DnsRecordSet[]): Promise<void> {
+    await this.#request('POST', '', {
+      name: `${zone}.`,
+      kind: 'Native',
+      nameservers: [],
+      rrsets: sets.map(serializeRecordSet),
+    })
   }
 
   /** Replaces record sets of a zone atomically. A set without contents is deleted. */
-  async change(zone: string, sets: readonly RecordSet[]): Promise<void> {
-    const rrsets = sets.map((set) => ({ ...written(set), changetype: set.contents.length > 0 ? 'REPLACE' : 'DELETE' }))
-    const { status } = await this.#ask('PATCH', `/${zone}.`, { rrsets })
-    if (status === 404) throw failure(`PowerDNS does not have the zone ${zone} any more`)
+  async patchZone(zone: string, sets: readonly DnsRecordSet[]): Promise<void> {
+    const rrsets = sets.map((set) => ({
+      ...serializeRecordSet(set),
+      changetype: set.contents.length > 0 ? 'REPLACE' : 'DELETE',
+    }))
+    const { status } = await this.#request('PATCH', `/${zone}.`, { rrsets })
+    if (status === 404) throw createDnsError(`PowerDNS does not have the zone ${zone} any more`)
   }
 
   /** Sends a request to the PowerDNS zones API. Throws OperationalError unless the response is a success or 404. */
-  async #ask(method: Method, path: string, body?: object): Promise<Answer> {
+  async #request(method: Method, path: string, body?: object): Promise<ApiResponse> {
     const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.key('pdns.conf')) ?? []
-    if (key === undefined) throw failure(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
-    const answer = await send({ method, agent: this.#agent, path, key, body })
-    if (answer.status === 401) throw failure('PowerDNS refuses the API key; if the Secret has changed, restart the Pod')
-    if (answer.status >= FIRST_OF_CONTROL_PORT)
-      throw failure('PowerDNS does not answer: its control port cannot reach it')
-    if (answer.status >= 300 && answer.status !== 404) {
-      const why = textAt(answer.body, 'error').slice(0, LONGEST_REASON)
-      if (why !== this.#lastRefusal) this.#log?.warn(`PowerDNS refuses a request: ${why}`)
-      this.#lastRefusal = why
-      throw failure(`PowerDNS answers with status ${answer.status}; the log of the fleet controller has its reason`)
+    if (key === undefined)
+      throw createDnsError(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
+    const response = await send({ method, agent: this.#agent, path, key, body })
+    if (response.status === 401)
+      throw createDnsError('PowerDNS refuses the API key; if the Secret has changed, restart the Pod')
+    if (response.status >= MIN_PROXY_ERROR_STATUS)
+      throw createDnsError('PowerDNS does not answer: its control port cannot reach it')
+    if (response.status >= 300 && response.status !== 404) {
+      const reason = getNestedString(response.body, 'error').slice(0, MAX_REASON_LENGTH)
+      if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS refuses a request: ${reason}`)
+      this.#lastLoggedError = reason
+      throw createDnsError(
+        `PowerDNS answers with status ${response.status}; the log of the fleet controller has its reason`,
+      )
     }
-    return answer
+    return response
   }
 }
 
-function failure(message: string): Fault<{ code: 'dnsUnreachable' }> {
-  return new Fault({ code: 'dnsUnreachable' }, message)
+function createDnsError(message: string): OperationalError<{ code: 'dnsUnreachable' }> {
+  return new OperationalError({ code: 'dnsUnreachable' }, message)
 }
 
-function written({ name, type, ttlSeconds, contents }: RecordSet): object {
+function serializeRecordSet({ name, type, ttlSeconds, contents }: DnsRecordSet): object {
   return { name, type, ttl: ttlSeconds, records: contents.map((content) => ({ content, disabled: false })) }
 }
 
-type Sent = Readonly<{ method: Method; agent: Agent; path: string; key: string; body: object | undefined }>
+type ApiRequest = Readonly<{ method: Method; agent: Agent; path: string; key: string; body: object | undefined }>
 
-async function send({ method, agent, path, key, body }: Sent): Promise<Answer> {
-  const { promise, resolve, reject } = Promise.withResolvers<Answer>()
-  const sent = request({
+async function send({ method, agent, path, key, body }: ApiRequest): Promise<ApiResponse> {
+  const { promise, resolve, reject } = Promise.withResolvers<ApiResponse>()
+  const outgoing = request({
     agent,
     method,
     path: `/api/v1/servers/localhost/zones${path}`,
     headers: { 'X-API-Key': key, 'Content-Type': 'application/json' },
     signal: AbortSignal.timeout(TIMEOUT_MS),
   })
-  sent.on('error', reject)
-  sent.on('response', (response) => {
+  outgoing.on('error', reject)
+  outgoing.on('response', (response) => {
     // Some error responses are plain text.
-    const answered = (answer: string) =>
-      resolve({ status: response.statusCode ?? 0, body: parsedJson(answer) ?? { error: answer } })
-    answerIn(response).then(answered, reject)
+    const resolveWithBody = (text: string) =>
+      resolve({ status: response.statusCode ?? 0, body: tryParseJson(text) ?? { error: text } })
+    readControlResponse(response).then(resolveWithBody, reject)
   })
-  sent.end(body && JSON.stringify(body))
+  outgoing.end(body && JSON.stringify(body))
   try {
     return await promise
-  } catch (thrown) {
-    throw failure(`PowerDNS does not answer: ${controlFailureOf(thrown)}`)
+  } catch (error) {
+    throw createDnsError(`PowerDNS does not answer: ${describeControlPortError(error)}`)
   }
 }

@@ -4,53 +4,53 @@
  * polls the serial number to detect that another client has changed the zone, or that the server has restarted without
  * it.
  */
-import { changed, changesOf, type RecordSet, type ZoneContent } from '../../../fleet/zone.ts'
+import { applyZoneContent, type DnsRecordSet, type DnsZoneContent, diffZoneRecords } from '../../../fleet/zone.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { WorkQueue } from '../../../lib/workqueue.ts'
-import type { Filler } from '../servers/fillers.ts'
-import type { PowerDns } from './power-dns.ts'
+import type { PodSyncer } from '../servers/fillers.ts'
+import type { PowerDnsClient } from './power-dns.ts'
 
-export type ZoneWriterOptions = Readonly<{
-  server: Pick<PowerDns, 'serialOf' | 'read' | 'create' | 'change'>
+export type PowerDnsZoneSyncerOptions = Readonly<{
+  server: Pick<PowerDnsClient, 'getSerial' | 'readZone' | 'createZone' | 'patchZone'>
   /** Returns the SOA record for a new zone. */
-  startOf(zone: string): RecordSet
+  buildSoa(zone: string): DnsRecordSet
   clock: Clock
   random(): number
 }>
 
-type Known = Readonly<{ sets: readonly RecordSet[]; serial: number | null }>
+type CachedZone = Readonly<{ sets: readonly DnsRecordSet[]; serial: number | null }>
 
-const LOOK_MS = 2000
+const POLL_INTERVAL_MS = 2000
 
 /** Keeps the zones of one PowerDNS Pod in the desired state. */
-export class ZoneWriter implements Filler {
-  readonly #options: ZoneWriterOptions
+export class PowerDnsZoneSyncer implements PodSyncer {
+  readonly #options: PowerDnsZoneSyncerOptions
   readonly #queue: WorkQueue
-  readonly #wanted = new Map<string, ZoneContent>()
+  readonly #desired = new Map<string, DnsZoneContent>()
   /** Last known content of each zone on the server. */
-  readonly #known = new Map<string, Known>()
+  readonly #cached = new Map<string, CachedZone>()
   /** Zones whose serial number must be checked, because they may have been changed externally. */
-  readonly #suspects = new Set<string>()
+  readonly #unverifiedZones = new Set<string>()
   /** The last write error of each failing zone. */
   readonly #failures = new Map<string, string>()
   #timer: Timer
 
-  constructor(options: ZoneWriterOptions) {
+  constructor(options: PowerDnsZoneSyncerOptions) {
     const { clock, random } = options
     this.#options = options
     this.#queue = new WorkQueue({
       name: 'writing the DNS zone',
       workers: 4,
-      work: (zone) => this.#write(zone),
-      onFault: (zone, { message }) => this.#failures.set(zone, message),
+      work: (zone) => this.#syncZone(zone),
+      onError: (zone, { message }) => this.#failures.set(zone, message),
       clock,
       random,
     })
-    this.#timer = clock.after(LOOK_MS, () => this.#look())
+    this.#timer = clock.after(POLL_INTERVAL_MS, () => this.#poll())
   }
 
-  set(zone: string, content: ZoneContent): void {
-    this.#wanted.set(zone, content)
+  set(zone: string, content: DnsZoneContent): void {
+    this.#desired.set(zone, content)
     this.#queue.add(zone)
   }
 
@@ -64,26 +64,26 @@ export class ZoneWriter implements Filler {
     this.#queue.close()
   }
 
-  #look(): void {
-    this.#timer = this.#options.clock.after(LOOK_MS, () => this.#look())
-    for (const zone of this.#wanted.keys()) {
-      this.#suspects.add(zone)
+  #poll(): void {
+    this.#timer = this.#options.clock.after(POLL_INTERVAL_MS, () => this.#poll())
+    for (const zone of this.#desired.keys()) {
+      this.#unverifiedZones.add(zone)
       this.#queue.add(zone)
     }
   }
 
-  async #write(zone: string): Promise<void> {
-    const { server, startOf } = this.#options
-    const wanted = this.#wanted.get(zone)
-    if (!wanted) return
-    const known = await this.#lookAt(zone)
-    const found = known?.sets ?? (await server.read(zone))
-    const changes = found ? changesOf(found, wanted) : []
-    if (!found) await server.create(zone, [startOf(zone), ...changed([], wanted)])
-    else if (changes.length > 0) await server.change(zone, changes)
-    const isAsKnown = known !== null && changes.length === 0
-    const serial = isAsKnown ? known.serial : await server.serialOf(zone)
-    this.#known.set(zone, { sets: changed(found ?? [], wanted), serial })
+  async #syncZone(zone: string): Promise<void> {
+    const { server, buildSoa } = this.#options
+    const desired = this.#desired.get(zone)
+    if (!desired) return
+    const cached = await this.#takeVerifiedCache(zone)
+    const current = cached?.sets ?? (await server.readZone(zone))
+    const changes = current ? diffZoneRecords(current, desired) : []
+    if (!current) await server.createZone(zone, [buildSoa(zone), ...applyZoneContent([], desired)])
+    else if (changes.length > 0) await server.patchZone(zone, changes)
+    const isUnchanged = cached !== null && changes.length === 0
+    const serial = isUnchanged ? cached.serial : await server.getSerial(zone)
+    this.#cached.set(zone, { sets: applyZoneContent(current ?? [], desired), serial })
     this.#failures.delete(zone)
   }
 
@@ -91,10 +91,10 @@ export class ZoneWriter implements Filler {
    * Returns the cached content of a zone if it is still current, or null if it must be read. The entry is removed from
    * the cache until the sync succeeds.
    */
-  async #lookAt(zone: string): Promise<Known | null> {
-    const known = this.#known.get(zone) ?? null
-    this.#known.delete(zone)
-    if (!this.#suspects.delete(zone) || !known) return known
-    return (await this.#options.server.serialOf(zone)) === known.serial ? known : null
+  async #takeVerifiedCache(zone: string): Promise<CachedZone | null> {
+    const cached = this.#cached.get(zone) ?? null
+    this.#cached.delete(zone)
+    if (!this.#unverifiedZones.delete(zone) || !cached) return cached
+    return (await this.#options.server.getSerial(zone)) === cached.serial ? cached : null
   }
 }

@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { accessProblem, afterReading, isAlive, isAnswering, type LeaseReading, unread } from './liveness.ts'
+import {
+  checkClusterAccess,
+  createClusterLiveness,
+  isApiServerResponding,
+  isClusterAlive,
+  type LeaseReadResult,
+  updateClusterLiveness,
+} from './liveness.ts'
 
 /**
  * Each case has a name, one read per second, and the state after each read. Reads: `r` the Lease was renewed, `.` it
@@ -19,37 +26,48 @@ const CASES: readonly (readonly [string, string, string])[] = [
   ['reports an API server that never responds', 'xxx', '?cc'],
   ['reports rejected credentials after two denied reads', 'rr!!', '?++r'],
 ]
-for (const [name, readings, expected] of CASES) {
-  test(`updateClusterLiveness ${name} (${readings})`, () => {
-    let liveness = unread(0)
+for (const [name, reads, expected] of CASES) {
+  test(`updateClusterLiveness ${name} (${reads})`, () => {
+    let liveness = createClusterLiveness(0)
     let renewals = 0
-    let seen = ''
-    for (const [second, letter] of readings.split('').entries()) {
+    let observed = ''
+    for (const [second, letter] of reads.split('').entries()) {
       const nowMs = second * 1000
       if (letter === 'r') renewals++
       const renewTime = letter === '0' ? '' : new Date(renewals * 1000).toISOString()
-      const reading: LeaseReading =
+      const result: LeaseReadResult =
         letter === 'x' || letter === '!'
-          ? { ok: false, refused: letter === '!', why: 'no' }
+          ? { ok: false, isDenied: letter === '!', reason: 'no' }
           : { ok: true, renewTime, wallMs: renewals * 1000 }
-      liveness = afterReading(liveness, reading, nowMs)
-      const code = accessProblem('b', liveness, nowMs)?.code
-      seen += isAlive(liveness, nowMs) ? '+' : code === undefined ? '?' : code === 'credentialsRefused' ? 'r' : 'c'
+      liveness = updateClusterLiveness(liveness, result, nowMs)
+      const code = checkClusterAccess('b', liveness, nowMs)?.code
+      observed += isClusterAlive(liveness, nowMs)
+        ? '+'
+        : code === undefined
+          ? '?'
+          : code === 'credentialsRefused'
+            ? 'r'
+            : 'c'
     }
-    assert.equal(seen, expected)
+    assert.equal(observed, expected)
   })
 }
 
 test('isApiServerResponding is true for an API server that denies access', () => {
-  const refused = afterReading(unread(0), { ok: false, refused: true, why: '' }, 0)
-  assert.equal(isAnswering(refused), true)
-  assert.equal(isAnswering(afterReading(unread(0), { ok: false, refused: false, why: '' }, 0)), false)
+  const denied = updateClusterLiveness(createClusterLiveness(0), { ok: false, isDenied: true, reason: '' }, 0)
+  assert.equal(isApiServerResponding(denied), true)
+  assert.equal(
+    isApiServerResponding(
+      updateClusterLiveness(createClusterLiveness(0), { ok: false, isDenied: false, reason: '' }, 0),
+    ),
+    false,
+  )
 })
 
-const at = (renewTime: string, wallMs: number): LeaseReading => ({ ok: true, renewTime, wallMs })
+const buildRenewal = (renewTime: string, wallMs: number): LeaseReadResult => ({ ok: true, renewTime, wallMs })
 
 test('updateClusterLiveness measures clock skew only from a newly observed renewal', () => {
-  const old = afterReading(unread(0), at('1970-01-01T00:00:01Z', 100_000), 0)
-  assert.equal(old.clockMs, 0)
-  assert.equal(afterReading(old, at('1970-01-01T01:00:00Z', 100_000), 0).clockMs, 3_500_000)
+  const old = updateClusterLiveness(createClusterLiveness(0), buildRenewal('1970-01-01T00:00:01Z', 100_000), 0)
+  assert.equal(old.clockSkewMs, 0)
+  assert.equal(updateClusterLiveness(old, buildRenewal('1970-01-01T01:00:00Z', 100_000), 0).clockSkewMs, 3_500_000)
 })

@@ -7,19 +7,24 @@
  * delay the others. Free slots go to tenants round-robin, and each tenant has a few reserved slots beyond these limits.
  */
 
-import type { HealthCheck } from '../../../fleet/global-service.ts'
-import { afterProbe, type ProbeOutcome, type Sighting, unseen } from '../../../fleet/sighting.ts'
-import { probe } from '../../../health/probe.ts'
+import type { HealthCheckConfig } from '../../../fleet/global-service.ts'
+import {
+  createProbeHistory,
+  type HealthProbeResult,
+  type ProbeHistory,
+  recordProbeResult,
+} from '../../../fleet/sighting.ts'
+import { probeServer } from '../../../health/probe.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { FairQueue, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp } from '../../../lib/ip.ts'
-import { placeOf } from '../../flags/flag.ts'
+import { parseListenAddress } from '../../flags/flag.ts'
 
 /** The health check of one member cluster and its few probe addresses. After a failure, the next address is tried. */
 export type ProbedMember = Readonly<{
-  check: HealthCheck
+  check: HealthCheckConfig
   /** Addresses to probe, as `ip:port` with IPv6 in brackets. */
-  places: readonly string[]
+  probeAddresses: readonly string[]
   /**
    * The party that can make these probes hang, such as a namespace or a remote cluster. Concurrency is shared fairly
    * among tenants.
@@ -27,19 +32,19 @@ export type ProbedMember = Readonly<{
   tenant: string
 }>
 
-export type ProberOptions = Readonly<{
+export type MemberHealthProberOptions = Readonly<{
   clock: Clock
   random(): number
   /** Called when a member's health or failure reason changes. */
   onChange(key: string): void
   /** Replaces the real probe in tests. */
-  probe?: typeof probePlace
+  probe?: typeof probeAddress
 }>
 
-type Probed = {
+type ProbeState = {
   readonly key: string
   member: ProbedMember
-  sighting: Sighting
+  history: ProbeHistory
   dueMs: number
   /** Total number of failed probes. Each failure advances to the next probe address. */
   failures: number
@@ -50,38 +55,38 @@ type Probed = {
 
 const TICK_MS = 50
 /** Maximum delay before a member's first probe, even if its interval is longer. */
-const FIRST_MS = 5000
+const MAX_INITIAL_DELAY_MS = 5000
 /**
  * Phase increment between members, as a fraction of the interval. The golden ratio spreads any number of members
  * evenly.
  */
-const STEP = (Math.sqrt(5) - 1) / 2
-const SLOW_MS = 1000
+const PHASE_STEP = (Math.sqrt(5) - 1) / 2
+const SLOW_PROBE_MS = 1000
 /** Maximum number of concurrent health probes. It applies separately to slow members and to all others. */
-export const MOST_AT_ONCE = 500
+export const MAX_CONCURRENT_PROBES = 500
 /**
  * Number of slow probes, and of other probes, that a tenant may run even if other tenants have exhausted
  * MAX_CONCURRENT_PROBES.
  */
 export const RESERVED_PROBES_PER_TENANT = 10
-const PACES = ['quick', 'slow'] as const
+const LANES = ['quick', 'slow'] as const
 
 /** Schedules the health checks of all GlobalService members and records their results. */
-export class Prober {
-  readonly #options: ProberOptions
-  readonly #probed = new Map<string, Probed>()
+export class MemberHealthProber {
+  readonly #options: MemberHealthProberOptions
+  readonly #states = new Map<string, ProbeState>()
   /** Members whose probe is due, in the order in which they get a slot. */
-  readonly #waiting = { slow: new FairQueue<Probed>(), quick: new FairQueue<Probed>() }
+  readonly #waiting = { slow: new FairQueue<ProbeState>(), quick: new FairQueue<ProbeState>() }
   readonly #reserved = {
     slow: new TenantQuota(RESERVED_PROBES_PER_TENANT),
     quick: new TenantQuota(RESERVED_PROBES_PER_TENANT),
   }
-  readonly #taken = { slow: 0, quick: 0 }
+  readonly #inFlight = { slow: 0, quick: 0 }
   /** Offset of the next new member's probes within its interval, from 0 to 1. */
   #phase: number
   #timer: Timer | null = null
 
-  constructor(options: ProberOptions) {
+  constructor(options: MemberHealthProberOptions) {
     this.#options = options
     this.#phase = options.random()
   }
@@ -91,18 +96,18 @@ export class Prober {
    * member without probe addresses is not probed.
    */
   set(members: ReadonlyMap<string, ProbedMember>): void {
-    for (const [key, probed] of this.#probed) {
-      if ((members.get(key)?.places.length ?? 0) > 0) continue
-      this.#probed.delete(key)
-      this.#dequeue(probed)
+    for (const [key, state] of this.#states) {
+      if ((members.get(key)?.probeAddresses.length ?? 0) > 0) continue
+      this.#states.delete(key)
+      this.#dequeue(state)
     }
-    for (const [key, member] of members) if (member.places.length > 0) this.#keep(key, member)
-    if (this.#probed.size > 0) this.#timer ??= this.#nextTick()
+    for (const [key, member] of members) if (member.probeAddresses.length > 0) this.#upsert(key, member)
+    if (this.#states.size > 0) this.#timer ??= this.#scheduleTick()
   }
 
   /** Returns the probe history of a member, or undefined if it is not probed. */
-  sighting(key: string): Sighting | undefined {
-    return this.#probed.get(key)?.sighting
+  getHistory(key: string): ProbeHistory | undefined {
+    return this.#states.get(key)?.history
   }
 
   /** Stops probing. The results of probes in progress are ignored. */
@@ -112,93 +117,97 @@ export class Prober {
     this.#timer = null
   }
 
-  #keep(key: string, member: ProbedMember): void {
-    const probed = this.#probed.get(key)
-    if (probed && probed.member.tenant !== member.tenant) this.#dequeue(probed)
-    if (probed?.member.check.intervalMs === member.check.intervalMs) {
-      probed.member = member
+  #upsert(key: string, member: ProbedMember): void {
+    const state = this.#states.get(key)
+    if (state && state.member.tenant !== member.tenant) this.#dequeue(state)
+    if (state?.member.check.intervalMs === member.check.intervalMs) {
+      state.member = member
       return
     }
     const { clock } = this.#options
-    this.#phase = (this.#phase + STEP) % 1
-    const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, FIRST_MS)
-    if (probed) Object.assign(probed, { member, dueMs })
+    this.#phase = (this.#phase + PHASE_STEP) % 1
+    const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, MAX_INITIAL_DELAY_MS)
+    if (state) Object.assign(state, { member, dueMs })
     else {
-      const sighting = unseen(clock.wallMs())
-      this.#probed.set(key, { key, member, sighting, dueMs, failures: 0, isRunning: false, isSlow: false })
+      const history = createProbeHistory(clock.wallMs())
+      this.#states.set(key, { key, member, history, dueMs, failures: 0, isRunning: false, isSlow: false })
     }
   }
 
-  #dequeue(probed: Probed): void {
-    for (const pace of PACES) this.#waiting[pace].delete(probed.member.tenant, probed)
+  #dequeue(state: ProbeState): void {
+    for (const lane of LANES) this.#waiting[lane].delete(state.member.tenant, state)
   }
 
-  #nextTick(): Timer {
+  #scheduleTick(): Timer {
     return this.#options.clock.after(TICK_MS, () => {
-      this.#timer = this.#probed.size > 0 ? this.#nextTick() : null
-      this.#findDue(this.#options.clock.monotonicMs())
-      this.#fillPlaces()
+      this.#timer = this.#states.size > 0 ? this.#scheduleTick() : null
+      this.#enqueueDue(this.#options.clock.monotonicMs())
+      this.#startQueuedProbes()
     })
   }
 
-  #findDue(nowMs: number): void {
-    for (const probed of this.#probed.values()) {
+  #enqueueDue(nowMs: number): void {
+    for (const state of this.#states.values()) {
       // A due probe waits for the running one. Skipping it would double the time until a hanging member is marked down
       // whenever the timeout equals the interval.
-      if (nowMs < probed.dueMs || probed.isRunning) continue
-      const { intervalMs } = probed.member.check
+      if (nowMs < state.dueMs || state.isRunning) continue
+      const { intervalMs } = state.member.check
       // Keep the member's phase within the interval, however late this tick is.
-      probed.dueMs += (Math.floor((nowMs - probed.dueMs) / intervalMs) + 1) * intervalMs
-      this.#waiting[probed.isSlow ? 'slow' : 'quick'].add(probed.member.tenant, probed)
+      state.dueMs += (Math.floor((nowMs - state.dueMs) / intervalMs) + 1) * intervalMs
+      this.#waiting[state.isSlow ? 'slow' : 'quick'].add(state.member.tenant, state)
     }
   }
 
-  #fillPlaces(): void {
-    for (const pace of PACES) {
-      const mayRun = (tenant: string) => this.#taken[pace] < MOST_AT_ONCE || this.#reserved[pace].allows(tenant)
-      const queue = this.#waiting[pace]
-      for (let probed = queue.take(mayRun); probed; probed = queue.take(mayRun)) this.#probe(probed, pace)
+  #startQueuedProbes(): void {
+    for (const lane of LANES) {
+      const mayRun = (tenant: string) =>
+        this.#inFlight[lane] < MAX_CONCURRENT_PROBES || this.#reserved[lane].allows(tenant)
+      const queue = this.#waiting[lane]
+      for (let state = queue.take(mayRun); state; state = queue.take(mayRun)) this.#probe(state, lane)
     }
   }
 
-  #probe(probed: Probed, pace: 'slow' | 'quick'): void {
+  #probe(state: ProbeState, lane: 'slow' | 'quick'): void {
     const { clock } = this.#options
-    const { check, places, tenant } = probed.member
-    const beganMs = clock.monotonicMs()
-    this.#taken[pace]++
-    this.#reserved[pace].charge(tenant)
-    probed.isRunning = true
-    const start = this.#options.probe ?? probePlace
-    start(places[probed.failures % places.length] ?? '', check, (why, isSilent) => {
-      this.#taken[pace]--
-      this.#reserved[pace].charge(tenant, -1)
-      probed.isRunning = false
-      probed.isSlow = clock.monotonicMs() - beganMs >= Math.min(SLOW_MS, check.timeoutMs)
-      if (why !== '') probed.failures++
-      if (this.#probed.get(probed.key) === probed) this.#note(probed, { why, isSilent })
+    const { check, probeAddresses, tenant } = state.member
+    const startMs = clock.monotonicMs()
+    this.#inFlight[lane]++
+    this.#reserved[lane].charge(tenant)
+    state.isRunning = true
+    const start = this.#options.probe ?? probeAddress
+    start(probeAddresses[state.failures % probeAddresses.length] ?? '', check, (reason, isUnresponsive) => {
+      this.#inFlight[lane]--
+      this.#reserved[lane].charge(tenant, -1)
+      state.isRunning = false
+      state.isSlow = clock.monotonicMs() - startMs >= Math.min(SLOW_PROBE_MS, check.timeoutMs)
+      if (reason !== '') state.failures++
+      if (this.#states.get(state.key) === state) this.#recordResult(state, { reason, isUnresponsive })
     })
   }
 
-  #note(probed: Probed, outcome: ProbeOutcome): void {
-    const before = probed.sighting
-    probed.sighting = afterProbe(before, outcome, { ...probed.member.check, nowMs: this.#options.clock.wallMs() })
-    const { health, why, isSilent } = probed.sighting
+  #recordResult(state: ProbeState, result: HealthProbeResult): void {
+    const previous = state.history
+    state.history = recordProbeResult(previous, result, { ...state.member.check, nowMs: this.#options.clock.wallMs() })
+    const { health, reason, isUnresponsive } = state.history
     // A single failure of a member that stays up does not need a reconcile.
-    const isNews = health !== before.health || isSilent !== before.isSilent || (health !== 'up' && why !== before.why)
-    if (isNews) this.#options.onChange(probed.key)
+    const hasChanged =
+      health !== previous.health ||
+      isUnresponsive !== previous.isUnresponsive ||
+      (health !== 'up' && reason !== previous.reason)
+    if (hasChanged) this.#options.onChange(state.key)
   }
 }
 
 const NO_REQUEST = { path: null, host: null }
 
-function probePlace(
+function probeAddress(
   text: string,
-  { probe: wanted, timeoutMs }: HealthCheck,
-  onEnd: (why: string, isSilent: boolean) => void,
+  { probe: config, timeoutMs }: HealthCheckConfig,
+  onEnd: (reason: string, isUnresponsive: boolean) => void,
 ): void {
-  const place = placeOf(text)
-  if (!place?.address) return onEnd(`'${text}' is no IP address with a port`, false)
-  const { path, host: serverName } = wanted.type === 'tcp' ? NO_REQUEST : wanted
-  const isHttps = wanted.type === 'https'
-  probe({ host: formatIp(place.address), port: place.port, path, serverName, isHttps, timeoutMs }, onEnd)
+  const endpoint = parseListenAddress(text)
+  if (!endpoint?.address) return onEnd(`'${text}' is no IP address with a port`, false)
+  const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
+  const isHttps = config.type === 'https'
+  probeServer({ host: formatIp(endpoint.address), port: endpoint.port, path, serverName, isHttps, timeoutMs }, onEnd)
 }

@@ -3,24 +3,24 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
-import { CONTROL_NAME } from '../../../lib/control-keys.ts'
-import { Fault, reasonOf } from '../../../lib/fault.ts'
-import { readText } from '../../../lib/read-text.ts'
+import { CONTROL_PORT_SERVER_NAME } from '../../../lib/control-keys.ts'
+import { getErrorMessage, OperationalError } from '../../../lib/fault.ts'
+import { readStreamText } from '../../../lib/read-text.ts'
 
 /** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
-export const CONTROL_PORT = 17_473
+export const SERVER_POD_CONTROL_PORT = 17_473
 /** Maximum size of a response in MiB. It fits a zone with 100,000 records, or 500 balancer ports. */
-const MOST_ANSWER_MIB = 32
+const MAX_RESPONSE_MIB = 32
 
 /** Opens mutually authenticated TLS connections to the control port of one PowerDNS or HAProxy Pod. */
-export class ControlPort {
+export class ControlPortClient {
   readonly #host: string
   readonly #directory: string
   /**
    * Cached TLS context and session. Creating a context takes longer than a request, and so does a handshake without
    * session resumption.
    */
-  #context: { readonly files: string; readonly made: SecureContext; session?: Buffer } | undefined
+  #context: { readonly files: string; readonly secureContext: SecureContext; session?: Buffer } | undefined
 
   /**
    * `host` is the IP address of the Pod. `directory` contains the keys, which are read for each connection so that they
@@ -35,7 +35,7 @@ export class ControlPort {
    * Returns the content of a file in the mounted Secret with the control keys. Throws OperationalError `noControlKeys`.
    */
   async key(name: string): Promise<string> {
-    return await readFile(join(this.#directory, name), 'utf8').catch((thrown: unknown) => this.#refuse(thrown))
+    return await readFile(join(this.#directory, name), 'utf8').catch((error: unknown) => this.#throwKeyError(error))
   }
 
   /**
@@ -43,27 +43,30 @@ export class ControlPort {
    * is verified. Throws OperationalError `noControlKeys`.
    */
   async open(): Promise<TLSSocket> {
-    const [own, ca] = await Promise.all([this.key('fleet.pem'), this.key('server.crt')])
+    const [clientPem, ca] = await Promise.all([this.key('fleet.pem'), this.key('server.crt')])
     try {
-      const files = own + ca
+      const files = clientPem + ca
       if (this.#context?.files !== files)
-        this.#context = { files, made: createSecureContext({ key: own, cert: own, ca }) }
-    } catch (thrown) {
-      this.#refuse(thrown)
+        this.#context = { files, secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca }) }
+    } catch (error) {
+      this.#throwKeyError(error)
     }
-    const place = { host: this.#host, port: CONTROL_PORT, servername: CONTROL_NAME }
+    const endpoint = { host: this.#host, port: SERVER_POD_CONTROL_PORT, servername: CONTROL_PORT_SERVER_NAME }
     const context = this.#context
     const socket = connect({
-      ...place,
-      secureContext: context.made,
+      ...endpoint,
+      secureContext: context.secureContext,
       session: context.session,
       rejectUnauthorized: true,
     })
     return socket.on('session', (session) => (context.session = session)).setNoDelay()
   }
 
-  #refuse(thrown: unknown): never {
-    throw new Fault({ code: 'noControlKeys' }, `the keys in ${this.#directory} cannot be used: ${reasonOf(thrown)}`)
+  #throwKeyError(error: unknown): never {
+    throw new OperationalError(
+      { code: 'noControlKeys' },
+      `the keys in ${this.#directory} cannot be used: ${getErrorMessage(error)}`,
+    )
   }
 }
 
@@ -71,15 +74,18 @@ export class ControlPort {
  * Reads the response of a PowerDNS or HAProxy Pod, which may be compromised. Throws OperationalError if it exceeds 32
  * MiB, and propagates stream errors.
  */
-export async function answerIn(stream: AsyncIterable<unknown>): Promise<string> {
-  const answer = await readText(stream, MOST_ANSWER_MIB * 2 ** 20)
-  if (answer === null) throw new Fault({ code: 'tooLong' }, `its answer is larger than ${MOST_ANSWER_MIB} MiB`)
-  return answer
+export async function readControlResponse(stream: AsyncIterable<unknown>): Promise<string> {
+  const response = await readStreamText(stream, MAX_RESPONSE_MIB * 2 ** 20)
+  if (response === null)
+    throw new OperationalError({ code: 'tooLong' }, `its answer is larger than ${MAX_RESPONSE_MIB} MiB`)
+  return response
 }
 
 /** Returns a human-readable message for a failed control port connection, with a remediation for certificate errors. */
-export function controlFailureOf(thrown: unknown): string {
-  const reason = reasonOf(thrown)
-  const isOfKeys = /certificate|alert unknown ca|alert decrypt error/.test(reason)
-  return isOfKeys ? 'the Pod has other keys than the fleet controller; if the Secret has changed, restart both' : reason
+export function describeControlPortError(error: unknown): string {
+  const reason = getErrorMessage(error)
+  const isCertificateError = /certificate|alert unknown ca|alert decrypt error/.test(reason)
+  return isCertificateError
+    ? 'the Pod has other keys than the fleet controller; if the Secret has changed, restart both'
+    : reason
 }

@@ -2,29 +2,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { Fillers } from './fillers.ts'
-import { SERVER_LABEL, ServerPods } from './server-pods.ts'
+import { PodSyncerSet } from './fillers.ts'
+import { SERVER_POD_LABEL, ServerPodCache } from './server-pods.ts'
 
 const READY = { podIP: '10.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
 const UNREADY = { podIP: '10.0.0.1' }
 
 type Pod = readonly [status: object, failure: string]
 
-function scene(...given: readonly Pod[]) {
-  const [clock, pods] = [new SimClock(), new ServerPods()]
+function createFixture(...initialPods: readonly Pod[]) {
+  const [clock, pods] = [new SimClock(), new ServerPodCache()]
   const set = (type: 'applied' | 'deleted', name: string, status: object) => {
-    const metadata = { name, namespace: 'metallb-system', labels: { [SERVER_LABEL]: 'dns' }, annotations: {} }
-    pods.take([{ type, object: { apiVersion: 'v1', kind: 'Pod', metadata, status } }])
+    const metadata = { name, namespace: 'metallb-system', labels: { [SERVER_POD_LABEL]: 'dns' }, annotations: {} }
+    pods.applyEvents([{ type, object: { apiVersion: 'v1', kind: 'Pod', metadata, status } }])
   }
-  for (const [index, [status]] of given.entries()) set('applied', `p${index}`, status)
+  for (const [index, [status]] of initialPods.entries()) set('applied', `p${index}`, status)
   const state = { opened: 0, closed: 0, follows: false }
-  const fillers = new Fillers({
-    servers: { pods: () => (state.follows ? null : pods.of('dns')), keyDirectory: '' },
-    open: () => ({ failure: given[state.opened++]?.[1] ?? '', close: () => void state.closed++ }),
+  const syncers = new PodSyncerSet({
+    servers: { pods: () => (state.follows ? null : pods.list('dns')), keyDirectory: '' },
+    createSyncer: () => ({ failure: initialPods[state.opened++]?.[1] ?? '', close: () => void state.closed++ }),
     clock,
     onChange: () => {},
   })
-  return { clock, set, state, fillers }
+  return { clock, set, state, syncers }
 }
 
 const NONE = 'none of its Pods runs'
@@ -36,26 +36,26 @@ const CASES: readonly (readonly [name: string, complaint: string, ...pods: Pod[]
   ['reports a failure if no Pod has an IP address', NONE, [{}, '']],
   ['reports a failure if the only Pod has terminated', NONE, [{ ...UNREADY, phase: 'Failed' }, '']],
 ]
-for (const [name, complaint, ...pods] of CASES) {
+for (const [name, failure, ...pods] of CASES) {
   test(`PodSyncerSet ${name}`, async () => {
-    const { clock, fillers } = scene(...pods)
+    const { clock, syncers } = createFixture(...pods)
     await clock.advance(2900)
-    assert.equal(fillers.complaint, '')
+    assert.equal(syncers.persistentFailure, '')
     await clock.advance(2000)
-    assert.equal(fillers.complaint, complaint)
+    assert.equal(syncers.persistentFailure, failure)
   })
 }
 
 test('PodSyncerSet creates and closes syncers as Pods and their IPs change, and has none on a follower replica', async () => {
-  const { clock, set, state, fillers } = scene([READY, ''], [READY, ''])
-  const after = async (change: () => void) => {
+  const { clock, set, state, syncers } = createFixture([READY, ''], [READY, ''])
+  const observeAfter = async (change: () => void) => {
     change()
     await clock.advance(5000)
-    return [state.opened, state.closed, fillers.complaint]
+    return [state.opened, state.closed, syncers.persistentFailure]
   }
-  assert.deepEqual(await after(() => {}), [2, 0, ''])
-  assert.deepEqual(await after(() => set('applied', 'p0', { podIP: '10.0.0.2' })), [3, 1, ''])
-  assert.deepEqual(await after(() => set('deleted', 'p1', READY)), [3, 2, ''])
-  assert.deepEqual(await after(() => (state.follows = true)), [3, 3, ''])
-  assert.deepEqual(await after(() => (state.follows = false)), [4, 3, ''])
+  assert.deepEqual(await observeAfter(() => {}), [2, 0, ''])
+  assert.deepEqual(await observeAfter(() => set('applied', 'p0', { podIP: '10.0.0.2' })), [3, 1, ''])
+  assert.deepEqual(await observeAfter(() => set('deleted', 'p1', READY)), [3, 2, ''])
+  assert.deepEqual(await observeAfter(() => (state.follows = true)), [3, 3, ''])
+  assert.deepEqual(await observeAfter(() => (state.follows = false)), [4, 3, ''])
 })

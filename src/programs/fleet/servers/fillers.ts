@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs one syncer for each PowerDNS or HAProxy Pod, so that a hanging Pod does not delay the others. */
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import { ControlPort } from './control-port.ts'
+import { ControlPortClient } from './control-port.ts'
 import type { ServerPod } from './server-pods.ts'
 
 /** Pushes the desired configuration to one PowerDNS or HAProxy Pod. */
-export type Filler = Readonly<{
+export type PodSyncer = Readonly<{
   /** Why the last sync failed, or '' if it succeeded. */
   failure: string
   /** Stops syncing. The Pod keeps its current configuration. */
@@ -13,74 +13,74 @@ export type Filler = Readonly<{
 }>
 
 /** Provides the Pods of the PowerDNS or HAProxy Deployment and the keys to connect to them. */
-export type Servers = Readonly<{
+export type ServerPodSource = Readonly<{
   /** Returns the Pods, or null if another fleet controller replica syncs them. */
   pods(): readonly ServerPod[] | null
   /** Directory with the keys for the Pods' control ports. */
   keyDirectory: string
 }>
 
-type FillersOptions<F> = Readonly<{
-  servers: Servers
-  open(port: ControlPort): F
+type PodSyncerSetOptions<F> = Readonly<{
+  servers: ServerPodSource
+  createSyncer(port: ControlPortClient): F
   clock: Clock
   /** Called when `persistentFailure` is set or cleared. */
   onChange(): void
 }>
 
-const LOOK_MS = 100
+const POLL_INTERVAL_MS = 100
 /** Time for which a sync may fail before it is reported, because a restarting server needs some time. */
-const PATIENCE_MS = 3000
+const FAILURE_GRACE_MS = 3000
 
 /** Creates and closes a syncer for each Pod of a Deployment, and reports sync failures that persist. */
-export class Fillers<F extends Filler> {
+export class PodSyncerSet<F extends PodSyncer> {
   /** Why clients may be served an outdated configuration, or '' if syncing works or has failed only briefly. */
-  complaint = ''
-  readonly #options: FillersOptions<F>
+  persistentFailure = ''
+  readonly #options: PodSyncerSetOptions<F>
   /** Syncers, keyed by Pod name and address. */
-  readonly #open = new Map<string, F>()
+  readonly #syncers = new Map<string, F>()
   #failingSinceMs: number | null = null
   #timer: Timer
 
-  constructor(options: FillersOptions<F>) {
+  constructor(options: PodSyncerSetOptions<F>) {
     this.#options = options
-    this.#timer = options.clock.after(0, () => this.#look())
+    this.#timer = options.clock.after(0, () => this.#poll())
   }
 
   get all(): readonly F[] {
-    return [...this.#open.values()]
+    return [...this.#syncers.values()]
   }
 
   close(): void {
     this.#timer.cancel()
-    for (const filler of this.#open.values()) filler.close()
-    this.#open.clear()
+    for (const syncer of this.#syncers.values()) syncer.close()
+    this.#syncers.clear()
   }
 
-  #look(): void {
-    const { servers, open, clock } = this.#options
-    this.#timer = clock.after(LOOK_MS, () => this.#look())
+  #poll(): void {
+    const { servers, createSyncer, clock } = this.#options
+    this.#timer = clock.after(POLL_INTERVAL_MS, () => this.#poll())
     const pods = servers.pods()
-    const wanted = new Map(pods?.map((pod) => [`${pod.name} (${pod.host})`, pod]))
-    for (const [key, filler] of this.#open) {
-      if (wanted.has(key)) continue
-      filler.close()
-      this.#open.delete(key)
+    const desired = new Map(pods?.map((pod) => [`${pod.name} (${pod.host})`, pod]))
+    for (const [key, syncer] of this.#syncers) {
+      if (desired.has(key)) continue
+      syncer.close()
+      this.#syncers.delete(key)
     }
-    const found = [...wanted].map(([key, { host, isReady }]) => {
-      const filler = this.#open.get(key) ?? open(new ControlPort(host, servers.keyDirectory))
-      this.#open.set(key, filler)
-      return { isReady, why: filler.failure && `Pod ${key}: ${filler.failure}` }
+    const results = [...desired].map(([key, { host, isReady }]) => {
+      const syncer = this.#syncers.get(key) ?? createSyncer(new ControlPortClient(host, servers.keyDirectory))
+      this.#syncers.set(key, syncer)
+      return { isReady, reason: syncer.failure && `Pod ${key}: ${syncer.failure}` }
     })
-    this.#note(pods ? worstOf(found) : '')
+    this.#recordFailure(pods ? selectFailure(results) : '')
   }
 
-  #note(why: string): void {
+  #recordFailure(reason: string): void {
     const nowMs = this.#options.clock.monotonicMs()
-    this.#failingSinceMs = why === '' ? null : (this.#failingSinceMs ?? nowMs)
-    const isFailing = this.#failingSinceMs !== null && nowMs - this.#failingSinceMs >= PATIENCE_MS
-    const wasFailing = this.complaint !== ''
-    this.complaint = isFailing ? why : ''
+    this.#failingSinceMs = reason === '' ? null : (this.#failingSinceMs ?? nowMs)
+    const isFailing = this.#failingSinceMs !== null && nowMs - this.#failingSinceMs >= FAILURE_GRACE_MS
+    const wasFailing = this.persistentFailure !== ''
+    this.persistentFailure = isFailing ? reason : ''
     if (isFailing !== wasFailing) this.#options.onChange()
   }
 }
@@ -89,8 +89,8 @@ export class Fillers<F extends Filler> {
  * Returns the sync failure to report, or '' if there is none. An unready Pod, such as one on a lost node, has no
  * clients, so its failure matters only if no other Pod works.
  */
-function worstOf(pods: readonly Readonly<{ isReady: boolean; why: string }>[]): string {
-  const failing = pods.filter(({ why }) => why !== '')
-  if (failing.length < pods.length) return failing.find(({ isReady }) => isReady)?.why ?? ''
-  return failing[0]?.why ?? 'none of its Pods runs'
+function selectFailure(pods: readonly Readonly<{ isReady: boolean; reason: string }>[]): string {
+  const failing = pods.filter(({ reason }) => reason !== '')
+  if (failing.length < pods.length) return failing.find(({ isReady }) => isReady)?.reason ?? ''
+  return failing[0]?.reason ?? 'none of its Pods runs'
 }

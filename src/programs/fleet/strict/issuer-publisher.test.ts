@@ -5,47 +5,52 @@ import { SimClock } from '../../../../test/sim/clock.ts'
 import type { KubeRequest } from '../../../kube/api.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { ObjectEvent } from '../../../lib/object.ts'
-import { textAt } from '../../../lib/unchecked.ts'
-import { ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer.ts'
-import { IssuerPublisher } from './issuer-publisher.ts'
+import { getNestedString } from '../../../lib/unchecked.ts'
+import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer.ts'
+import { PermitIssuerPublisher } from './issuer-publisher.ts'
 
 const namespace = 'metallb-system'
 
 function createEvent(issuer: string, type: ObjectEvent['type'] = 'applied'): ObjectEvent {
-  const metadata = { name: ISSUER_CONFIG_MAP, namespace, labels: {}, annotations: {} }
+  const metadata = { name: PERMIT_ISSUER_CONFIG_MAP, namespace, labels: {}, annotations: {} }
   return { type, object: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { issuer } } }
 }
 
-function open() {
+function createFixture() {
   const clock = new SimClock()
-  const scene = { leads: true, written: [] as string[] }
-  const request = ({ body }: KubeRequest) => Promise.resolve(scene.written.push(textAt(body, 'data', 'issuer')))
+  const state = { isLeader: true, written: [] as string[] }
+  const request = ({ body }: KubeRequest) =>
+    Promise.resolve(state.written.push(getNestedString(body, 'data', 'issuer')))
   const options = { api: { request }, namespace, clock, log: createLog('none') }
-  return { clock, scene, publisher: new IssuerPublisher({ ...options, issuer: 'ours', leads: () => scene.leads }) }
+  return {
+    clock,
+    state,
+    publisher: new PermitIssuerPublisher({ ...options, issuer: 'ours', isLeader: () => state.isLeader }),
+  }
 }
 
 test('PermitIssuerPublisher writes after the initial list, and retries until the watch confirms the write', async () => {
-  const { clock, scene, publisher } = open()
+  const { clock, state, publisher } = createFixture()
   publisher.reconcile()
-  assert.equal(scene.written.length, 0)
+  assert.equal(state.written.length, 0)
   publisher.apply([])
   await clock.advance(1500)
   publisher.apply([createEvent('ours')])
   await clock.advance(5000)
-  assert.deepEqual([scene.written, publisher.isPublished], [['ours', 'ours'], true])
+  assert.deepEqual([state.written, publisher.isPublished], [['ours', 'ours'], true])
 })
 
 test('PermitIssuerPublisher repairs an overwritten or deleted ConfigMap, but only as the leader', () => {
   for (const event of [createEvent('former'), createEvent('ours', 'deleted')]) {
-    const { scene, publisher } = open()
-    scene.leads = false
+    const { state, publisher } = createFixture()
+    state.isLeader = false
     publisher.apply([createEvent('ours')])
     assert.equal(publisher.isPublished, true)
     publisher.apply([event])
-    assert.deepEqual([scene.written, publisher.isPublished], [[], false])
-    scene.leads = true
+    assert.deepEqual([state.written, publisher.isPublished], [[], false])
+    state.isLeader = true
     publisher.reconcile()
-    assert.deepEqual(scene.written, ['ours'])
+    assert.deepEqual(state.written, ['ours'])
     publisher.close()
   }
 })

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import { KubeFault } from '../../../kube/api.ts'
+import { KubeError } from '../../../kube/api.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { ObjectEvent } from '../../../lib/object.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { FaultLog } from '../../daemon/fault-log.ts'
-import type { Place } from '../../daemon/kept-configuration.ts'
-import { ISSUER_CONFIG_MAP, readIssuer, writeIssuer } from '../../daemon/permit-issuer.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { RetryErrorLogger } from '../../daemon/fault-log.ts'
+import type { NamespacedApi } from '../../daemon/kept-configuration.ts'
+import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer, writePermitIssuer } from '../../daemon/permit-issuer.ts'
 
 const RETRY_MS = 1000
 
@@ -14,15 +14,16 @@ const RETRY_MS = 1000
  * Options of the permit issuer publisher. `issuer` is this replica's address and key, as formatted by
  * `formatPermitIssuer`.
  */
-export type IssuerPublisherOptions = Place & Readonly<{ issuer: string; leads(): boolean; clock: Clock; log: Log }>
+export type PermitIssuerPublisherOptions = NamespacedApi &
+  Readonly<{ issuer: string; isLeader(): boolean; clock: Clock; log: Log }>
 
 /**
  * Keeps the leader's address and public key in the ConfigMap that speakers watch, and repairs it after a late write by
  * a former leader.
  */
-export class IssuerPublisher {
-  readonly #options: IssuerPublisherOptions
-  readonly #faults: FaultLog
+export class PermitIssuerPublisher {
+  readonly #options: PermitIssuerPublisherOptions
+  readonly #errorLog: RetryErrorLogger
   readonly #closing = new AbortController()
   /**
    * The issuer in the ConfigMap, or null before the initial list. Until then this replica cannot respond to any
@@ -31,11 +32,11 @@ export class IssuerPublisher {
   #stored: string | null = null
   #isWriting = false
 
-  constructor(options: IssuerPublisherOptions) {
+  constructor(options: PermitIssuerPublisherOptions) {
     this.#options = options
-    this.#faults = new FaultLog(
+    this.#errorLog = new RetryErrorLogger(
       options.log,
-      `the ConfigMap ${ISSUER_CONFIG_MAP}, which strict GlobalServices need, could not be written`,
+      `the ConfigMap ${PERMIT_ISSUER_CONFIG_MAP}, which strict GlobalServices need, could not be written`,
     )
   }
 
@@ -47,7 +48,7 @@ export class IssuerPublisher {
   /** Applies a batch of watch events of any kind, starting with the initial list. */
   apply(events: readonly ObjectEvent[]): void {
     this.#stored ??= ''
-    for (const event of events) this.#stored = readIssuer(event, this.#options.namespace) ?? this.#stored
+    for (const event of events) this.#stored = readPermitIssuer(event, this.#options.namespace) ?? this.#stored
     this.reconcile()
   }
 
@@ -56,28 +57,28 @@ export class IssuerPublisher {
    * becomes the leader.
    */
   reconcile(): void {
-    if (!this.#isWriting && this.#isDue) supervise('publishing the issuer of permits', this.#write())
+    if (!this.#isWriting && this.#needsWrite) runInBackground('publishing the issuer of permits', this.#write())
   }
 
   close(): void {
     this.#closing.abort()
   }
 
-  get #isDue(): boolean {
-    return this.#stored !== null && !this.isPublished && !this.#closing.signal.aborted && this.#options.leads()
+  get #needsWrite(): boolean {
+    return this.#stored !== null && !this.isPublished && !this.#closing.signal.aborted && this.#options.isLeader()
   }
 
   async #write(): Promise<void> {
     const { issuer, clock } = this.#options
     const { signal } = this.#closing
     this.#isWriting = true
-    while (this.#isDue) {
+    while (this.#needsWrite) {
       try {
-        await writeIssuer(this.#options, issuer, signal)
-        this.#faults.solved()
-      } catch (thrown) {
-        if (!(thrown instanceof KubeFault)) throw thrown
-        if (!signal.aborted) this.#faults.say(thrown)
+        await writePermitIssuer(this.#options, issuer, signal)
+        this.#errorLog.reset()
+      } catch (error) {
+        if (!(error instanceof KubeError)) throw error
+        if (!signal.aborted) this.#errorLog.report(error)
       }
       await sleep(clock, RETRY_MS, signal)
     }

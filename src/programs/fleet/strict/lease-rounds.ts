@@ -8,31 +8,38 @@
  * confirmed 7 s after the previous one was sent, which leaves 3 s of RENEW_DEADLINE_MS.
  */
 import { randomUUID } from 'node:crypto'
-import type { LeaseView } from '../../../fleet/outcome-types.ts'
+import type { LeaseQuorumState } from '../../../fleet/outcome-types.ts'
 import {
-  API_SERVERS,
-  afterAnswer,
-  frontRunner,
-  isOfOthers,
-  LEASE_MS,
-  leasesToWrite,
-  type Poll,
-  recordWrite,
-  type StrictLease,
-  SURE_MS,
-  sureUntilMs,
-  type Vote,
-  type Wish,
+  computeQuorumDeadlineMs,
+  findLeadingLeaseHolder,
+  LEASE_DURATION_MS,
+  LEASE_SERVER_COUNT,
+  type LeaseIntent,
+  type ObservedLease,
+  type QuorumInput,
+  type QuorumLease,
+  RENEW_DEADLINE_MS,
+  recordLeaseRead,
+  recordLeaseWrite,
+  selectLeasesToWrite,
+  usesOtherLeaseServers,
 } from '../../../fleet/quorum.ts'
-import { isName } from '../../../fleet/report.ts'
-import { leaseProblem } from '../../../fleet/strict.ts'
-import { JSON_PATCH, type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest, orNull } from '../../../kube/api.ts'
-import { LEASES, pathOf } from '../../../kube/resource.ts'
+import { isValidClusterName } from '../../../fleet/report.ts'
+import { checkLeaseServers } from '../../../fleet/strict.ts'
+import {
+  ignoreNotFound,
+  JSON_PATCH,
+  type KubeApi,
+  KubeError,
+  type KubeErrorCode,
+  type KubeRequest,
+} from '../../../kube/api.ts'
+import { buildResourcePath, LEASES } from '../../../kube/resource.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { textAt } from '../../../lib/unchecked.ts'
-import { withoutRequest } from '../../daemon/fault-log.ts'
-import type { LeaseServer } from './lease-servers.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { getNestedString } from '../../../lib/unchecked.ts'
+import { stripRequestPrefix } from '../../daemon/fault-log.ts'
+import type { LeaseApiServer } from './lease-servers.ts'
 
 /** Namespace of the Leases. It must match deploy/manifests/leases.yaml. */
 const NAMESPACE = 'metallb-leases'
@@ -42,23 +49,23 @@ const API_SERVERS_ANNOTATION = 'fleet.metallb.io/api-servers'
  * the same content.
  */
 const WRITE_ID_ANNOTATION = 'fleet.metallb.io/write-id'
-const ROUND_MS = 2000
+const ROUND_INTERVAL_MS = 2000
 /** Timeout for reading or acquiring a Lease. */
 const TIMEOUT_MS = 4000
 /**
  * Timeout of a renewal. It waits for as long as the response is useful, so at most five renewals per Lease are in
  * flight. A timeout closes the connection, and the next TLS handshake would slow a slow API server further.
  */
-const RENEWAL_TIMEOUT_MS = SURE_MS
+const RENEWAL_TIMEOUT_MS = RENEW_DEADLINE_MS
 /** Error codes of a renewal after which the Lease is read to find out its current state. */
-const REFUSALS: ReadonlySet<KubeFaultCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
+const RENEWAL_REJECTION_CODES: ReadonlySet<KubeErrorCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
-export type LeaseRoundsOptions = Readonly<{
+export type QuorumLeaseRenewerOptions = Readonly<{
   /** Name of the local cluster. */
   self: string
-  servers: Readonly<{ all: readonly LeaseServer[] }>
+  servers: Readonly<{ all: readonly LeaseApiServer[] }>
   /** Returns whether this replica writes the Leases. All replicas read them. */
-  writes(): boolean
+  mayWrite(): boolean
   clock: Clock
   /** Returns the time in ms on a monotonic clock that keeps running during suspend. */
   bootMs(): number
@@ -67,21 +74,21 @@ export type LeaseRoundsOptions = Readonly<{
 }>
 
 /** The member clusters of a strict GlobalService and the local cluster's intent for its Leases. */
-export type Candidacy = Readonly<{ members: readonly string[]; wish: Wish }>
+export type LeaseCandidacy = Readonly<{ members: readonly string[]; intent: LeaseIntent }>
 
 type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
 
 /** Acquires and renews the three Leases of one strict GlobalService. */
-export class LeaseRounds {
-  candidacy: Candidacy = { members: [], wish: 'leave' }
+export class QuorumLeaseRenewer {
+  candidacy: LeaseCandidacy = { members: [], intent: 'leave' }
   /** State of the Leases after the last round. */
-  view: LeaseView = { first: null, sureUntilWallMs: null, problem: null }
+  view: LeaseQuorumState = { leadingHolder: null, validUntilWallMs: null, problem: null }
   readonly #service: string
-  readonly #options: LeaseRoundsOptions
+  readonly #options: QuorumLeaseRenewerOptions
   /** Last observed Lease of each API server, including servers that no longer respond. */
-  readonly #votes = new Map<string, Vote>()
+  readonly #leases = new Map<string, ObservedLease>()
   /** The error of each API server's last request, and whether the round before also failed. */
-  readonly #failures = new Map<string, Readonly<{ why: string; isLasting: boolean }>>()
+  readonly #failures = new Map<string, Readonly<{ reason: string; isPersistent: boolean }>>()
   /** Number of the latest completed round for each API server. The result of an earlier round is stale. */
   readonly #lastRounds = new Map<string, number>()
   /** API servers whose Lease is being read or acquired. `recordLeaseRead` requires that reads do not overlap. */
@@ -89,18 +96,18 @@ export class LeaseRounds {
   readonly #closing = new AbortController()
 
   /** Starts polling the Leases of the GlobalService `service`, given as `namespace/name`. */
-  constructor(service: string, options: LeaseRoundsOptions) {
+  constructor(service: string, options: QuorumLeaseRenewerOptions) {
     this.#service = service
     this.#options = options
-    supervise(`the Leases of ${service}`, this.#run())
+    runInBackground(`the Leases of ${service}`, this.#run())
   }
 
   /**
    * Time in ms for which the local cluster is still guaranteed to hold two Leases. It is 0 or less if it has no quorum.
    */
-  get leftMs(): number {
+  get remainingMs(): number {
     const { self, bootMs } = this.#options
-    return sureUntilMs(self, [...this.#votes.values()]) - bootMs()
+    return computeQuorumDeadlineMs(self, [...this.#leases.values()]) - bootMs()
   }
 
   /** Stops renewing. The Leases are not released and expire by themselves. */
@@ -113,21 +120,21 @@ export class LeaseRounds {
     const { signal } = this.#closing
     for (let round = 0; !signal.aborted; round++) {
       // Exactly three API servers are required: with four, two clusters could each hold two Leases.
-      for (const server of servers.all.length === API_SERVERS ? servers.all : []) {
-        supervise(`the Leases of ${this.#service}`, this.#round(server, round))
+      for (const server of servers.all.length === LEASE_SERVER_COUNT ? servers.all : []) {
+        runInBackground(`the Leases of ${this.#service}`, this.#runRound(server, round))
       }
-      await sleep(clock, ROUND_MS, signal)
+      await sleep(clock, ROUND_INTERVAL_MS, signal)
       this.#updateView()
       if (!signal.aborted) onChange(this.#service)
     }
   }
 
-  async #round({ name, api }: LeaseServer, round: number): Promise<void> {
-    const why = typeof api === 'string' ? api : await this.#reconcile({ name, api })
-    if (why !== undefined && round > (this.#lastRounds.get(name) ?? -1)) {
+  async #runRound({ name, api }: LeaseApiServer, round: number): Promise<void> {
+    const reason = typeof api === 'string' ? api : await this.#reconcile({ name, api })
+    if (reason !== undefined && round > (this.#lastRounds.get(name) ?? -1)) {
       this.#lastRounds.set(name, round)
-      if (why === null) this.#failures.delete(name)
-      else this.#failures.set(name, { why, isLasting: this.#failures.has(name) })
+      if (reason === null) this.#failures.delete(name)
+      else this.#failures.set(name, { reason, isPersistent: this.#failures.has(name) })
     }
     if (this.#updateView() && !this.#closing.signal.aborted) this.#options.onChange(this.#service)
   }
@@ -143,10 +150,10 @@ export class LeaseRounds {
       this.#busy.add(server.name)
       await this.#readAndWrite(server).finally(() => this.#busy.delete(server.name))
       return null
-    } catch (thrown) {
-      if (!(thrown instanceof KubeFault)) throw thrown
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error
       // Another writer won the race, and the next round shows which.
-      return ['conflict', 'alreadyExists'].includes(thrown.kind.code) ? null : withoutRequest(thrown.message)
+      return ['conflict', 'alreadyExists'].includes(error.kind.code) ? null : stripRequestPrefix(error.message)
     }
   }
 
@@ -155,13 +162,15 @@ export class LeaseRounds {
    * because renewals that it never sees confirmed would block the other clusters.
    */
   #isRenewalDue(name: string): boolean {
-    return this.#findDueVote(name)?.holder === this.#options.self && (this.leftMs > 0 || !this.#failures.has(name))
+    return (
+      this.#findDueLease(name)?.holder === this.#options.self && (this.remainingMs > 0 || !this.#failures.has(name))
+    )
   }
 
   async #readAndWrite(server: UsableServer): Promise<void> {
     await this.#send(server, { method: 'GET', path: this.#path })
-    const over = this.#findDueVote(server.name)
-    if (over) await this.#send(server, this.#write(over))
+    const previous = this.#findDueLease(server.name)
+    if (previous) await this.#send(server, this.#buildWriteRequest(previous))
   }
 
   /**
@@ -170,7 +179,7 @@ export class LeaseRounds {
    * conflict.
    */
   async #renew(server: UsableServer): Promise<boolean> {
-    const { annotations, renewTime } = this.#stamp()
+    const { annotations, renewTime } = this.#buildRenewalFields()
     const body = [
       { op: 'test', path: '/spec/holderIdentity', value: this.#options.self },
       { op: 'add', path: '/spec/renewTime', value: renewTime },
@@ -185,50 +194,61 @@ export class LeaseRounds {
         timeoutMs: RENEWAL_TIMEOUT_MS,
       })
       return true
-    } catch (thrown) {
-      if (thrown instanceof KubeFault && REFUSALS.has(thrown.kind.code)) return false
-      throw thrown
+    } catch (error) {
+      if (error instanceof KubeError && RENEWAL_REJECTION_CODES.has(error.kind.code)) return false
+      throw error
     }
   }
 
   /** Returns the last observed Lease of an API server if this replica must write it now. */
-  #findDueVote(name: string): Vote | undefined {
-    const { self, writes } = this.#options
-    if (!writes()) return undefined
-    const due = leasesToWrite(this.#poll(name), { self, wish: this.candidacy.wish, apiServers: this.#names.join(',') })
-    return due.find((vote) => vote === this.#votes.get(name))
+  #findDueLease(name: string): ObservedLease | undefined {
+    const { self, mayWrite } = this.#options
+    if (!mayWrite()) return undefined
+    const due = selectLeasesToWrite(this.#buildQuorumInput(name), {
+      self,
+      intent: this.candidacy.intent,
+      apiServers: this.#names.join(','),
+    })
+    return due.find((observed) => observed === this.#leases.get(name))
   }
 
   /**
    * Returns the Leases of the API servers whose last round succeeded, and of `currentServer`, whose round is in
    * progress.
    */
-  #poll(answered?: string): Poll {
-    const names = this.#names.length === API_SERVERS ? this.#names : []
-    const answering = names.filter((name) => name === answered || !this.#failures.has(name))
-    const votes = answering.flatMap((name) => this.#votes.get(name) ?? [])
-    return { members: this.candidacy.members, votes, nowMs: this.#options.bootMs() }
+  #buildQuorumInput(currentServer?: string): QuorumInput {
+    const names = this.#names.length === LEASE_SERVER_COUNT ? this.#names : []
+    const responding = names.filter((name) => name === currentServer || !this.#failures.has(name))
+    const leases = responding.flatMap((name) => this.#leases.get(name) ?? [])
+    return { members: this.candidacy.members, leases, nowMs: this.#options.bootMs() }
   }
 
   /** Recomputes `view`. Returns whether it has changed in a way that affects routes, DNS or the status. */
   #updateView(): boolean {
     const { self, clock } = this.#options
     const names = this.#names
-    for (const byServer of [this.#votes, this.#failures, this.#lastRounds]) {
+    for (const byServer of [this.#leases, this.#failures, this.#lastRounds]) {
       for (const name of byServer.keys()) if (!names.includes(name)) byServer.delete(name)
     }
     const failures = names.flatMap((name) => {
       const failure = this.#failures.get(name)
-      return failure?.isLasting ? { name, why: failure.why } : []
+      return failure?.isPersistent ? { name, reason: failure.reason } : []
     })
-    const poll = this.#poll()
-    const strangers = poll.votes.filter((vote) => vote.holder !== self && isOfOthers(vote, names.join(',')))
-    const uids = poll.votes.flatMap(({ uid }) => uid || [])
-    const { leftMs, view: before } = this
+    const input = this.#buildQuorumInput()
+    const foreignLeases = input.leases.filter(
+      (observed) => observed.holder !== self && usesOtherLeaseServers(observed, names.join(',')),
+    )
+    const uids = input.leases.flatMap(({ uid }) => uid || [])
+    const { remainingMs, view: before } = this
     this.view = {
-      first: frontRunner(poll),
-      sureUntilWallMs: leftMs > 0 ? clock.wallMs() + leftMs : null,
-      problem: leaseProblem({ names, failures, strangers, hasTwins: new Set(uids).size < uids.length }),
+      leadingHolder: findLeadingLeaseHolder(input),
+      validUntilWallMs: remainingMs > 0 ? clock.wallMs() + remainingMs : null,
+      problem: checkLeaseServers({
+        names,
+        failures,
+        foreignLeases,
+        hasDuplicateServer: new Set(uids).size < uids.length,
+      }),
     }
     return summarizeView(before) !== summarizeView(this.view)
   }
@@ -242,33 +262,33 @@ export class LeaseRounds {
     const sentMs = bootMs()
     const isRead = request.method === 'GET'
     const sending = api.request({ timeoutMs: TIMEOUT_MS, ...request, signal: this.#closing.signal })
-    const lease = leaseIn(await (isRead ? orNull(sending) : sending))
-    const trip = { sentMs, answeredMs: bootMs() }
-    const before = this.#votes.get(name)
-    if (before && sentMs < before.askedMs) return
-    this.#votes.set(name, isRead ? afterAnswer(before, lease, trip) : recordWrite(lease, trip))
+    const lease = parseLease(await (isRead ? ignoreNotFound(sending) : sending))
+    const timing = { sentMs, receivedMs: bootMs() }
+    const before = this.#leases.get(name)
+    if (before && sentMs < before.requestedMs) return
+    this.#leases.set(name, isRead ? recordLeaseRead(before, lease, timing) : recordLeaseWrite(lease, timing))
   }
 
   /**
    * Builds the request that creates or acquires a Lease. The API server rejects it if the Lease has changed since it
    * was observed.
    */
-  #write({ version }: Vote): KubeRequest {
+  #buildWriteRequest({ version }: ObservedLease): KubeRequest {
     const { self } = this.#options
-    const { annotations, renewTime } = this.#stamp()
+    const { annotations, renewTime } = this.#buildRenewalFields()
     const body = {
       apiVersion: `${LEASES.group}/${LEASES.version}`,
       kind: LEASES.kind,
       metadata: { name: this.#name, annotations, ...(version !== '' && { resourceVersion: version }) },
-      spec: { holderIdentity: version === '' ? '' : self, leaseDurationSeconds: LEASE_MS / 1000, renewTime },
+      spec: { holderIdentity: version === '' ? '' : self, leaseDurationSeconds: LEASE_DURATION_MS / 1000, renewTime },
     }
     return version === ''
-      ? { method: 'POST', path: pathOf(LEASES, { namespace: NAMESPACE }), body }
+      ? { method: 'POST', path: buildResourcePath(LEASES, { namespace: NAMESPACE }), body }
       : { method: 'PUT', path: this.#path, body }
   }
 
   /** Returns the fields that every write sets. */
-  #stamp(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
+  #buildRenewalFields(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
     return {
       annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },
       // Kubernetes MicroTime has six fractional digits.
@@ -285,25 +305,28 @@ export class LeaseRounds {
   }
 
   get #path(): string {
-    return pathOf(LEASES, { namespace: NAMESPACE, name: this.#name })
+    return buildResourcePath(LEASES, { namespace: NAMESPACE, name: this.#name })
   }
 }
 
-function summarizeView({ first, sureUntilWallMs, problem }: LeaseView): string {
-  return `${first} ${Math.floor((sureUntilWallMs ?? 0) / 1000)} ${problem?.message}`
+function summarizeView({ leadingHolder, validUntilWallMs, problem }: LeaseQuorumState): string {
+  return `${leadingHolder} ${Math.floor((validUntilWallMs ?? 0) / 1000)} ${problem?.message}`
 }
 
 /**
  * Parses a Lease. Its names are validated, because another cluster wrote them and they are copied into the local
  * status.
  */
-function leaseIn(answer: unknown): StrictLease {
-  const holder = textAt(answer, 'spec', 'holderIdentity')
-  const apiServers = textAt(answer, 'metadata', 'annotations', API_SERVERS_ANNOTATION).split(',', API_SERVERS)
+function parseLease(response: unknown): QuorumLease {
+  const holder = getNestedString(response, 'spec', 'holderIdentity')
+  const apiServers = getNestedString(response, 'metadata', 'annotations', API_SERVERS_ANNOTATION).split(
+    ',',
+    LEASE_SERVER_COUNT,
+  )
   return {
-    holder: holder === '' || isName(holder) ? holder : '?',
-    uid: textAt(answer, 'metadata', 'uid'),
-    version: textAt(answer, 'metadata', 'resourceVersion'),
-    apiServers: apiServers.filter(isName).join(','),
+    holder: holder === '' || isValidClusterName(holder) ? holder : '?',
+    uid: getNestedString(response, 'metadata', 'uid'),
+    version: getNestedString(response, 'metadata', 'resourceVersion'),
+    apiServers: apiServers.filter(isValidClusterName).join(','),
   }
 }

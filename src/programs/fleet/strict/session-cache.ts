@@ -6,11 +6,11 @@ import { isDeepStrictEqual } from 'node:util'
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import {
   type AdvertisementScope,
-  checkSession,
+  checkSessionWithdrawalTime,
   findWithdrawalProblem,
   findWorstSessions,
   parseAdvertisementScope,
-  type SessionCheck,
+  type SessionWithdrawalCheck,
   type WithdrawalInputs,
 } from '../../../fleet/withdrawal.ts'
 import type { KubeObject, ObjectEvent } from '../../../lib/object.ts'
@@ -20,9 +20,9 @@ import { parseNode } from '../../../model/node.ts'
  * Cache of BGP session timers and advertisement scopes. It has no change notification, because each strict
  * GlobalService is reconciled every two seconds anyway.
  */
-export class SessionCache {
+export class BgpSessionStateCache {
   /** Check results, keyed by the name of the BGPSessionState. */
-  readonly #sessions = new Map<string, SessionCheck>()
+  readonly #sessions = new Map<string, SessionWithdrawalCheck>()
   readonly #advertisements = new Map<string, AdvertisementScope>()
   /**
    * Nodes whose sessions are ignored. The last state of a lost node stays in the API server until its Pod is deleted,
@@ -35,17 +35,17 @@ export class SessionCache {
   /** Applies a watch event, ignoring irrelevant kinds. */
   apply({ type, object }: ObjectEvent): void {
     const { name } = object.metadata
-    const isGone = type === 'deleted'
+    const isDeleted = type === 'deleted'
     if (object.kind === 'BGPAdvertisement') {
-      if (isGone) this.#advertisements.delete(name)
+      if (isDeleted) this.#advertisements.delete(name)
       else this.#advertisements.set(name, parseAdvertisementScope(object))
     } else if (object.kind === 'BGPSessionState') {
-      const session = isGone ? undefined : checkSession(object['status'])
+      const session = isDeleted ? undefined : checkSessionWithdrawalTime(object['status'])
       if (!isDeepStrictEqual(session, this.#sessions.get(name))) this.#worst = null
       if (session) this.#sessions.set(name, session)
       else this.#sessions.delete(name)
     } else if (object.kind === 'Node') {
-      const isLost = !isGone && parseNode(object).isLost
+      const isLost = !isDeleted && parseNode(object).isUnreachable
       if (isLost !== this.#lostNodes.has(name)) this.#worst = null
       if (isLost) this.#lostNodes.add(name)
       else this.#lostNodes.delete(name)

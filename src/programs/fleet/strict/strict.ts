@@ -5,32 +5,37 @@
  */
 import { generateKeyPairSync } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
-import type { LeaseView } from '../../../fleet/outcome-types.ts'
-import { issuerText, PERMIT_PORT, permitAnswer, serviceAskedFor } from '../../../fleet/permit.ts'
+import type { LeaseQuorumState } from '../../../fleet/outcome-types.ts'
+import {
+  ANNOUNCE_PERMIT_PORT,
+  decodePermitRequest,
+  encodePermitResponse,
+  formatPermitIssuer,
+} from '../../../fleet/permit.ts'
 import type { MemberProblem } from '../../../fleet/problems.ts'
-import { SURE_MS, type Wish } from '../../../fleet/quorum.ts'
+import { type LeaseIntent, RENEW_DEADLINE_MS } from '../../../fleet/quorum.ts'
 import { getTenant, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
-import { LeaseRounds, type LeaseRoundsOptions } from './lease-rounds.ts'
+import { QuorumLeaseRenewer, type QuorumLeaseRenewerOptions } from './lease-rounds.ts'
 
 /**
  * Options of the single-active coordinator. `podIp` is the address at which speakers reach this replica, or null if it
  * is unknown.
  */
-export type StrictOptions = LeaseRoundsOptions & Readonly<{ podIp: Ip | null }>
+export type SingleActiveCoordinatorOptions = QuorumLeaseRenewerOptions & Readonly<{ podIp: Ip | null }>
 
 /**
  * Rate limit of permit responses per sender and Service. A speaker sends one request a second for each Service, and
  * signing a flood of requests would delay Lease renewals.
  */
-const MOST_ANSWERS_PER_SERVICE = 3
-const MOST_ASKERS = 20_000
+const MAX_RESPONSES_PER_SECOND = 3
+const MAX_RATE_LIMIT_KEYS = 20_000
 /**
  * Time for which a new leader in the serving cluster waits for the first permit request before it reports a problem.
  * After an API server outage, the speakers' watches back off for up to 30 s. Until then they query the former leader,
  * which still responds.
  */
-const HANDOVER_MS = 45_000
+const HANDOVER_GRACE_MS = 45_000
 /**
  * Maximum number of strict GlobalServices per namespace: half of the 100 Leases that an API server allows. Each one
  * also causes requests that compete with the renewals of others.
@@ -41,16 +46,16 @@ export const MAX_STRICT_PER_NAMESPACE = 50
  * Ensures that at most one cluster announces each strict GlobalService, using a quorum of Leases and signed permits for
  * the speakers.
  */
-export class Strict {
+export class SingleActiveCoordinator {
   /** The address and public key of this replica, as `PermitIssuerPublisher` publishes them. */
   readonly issuer: string
-  readonly #options: StrictOptions
+  readonly #options: SingleActiveCoordinatorOptions
   readonly #keys = generateKeyPairSync('ed25519')
   /**
    * Lease renewers, keyed by the `namespace/name` of the GlobalService. `dueMs` is the time by which a speaker should
    * have requested a permit.
    */
-  readonly #services = new Map<string, { rounds: LeaseRounds; dueMs: number }>()
+  readonly #services = new Map<string, { renewer: QuorumLeaseRenewer; dueMs: number }>()
   readonly #quota = new TenantQuota(MAX_STRICT_PER_NAMESPACE)
   /** GlobalServices that get no Leases, because their namespace is at its limit. */
   readonly #overQuota = new Set<string>()
@@ -58,35 +63,38 @@ export class Strict {
   #socket: Socket | null = null
   #socketError = ''
   /** Number of responses sent in the current second, keyed by sender and Service. */
-  #answered = { second: 0, counts: new Map<string, number>() }
+  #responseCounts = { second: 0, counts: new Map<string, number>() }
 
-  constructor(options: StrictOptions) {
+  constructor(options: SingleActiveCoordinatorOptions) {
     const { podIp } = options
     this.#options = options
-    this.issuer = podIp ? issuerText({ ip: podIp, key: this.#keys.publicKey }) : 'none'
+    this.issuer = podIp ? formatPermitIssuer({ ip: podIp, key: this.#keys.publicKey }) : 'none'
   }
 
   /** Returns the state of a strict GlobalService's Leases. The first call starts polling them. */
-  view(key: string): LeaseView {
-    if (!this.#admit(key)) return overQuotaView(getTenant(key))
-    const { clock, writes } = this.#options
+  getQuorumState(key: string): LeaseQuorumState {
+    if (!this.#admit(key)) return buildOverQuotaState(getTenant(key))
+    const { clock, mayWrite } = this.#options
     const nowMs = clock.monotonicMs()
-    const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), dueMs: nowMs + SURE_MS }
-    this.#services.set(key, known)
+    const entry = this.#services.get(key) ?? {
+      renewer: new QuorumLeaseRenewer(key, this.#options),
+      dueMs: nowMs + RENEW_DEADLINE_MS,
+    }
+    this.#services.set(key, entry)
     this.#listen()
-    if (!writes()) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
-    const { view } = known.rounds
-    const unasked = nowMs >= known.dueMs ? this.#unasked() : null
-    return { ...view, problem: unasked ?? view.problem }
+    if (!mayWrite()) entry.dueMs = nowMs + (entry.renewer.remainingMs > 0 ? HANDOVER_GRACE_MS : RENEW_DEADLINE_MS)
+    const { view } = entry.renewer
+    const noRequestProblem = nowMs >= entry.dueMs ? this.#buildNoRequestProblem() : null
+    return { ...view, problem: noRequestProblem ?? view.problem }
   }
 
   /**
    * Sets the local cluster's intent for the Leases of a GlobalService. It has no effect before `getQuorumState` has
    * been called for it.
    */
-  want(key: string, members: readonly string[], wish: Wish): void {
-    const known = this.#services.get(key)
-    if (known) known.rounds.candidacy = { members, wish }
+  setIntent(key: string, members: readonly string[], intent: LeaseIntent): void {
+    const entry = this.#services.get(key)
+    if (entry) entry.renewer.candidacy = { members, intent }
   }
 
   /**
@@ -94,7 +102,7 @@ export class Strict {
    * quota.
    */
   forget(key: string): void {
-    this.#services.get(key)?.rounds.close()
+    this.#services.get(key)?.renewer.close()
     this.#overQuota.delete(key)
     if (!this.#services.delete(key)) return
     this.#quota.charge(getTenant(key), -1)
@@ -121,42 +129,45 @@ export class Strict {
   #listen(): void {
     const { podIp } = this.#options
     if (this.#socket || !podIp) return
-    const socket = createSocket(podIp.family === 'ipv6' ? 'udp6' : 'udp4', (question, from) => {
-      const answer = this.#answer(question, from)
+    const socket = createSocket(podIp.family === 'ipv6' ? 'udp6' : 'udp4', (request, from) => {
+      const response = this.#handleRequest(request, from)
       // Send errors are ignored, because the speaker retries.
-      if (answer) socket.send(answer, from.port, from.address, () => {})
+      if (response) socket.send(response, from.port, from.address, () => {})
     })
     this.#socket = socket.on('error', ({ message }) => (this.#socketError = message))
-    socket.bind(PERMIT_PORT, formatIp(podIp))
+    socket.bind(ANNOUNCE_PERMIT_PORT, formatIp(podIp))
   }
 
-  #answer(question: Buffer, { address, port }: RemoteInfo): Buffer | null {
-    const key = serviceAskedFor(question)
-    const known = key === null ? undefined : this.#services.get(key)
-    if (!known || port === 0) return null
+  #handleRequest(request: Buffer, { address, port }: RemoteInfo): Buffer | null {
+    const key = decodePermitRequest(request)
+    const entry = key === null ? undefined : this.#services.get(key)
+    if (!entry || port === 0) return null
     const nowMs = this.#options.clock.monotonicMs()
     const second = Math.floor(nowMs / 1000)
-    if (this.#answered.second !== second) this.#answered = { second, counts: new Map() }
-    const { counts } = this.#answered
-    const asker = `${address} ${key}`
-    const count = counts.get(asker) ?? 0
-    if (count >= MOST_ANSWERS_PER_SERVICE || counts.size >= MOST_ASKERS) return null
-    counts.set(asker, count + 1)
-    known.dueMs = nowMs + SURE_MS
-    return permitAnswer(question, known.rounds.leftMs, this.#keys.privateKey)
+    if (this.#responseCounts.second !== second) this.#responseCounts = { second, counts: new Map() }
+    const { counts } = this.#responseCounts
+    const rateLimitKey = `${address} ${key}`
+    const count = counts.get(rateLimitKey) ?? 0
+    if (count >= MAX_RESPONSES_PER_SECOND || counts.size >= MAX_RATE_LIMIT_KEYS) return null
+    counts.set(rateLimitKey, count + 1)
+    entry.dueMs = nowMs + RENEW_DEADLINE_MS
+    return encodePermitResponse(request, entry.renewer.remainingMs, this.#keys.privateKey)
   }
 
-  #unasked(): MemberProblem {
+  #buildNoRequestProblem(): MemberProblem {
     const { podIp } = this.#options
-    const cure = !podIp
+    const remediation = !podIp
       ? 'give the fleet controller --pod-ip or METALLB_POD_IP'
       : this.#socketError ||
-        `upgrade the speakers, and let the nodes reach UDP port ${PERMIT_PORT} of ${formatIp(podIp)}`
-    return { code: 'noSpeakerAsks', message: `no speaker asks the fleet controller whether it may announce: ${cure}` }
+        `upgrade the speakers, and let the nodes reach UDP port ${ANNOUNCE_PERMIT_PORT} of ${formatIp(podIp)}`
+    return {
+      code: 'noSpeakerAsks',
+      message: `no speaker asks the fleet controller whether it may announce: ${remediation}`,
+    }
   }
 }
 
-function overQuotaView(namespace: string): LeaseView {
+function buildOverQuotaState(namespace: string): LeaseQuorumState {
   const message = `this cluster cannot serve, because namespace ${namespace} already has ${MAX_STRICT_PER_NAMESPACE} strict GlobalServices with Leases; delete one, or move this one to another namespace`
-  return { first: null, sureUntilWallMs: null, problem: { code: 'noQuorum', message } }
+  return { leadingHolder: null, validUntilWallMs: null, problem: { code: 'noQuorum', message } }
 }

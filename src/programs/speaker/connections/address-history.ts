@@ -4,7 +4,7 @@
  * to another Service. The address is unassigned during such a move, so its history and forwarding rules are retained
  * for a while after its release.
  */
-import type { ConnectionRules } from '../../../connections/client.ts'
+import type { ForwardingAgentClient } from '../../../connections/client.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { ForwardingHistory } from '../../../plan/search.ts'
 
@@ -17,7 +17,7 @@ const NO_HISTORY: ForwardingHistory = { owners: [] }
 
 /** Tracks the previous owner nodes of each load balancer address, for connection forwarding. */
 export class AddressHistory {
-  readonly #rules: Pick<ConnectionRules, 'set' | 'retain'>
+  readonly #rules: Pick<ForwardingAgentClient, 'set' | 'retain'>
   readonly #clock: Clock
   /** Assigned addresses by Service key. */
   readonly #services = new Map<string, readonly string[]>()
@@ -29,7 +29,7 @@ export class AddressHistory {
   readonly #timers = new Set<Timer>()
   #releases = 0
 
-  constructor(rules: Pick<ConnectionRules, 'set' | 'retain'>, clock: Clock) {
+  constructor(rules: Pick<ForwardingAgentClient, 'set' | 'retain'>, clock: Clock) {
     this.#rules = rules
     this.#clock = clock
   }
@@ -75,7 +75,7 @@ export class AddressHistory {
     this.#rules.retain(service, copy)
     const timer = this.#clock.after(RETAIN_MS, () => {
       this.#timers.delete(timer)
-      this.#rules.set(copy, { finds: [], rejects: [] })
+      this.#rules.set(copy, { forwards: [], rejects: [] })
       for (const address of released) {
         const entry = this.#addresses.get(address)
         if (entry && --entry.references === 0) this.#addresses.delete(address)

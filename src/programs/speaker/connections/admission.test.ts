@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PREFIX_STEP_BITS } from '../../../connections/codec.ts'
-import { WIDTH } from '../../../lib/ip.ts'
-import { contains, formatCidr, parseCidr, rangeOf } from '../../../lib/prefix.ts'
+import { ADDRESS_BITS } from '../../../lib/ip.ts'
+import { cidrContains, cidrToRange, formatCidr, parseCidr } from '../../../lib/prefix.ts'
 import { listAdmittedLinks, listAdmittedSources, MAX_SOURCE_ENTRIES } from './admission.ts'
 
 type LinkCase = [
@@ -43,9 +43,9 @@ const LINK_CASES: readonly LinkCase[] = [
   ],
   ['omits interface names that nft cannot print', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
 ]
-for (const [title, ingress, own, egress, isAsymmetric, expected] of LINK_CASES) {
+for (const [title, ingress, internalIpLink, egress, isAsymmetric, expected] of LINK_CASES) {
   test(`listAdmittedLinks: ${title}`, () => {
-    const links = listAdmittedLinks({ ingress, own, egress, isAsymmetric: () => isAsymmetric })
+    const links = listAdmittedLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
     assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
   })
 }
@@ -54,7 +54,12 @@ test('listAdmittedLinks relaxes the reverse-path check only where every copy sta
   const names = ['a', 'b', 'c']
   const subsets = Array.from({ length: 8 }, (_, bits) => names.filter((__, at) => bits & (1 << at)))
   for (const [ingress, egress] of subsets.flatMap((one) => subsets.map((other) => [one, other] as const))) {
-    for (const { name, role } of listAdmittedLinks({ ingress, own: 'a', egress, isAsymmetric: () => true })) {
+    for (const { name, role } of listAdmittedLinks({
+      ingress,
+      internalIpLink: 'a',
+      egress,
+      isAsymmetric: () => true,
+    })) {
       assert.ok(role === 'transit' ? name === 'a' : ingress.includes(name))
       assert.ok(role === 'ingress' || egress.every((link) => link === name))
     }
@@ -64,14 +69,16 @@ test('listAdmittedLinks relaxes the reverse-path check only where every copy sta
 test('listAdmittedSources allows exactly the addresses of a range, for every prefix length', () => {
   for (const address of ['203.0.113.77', 'a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5']) {
     const family = address.includes(':') ? 'ipv6' : 'ipv4'
-    for (let length = 1; length <= WIDTH[family]; length++) {
-      const given = parseCidr(`${address}/${length}`) ?? assert.fail()
+    for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
+      const original = parseCidr(`${address}/${length}`) ?? assert.fail()
       const ranges = listAdmittedSources([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
-      const parts = ranges.map(rangeOf)
+      const parts = ranges.map(cidrToRange)
       assert.ok(ranges.every(({ prefixBits }) => prefixBits % PREFIX_STEP_BITS === 0))
-      assert.ok(parts.every(({ last }, at) => contains(given, { family, bits: last }) && last !== parts[at - 1]?.last))
+      assert.ok(
+        parts.every(({ last }, at) => cidrContains(original, { family, bits: last }) && last !== parts[at - 1]?.last),
+      )
       const size = parts.reduce((sum, { first, last }) => sum + last - first + 1n, 0n)
-      assert.equal(size, 1n << BigInt(WIDTH[family] - length))
+      assert.equal(size, 1n << BigInt(ADDRESS_BITS[family] - length))
     }
   }
 })
@@ -83,16 +90,16 @@ const SOURCE_CASES: readonly [title: string, texts: string[], expected: string[]
   ['allows no source if all ranges are malformed', ['', '10.0.0.0', '10.0.0.0/33'], []],
   ['removes duplicate ranges', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
 ]
-for (const [title, texts, expected] of SOURCE_CASES) {
+for (const [title, sourceRanges, expected] of SOURCE_CASES) {
   test(`listAdmittedSources: ${title}`, () => {
-    assert.deepEqual(listAdmittedSources(texts, 'ipv4', 1).ranges?.map(formatCidr), expected)
+    assert.deepEqual(listAdmittedSources(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
   })
 }
 
 test('listAdmittedSources limits the entries per Service and reports truncation', () => {
-  const texts = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
+  const sourceRanges = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
   for (const ports of [1, 3, 100]) {
-    const { ranges = [], isTruncated } = listAdmittedSources(texts, 'ipv4', ports)
+    const { ranges = [], isTruncated } = listAdmittedSources(sourceRanges, 'ipv4', ports)
     assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_ENTRIES / ports), true])
   }
 })

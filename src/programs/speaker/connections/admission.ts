@@ -6,8 +6,8 @@
  * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
  * bypasses those filters, so it is made only after a strict reverse-path check.
  */
-import { type AdmittedLink, isEncodableLinkName, PREFIX_STEP_BITS } from '../../../connections/codec.ts'
-import { type Family, WIDTH } from '../../../lib/ip.ts'
+import { type ForwardingInterface, isEncodableLinkName, PREFIX_STEP_BITS } from '../../../connections/codec.ts'
+import { ADDRESS_BITS, type IpFamily } from '../../../lib/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../../lib/prefix.ts'
 
 /** Maximum number of source range entries per Service address. Each range needs one entry per port on every node. */
@@ -23,7 +23,7 @@ export type LinkAdmissionInput = Readonly<{
   /**
    * Interface of the node's InternalIP. Nodes that share no ingress network with this node forward their packets to it.
    */
-  own: string | undefined
+  internalIpLink: string | undefined
   /** Outgoing interface for each forwarding target. */
   egress: readonly (string | undefined)[]
   /** Whether the host accepts packets on the interface although its replies leave by another one. */
@@ -31,15 +31,23 @@ export type LinkAdmissionInput = Readonly<{
 }>
 
 /** Returns the interfaces on which packets for the address are forwarded, each with its reverse-path check. */
-export function listAdmittedLinks({ ingress, own, egress, isAsymmetric }: LinkAdmissionInput): readonly AdmittedLink[] {
-  const staysOn = (link: string) => egress.every((name) => name === link)
+export function listAdmittedLinks({
+  ingress,
+  internalIpLink,
+  egress,
+  isAsymmetric,
+}: LinkAdmissionInput): readonly ForwardingInterface[] {
+  const isOnlyEgress = (link: string) => egress.every((name) => name === link)
   const links = ingress.map(
-    (name): AdmittedLink => ({ name, role: staysOn(name) && isAsymmetric(name) ? 'asymmetric' : 'ingress' }),
+    (name): ForwardingInterface => ({
+      name,
+      role: isOnlyEgress(name) && isAsymmetric(name) ? 'asymmetric' : 'ingress',
+    }),
   )
   // If `internalIpLink` is the only ingress interface, a copy passes the same check as the original, so a low TTL
   // grants no exemption.
-  if (own !== undefined && staysOn(own) && ingress.some((name) => name !== own))
-    links.push({ name: own, role: 'transit' })
+  if (internalIpLink !== undefined && isOnlyEgress(internalIpLink) && ingress.some((name) => name !== internalIpLink))
+    links.push({ name: internalIpLink, role: 'transit' })
   return links.filter(({ name }) => isEncodableLinkName(name))
 }
 
@@ -48,25 +56,31 @@ export function listAdmittedLinks({ ingress, own, egress, isAsymmetric }: LinkAd
  * accepts, or null otherwise. `defaultLink` is the interface of the IPv4 default route. `hasTransitSenders` is true if
  * some node that announces the address reaches this node only through the InternalIP interface.
  */
-export function explainRefusedLinks(
+export function explainRejectedLinks(
   address: string,
-  { ingress, own, egress, isAsymmetric }: LinkAdmissionInput,
+  { ingress, internalIpLink, egress, isAsymmetric }: LinkAdmissionInput,
   { defaultLink, hasTransitSenders }: Readonly<{ defaultLink: string | null; hasTransitSenders: boolean }>,
 ): string | null {
-  const leaves = (link: string) => egress.some((name) => name !== link)
-  const remedy = 'announce the address on one interface, on which all nodes have addresses in one network'
+  const leavesNetwork = (link: string) => egress.some((name) => name !== link)
+  const remediation = 'announce the address on one interface, on which all nodes have addresses in one network'
   const isRoutedBack = defaultLink === null || ingress.includes(defaultLink)
-  const strict = isRoutedBack ? undefined : ingress.find((name) => leaves(name) && isAsymmetric(name))
+  const strict = isRoutedBack ? undefined : ingress.find((name) => leavesNetwork(name) && isAsymmetric(name))
   if (strict !== undefined) {
     return (
       `connections to ${address} that arrive on ${strict} are not forwarded if the route to their client uses ${defaultLink}; ` +
-      `${remedy}, or route the clients by ${strict} and set rp_filter=1 there`
+      `${remediation}, or route the clients by ${strict} and set rp_filter=1 there`
     )
   }
-  if (own === undefined || ingress.includes(own) || !hasTransitSenders || !leaves(own)) return null
+  if (
+    internalIpLink === undefined ||
+    ingress.includes(internalIpLink) ||
+    !hasTransitSenders ||
+    !leavesNetwork(internalIpLink)
+  )
+    return null
   return (
-    `connections to ${address} that other nodes forward to ${own} are not forwarded further, because only some nodes ` +
-    `share a network on the announcing interface; ${remedy}`
+    `connections to ${address} that other nodes forward to ${internalIpLink} are not forwarded further, because only some nodes ` +
+    `share a network on the announcing interface; ${remediation}`
   )
 }
 
@@ -81,21 +95,27 @@ export type AdmittedSources = Readonly<{ ranges: readonly Cidr[] | undefined; is
  * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
  * ranges over the limit are omitted.
  */
-export function listAdmittedSources(texts: readonly string[], family: Family, portCount: number): AdmittedSources {
+export function listAdmittedSources(
+  sourceRanges: readonly string[],
+  family: IpFamily,
+  portCount: number,
+): AdmittedSources {
   // The API server allows spaces around a range.
-  const parsed = texts.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
-  if (texts.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
+  const parsed = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
+  if (sourceRanges.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
     return { ranges: undefined, isTruncated: false }
-  const ranges = [...new Map(parsed.flatMap(splitToStep).map((range) => [formatCidr(range), range])).values()]
+  const ranges = [
+    ...new Map(parsed.flatMap(splitToAlignedPrefixes).map((range) => [formatCidr(range), range])).values(),
+  ]
   const limit = Math.floor(MAX_SOURCE_ENTRIES / portCount)
   return { ranges: ranges.slice(0, limit), isTruncated: ranges.length > limit }
 }
 
 /** Splits a prefix into the up to eight prefixes of the next length that is a multiple of PREFIX_STEP_BITS. */
-function splitToStep({ family, first, prefixBits: given }: Cidr): readonly Cidr[] {
-  const prefixBits = Math.ceil(given / PREFIX_STEP_BITS) * PREFIX_STEP_BITS
-  const size = 1n << BigInt(WIDTH[family] - prefixBits)
-  return Array.from({ length: 2 ** (prefixBits - given) }, (_, at) => ({
+function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cidr): readonly Cidr[] {
+  const prefixBits = Math.ceil(originalBits / PREFIX_STEP_BITS) * PREFIX_STEP_BITS
+  const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
+  return Array.from({ length: 2 ** (prefixBits - originalBits) }, (_, at) => ({
     family,
     first: first + BigInt(at) * size,
     prefixBits,

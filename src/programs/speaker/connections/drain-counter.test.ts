@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { DrainCounter } from './drain-counter.ts'
+import { DrainConnectionCounter } from './drain-counter.ts'
 
 test('DrainConnectionCounter counts only while the node is drained and then clears its count', async () => {
   const clock = new SimClock()
   const counts = [7, null, 0]
   const results: (number | null)[] = []
-  const counter = new DrainCounter({
+  const counter = new DrainConnectionCounter({
     clock,
     count: () => Promise.resolve(counts.shift() ?? null),
     onCount: (count) => results.push(count),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the connections that still pass through a drained node, for `kubectl metallb drain`. */
 import { type Clock, sleep } from '../../../lib/clock.ts'
-import { supervise } from '../../../lib/supervise.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
 
-export type DrainCounterOptions = Readonly<{
+export type DrainConnectionCounterOptions = Readonly<{
   clock: Clock
   /** Counts the open connections. Resolves to null if the number is unknown. */
   count(): Promise<number | null>
@@ -18,11 +18,11 @@ export type DrainCounterOptions = Readonly<{
 const INTERVAL_MS = 5000
 
 /** Periodically counts the open connections through this node while it is drained. */
-export class DrainCounter {
-  readonly #options: DrainCounterOptions
+export class DrainConnectionCounter {
+  readonly #options: DrainConnectionCounterOptions
   #running: AbortController | null = null
 
-  constructor(options: DrainCounterOptions) {
+  constructor(options: DrainConnectionCounterOptions) {
     this.#options = options
   }
 
@@ -34,7 +34,7 @@ export class DrainCounter {
     if (isDrained === (this.#running !== null)) return
     this.#running?.abort()
     this.#running = isDrained ? new AbortController() : null
-    if (this.#running) supervise('counting open connections', this.#run(this.#running.signal))
+    if (this.#running) runInBackground('counting open connections', this.#run(this.#running.signal))
     else this.#options.onCount(null)
   }
 

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgpAd, l2Ad, peer } from '../../../../test/plan/sample-world.ts'
+import { buildBgpAdvertisement, buildL2Advertisement, buildPeer } from '../../../../test/plan/sample-world.ts'
 import { UPLINK } from '../../../../test/speaker/finder-scene.ts'
 import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import { decodeForwardingMetadata, encodeForwardingMetadata } from '../ring/forwarding-metadata.ts'
-import { chooseTargets, describeOwnLinks } from './forwarding-targets.ts'
+import { buildLocalForwardingMetadata, chooseForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
 
-const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const makeLink = (name: string, address: string, prefixBits = 24): Link => ({
   ...UPLINK,
   name,
@@ -18,47 +18,47 @@ const makeLink = (name: string, address: string, prefixBits = 24): Link => ({
 const withRoute = (link: Link, prefix: string): Link => ({ ...link, onLinkPrefixes: [prefix] })
 const LINKS = [UPLINK, makeLink('ext0', '172.16.0.1'), makeLink('docker0', '172.17.0.1')]
 
-const advertiseOn = (...interfaces: readonly string[]) => [{ ...l2Ad(['a']), interfaces }]
-const peerAt = (address: string) => ({ ...peer(address, ['a']), address: ip(address) })
-const BGP = [bgpAd(['a'])]
+const makeAdvertisements = (...interfaces: readonly string[]) => [{ ...buildL2Advertisement(['a']), interfaces }]
+const makePeer = (address: string) => ({ ...buildPeer(address, ['a']), address: mustParseIp(address) })
+const BGP = [buildBgpAdvertisement(['a'])]
 
 const INGRESS_CASES = [
   {
     name: 'returns the interface whose network contains the address',
     address: '172.16.0.80',
-    l2: advertiseOn(),
+    l2: makeAdvertisements(),
     expected: ['ext0'],
   },
-  { name: 'returns the interface that the L2Advertisement names', l2: advertiseOn('ext0'), expected: ['ext0'] },
+  { name: 'returns the interface that the L2Advertisement names', l2: makeAdvertisements('ext0'), expected: ['ext0'] },
   {
     name: 'prefers the named interface whose network contains the address',
     address: '172.16.0.80',
-    l2: advertiseOn('eth0', 'ext0'),
+    l2: makeAdvertisements('eth0', 'ext0'),
     expected: ['ext0'],
   },
   {
     name: 'returns all named interfaces if none contains the address',
-    l2: advertiseOn('eth0', 'ext0'),
+    l2: makeAdvertisements('eth0', 'ext0'),
     expected: ['eth0', 'ext0'],
   },
-  { name: 'returns null for an address outside all local networks', l2: advertiseOn(), expected: null },
+  { name: 'returns null for an address outside all local networks', l2: makeAdvertisements(), expected: null },
   {
     name: 'returns the interface that leads to the BGP peers',
     bgp: BGP,
-    peers: ['172.16.0.253', '172.16.0.254'].map(peerAt),
+    peers: ['172.16.0.253', '172.16.0.254'].map(makePeer),
     expected: ['ext0'],
   },
   {
     name: 'returns null if a BGP peer is multihop',
     bgp: BGP,
-    peers: ['172.16.0.254', '10.1.1.1'].map(peerAt),
+    peers: ['172.16.0.254', '10.1.1.1'].map(makePeer),
     expected: null,
   },
 ]
 for (const { name, address = '203.0.113.80', expected, ...input } of INGRESS_CASES) {
   test(`findIngressLinks: ${name}`, () => {
     assert.deepEqual(
-      findIngressLinks(ip(address), { node: 'a', l2: [], bgp: [], peers: [], links: LINKS, ...input }),
+      findIngressLinks(mustParseIp(address), { node: 'a', l2: [], bgp: [], peers: [], links: LINKS, ...input }),
       expected,
     )
   })
@@ -113,13 +113,18 @@ const TARGET_CASES = [
 ]
 for (const { name, ingress, published: addresses, isStrict = true, expected } of TARGET_CASES) {
   test(`chooseForwardingTargets: ${name}`, () => {
-    const published = new Map([['a', describeOwnLinks(LINKS, [ip('192.168.1.1')], () => true)]])
-    if (addresses) published.set('b', { addresses: addresses.map(ip), isStrict })
+    const published = new Map([['a', buildLocalForwardingMetadata(LINKS, [mustParseIp('192.168.1.1')], () => true)]])
+    if (addresses) published.set('b', { addresses: addresses.map(mustParseIp), isStrict })
     const all = [
-      { name: 'a', address: ip('192.168.1.1') },
-      { name: 'b', address: ip('192.168.1.2') },
+      { name: 'a', address: mustParseIp('192.168.1.1') },
+      { name: 'b', address: mustParseIp('192.168.1.2') },
     ]
-    const { nodes, filtered } = chooseTargets(all, ingress, { node: 'a', links: LINKS, published, defaultLink: 'eth0' })
+    const { nodes, filtered } = chooseForwardingTargets(all, ingress, {
+      node: 'a',
+      links: LINKS,
+      published,
+      defaultLink: 'eth0',
+    })
     const chosen = nodes.find((node) => node.name === 'b')
     assert.deepEqual([chosen && formatIp(chosen.address), filtered], [expected, expected ? [] : ['b']])
   })
@@ -129,8 +134,8 @@ test('buildLocalForwardingMetadata omits the InternalIP, floating addresses and 
   const floating = { address: '172.16.0.9', prefixBits: 24, mayFloat: true }
   const outside = { ...UPLINK, name: 'ext0', addresses: [floating, { address: '172.16.0.1', prefixBits: 24 }] }
   const links = [UPLINK, outside, makeLink('pod0', '10.244.0.1', 32)]
-  const own = describeOwnLinks(links, [ip('192.168.1.1')], (name) => name === 'ext0')
-  assert.deepEqual(own, { addresses: [ip('172.16.0.1')], isStrict: false })
+  const metadata = buildLocalForwardingMetadata(links, [mustParseIp('192.168.1.1')], (name) => name === 'ext0')
+  assert.deepEqual(metadata, { addresses: [mustParseIp('172.16.0.1')], isStrict: false })
 })
 
 test('buildLocalForwardingMetadata uses a /32 or /128 inside an on-link route unless the link has another address', () => {
@@ -145,13 +150,13 @@ test('buildLocalForwardingMetadata uses a /32 or /128 inside an on-link route un
     withRoute({ ...UPLINK, name: 'ext2', addresses: vipFirst }, '172.18.0.0/24'),
     withRoute(makeLink('pod0', '10.244.0.1', 32), '10.244.0.7/32'),
   ]
-  const { addresses } = describeOwnLinks(links, [ip('192.168.1.1')], () => false)
+  const { addresses } = buildLocalForwardingMetadata(links, [mustParseIp('192.168.1.1')], () => false)
   assert.deepEqual(addresses.map(formatIp), ['172.16.0.1', '172.18.0.1', '2001:db8::1'])
 })
 
 test('decodeForwardingMetadata round-trips encoded metadata and ignores a truncated address', () => {
-  const metadata = { addresses: [ip('172.16.0.1'), ip('2001:db8::1')], isStrict: true }
+  const metadata = { addresses: [mustParseIp('172.16.0.1'), mustParseIp('2001:db8::1')], isStrict: true }
   const bytes = Uint8Array.from(encodeForwardingMetadata(metadata).flat())
   assert.deepEqual(decodeForwardingMetadata(bytes), metadata)
-  assert.deepEqual(decodeForwardingMetadata(bytes.subarray(0, -1)).addresses, [ip('172.16.0.1')])
+  assert.deepEqual(decodeForwardingMetadata(bytes.subarray(0, -1)).addresses, [mustParseIp('172.16.0.1')])
 })

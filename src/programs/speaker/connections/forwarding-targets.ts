@@ -7,13 +7,13 @@
  * InternalIP is the fallback, unless its interface has a strict filter: the connection would hang there instead of
  * being reset.
  */
-import { type Family, type Ip, parseIp, sameIp, WIDTH } from '../../../lib/ip.ts'
-import { type Link, networksOf } from '../../../lib/net.ts'
-import { onLink } from '../../../lib/on-link.ts'
-import { contains } from '../../../lib/prefix.ts'
-import { list } from '../../../model/wording.ts'
+import { ADDRESS_BITS, type Ip, type IpFamily, isSameIp, parseIp } from '../../../lib/ip.ts'
+import { type Link, listAttachedNetworks } from '../../../lib/net.ts'
+import { findOnLinkInterface } from '../../../lib/on-link.ts'
+import { cidrContains } from '../../../lib/prefix.ts'
+import { formatList } from '../../../model/wording.ts'
 import type { ForwardingMetadata } from '../ring/forwarding-metadata.ts'
-import type { LinkedNode } from './surroundings.ts'
+import type { OnLinkNode } from './surroundings.ts'
 
 /** The interfaces of this node and the addresses that other nodes publish, from which forwarding targets are chosen. */
 export type ForwardingTopology = Readonly<{
@@ -29,7 +29,7 @@ export type ForwardingTopology = Readonly<{
 /** The nodes to which connections for an address can be forwarded, with the interfaces involved. */
 export type ForwardingTargets = Readonly<{
   /** The reachable nodes, including this node, sorted by address. */
-  nodes: readonly LinkedNode[]
+  nodes: readonly OnLinkNode[]
   /** The nodes whose reverse-path filter would drop the packets. */
   filtered: readonly string[]
   /** The interfaces on which the packets may arrive. */
@@ -40,22 +40,22 @@ export type ForwardingTargets = Readonly<{
    */
   egress: ReadonlyMap<string, string | undefined>
   /** Whether there is exactly one ingress interface and this node has an address on it that the other nodes know. */
-  hasOwnAddress: boolean
+  hasIngressAddress: boolean
 }>
 
 /**
  * Builds the forwarding metadata that this node publishes: one address per IP family for each link that has no
  * InternalIP of that family, and whether rp_filter is strict on the link of an IPv4 InternalIP.
  */
-export function describeOwnLinks(
+export function buildLocalForwardingMetadata(
   links: readonly Link[],
   internalIps: readonly Ip[],
   isStrict: (link: string) => boolean,
 ): ForwardingMetadata {
-  const hasInternalIp = (link: Link, family: Family) =>
-    internalIps.some((ip) => ip.family === family && onLink(ip, links)?.link === link)
+  const hasInternalIp = (link: Link, family: IpFamily) =>
+    internalIps.some((ip) => ip.family === family && findOnLinkInterface(ip, links)?.link === link)
   const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) =>
-    links.flatMap((link) => (hasInternalIp(link, family) ? [] : (selectOwnAddress(link, family) ?? []))),
+    links.flatMap((link) => (hasInternalIp(link, family) ? [] : (selectLocalAddress(link, family) ?? []))),
   )
   return { addresses, isStrict: links.some((link) => hasInternalIp(link, 'ipv4') && isStrict(link.name)) }
 }
@@ -65,27 +65,27 @@ export function describeOwnLinks(
  * plugins put such an address on each Pod's interface. It has the lowest priority because floating addresses have the
  * same form.
  */
-function selectOwnAddress(link: Link, family: Family): Ip | undefined {
-  const networks = networksOf([link])
+function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
+  const networks = listAttachedNetworks([link])
   return link.addresses
     .filter(({ mayFloat }) => !mayFloat)
-    .toSorted((a, b) => Number(a.prefixBits === WIDTH[family]) - Number(b.prefixBits === WIDTH[family]))
+    .toSorted((a, b) => Number(a.prefixBits === ADDRESS_BITS[family]) - Number(b.prefixBits === ADDRESS_BITS[family]))
     .flatMap(({ address }) => parseIp(address) ?? [])
-    .find((ip) => ip.family === family && networks.some((network) => contains(network, ip)))
+    .find((ip) => ip.family === family && networks.some((network) => cidrContains(network, ip)))
 }
 
 /**
  * Chooses the address through which each node is reached for connection forwarding. `nodes` holds the nodes of one IP
  * family with their InternalIPs. `configuredIngress` is the result of `findIngressLinks`.
  */
-export function chooseTargets(
-  nodes: readonly LinkedNode[],
-  known: readonly string[] | null,
+export function chooseForwardingTargets(
+  nodes: readonly OnLinkNode[],
+  configuredIngress: readonly string[] | null,
   topology: ForwardingTopology,
 ): ForwardingTargets {
   const { node, links, published } = topology
-  const ingress = known ?? guessIngressLinks(nodes, topology)
-  const isOnIngress = (ip: Ip) => ingress.length === 1 && onLink(ip, links)?.link.name === ingress[0]
+  const ingress = configuredIngress ?? guessIngressLinks(nodes, topology)
+  const isOnIngress = (ip: Ip) => ingress.length === 1 && findOnLinkInterface(ip, links)?.link.name === ingress[0]
   const filtered: string[] = []
   const reachable = nodes.flatMap(({ name, address: internalIp }) => {
     const address = [internalIp, ...listAddresses(name, internalIp.family, topology)].find(isOnIngress)
@@ -105,27 +105,27 @@ export function chooseTargets(
     egress: new Map(
       [...reachable, ...nodes.filter(({ name }) => name === node)].map(({ name, address }) => [
         name,
-        onLink(address, links)?.link.name,
+        findOnLinkInterface(address, links)?.link.name,
       ]),
     ),
-    hasOwnAddress,
+    hasIngressAddress: hasOwnAddress,
   }
 }
 
 /**
  * Returns a message with a remediation for connections to `address` that the reverse-path filter of `nodes` would drop.
  */
-export function explainFiltered(address: string, nodes: readonly string[], ingress: readonly string[]): string {
+export function explainFilteredTargets(address: string, nodes: readonly string[], ingress: readonly string[]): string {
   const cause =
     ingress.length === 1
-      ? `they arrive on ${list(ingress)}, where no address of those nodes is known`
-      : `they may arrive on any of ${list(ingress)}`
+      ? `they arrive on ${formatList(ingress)}, where no address of those nodes is known`
+      : `they may arrive on any of ${formatList(ingress)}`
   const alternative =
     ingress.length === 1
       ? 'give the nodes addresses in one network on that interface, with the memberlist enabled'
       : 'advertise the address on one interface only'
   return (
-    `connections to ${address} are not forwarded to ${list(nodes)}: ${cause}, and the strict reverse-path filter on the ` +
+    `connections to ${address} are not forwarded to ${formatList(nodes)}: ${cause}, and the strict reverse-path filter on the ` +
     `interface of their InternalIP would drop them; set rp_filter=2 on that interface there, or ${alternative}`
   )
 }
@@ -134,21 +134,21 @@ export function explainFiltered(address: string, nodes: readonly string[], ingre
  * Returns the addresses that a node published. Omits addresses that this node also has, because they belong to a local
  * bridge such as docker0.
  */
-function listAddresses(name: string, family: Family, { node, published }: ForwardingTopology): readonly Ip[] {
-  const own = name === node ? [] : (published.get(node)?.addresses ?? [])
+function listAddresses(name: string, family: IpFamily, { node, published }: ForwardingTopology): readonly Ip[] {
+  const local = name === node ? [] : (published.get(node)?.addresses ?? [])
   const addresses = published.get(name)?.addresses ?? []
-  return addresses.filter((ip) => ip.family === family && !own.some((other) => sameIp(ip, other)))
+  return addresses.filter((ip) => ip.family === family && !local.some((other) => isSameIp(ip, other)))
 }
 
 /**
  * Returns the interfaces that may lead to clients: every network shared with another node, and the default route's
  * interface.
  */
-function guessIngressLinks(nodes: readonly LinkedNode[], topology: ForwardingTopology): readonly string[] {
+function guessIngressLinks(nodes: readonly OnLinkNode[], topology: ForwardingTopology): readonly string[] {
   const { node, links, defaultLink } = topology
   const addresses = nodes.flatMap(({ name, address }) =>
     name === node ? [address] : [address, ...listAddresses(name, address.family, topology)],
   )
-  const shared = addresses.flatMap((ip) => onLink(ip, links)?.link.name ?? [])
+  const shared = addresses.flatMap((ip) => findOnLinkInterface(ip, links)?.link.name ?? [])
   return [...new Set([...shared, ...(defaultLink === null ? [] : [defaultLink])])].toSorted()
 }

@@ -2,10 +2,10 @@
 /** Determines the interfaces on which the packets for a Service address arrive at this node. Performs no I/O. */
 import type { Ip } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
-import { onLink } from '../../../lib/on-link.ts'
+import { findOnLinkInterface } from '../../../lib/on-link.ts'
 import type { BgpAdvertisement, L2Advertisement } from '../../../model/advertisement.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { admits } from '../../../plan/bgp-routes.ts'
+import { targetsPeer } from '../../../plan/bgp-routes.ts'
 
 /**
  * The advertisements of one Service, with the BGP peers and links needed to find its ingress interfaces on one node.
@@ -35,31 +35,33 @@ export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[]
  * it.
  */
 function findLayer2Links(ip: Ip, { node, l2, links }: IngressInput): readonly (string | undefined)[] {
-  const ads = preferOwn(l2, node)
+  const ads = preferLocalAdvertisements(l2, node)
   if (ads.length === 0) return []
-  if (ads.some(({ interfaces }) => interfaces.length === 0)) return [onLink(ip, links)?.link.name]
+  if (ads.some(({ interfaces }) => interfaces.length === 0)) return [findOnLinkInterface(ip, links)?.link.name]
   const named = ads.flatMap(({ interfaces }) => interfaces)
   const present = links.filter(({ name }) => named.includes(name))
-  const inNetwork = onLink(ip, present)
+  const inNetwork = findOnLinkInterface(ip, present)
   return inNetwork ? [inNetwork.link.name] : named
 }
 
 function findBgpLinks({ node, bgp, peers, links }: IngressInput): readonly (string | undefined)[] {
-  const ads = preferOwn(bgp, node)
+  const ads = preferLocalAdvertisements(bgp, node)
   if (ads.length === 0) return []
   return peers
-    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => admits(ad, peer)))
-    .map(({ address, interface: name }) => name ?? (address ? onLink(address, links)?.link.name : undefined))
+    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => targetsPeer(ad, peer)))
+    .map(
+      ({ address, interface: name }) => name ?? (address ? findOnLinkInterface(address, links)?.link.name : undefined),
+    )
 }
 
 /**
  * Returns the advertisements that select the node, or all of them if none does. A node that is no longer selected still
  * forwards connections, on the interfaces that the other nodes use.
  */
-function preferOwn<Ad extends Readonly<{ nodes: ReadonlySet<string> }>>(
+function preferLocalAdvertisements<Ad extends Readonly<{ nodes: ReadonlySet<string> }>>(
   ads: readonly Ad[],
   node: string,
 ): readonly Ad[] {
-  const own = ads.filter(({ nodes }) => nodes.has(node))
-  return own.length > 0 ? own : ads
+  const local = ads.filter(({ nodes }) => nodes.has(node))
+  return local.length > 0 ? local : ads
 }

@@ -3,41 +3,41 @@
  * Sets up connection forwarding: connects the rule sync to the forwarding agent (the `connections` container), the
  * memberlist and the speaker's shutdown.
  */
-import { ConnectionRules } from '../../../connections/client.ts'
-import type { NamePattern } from '../../../l2/scan.ts'
-import { systemClock as clock, type Timer, within } from '../../../lib/clock.ts'
+import { ForwardingAgentClient } from '../../../connections/client.ts'
+import type { InterfaceNamePattern } from '../../../l2/scan.ts'
+import { systemClock as clock, type Timer, withTimeout } from '../../../lib/clock.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Links } from '../../../lib/net.ts'
+import type { LinkMonitor } from '../../../lib/net.ts'
 import type { Node } from '../../../model/node.ts'
-import { defaultLink, isStrict } from '../../../os/kernel-readings.ts'
-import { openNetwork } from '../../../os/network.ts'
-import type { OpenMembership } from '../ring/open-membership.ts'
-import { decodeMetadata } from '../ring/ring-metadata.ts'
-import { isLive } from '../ring/ring-search.ts'
-import { Finder } from './finder.ts'
-import { Presence } from './presence.ts'
-import type { SearchReading } from './report.ts'
+import { hasStrictRpFilter, readDefaultRouteInterface } from '../../../os/kernel-readings.ts'
+import { createLinuxNetwork } from '../../../os/network.ts'
+import type { MembershipComponents } from '../ring/open-membership.ts'
+import { decodeSpeakerMetadata } from '../ring/ring-metadata.ts'
+import { isLiveMember } from '../ring/ring-search.ts'
+import { ForwardingRuleSync } from './finder.ts'
+import { NodeReachability } from './presence.ts'
+import type { ForwardingStatus } from './report.ts'
 
-export type ConnectionsOptions = Readonly<{
+export type ConnectionForwardingOptions = Readonly<{
   node: string
   mode: 'reject' | 'find'
   socketPath: string
-  links: Links
-  excludeInterfaces: readonly NamePattern[]
+  links: LinkMonitor
+  excludeInterfaces: readonly InterfaceNamePattern[]
   /** The memberlist. If null, every Node is assumed to run the forwarding agent. */
-  membership: OpenMembership | null
+  membership: MembershipComponents | null
   /**
    * Resolves to true if no later speaker Pod on this node will have the forwarding agent. Undefined if that cannot be
    * determined.
    */
-  isLast: (() => Promise<boolean>) | undefined
+  isLastAgent: (() => Promise<boolean>) | undefined
   log: Log
 }>
 
-export type OpenConnections = Readonly<{
-  finder: Finder
-  read(): SearchReading
+export type ConnectionForwarding = Readonly<{
+  ruleSync: ForwardingRuleSync
+  read(): ForwardingStatus
   /**
    * Counts the open connections that entered at this node. Resolves to null if the node does not forward or the agent
    * does not respond.
@@ -51,27 +51,27 @@ export type OpenConnections = Readonly<{
 }>
 
 /** Timeout for removing the forwarding rules at shutdown. */
-const REMOVE_MS = 1000
+const REMOVE_TIMEOUT_MS = 1000
 /** Timeout for counting connections, which makes the agent read the whole conntrack table. */
-const COUNT_MS = 10_000
+const COUNT_TIMEOUT_MS = 10_000
 /** Interval for polling rp_filter, because no event reports its changes. */
-const REFRESH_MS = 10_000
+const REFRESH_INTERVAL_MS = 10_000
 
 /**
  * Creates and starts connection forwarding for the speaker. Does not throw if the forwarding agent is missing: the
  * speaker continues without it and retries.
  */
-export function openConnections(options: ConnectionsOptions): OpenConnections {
-  const { node, mode, socketPath, links, excludeInterfaces, membership, isLast, log } = options
-  const fault = () => ('why' in rules.state ? rules.state.why : null)
+export function createConnectionForwarding(options: ConnectionForwardingOptions): ConnectionForwarding {
+  const { node, mode, socketPath, links, excludeInterfaces, membership, isLastAgent, log } = options
+  const getAgentError = () => ('reason' in rules.state ? rules.state.reason : null)
   let hasRules = false
-  let isEnding = false
-  const isForwarding = () => mode === 'find' && hasRules && !isEnding && finder.obstacle === null
-  const say = () => {
-    const { own } = finder.topology
-    membership?.ring.say({ finds: isForwarding(), ...(own && { forwarding: own }) })
+  let isRemovingRules = false
+  const isForwarding = () => mode === 'find' && hasRules && !isRemovingRules && ruleSync.disabledReason === null
+  const publishMetadata = () => {
+    const { local } = ruleSync.topology
+    membership?.speakerList.updateMetadata({ forwardsConnections: isForwarding(), ...(local && { forwarding: local }) })
   }
-  const rules: ConnectionRules = new ConnectionRules({
+  const rules: ForwardingAgentClient = new ForwardingAgentClient({
     socketPath,
     clock,
     onChange({ code }) {
@@ -79,59 +79,62 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
       if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
       if (code === 'writing') log.info('the program "connections" has written its rules')
       // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
-      else if (code !== 'starting') log[finder.isReady ? 'warn' : 'info'](fault() ?? '')
-      say()
+      else if (code !== 'starting') log[ruleSync.isReady ? 'warn' : 'info'](getAgentError() ?? '')
+      publishMetadata()
     },
   })
   const isDetectionSuspended = () => membership?.linkMonitor.isDetectionSuspended ?? false
-  const presence = new Presence({
-    network: openNetwork(),
+  const reachability = new NodeReachability({
+    network: createLinuxNetwork(),
     clock,
     log,
-    isNode: (name) => finder.nodes?.has(name) ?? true,
+    isNode: (name) => ruleSync.nodes?.has(name) ?? true,
     isDetectionSuspended,
-    onChange: () => finder.changed(),
+    onChange: () => ruleSync.requestReplan(),
   })
-  const finder: Finder = new Finder({
+  const ruleSync: ForwardingRuleSync = new ForwardingRuleSync({
     node,
-    finds: mode === 'find',
+    isForwardingEnabled: mode === 'find',
     rules,
     links,
     excludeInterfaces,
-    kernel: { isStrict, defaultLink },
-    presence: membership && presence,
+    kernel: { isStrict: hasStrictRpFilter, defaultLink: readDefaultRouteInterface },
+    reachability: membership && reachability,
     isLinkDown: isDetectionSuspended,
     clock,
   })
-  finder.onSurroundings(() => {
-    say()
-    if (membership) follow(membership, { node, presence, nodes: finder.nodes })
+  ruleSync.onTopologyChange(() => {
+    publishMetadata()
+    if (membership) updateReachability(membership, { node, reachability, nodes: ruleSync.nodes })
   })
-  if (mode === 'find') membership?.onChange(() => follow(membership, { node, presence, nodes: finder.nodes }))
-  if (mode === 'find') membership?.onChange(() => finder.topology.updateOthers(listPublished(membership)))
-  const refreshing = mode === 'find' ? refreshPeriodically(finder, { log, rules, onRefresh: say }) : null
+  if (mode === 'find')
+    membership?.onChange(() => updateReachability(membership, { node, reachability, nodes: ruleSync.nodes }))
+  if (mode === 'find') membership?.onChange(() => ruleSync.topology.updateRemote(listPublished(membership)))
+  const refreshing = mode === 'find' ? refreshPeriodically(ruleSync, { log, rules, onRefresh: publishMetadata }) : null
   return {
-    finder,
+    ruleSync,
     async countOpenConnections() {
-      return isForwarding() ? ((await within(clock, COUNT_MS, rules.countOpenConnections())) ?? null) : null
+      return isForwarding()
+        ? ((await withTimeout(clock, COUNT_TIMEOUT_MS, rules.countOpenConnections())) ?? null)
+        : null
     },
     read: () => ({
-      finds: mode === 'find',
-      obstacle: finder.obstacle,
-      limitation: rules.limitation ?? finder.limitation,
-      resetRisk: finder.resetRisk,
-      fault: fault(),
+      isForwardingEnabled: mode === 'find',
+      disabledReason: ruleSync.disabledReason,
+      limitation: rules.limitation ?? ruleSync.limitation,
+      resetRisk: ruleSync.resetRisk,
+      agentError: getAgentError(),
       counters: rules.counters,
     }),
     async stop(withdraw) {
-      isEnding = (await isLast?.()) ?? false
-      say()
+      isRemovingRules = (await isLastAgent?.()) ?? false
+      publishMetadata()
       await withdraw()
-      presence.close()
+      reachability.close()
       refreshing?.cancel()
-      finder.close()
-      if (isEnding) await within(clock, REMOVE_MS, rules.remove())
-      if (isEnding)
+      ruleSync.close()
+      if (isRemovingRules) await withTimeout(clock, REMOVE_TIMEOUT_MS, rules.remove())
+      if (isRemovingRules)
         log.info('no speaker with the program "connections" follows on this node, so its rules were removed')
       rules.close()
     },
@@ -143,37 +146,50 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
  * directory of manifests writes no status.
  */
 function refreshPeriodically(
-  finder: Finder,
-  { log, rules, onRefresh }: Readonly<{ log: Log; rules: ConnectionRules; onRefresh(): void }>,
+  ruleSync: ForwardingRuleSync,
+  { log, rules, onRefresh }: Readonly<{ log: Log; rules: ForwardingAgentClient; onRefresh(): void }>,
 ): Timer {
   let logged: string | null = null
   const refresh = () => {
-    const limitation = rules.limitation ?? finder.limitation
+    const limitation = rules.limitation ?? ruleSync.limitation
     if (limitation !== null && limitation !== logged) log.warn(limitation)
     logged = limitation
-    finder.refresh()
+    ruleSync.refresh()
     onRefresh()
-    timer = clock.after(REFRESH_MS, refresh)
+    timer = clock.after(REFRESH_INTERVAL_MS, refresh)
   }
-  let timer = clock.after(REFRESH_MS, refresh)
+  let timer = clock.after(REFRESH_INTERVAL_MS, refresh)
   return { cancel: () => timer.cancel() }
 }
 
-function listPublished({ ring }: OpenMembership) {
-  return ring.others().map(({ name, meta }) => ({ name, forwarding: decodeMetadata(meta)?.forwarding }))
+function listPublished({ speakerList }: MembershipComponents) {
+  return speakerList
+    .listLivePeers()
+    .map(({ name, meta }) => ({ name, forwarding: decodeSpeakerMetadata(meta)?.forwarding }))
 }
 
-type Follower = Readonly<{ node: string; presence: Presence; nodes: ReadonlyMap<string, Node> | undefined }>
+type ReachabilityContext = Readonly<{
+  node: string
+  reachability: NodeReachability
+  nodes: ReadonlyMap<string, Node> | undefined
+}>
 
-function follow({ ring, config }: OpenMembership, { node, presence, nodes }: Follower): void {
-  const others = ring.members().filter((member) => member.name !== node && isLive(member))
-  const absent = new Set(ring.absent())
-  const unmanned = [...(absent.size > 0 && nodes ? nodes.values() : [])].flatMap(({ name, addresses }) => {
+function updateReachability(
+  { speakerList, config }: MembershipComponents,
+  { node, reachability, nodes }: ReachabilityContext,
+): void {
+  const others = speakerList.members().filter((member) => member.name !== node && isLiveMember(member))
+  const absent = new Set(speakerList.listMissing())
+  const withoutSpeaker = [...(absent.size > 0 && nodes ? nodes.values() : [])].flatMap(({ name, addresses }) => {
     const address = addresses.map(formatIp).find((one) => absent.has(one))
     return address === undefined ? [] : { name, at: { address, port: config.bind.port } }
   })
-  presence.update(
-    others.map(({ name, address, port, meta }) => ({ name, at: { address, port }, metadata: decodeMetadata(meta) })),
-    unmanned,
+  reachability.update(
+    others.map(({ name, address, port, meta }) => ({
+      name,
+      at: { address, port },
+      metadata: decodeSpeakerMetadata(meta),
+    })),
+    withoutSpeaker,
   )
 }

@@ -6,20 +6,21 @@
  * running kernel refuses the connection.
  */
 import { type Clock, sleep } from '../../../lib/clock.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Network, SocketAddress } from '../../../lib/sockets.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import type { Metadata } from '../ring/ring-metadata.ts'
+import type { SocketAddress, SocketFactory } from '../../../lib/sockets.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import type { SpeakerMetadata } from '../ring/ring-metadata.ts'
 
 /** A node that runs or should run a speaker, with its memberlist address and port. */
-export type Post = Readonly<{ name: string; at: SocketAddress }>
+export type ForwardTarget = Readonly<{ name: string; at: SocketAddress }>
 
 /** A forwarding target whose speaker is a live member. `metadata` is null for an upstream MetalLB speaker. */
-export type MannedPost = Post & Readonly<{ metadata: Pick<Metadata, 'announces' | 'finds'> | null }>
+export type ForwardTargetWithMetadata = ForwardTarget &
+  Readonly<{ metadata: Pick<SpeakerMetadata, 'announces' | 'forwardsConnections'> | null }>
 
-export type PresenceOptions = Readonly<{
-  network: Pick<Network, 'connectStream'>
+export type NodeReachabilityOptions = Readonly<{
+  network: Pick<SocketFactory, 'connectStream'>
   clock: Clock
   log: Log
   /** Returns whether a Node with this name still exists in the cluster. */
@@ -32,7 +33,7 @@ export type PresenceOptions = Readonly<{
   onChange(): void
 }>
 
-const ANSWER_MS = 500
+const PROBE_TIMEOUT_MS = 500
 /**
  * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
  * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
@@ -40,19 +41,19 @@ const ANSWER_MS = 500
  */
 const MAX_UNREACHABLE_MS = 3000
 /** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
-const KNOCK_MS = 2000
+const PROBE_INTERVAL_MS = 2000
 
-type Entry = { at: SocketAddress; asksOn: boolean; isAway: boolean }
+type Entry = { endpoint: SocketAddress; canForward: boolean; isProbing: boolean }
 
 /** Tracks which nodes can receive forwarded connections, using the memberlist and TCP probes. */
-export class Presence {
-  readonly #options: PresenceOptions
+export class NodeReachability {
+  readonly #options: NodeReachabilityOptions
   readonly #entries = new Map<string, Entry>()
   readonly #closing = new AbortController()
   /** Nodes that failed their probes. They stay excluded until their speaker rejoins. */
-  #off = new Set<string>()
+  #unreachable = new Set<string>()
 
-  constructor(options: PresenceOptions) {
+  constructor(options: NodeReachabilityOptions) {
     this.#options = options
   }
 
@@ -60,35 +61,37 @@ export class Presence {
    * Returns whether the node has rules that forward a packet to the next hop, or undefined if the node cannot be a
    * forwarding target at all.
    */
-  asksOn(name: string): boolean | undefined {
-    return this.#entries.get(name)?.asksOn
+  canForward(name: string): boolean | undefined {
+    return this.#entries.get(name)?.canForward
   }
 
   /**
    * Updates the forwarding targets from the other live members and from the nodes whose expected speaker is missing,
    * and starts probing the nodes without a live speaker.
    */
-  update(members: readonly MannedPost[], unmanned: readonly Post[]): void {
+  update(members: readonly ForwardTargetWithMetadata[], withoutSpeaker: readonly ForwardTarget[]): void {
     let hasChanged = false
     for (const { name, at, metadata } of members) {
-      const before = this.asksOn(name)
+      const before = this.canForward(name)
       // While a speaker starts, the rules of the previous speaker are still in effect.
-      const asksOn = metadata !== null && (metadata.finds === true || (!metadata.announces && before === true))
-      this.#entries.set(name, { at, asksOn, isAway: false })
-      this.#off.delete(name)
-      hasChanged ||= asksOn !== before
+      const canForward =
+        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && before === true))
+      this.#entries.set(name, { endpoint: at, canForward, isProbing: false })
+      this.#unreachable.delete(name)
+      hasChanged ||= canForward !== before
     }
-    this.#off = new Set(this.#off.values().filter((name) => this.#options.isNode(name)))
-    for (const { name, at } of unmanned) {
-      if (this.#entries.has(name) || this.#off.has(name)) continue
+    this.#unreachable = new Set(this.#unreachable.values().filter((name) => this.#options.isNode(name)))
+    for (const { name, at } of withoutSpeaker) {
+      if (this.#entries.has(name) || this.#unreachable.has(name)) continue
       // The speakers that saw it leave assume that its rules remain, and the forwarding chain works only if all
       // speakers agree.
-      this.#entries.set(name, { at, asksOn: true, isAway: false })
+      this.#entries.set(name, { endpoint: at, canForward: true, isProbing: false })
       hasChanged = true
     }
     const live = new Set(members.map(({ name }) => name))
     for (const [name, entry] of this.#entries) {
-      if (!live.has(name) && !entry.isAway) supervise('knocking at a node', this.#follow(name, entry))
+      if (!live.has(name) && !entry.isProbing)
+        runInBackground('knocking at a node', this.#probeUntilResolved(name, entry))
     }
     if (hasChanged) this.#options.onChange()
   }
@@ -100,33 +103,33 @@ export class Presence {
   }
 
   /** Probes a node until it is unreachable or its speaker rejoins. */
-  async #follow(name: string, entry: Entry): Promise<void> {
+  async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
-    entry.isAway = true
+    entry.isProbing = true
     for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
       const startMs = clock.monotonicMs()
-      const answers = await this.#answers(entry.at)
+      const isReachable = await this.#probe(entry.endpoint)
       // An ICMP error fails a probe immediately. Wait for the rest of the timeout so that it does not count faster than
       // a timed-out probe.
-      const waitMs = answers ? KNOCK_MS : startMs + ANSWER_MS - clock.monotonicMs()
+      const waitMs = isReachable ? PROBE_INTERVAL_MS : startMs + PROBE_TIMEOUT_MS - clock.monotonicMs()
       if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
       if (this.#entries.get(name) !== entry) return
-      if (answers || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
+      if (isReachable || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
       else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
     }
     log.info(`node ${name} does not answer, so it is not asked for connections any more`)
     this.#entries.delete(name)
-    this.#off.add(name)
+    this.#unreachable.add(name)
     onChange()
   }
 
-  async #answers(at: SocketAddress): Promise<boolean> {
+  async #probe(endpoint: SocketAddress): Promise<boolean> {
     try {
-      const stream = await this.#options.network.connectStream(at, { timeoutMs: ANSWER_MS })
+      const stream = await this.#options.network.connectStream(endpoint, { timeoutMs: PROBE_TIMEOUT_MS })
       stream.destroy()
       return true
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
       // A local error does not indicate that the other node is down.
       return thrown.kind.code !== 'timeout' && thrown.kind.code !== 'unreachable'
     }

@@ -4,22 +4,22 @@
  * packet.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { localLinks, type NamePattern } from '../../../l2/scan.ts'
+import { filterExcludedLinks, type InterfaceNamePattern } from '../../../l2/scan.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { Node } from '../../../model/node.ts'
 import type { ForwardingMetadata } from '../ring/forwarding-metadata.ts'
-import { describeOwnLinks } from './forwarding-targets.ts'
+import { buildLocalForwardingMetadata } from './forwarding-targets.ts'
 
-export type TopologyTrackerOptions = Readonly<{
+export type ForwardingTopologyTrackerOptions = Readonly<{
   node: string
-  excludeInterfaces: readonly NamePattern[]
+  excludeInterfaces: readonly InterfaceNamePattern[]
   /** Reads the settings of this node's kernel. */
   kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
   /** Called when `published`, `defaultLink` or a result of `isAsymmetric` changes. */
   onChange(): void
 }>
 
-export class TopologyTracker {
+export class ForwardingTopologyTracker {
   /**
    * Forwarding metadata by node name. An entry is kept while the speaker is down, because its node still holds
    * connections.
@@ -27,19 +27,19 @@ export class TopologyTracker {
   readonly published = new Map<string, ForwardingMetadata>()
   /** The interface of the IPv4 default route. */
   defaultLink: string | null = null
-  readonly #options: TopologyTrackerOptions
+  readonly #options: ForwardingTopologyTrackerOptions
   /**
    * Whether rp_filter is strict, by interface. Holds only the interfaces passed to `isAsymmetric`, because Pods add
    * many others.
    */
   readonly #strictLinks = new Map<string, boolean>()
 
-  constructor(options: TopologyTrackerOptions) {
+  constructor(options: ForwardingTopologyTrackerOptions) {
     this.#options = options
   }
 
   /** The forwarding metadata that this node publishes; undefined before the first `updateLocal`. */
-  get own(): ForwardingMetadata | undefined {
+  get local(): ForwardingMetadata | undefined {
     return this.published.get(this.#options.node)
   }
 
@@ -58,13 +58,17 @@ export class TopologyTracker {
    * Rereads this node's forwarding settings and drops the entries of deleted Nodes. `links` holds the links that have
    * an address.
    */
-  updateOwn(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
+  updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options
     for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
     const internalIps = nodes.get(node)?.addresses ?? []
-    const { addresses } = describeOwnLinks([...localLinks(links, excludeInterfaces).values()], internalIps, () => false)
+    const { addresses } = buildLocalForwardingMetadata(
+      [...filterExcludedLinks(links, excludeInterfaces).values()],
+      internalIps,
+      () => false,
+    )
     // The InternalIP may be on an interface that is excluded from Layer 2.
-    const { isStrict } = describeOwnLinks(links, internalIps, kernel.isStrict)
+    const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
     const hasChanged = this.#store(node, { addresses, isStrict })
     const before = this.defaultLink
     this.defaultLink = kernel.defaultLink()
@@ -76,7 +80,7 @@ export class TopologyTracker {
   }
 
   /** Stores the forwarding metadata that the other live speakers publish. */
-  updateOthers(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
+  updateRemote(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
     const changed = members.filter(({ name, forwarding }) => forwarding && this.#store(name, forwarding))
     if (changed.length > 0) this.#options.onChange()
   }

@@ -6,15 +6,15 @@
  * response to one.
  */
 import { buildConflictAnnotations, formatConflict } from '../../../advice/conflict-event.ts'
-import type { Conflict } from '../../../l2/responder.ts'
-import { Sentinel } from '../../../l2/sentinel.ts'
+import type { L2AddressConflict } from '../../../l2/responder.ts'
+import { AddressConflictDetector } from '../../../l2/sentinel.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { EventWrite } from '../../../lib/object.ts'
-import type { Planned } from '../planned.ts'
+import type { PlannedService } from '../planned.ts'
 
-export type ConflictsOptions = Readonly<{
+export type AddressConflictReporterOptions = Readonly<{
   node: string
   clock: Clock
   log: Log
@@ -23,7 +23,7 @@ export type ConflictsOptions = Readonly<{
 }>
 
 /** An address conflict as shown by the admin API. Times are in ISO 8601 format. */
-export type ConflictDocument = Readonly<{
+export type AddressConflictStatus = Readonly<{
   ip: string
   mac: string
   interface: string
@@ -34,9 +34,9 @@ export type ConflictDocument = Readonly<{
 }>
 
 /** Address conflict statistics for the metrics and the admin API. */
-export interface ConflictReadings {
+export interface AddressConflictStats {
   /** Returns the address conflicts seen in the last minute. */
-  active(): Iterable<ConflictDocument>
+  active(): Iterable<AddressConflictStatus>
   /**
    * Returns the number of conflicting frames from other hosts for each announced address, counted since this node
    * started announcing it.
@@ -44,90 +44,90 @@ export interface ConflictReadings {
   counts(): Iterable<readonly [ip: string, frames: number]>
 }
 
-export const NO_CONFLICTS: ConflictReadings = { active: () => [], counts: () => [] }
+export const NO_ADDRESS_CONFLICTS: AddressConflictStats = { active: () => [], counts: () => [] }
 
-const SAY_EVERY_MS = 60_000
+const REPORT_INTERVAL_MS = 60_000
 
 /** Logs address conflicts with other hosts and records Events for them, rate-limited per address. */
-export class Conflicts implements ConflictReadings {
-  readonly #options: ConflictsOptions
-  readonly #sentinel: Sentinel
+export class AddressConflictReporter implements AddressConflictStats {
+  readonly #options: AddressConflictReporterOptions
+  readonly #detector: AddressConflictDetector
   /** Services that this node announces, by key. */
-  readonly #planned = new Map<string, Planned>()
+  readonly #announced = new Map<string, PlannedService>()
   /**
    * For each address, the number of announced Services that use it and the time at which a conflict was last reported.
    */
-  readonly #addresses = new Map<string, { services: number; saidMs: number }>()
-  #isExplained: (mac: string) => boolean = () => false
-  #tellEvent: ((event: EventWrite) => void) | null = null
+  readonly #addresses = new Map<string, { services: number; lastReportedMs: number }>()
+  #isSuppressed: (mac: string) => boolean = () => false
+  #recordEvent: ((event: EventWrite) => void) | null = null
 
-  constructor(options: ConflictsOptions) {
+  constructor(options: AddressConflictReporterOptions) {
     this.#options = options
-    this.#sentinel = new Sentinel({ isMember: (mac) => options.isMember(mac) })
+    this.#detector = new AddressConflictDetector({ isMember: (mac) => options.isMember(mac) })
   }
 
   /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
   onEvent(listener: (event: EventWrite) => void): void {
-    this.#tellEvent = listener
+    this.#recordEvent = listener
   }
 
   /**
    * Suppresses conflict reports for the MAC addresses that match the predicate; their frames are still counted. It is
    * meant for Nodes and proxy ARP routers, which another component reports.
    */
-  leaveUnsaid(isExplained: (mac: string) => boolean): void {
-    this.#isExplained = isExplained
+  suppressReports(isSuppressed: (mac: string) => boolean): void {
+    this.#isSuppressed = isSuppressed
   }
 
   /** Updates the set of announced addresses from a Service's plan. */
-  planned(planned: Planned): void {
-    const before = this.#planned.get(planned.key)
+  onPlanned(planned: PlannedService): void {
+    const before = this.#announced.get(planned.key)
     if (planned.l2?.announce)
-      this.#planned.set(planned.key, { ...planned, bgp: null }) // BGP routes are not needed here.
-    else this.#planned.delete(planned.key)
-    for (const ip of addressesOf(planned)) this.#count(ip, 1)
-    for (const ip of before ? addressesOf(before) : []) this.#count(ip, -1)
+      this.#announced.set(planned.key, { ...planned, bgp: null }) // BGP routes are not needed here.
+    else this.#announced.delete(planned.key)
+    for (const ip of listClaimedAddresses(planned)) this.#adjustRefCount(ip, 1)
+    for (const ip of before ? listClaimedAddresses(before) : []) this.#adjustRefCount(ip, -1)
   }
 
   /** Records a frame in which another host claims an address that this node announces. */
-  seen(conflict: Conflict): void {
+  recordConflict(conflict: L2AddressConflict): void {
     const nowMs = this.#options.clock.monotonicMs()
-    if (this.#sentinel.seen(conflict, nowMs) !== 'report') return
+    if (this.#detector.observe(conflict, nowMs) !== 'report') return
     const address = this.#addresses.get(conflict.ip)
-    if (!address || nowMs - address.saidMs < SAY_EVERY_MS || this.#isExplained(conflict.mac)) return
-    address.saidMs = nowMs
-    this.#say(conflict)
+    if (!address || nowMs - address.lastReportedMs < REPORT_INTERVAL_MS || this.#isSuppressed(conflict.mac)) return
+    address.lastReportedMs = nowMs
+    this.#report(conflict)
   }
 
-  *active(): Generator<ConflictDocument> {
+  *active(): Generator<AddressConflictStatus> {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
     const wallMs = clock.wallMs() - nowMs
-    const text = (ms: number) => new Date(wallMs + ms).toISOString()
-    for (const { ip, mac, link, sinceMs, lastMs, count } of this.#sentinel.active(nowMs)) {
-      yield { ip, mac, interface: link, since: text(sinceMs), lastSeen: text(lastMs), frames: count }
+    const formatTime = (ms: number) => new Date(wallMs + ms).toISOString()
+    for (const { ip, mac, link, sinceMs, lastMs, count } of this.#detector.listActive(nowMs)) {
+      yield { ip, mac, interface: link, since: formatTime(sinceMs), lastSeen: formatTime(lastMs), frames: count }
     }
   }
 
   counts(): Iterable<readonly [ip: string, frames: number]> {
-    return this.#sentinel.counts()
+    return this.#detector.listCounts()
   }
 
-  #count(ip: string, by: 1 | -1): void {
-    const address = this.#addresses.get(ip) ?? { services: 0, saidMs: Number.NEGATIVE_INFINITY }
-    address.services += by
+  #adjustRefCount(ip: string, delta: 1 | -1): void {
+    const address = this.#addresses.get(ip) ?? { services: 0, lastReportedMs: Number.NEGATIVE_INFINITY }
+    address.services += delta
     if (address.services > 0) {
       this.#addresses.set(ip, address)
-      this.#sentinel.owned(ip)
+      this.#detector.track(ip)
     } else {
       this.#addresses.delete(ip)
-      this.#sentinel.released(ip)
+      this.#detector.untrack(ip)
     }
   }
 
-  #say({ ip, mac, link }: Conflict): void {
+  #report({ ip, mac, link }: L2AddressConflict): void {
     const { node, log } = this.#options
-    const holders = [...this.#planned.values()].filter((planned) => addressesOf(planned).includes(ip))
+    const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
     const services = holders.map(({ key }) => key)
     const conflict = { address: ip, mac, interface: link, node }
     const [message, annotations] = [formatConflict(conflict), buildConflictAnnotations(conflict)]
@@ -135,7 +135,7 @@ export class Conflicts implements ConflictReadings {
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }
-      this.#tellEvent?.({
+      this.#recordEvent?.({
         object,
         type: 'Warning',
         reason: 'addressConflict',
@@ -148,11 +148,11 @@ export class Conflicts implements ConflictReadings {
 }
 
 /** Returns the addresses that the plan announces on Layer 2, in canonical form. */
-function addressesOf({ l2 }: Planned): string[] {
-  return l2?.announce ? l2.claims.map(({ ip }) => canonical(ip)) : []
+function listClaimedAddresses({ l2 }: PlannedService): string[] {
+  return l2?.announce ? l2.claims.map(({ ip }) => canonicalizeIp(ip)) : []
 }
 
-function canonical(ip: string): string {
+function canonicalizeIp(ip: string): string {
   const parsed = parseIp(ip)
   return parsed ? formatIp(parsed) : ip
 }

@@ -12,7 +12,7 @@ afterEach(() => {
   for (const cleanUp of cleanUps.splice(0)) cleanUp()
 })
 
-function file(text: string): string {
+function writeExcludeFile(text: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-exclude-'))
   cleanUps.push(() => rmSync(directory, { recursive: true, force: true }))
   writeFileSync(join(directory, 'excludel2.yaml'), text)
@@ -20,11 +20,11 @@ function file(text: string): string {
 }
 
 const NAMES = ['eth0', 'docker0', 'lo', 'cali12', 'true', '12', 'a#b', 'a b']
-const left = async (text: string) => {
-  const patterns = await readExcludedInterfaces(file(text))
+const listRemaining = async (text: string) => {
+  const patterns = await readExcludedInterfaces(writeExcludeFile(text))
   return NAMES.filter((name) => !patterns.some((pattern) => name.search(pattern) >= 0))
 }
-const without = (...gone: readonly string[]) => NAMES.filter((name) => !gone.includes(name))
+const omitNames = (...excluded: readonly string[]) => NAMES.filter((name) => !excluded.includes(name))
 
 /** The list from MetalLB's manifests, formatted as it is there. */
 const SHIPPED = `announcedInterfacesToExclude:
@@ -44,20 +44,20 @@ test('readExcludedInterfaces parses the list in the shipped manifest without loa
       return next(specifier, context)
     },
   })
-  const remaining = await left(text.replaceAll(/^ {4}/gm, ''))
+  const remaining = await listRemaining(text.replaceAll(/^ {4}/gm, ''))
   hooks.deregister()
-  assert.deepEqual([remaining, imported], [without('docker0', 'lo', 'cali12'), []])
+  assert.deepEqual([remaining, imported], [omitNames('docker0', 'lo', 'cali12'), []])
 })
 
 const FILES: [string, string, readonly string[]][] = [
-  ['the list that MetalLB ships', SHIPPED, without('docker0', 'lo', 'cali12')],
-  ['a flow sequence', 'announcedInterfacesToExclude: ["^docker.*", ^lo$]', without('docker0', 'lo')],
-  ['quotes', `announcedInterfacesToExclude:\n  - "^docker.*"\n  - '^lo$'\n`, without('docker0', 'lo')],
-  ['escapes in a quoted string', 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n', without('docker0')],
-  ['comments', `# ours\nannouncedInterfacesToExclude:\n# bridges\n- ^docker # and others\n`, without('docker0')],
-  ['a hash sign that does not start a comment', `announcedInterfacesToExclude:\n- a#b\n`, without('a#b')],
-  ['a quoted YAML boolean', `announcedInterfacesToExclude:\n- "true"\n`, without('true')],
-  ['CRLF line endings', 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', without('lo')],
+  ['the list that MetalLB ships', SHIPPED, omitNames('docker0', 'lo', 'cali12')],
+  ['a flow sequence', 'announcedInterfacesToExclude: ["^docker.*", ^lo$]', omitNames('docker0', 'lo')],
+  ['quotes', `announcedInterfacesToExclude:\n  - "^docker.*"\n  - '^lo$'\n`, omitNames('docker0', 'lo')],
+  ['escapes in a quoted string', 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n', omitNames('docker0')],
+  ['comments', `# ours\nannouncedInterfacesToExclude:\n# bridges\n- ^docker # and others\n`, omitNames('docker0')],
+  ['a hash sign that does not start a comment', `announcedInterfacesToExclude:\n- a#b\n`, omitNames('a#b')],
+  ['a quoted YAML boolean', `announcedInterfacesToExclude:\n- "true"\n`, omitNames('true')],
+  ['CRLF line endings', 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', omitNames('lo')],
   ['an empty list', 'announcedInterfacesToExclude: []\n', NAMES],
   ['a null list', 'announcedInterfacesToExclude:\n', NAMES],
   ['only an unrelated key', 'other: [a]\n', NAMES],
@@ -65,7 +65,7 @@ const FILES: [string, string, readonly string[]][] = [
 ]
 for (const [name, text, expected] of FILES) {
   test(`readExcludedInterfaces parses an excludel2.yaml that contains ${name}`, async () => {
-    assert.deepEqual(await left(text), expected)
+    assert.deepEqual(await listRemaining(text), expected)
   })
 }
 
@@ -73,7 +73,7 @@ test('readExcludedInterfaces returns no patterns if the file does not exist', as
   assert.deepEqual(await readExcludedInterfaces('/nonexistent/excludel2.yaml'), [])
 })
 
-const BAD: [string, string, RegExp][] = [
+const INVALID_FILES: [string, string, RegExp][] = [
   [
     'an invalid regular expression',
     'announcedInterfacesToExclude: ["("]',
@@ -89,12 +89,12 @@ const BAD: [string, string, RegExp][] = [
   ['a top-level list', '- ^lo$\n', /expected one document/],
   ['invalid YAML', 'announcedInterfacesToExclude: [', /not valid YAML/],
 ]
-for (const [name, text, expected] of BAD) {
+for (const [name, text, expected] of INVALID_FILES) {
   test(`readExcludedInterfaces rejects an excludel2.yaml that contains ${name}, and names the file`, async () => {
-    const path = file(text)
-    await assert.rejects(readExcludedInterfaces(path), (fault: Error) => {
-      assert.match(fault.message, expected)
-      return fault.message.startsWith(`${path}: `)
+    const path = writeExcludeFile(text)
+    await assert.rejects(readExcludedInterfaces(path), (error: Error) => {
+      assert.match(error.message, expected)
+      return error.message.startsWith(`${path}: `)
     })
   })
 }
@@ -110,10 +110,10 @@ const PATTERNS: [string, readonly string[], readonly string[]][] = [
   ['^(?P<kind>eth|ens)(?:\\d+)$', ['eth0', 'ens192'], ['enp3']],
   ['(a|a|a|a|a|a|a|a)*b$', ['aaab'], ['a'.repeat(1000)]],
 ]
-for (const [source, found, passed] of PATTERNS) {
+for (const [source, matching, nonMatching] of PATTERNS) {
   test(`readExcludedInterfaces matches interface names against the Go regular expression ${source}`, async () => {
-    const [pattern] = await readExcludedInterfaces(file(`announcedInterfacesToExclude: ['${source}']`))
-    const matched = [...found, ...passed].filter((name) => pattern && name.search(pattern) >= 0)
-    assert.deepEqual(matched, found)
+    const [pattern] = await readExcludedInterfaces(writeExcludeFile(`announcedInterfacesToExclude: ['${source}']`))
+    const matched = [...matching, ...nonMatching].filter((name) => pattern && name.search(pattern) >= 0)
+    assert.deepEqual(matched, matching)
   })
 }

@@ -4,7 +4,7 @@ import { type ProbeSourceSelector, selectProbeSource } from '../../../l2/probe-s
 import { formatIp } from '../../../lib/ip.ts'
 import type { Speaker } from '../speaker.ts'
 
-export class ProbeSources {
+export class ProbeSourcePolicy {
   /** Value of --l2-probes. */
   readonly isEnabled: boolean
   #speaker: Pick<Speaker, 'view' | 'services'> | null = null
@@ -17,16 +17,16 @@ export class ProbeSources {
    * Sets the speaker that supplies the Node and Service addresses. It is set late because the speaker is created after
    * the first component that probes.
    */
-  follow(speaker: Pick<Speaker, 'view' | 'services'>): void {
+  setSpeaker(speaker: Pick<Speaker, 'view' | 'services'>): void {
     this.#speaker = speaker
   }
 
   readonly select: ProbeSourceSelector = (link, target) => {
     if (!this.isEnabled || !this.#speaker) return null
     const { view, services } = this.#speaker
-    const own = view.configuration.model?.nodes.get(view.node)?.addresses.find(({ family }) => family === 'ipv4')
+    const nodeIp = view.configuration.model?.nodes.get(view.node)?.addresses.find(({ family }) => family === 'ipv4')
     return selectProbeSource(link, target, {
-      nodeAddress: own ? formatIp(own) : null,
+      nodeAddress: nodeIp ? formatIp(nodeIp) : null,
       isServiceAddress: (address) => services.hasAddress(address),
     })
   }

@@ -3,14 +3,14 @@
  * Compares the interfaces that L2Advertisements require on this node with those on which the ARP/NDP responder can
  * reply.
  */
-import type { Responder } from '../../../l2/responder.ts'
+import type { L2Responder } from '../../../l2/responder.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { NeighborProtocol } from '../../../lib/neighbors.ts'
-import { describeUnusable, type UnusableInterface } from '../../../lib/unusable-interface.ts'
-import type { Model } from '../../../model/model.ts'
-import { listProtocols } from '../../../plan/interfaces.ts'
+import { describeUnusableInterfaces, type UnusableInterface } from '../../../lib/unusable-interface.ts'
+import type { ConfigModel } from '../../../model/model.ts'
+import { listPoolNeighborProtocols } from '../../../plan/interfaces.ts'
 
-type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<Responder, 'findUnusable'>; log: Log }>
+type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<L2Responder, 'findUnusable'>; log: Log }>
 
 /** The interface names that advertisements list for a node, by protocol. An empty set means that they list none. */
 type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
@@ -19,11 +19,11 @@ type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
  * Returns the interfaces that the L2Advertisements selecting `node` require, by protocol (ARP or NDP) according to the
  * address families of their pools.
  */
-export function listRequiredInterfaces({ pools, l2ByPool }: Model, node: string): RequiredInterfaces {
+export function listRequiredInterfaces({ pools, l2ByPool }: ConfigModel, node: string): RequiredInterfaces {
   const required = new Map<NeighborProtocol, Set<string>>()
   for (const pool of pools) {
     const ads = l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
-    for (const protocol of ads.length > 0 ? listProtocols(pool) : []) {
+    for (const protocol of ads.length > 0 ? listPoolNeighborProtocols(pool) : []) {
       const names = required.get(protocol) ?? new Set<string>()
       for (const name of ads.flatMap(({ interfaces }) => interfaces)) names.add(name)
       required.set(protocol, names)
@@ -38,7 +38,7 @@ export function listRequiredInterfaces({ pools, l2ByPool }: Model, node: string)
  */
 export function listUnusableInterfaces(
   required: RequiredInterfaces,
-  responder: Pick<Responder, 'findUnusable'>,
+  responder: Pick<L2Responder, 'findUnusable'>,
 ): readonly UnusableInterface[] {
   const nodeWide = [...required.keys()].flatMap((protocol) => responder.findUnusable(protocol, 'all'))
   const named = [...required].flatMap(([protocol, names]) => responder.findUnusable(protocol, [...names].toSorted()))
@@ -55,7 +55,7 @@ export class UnusableInterfaceTracker {
     this.#options = options
   }
 
-  configure(model: Model): void {
+  configure(model: ConfigModel): void {
     this.#required = listRequiredInterfaces(model, this.#options.node)
   }
 
@@ -64,13 +64,13 @@ export class UnusableInterfaceTracker {
     const { responder, log } = this.#options
     const unusable = listUnusableInterfaces(this.#required, responder)
     const logged = new Set<string>()
-    for (const one of unusable) {
-      const key = `${one.protocol} ${one.name} ${one.reason}`
-      const where = one.isNodeWide ? 'any interface' : one.name
-      const message = `nothing answers ${one.protocol.toUpperCase()} on ${where} of this node: ${describeUnusable([one])}`
+    for (const entry of unusable) {
+      const key = `${entry.protocol} ${entry.name} ${entry.reason}`
+      const where = entry.isNodeWide ? 'any interface' : entry.name
+      const message = `nothing answers ${entry.protocol.toUpperCase()} on ${where} of this node: ${describeUnusableInterfaces([entry])}`
       // Every interface has no link-local address for a second after it comes up, which does not deserve a warning.
-      const level = one.reason === 'noLinkLocal' ? 'info' : 'warn'
-      if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: one.name })
+      const level = entry.reason === 'noLinkLocal' ? 'info' : 'warn'
+      if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: entry.name })
       logged.add(key)
     }
     this.#logged = logged

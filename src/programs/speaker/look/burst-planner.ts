@@ -3,7 +3,7 @@
  * Selects the addresses that are probed in a single burst when a Layer 2 pool is created, and rate-limits such bursts.
  * Performs no I/O.
  */
-import { identifyPool, MAX_PROBED_POOLS } from '../../../model/network.ts'
+import { getPoolProbeId, MAX_PROBED_POOLS } from '../../../model/network.ts'
 import type { Pool } from '../../../model/pool.ts'
 
 /** Maximum number of probes in one burst, shared by all new pools and both IP families. */
@@ -15,14 +15,14 @@ export const MAX_BURST_PROBES = 32
 export const MAX_PROBES_PER_WINDOW = 8 * MAX_BURST_PROBES
 export const BURST_WINDOW_MS = 10_000
 
-/** The addresses (in canonical text form) to probe in one burst, and the IDs of their pools from `identifyPool`. */
+/** The addresses (in canonical text form) to probe in one burst, and the IDs of their pools from `getPoolProbeId`. */
 export type ProbeBurst = Readonly<{ poolIds: readonly string[]; addresses: readonly string[] }>
 
 /** Returns the free addresses of a pool that can be probed, in allocation order, as one list per IP family. */
 export type CandidateLister = (pool: Pool) => readonly (readonly string[])[]
 
 /** Plans the rate-limited bursts of ARP/NDP probes that check new pools for addresses in use. */
-export class BurstPlanner {
+export class ProbeBurstPlanner {
   #pools: ReadonlyMap<string, Pool> = new Map()
   /** IDs of the pools that have not yet been part of a burst. */
   #newIds: readonly string[] = []
@@ -37,7 +37,7 @@ export class BurstPlanner {
   /** Sets the pools that this speaker probes. A pool is new if it was not in the previous list with the same ranges. */
   setPools(pools: readonly Pool[]): void {
     const before = this.#pools
-    this.#pools = new Map(pools.map((pool) => [identifyPool(pool), pool]))
+    this.#pools = new Map(pools.map((pool) => [getPoolProbeId(pool), pool]))
     this.#newIds = [...this.#pools.keys()].filter((id) => !before.has(id) || this.#newIds.includes(id))
     this.#probedIds = this.#probedIds.filter((id) => this.#pools.has(id))
   }

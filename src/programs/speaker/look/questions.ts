@@ -3,28 +3,28 @@
  * FIFO queue for all ARP/NDP probes that a running speaker sends. The speakers share one rate limit through time slots,
  * so that a cluster sends at most five probes per second, apart from one burst for a new pool.
  */
-import { Asker, type AskerOptions } from '../../../l2/asker.ts'
-import { isPlugged, localLinks, type NamePattern } from '../../../l2/scan.ts'
+import { AddressProbe, type AddressProbeOptions } from '../../../l2/asker.ts'
+import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } from '../../../l2/scan.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Link, Links } from '../../../lib/net.ts'
-import type { ProbeSources } from '../layer2/probe-sources.ts'
-import { Pace } from '../status/pace.ts'
+import type { Link, LinkMonitor } from '../../../lib/net.ts'
+import type { ProbeSourcePolicy } from '../layer2/probe-sources.ts'
+import { ClusterRateLimiter } from '../status/pace.ts'
 
-export type QuestionsOptions = Readonly<{
+export type ProbeQueueOptions = Readonly<{
   node: string
   /** Returns the nodes with a live speaker, which share the rate limit. */
-  ring(): ReadonlySet<string>
-  links: Links
-  excludeInterfaces: readonly NamePattern[]
-  probeSources: Pick<ProbeSources, 'select' | 'isEnabled'>
-  openPort: AskerOptions['openPort']
+  liveSpeakers(): ReadonlySet<string>
+  links: LinkMonitor
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  probeSources: Pick<ProbeSourcePolicy, 'select' | 'isEnabled'>
+  openPort: AddressProbeOptions['openSocket']
   clock: Clock
   log: Log
 }>
 
 /** Cluster-wide rate limit for ARP/NDP probes. */
-export const QUESTIONS_PER_SECOND = 5
+export const MAX_PROBES_PER_SECOND = 5
 /**
  * Time to wait for the replies to a probe. Linux delays proxy ARP replies by a random time of up to 800 ms
  * (`proxy_delay`). Further probes are sent during the wait.
@@ -40,42 +40,42 @@ const BURST_REPLY_TIMEOUT_MS = 200
  * probe, so the replies are read at the start of the next slot. With fewer than three speakers, slots are skipped,
  * which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply, which a later round detects.
  */
-const ROUTINE_MS = 550
-const FEW_SPEAKERS = 5
+const ROUTINE_REPLY_WAIT_MS = 550
+const SMALL_CLUSTER_SIZE = 5
 /** Time within which a slot that was used to read replies can also be used to send a probe. */
-const SPARE_MS = 20
+const SLOT_REUSE_MS = 20
 /** Maximum number of MAC addresses recorded per probe, because a malicious host can reply with any number of them. */
-const MOST_ANSWERS = 8
+const MAX_REPLIES_PER_PROBE = 8
 
 /** A sent probe and the MAC addresses that have replied to it so far. */
 type PendingProbe = Readonly<{ ip: string; linkIndex: number; macs: Set<string> }>
 
 /** Sends ARP/NDP probes under the cluster-wide rate limit and collects their replies. */
-export class Questions {
-  readonly #options: QuestionsOptions
-  readonly #pace: Pace
+export class ProbeQueue {
+  readonly #options: ProbeQueueOptions
+  readonly #rateLimiter: ClusterRateLimiter
   /** Probe senders by interface index. */
-  readonly #askers = new Map<number, Asker>()
+  readonly #senders = new Map<number, AddressProbe>()
   #links: readonly Link[] | null = null
   readonly #pending = new Set<PendingProbe>()
   /** Resolves when the next probe may wait for its slot. */
   #queue: Promise<unknown> = Promise.resolve()
   /** Start time of the slot in which no probe has been sent yet. */
-  #spareMs = Number.NEGATIVE_INFINITY
+  #unusedSlotMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
-  constructor(options: QuestionsOptions) {
-    const { node, ring, links, clock } = options
+  constructor(options: ProbeQueueOptions) {
+    const { node, liveSpeakers, links, clock } = options
     this.#options = options
-    this.#pace = new Pace(clock, { node, ring, perSecond: () => QUESTIONS_PER_SECOND })
-    links.onChange(() => this.#forgetLinks())
+    this.#rateLimiter = new ClusterRateLimiter(clock, { node, liveSpeakers, perSecond: () => MAX_PROBES_PER_SECOND })
+    links.onChange(() => this.#invalidateLinks())
   }
 
   /** The links on which this speaker can probe: those that Layer 2 may use and that have a carrier and an address. */
   get links(): readonly Link[] {
     const { links, excludeInterfaces } = this.#options
-    this.#links ??= [...localLinks(links.list(), excludeInterfaces).values()].filter(
-      (link) => isPlugged(link) && link.addresses.length > 0,
+    this.#links ??= [...filterExcludedLinks(links.list(), excludeInterfaces).values()].filter(
+      (link) => isUsableWithCarrier(link) && link.addresses.length > 0,
     )
     return this.#links
   }
@@ -98,20 +98,20 @@ export class Questions {
    * addresses that replied, excluding this node's. Never resolves after `close`, which stops the caller. `isRoutine`
    * marks a periodic probe that is not urgent. If `canProbe` is false, nothing is sent and the result is empty.
    */
-  ask(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
+  probe(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
     if (!this.#isClosed && !this.canProbe(ip, link)) return Promise.resolve(new Set())
     const sent = this.#queue.then(() => this.#send(ip, link))
-    const endsWithTurn = isRoutine && this.#options.ring().size <= FEW_SPEAKERS
-    const answers = sent.then((probe) => (probe ? this.#collect(probe, endsWithTurn) : new Set<string>()))
-    this.#queue = endsWithTurn ? answers : sent
-    return answers
+    const endsAtNextSlot = isRoutine && this.#options.liveSpeakers().size <= SMALL_CLUSTER_SIZE
+    const replies = sent.then((probe) => (probe ? this.#collect(probe, endsAtNextSlot) : new Set<string>()))
+    this.#queue = endsAtNextSlot ? replies : sent
+    return replies
   }
 
   /**
    * Sends one ARP/NDP probe without waiting for a rate limit slot, and resolves to the MAC addresses that reply within
    * 200 ms. The caller must limit the number of such probes (burst-planner.ts).
    */
-  async probeAtOnce(ip: string, link: Link): Promise<ReadonlySet<string>> {
+  async probeImmediately(ip: string, link: Link): Promise<ReadonlySet<string>> {
     this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
     const probe = this.#isClosed ? null : this.#transmit(ip, link)
     if (!probe) return new Set()
@@ -121,31 +121,31 @@ export class Questions {
 
   close(): void {
     this.#isClosed = true
-    this.#forgetLinks()
+    this.#invalidateLinks()
   }
 
   /** Sends a probe in the next free slot. Resolves to null if it could not be sent. */
   async #send(ip: string, link: Link): Promise<PendingProbe | null> {
-    const isSpare = this.#options.clock.monotonicMs() - this.#spareMs <= SPARE_MS
-    this.#spareMs = Number.NEGATIVE_INFINITY
-    if (!isSpare) await this.#pace.turn()
+    const hasUnusedSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
+    this.#unusedSlotMs = Number.NEGATIVE_INFINITY
+    if (!hasUnusedSlot) await this.#rateLimiter.waitForSlot()
     if (this.#isClosed) return await new Promise(() => {})
-    if (!isSpare) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
+    if (!hasUnusedSlot) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
     return this.#transmit(ip, link)
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {
-    if (!this.#askerOn(link)?.ask({ ip, to: null })) return null
+    if (!this.#getSender(link)?.sendProbe({ ip, to: null })) return null
     const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
     this.#pending.add(probe)
     return probe
   }
 
-  async #collect(probe: PendingProbe, endsWithTurn: boolean): Promise<ReadonlySet<string>> {
+  async #collect(probe: PendingProbe, endsAtNextSlot: boolean): Promise<ReadonlySet<string>> {
     const { clock } = this.#options
-    if (endsWithTurn) {
-      await this.#pace.turn(ROUTINE_MS)
-      this.#spareMs = clock.monotonicMs()
+    if (endsAtNextSlot) {
+      await this.#rateLimiter.waitForSlot(ROUTINE_REPLY_WAIT_MS)
+      this.#unusedSlotMs = clock.monotonicMs()
     } else await sleep(clock, REPLY_TIMEOUT_MS)
     return this.#finish(probe)
   }
@@ -158,9 +158,9 @@ export class Questions {
 
   /** Reads the replies that have arrived on the link and adds each to the matching pending probes. */
   #readReplies(linkIndex: number): void {
-    for (const { ip, mac } of this.#askers.get(linkIndex)?.answers() ?? []) {
+    for (const { ip, mac } of this.#senders.get(linkIndex)?.readReplies() ?? []) {
       for (const probe of this.#pending) {
-        if (probe.ip !== ip || probe.linkIndex !== linkIndex || probe.macs.size >= MOST_ANSWERS) continue
+        if (probe.ip !== ip || probe.linkIndex !== linkIndex || probe.macs.size >= MAX_REPLIES_PER_PROBE) continue
         // Another interface of this node may be in the same network.
         if (!this.#options.links.list().some((link) => link.mac === mac)) probe.macs.add(mac)
       }
@@ -168,26 +168,27 @@ export class Questions {
   }
 
   /** Returns the probe sender of a link, creating it if needed, or null if the link no longer exists. */
-  #askerOn({ index }: Link): Asker | null {
+  #getSender({ index }: Link): AddressProbe | null {
     const link = this.links.find((one) => one.index === index)
     if (!link) return null
     const { probeSources, openPort, log } = this.#options
-    const asker =
-      this.#askers.get(index) ?? new Asker({ links: [link], selectSource: probeSources.select, openPort, log })
-    this.#askers.set(index, asker)
-    return asker
+    const sender =
+      this.#senders.get(index) ??
+      new AddressProbe({ links: [link], selectSource: probeSources.select, openSocket: openPort, log })
+    this.#senders.set(index, sender)
+    return sender
   }
 
-  #forgetLinks(): void {
+  #invalidateLinks(): void {
     const before = JSON.stringify(this.#links)
     this.#links = null
     // Keep the sockets unless a relevant link changed: Pod links change constantly, and closing a socket discards its
     // replies.
-    if (!this.#isClosed && (this.#askers.size === 0 || before === JSON.stringify(this.links))) return
-    for (const [index, asker] of this.#askers) {
+    if (!this.#isClosed && (this.#senders.size === 0 || before === JSON.stringify(this.links))) return
+    for (const [index, sender] of this.#senders) {
       this.#readReplies(index)
-      asker.close()
+      sender.close()
     }
-    this.#askers.clear()
+    this.#senders.clear()
   }
 }

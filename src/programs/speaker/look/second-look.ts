@@ -4,35 +4,40 @@
  * as prober, and reports failures. Announcements never depend on the replies, because any host can forge them.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { AddressFlaw, L2ProbeResult, LookReport } from '../../../advice/look-report.ts'
+import type { L2ProbeFailure, L2ProbeReport, L2ProbeResult } from '../../../advice/look-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { getTenant } from '../../../lib/fair-share.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { EventWrite } from '../../../lib/object.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import type { Duty } from '../../../plan/asker.ts'
-import type { Planned } from '../planned.ts'
-import { type AskedAddress, AskedAddresses } from './duties.ts'
-import { Rota } from './rota.ts'
-import { type Answerers, MANY_ADDRESSES, type Stations } from './stations.ts'
-import { type LookVerdict, proxySentence, type RingSight, verdictOn } from './verdict.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import type { L2ProbeTarget } from '../../../plan/asker.ts'
+import type { PlannedService } from '../planned.ts'
+import { type ProbeTargetState, ProbeTargetTable } from './duties.ts'
+import { ProbeOrder } from './rota.ts'
+import { type MacResolver, PROXY_ARP_THRESHOLD, type ProbeResponders } from './stations.ts'
+import {
+  classifyProbeReplies,
+  formatProxyArpWarning,
+  type L2ProbeOutcome,
+  type ProberMemberlistView,
+} from './verdict.ts'
 
-export type SecondLookOptions = Readonly<{
+export type L2ProberOptions = Readonly<{
   node: string
-  stations: Stations
+  macResolver: MacResolver
   /** Whether ARP/NDP probes are enabled (--l2-probes). */
   isEnabled: boolean
-  ring: RingSight
+  memberlist: ProberMemberlistView
   /** Returns the addresses of a Service (`namespace/name`) that this node must currently probe. */
-  dutiesOf(service: string): readonly Duty[]
+  listTargets(service: string): readonly L2ProbeTarget[]
   /** Returns the link on which to probe the target, or null if this node has no suitable link. */
-  linkFor(duty: Duty): Link | null
+  findLink(target: L2ProbeTarget): Link | null
   /**
    * Returns whether this node's kernel replies for the address on that link. A probe from this node cannot observe that
    * reply.
    */
-  answersItself(ip: string, link: Link): boolean
+  doesKernelReply(ip: string, link: Link): boolean
   clock: Clock
   log: Log
 }>
@@ -40,17 +45,17 @@ export type SecondLookOptions = Readonly<{
 /**
  * Receives L2 probe reports and Events. Failures are delivered immediately, and changed progress every five minutes.
  */
-export type LookListener = Readonly<{ report(report: LookReport): void; event(event: EventWrite): void }>
+export type L2ProbeListener = Readonly<{ probeReport(report: L2ProbeReport): void; event(event: EventWrite): void }>
 
 /** Delay between planning a Service and its first probe, so that a failover completes first. */
-const SETTLE_MS = 2000
+const FIRST_PROBE_DELAY_MS = 2000
 /** Number of Services whose prober node is elected before yielding to the event loop. */
-const SLICE = 32
+const SERVICES_PER_TICK = 32
 /** Debounce delay for probe reports, so that failures found together share one API write. */
-const GATHER_MS = 500
-const PROGRESS_MS = 300_000
+const REPORT_DEBOUNCE_MS = 500
+const PROGRESS_INTERVAL_MS = 300_000
 /** Interval for repeating the Event of a persistent failure, because the API server deletes Events after an hour. */
-const SAY_AGAIN_MS = 1_800_000
+const EVENT_REPEAT_INTERVAL_MS = 1_800_000
 
 const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
 const NO_SOURCE_MESSAGE =
@@ -63,31 +68,34 @@ const EVENTS = {
 } as const
 
 /** Verifies with ARP/NDP probes that only the elected node replies for each announced address. */
-export class SecondLook {
-  readonly #options: SecondLookOptions
-  readonly #duties = new AskedAddresses()
-  readonly #rota = new Rota()
+export class L2Prober {
+  readonly #options: L2ProberOptions
+  readonly #targets = new ProbeTargetTable()
+  readonly #probeOrder = new ProbeOrder()
   /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
   readonly #planned = new Map<string, string>()
   readonly #timers = new Map<'sort' | 'ask' | 'report' | 'progress', Timer>()
-  #listener: LookListener | null = null
-  #told: Pick<LookReport, 'flaws' | 'proxies' | 'skipped'> = { flaws: new Map(), proxies: '' }
-  #asking = 0
+  #listener: L2ProbeListener | null = null
+  #lastReport: Pick<L2ProbeReport, 'failures' | 'proxyArpMessage' | 'skipped'> = {
+    failures: new Map(),
+    proxyArpMessage: '',
+  }
+  #probesInFlight = 0
   /**
    * Whether a healthy address is being probed. Only one such probe runs at a time, so that a new address gets the next
    * slot.
    */
-  #repeats = false
-  #runs = false
+  #isRoutineProbeRunning = false
+  #isRunning = false
 
-  constructor(options: SecondLookOptions) {
+  constructor(options: L2ProberOptions) {
     this.#options = options
     // Probes for free addresses can also reveal an ARP proxy, even if this node has no announced address to probe.
-    options.stations.onProxyFound(() => this.#tellSoon())
+    options.macResolver.onProxyFound(() => this.#scheduleReport())
   }
 
   /** Sets the listener for probe reports and Events. Failures are logged even without a listener. */
-  listen(listener: LookListener): void {
+  listen(listener: L2ProbeListener): void {
     this.#listener = listener
   }
 
@@ -95,44 +103,49 @@ export class SecondLook {
    * Queues a planned Service for a probe target sync. The work is deferred because clients may be waiting for the next
    * plan.
    */
-  planned({ key, uid }: Pick<Planned, 'key' | 'uid'>): void {
+  onServicePlanned({ key, uid }: Pick<PlannedService, 'key' | 'uid'>): void {
     this.#planned.set(key, uid)
-    this.#later('sort', SETTLE_MS, () => this.#sort())
+    this.#schedule('sort', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
   }
 
   /** Starts probing. Must be called once the speaker announces its addresses. */
   start(): void {
-    this.#runs = true
-    this.#later('sort', SETTLE_MS, () => this.#sort())
-    this.#tellProgressLater()
+    this.#isRunning = true
+    this.#schedule('sort', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
+    this.#scheduleProgressReport()
   }
 
   stop(): void {
-    this.#runs = false
+    this.#isRunning = false
     for (const timer of this.#timers.values()) timer.cancel()
     this.#timers.clear()
   }
 
   /** Returns the current L2 probe results. Takes time linear in the number of probed addresses. */
-  report(): LookReport {
+  report(): L2ProbeReport {
     const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
-    const flaws = new Map<string, AddressFlaw>()
+    const failures = new Map<string, L2ProbeFailure>()
     const checked = new Map<string, L2ProbeResult>()
     let skipped = {}
-    for (const { ip, owner, verdict: found } of this.#duties.values()) {
+    for (const { ip, owner, result: found } of this.#targets.values()) {
       if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
-      const verdict = found === 'skipped' ? 'inside' : found
-      progress[isFlaw(verdict) ? 'wrong' : verdict]++
-      if (isFlaw(verdict)) flaws.set(ip, verdict)
-      else if (verdict !== 'unchecked')
-        checked.set(ip, { result: verdict === 'seen' ? 'OK' : 'Unverified', node: owner })
+      const result = found === 'skipped' ? 'inside' : found
+      progress[isFailure(result) ? 'wrong' : result]++
+      if (isFailure(result)) failures.set(ip, result)
+      else if (result !== 'unchecked') checked.set(ip, { result: result === 'seen' ? 'OK' : 'Unverified', node: owner })
     }
-    return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()), ...skipped }
+    return {
+      progress,
+      failures,
+      checked,
+      proxyArpMessage: formatProxyArpWarning(this.#options.macResolver.listProxies()),
+      ...skipped,
+    }
   }
 
   /** Starts the named timer unless it is already pending. */
-  #later(name: 'sort' | 'ask' | 'report' | 'progress', delayMs: number, work: () => void): void {
-    if (!this.#runs || this.#timers.has(name)) return
+  #schedule(name: 'sort' | 'ask' | 'report' | 'progress', delayMs: number, work: () => void): void {
+    if (!this.#isRunning || this.#timers.has(name)) return
     const timer = this.#options.clock.after(delayMs, () => {
       this.#timers.delete(name)
       work()
@@ -140,21 +153,21 @@ export class SecondLook {
     this.#timers.set(name, timer)
   }
 
-  #sort(): void {
-    for (const key of this.#planned.keys().take(SLICE)) this.#lookUp(key)
-    if (this.#planned.size > 0) this.#later('sort', 0, () => this.#sort())
-    this.#askNext()
+  #syncTargets(): void {
+    for (const key of this.#planned.keys().take(SERVICES_PER_TICK)) this.#syncService(key)
+    if (this.#planned.size > 0) this.#schedule('sort', 0, () => this.#syncTargets())
+    this.#probeNext()
   }
 
-  #lookUp(key: string): void {
+  #syncService(key: string): void {
     const uid = this.#planned.get(key)
     if (uid === undefined) return
     this.#planned.delete(key)
-    const { dutiesOf } = this.#options
-    for (const ip of this.#duties.set(key, uid, dutiesOf(key))) {
-      if (this.#duties.get(ip)) this.#rota.addFresh(ip, getTenant(key))
-      else this.#rota.delete(ip)
-      if (this.#told.flaws.has(ip)) this.#tellSoon()
+    const { listTargets } = this.#options
+    for (const ip of this.#targets.set(key, uid, listTargets(key))) {
+      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip, getTenant(key))
+      else this.#probeOrder.delete(ip)
+      if (this.#lastReport.failures.has(ip)) this.#scheduleReport()
     }
   }
 
@@ -162,92 +175,103 @@ export class SecondLook {
    * Starts the probes that are due. Several addresses are probed concurrently, so that a proxy ARP router is detected
    * before the first result.
    */
-  #askNext(): void {
+  #probeNext(): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#timers.get('ask')?.cancel()
     this.#timers.delete('ask')
-    while (this.#runs && this.#asking < MANY_ADDRESSES) {
-      const ip = this.#rota.take(nowMs, !this.#repeats)
+    while (this.#isRunning && this.#probesInFlight < PROXY_ARP_THRESHOLD) {
+      const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
       if (ip === null) {
-        const { dueMs } = this.#rota
+        const { dueMs } = this.#probeOrder
         // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
         // a probe.
-        if (this.#asking === 0 && Number.isFinite(dueMs))
-          this.#later('ask', Math.ceil(dueMs - nowMs), () => this.#askNext())
+        if (this.#probesInFlight === 0 && Number.isFinite(dueMs))
+          this.#schedule('ask', Math.ceil(dueMs - nowMs), () => this.#probeNext())
         return
       }
-      const address = this.#duties.get(ip)
-      if (address) supervise('asking for an address', this.#examine(address))
+      const address = this.#targets.get(ip)
+      if (address) runInBackground('asking for an address', this.#probeTarget(address))
     }
   }
 
-  async #examine(address: AskedAddress): Promise<void> {
-    const isRoutine = address.verdict === 'seen' || address.verdict === 'inside'
-    this.#asking++
-    this.#repeats ||= isRoutine
-    const verdict = await this.#verdictFor(address, isRoutine)
-    if (isRoutine) this.#repeats = false
-    this.#asking--
-    if (!this.#runs) return
+  async #probeTarget(address: ProbeTargetState): Promise<void> {
+    const isRoutine = address.result === 'seen' || address.result === 'inside'
+    this.#probesInFlight++
+    this.#isRoutineProbeRunning ||= isRoutine
+    const result = await this.#runProbe(address, isRoutine)
+    if (isRoutine) this.#isRoutineProbeRunning = false
+    this.#probesInFlight--
+    if (!this.#isRunning) return
     // The address may have moved meanwhile.
-    for (const key of address.services.keys()) this.#lookUp(key)
-    if (this.#duties.get(address.ip) === address) this.#note(address, verdict)
-    this.#askNext()
+    for (const key of address.services.keys()) this.#syncService(key)
+    if (this.#targets.get(address.ip) === address) this.#recordResult(address, result)
+    this.#probeNext()
   }
 
-  async #verdictFor(address: AskedAddress, isRoutine: boolean): Promise<LookVerdict> {
-    const { node, stations, ring, linkFor, answersItself } = this.#options
+  async #runProbe(address: ProbeTargetState, isRoutine: boolean): Promise<L2ProbeOutcome> {
+    const { node, macResolver, memberlist, findLink, doesKernelReply } = this.#options
     const { ip, owner } = address
-    const link = linkFor(address)
-    if (!link || !stations.canProbe(ip, link)) return 'skipped'
-    const own = { node, link: link.name, owner, isOwnKernel: owner !== node && answersItself(ip, link) }
-    const judge = (heard: Answerers) => verdictOn({ ...heard, ...own }, ring)
+    const link = findLink(address)
+    if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
+    const context = { node, link: link.name, owner, hasLocalKernelReply: owner !== node && doesKernelReply(ip, link) }
+    const classify = (responders: ProbeResponders) => classifyProbeReplies({ ...responders, ...context }, memberlist)
     const family = ip.includes(':') ? 'ipv6' : 'ipv4'
     // If the last result was unverified, one probe of the owner's Node address shows whether a missing reply is
     // meaningful now.
-    const isDeaf = address.verdict === 'inside' && owner !== node && !(await stations.hears(owner, link, family))
-    const isNews = (one: LookVerdict) => isFlaw(one) && !isDeepStrictEqual(one, address.verdict)
-    const looksWrong = (one: LookVerdict) => isNews(one) && !(isDeaf && isDark(one))
-    const isUntold = ring.standingOf(owner) === 'metallb'
-    const verdict = judge(
-      await stations.confirmed(ip, link, { isUntold, isRoutine, looksWrong: (heard) => looksWrong(judge(heard)) }),
+    const isOwnerUnreachable =
+      address.result === 'inside' && owner !== node && !(await macResolver.isNodeResponding(owner, link, family))
+    const isNewFailure = (one: L2ProbeOutcome) => isFailure(one) && !isDeepStrictEqual(one, address.result)
+    const needsConfirmation = (one: L2ProbeOutcome) => isNewFailure(one) && !(isOwnerUnreachable && isUnresponsive(one))
+    const isOwnerMacUnknown = memberlist.getSpeakerState(owner) === 'metallb'
+    const result = classify(
+      await macResolver.probeAndConfirm(ip, link, {
+        isOwnerMacUnknown,
+        isRoutine,
+        needsConfirmation: (responders) => needsConfirmation(classify(responders)),
+      }),
     )
     // Upstream MetalLB speakers publish no MAC addresses. If their Node does not reply on this link, their reply looks
     // like that of an external host.
-    const mayBeOwner = isFlaw(verdict) && verdict.code === 'addressConflict' && isUntold
-    return (isDark(verdict) || mayBeOwner) && (isDeaf || !(await stations.hears(owner, link, family)))
+    const mayBeOwner = isFailure(result) && result.code === 'addressConflict' && isOwnerMacUnknown
+    return (isUnresponsive(result) || mayBeOwner) &&
+      (isOwnerUnreachable || !(await macResolver.isNodeResponding(owner, link, family)))
       ? 'inside'
-      : verdict
+      : result
   }
 
-  #note(address: AskedAddress, verdict: LookVerdict): void {
-    const { stations, clock, log } = this.#options
-    const { ip, verdict: before } = address
+  #recordResult(address: ProbeTargetState, result: L2ProbeOutcome): void {
+    const { macResolver, clock, log } = this.#options
+    const { ip, result: before } = address
     const nowMs = clock.monotonicMs()
-    address.verdict = verdict
-    this.#rota.add(ip, isFlaw(verdict) || verdict === 'unchecked' ? 'wrong' : 'healthy', nowMs)
+    address.result = result
+    this.#probeOrder.add(ip, isFailure(result) || result === 'unchecked' ? 'wrong' : 'healthy', nowMs)
     if (
-      isFlaw(verdict) &&
-      (!isFlaw(before) || before.code !== verdict.code || nowMs - address.saidMs >= SAY_AGAIN_MS)
+      isFailure(result) &&
+      (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)
     ) {
-      address.saidMs = nowMs
-      this.#say(address, verdict)
-    } else if (isFlaw(before) && (verdict === 'seen' || verdict === 'inside')) {
+      address.lastEventMs = nowMs
+      this.#emitFailure(address, result)
+    } else if (isFailure(before) && (result === 'seen' || result === 'inside')) {
       log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'answersMended', ips: [ip] })
     }
-    const hasChanged = (isFlaw(verdict) || isFlaw(before)) && !isDeepStrictEqual(verdict, before)
-    const isNewlySkipped = verdict === 'skipped' && this.#told.skipped === undefined
-    const isResumed = before === 'skipped' && verdict !== 'skipped' && !this.#hasSkipped()
-    if (hasChanged || isNewlySkipped || isResumed || proxySentence(stations.proxies()) !== this.#told.proxies)
-      this.#tellSoon()
+    const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
+    const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined
+    const isResumed = before === 'skipped' && result !== 'skipped' && !this.#hasSkipped()
+    if (
+      hasChanged ||
+      isNewlySkipped ||
+      isResumed ||
+      formatProxyArpWarning(macResolver.listProxies()) !== this.#lastReport.proxyArpMessage
+    )
+      this.#scheduleReport()
   }
 
   #hasSkipped(): boolean {
-    return Iterator.from(this.#duties.values()).some(({ verdict }) => verdict === 'skipped')
+    return Iterator.from(this.#targets.values()).some(({ result }) => result === 'skipped')
   }
 
-  #say({ ip, services }: AskedAddress, { code, sentence }: AddressFlaw): void {
-    const message = `${ip}: ${sentence}`
+  #emitFailure({ ip, services }: ProbeTargetState, { code, message: detail }: L2ProbeFailure): void {
+    const message = `${ip}: ${detail}`
     this.#options.log.warn(message, { event: code, ips: [ip], services: [...services.keys()] })
     for (const [key, uid] of services) {
       const [namespace = '', name = ''] = key.split('/')
@@ -256,37 +280,37 @@ export class SecondLook {
     }
   }
 
-  #tellSoon(): void {
-    this.#later('report', GATHER_MS, () => this.#tell())
+  #scheduleReport(): void {
+    this.#schedule('report', REPORT_DEBOUNCE_MS, () => this.#publishReport())
   }
 
-  #tellProgressLater(): void {
-    this.#later('progress', PROGRESS_MS, () => {
-      this.#tell()
-      this.#tellProgressLater()
+  #scheduleProgressReport(): void {
+    this.#schedule('progress', PROGRESS_INTERVAL_MS, () => {
+      this.#publishReport()
+      this.#scheduleProgressReport()
     })
   }
 
-  #tell(): void {
+  #publishReport(): void {
     const { node, log } = this.#options
     const report = this.report()
-    const { proxies: message } = report
-    if (message !== '' && this.#told.proxies === '') {
+    const { proxyArpMessage: message } = report
+    if (message !== '' && this.#lastReport.proxyArpMessage === '') {
       log.warn(message, { event: 'proxyArp' })
       const object = { kind: 'Node', namespace: '', name: node }
       this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
     }
-    const { flaws, skipped } = report
-    if (skipped !== undefined && this.#told.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
-    this.#told = { flaws, proxies: message, ...(skipped !== undefined && { skipped }) }
-    this.#listener?.report(report)
+    const { failures, skipped } = report
+    if (skipped !== undefined && this.#lastReport.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
+    this.#lastReport = { failures, proxyArpMessage: message, ...(skipped !== undefined && { skipped }) }
+    this.#listener?.probeReport(report)
   }
 }
 
-function isFlaw(verdict: LookVerdict): verdict is AddressFlaw {
-  return typeof verdict !== 'string'
+function isFailure(result: L2ProbeOutcome): result is L2ProbeFailure {
+  return typeof result !== 'string'
 }
 
-function isDark(verdict: LookVerdict): boolean {
-  return isFlaw(verdict) && verdict.code === 'addressDark'
+function isUnresponsive(result: L2ProbeOutcome): boolean {
+  return isFailure(result) && result.code === 'addressDark'
 }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { load, node, pool } from '../../../../test/model/objects.ts'
+import { buildNodeObject, buildPoolObject, loadTestConfig } from '../../../../test/model/objects.ts'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { MAX_INTERFACE_ADDRESSES } from '../../../model/network.ts'
 import { listInterfaceAddresses } from './interface-addresses.ts'
 
-const NODE = node('a', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.11' }] })
-const MODEL = load(NODE, pool('lan', ['192.0.2.100-192.0.2.110'])).model ?? assert.fail()
+const NODE = buildNodeObject('a', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.11' }] })
+const MODEL = loadTestConfig(NODE, buildPoolObject('lan', ['192.0.2.100-192.0.2.110'])).model ?? assert.fail()
 
-function listFor(addressesByInterface: Readonly<Record<string, readonly string[]>>): readonly string[] {
+function listAddresses(addressesByInterface: Readonly<Record<string, readonly string[]>>): readonly string[] {
   const links = Object.entries(addressesByInterface).map(([name, addresses]) => ({
     ...ETH0,
     name,
@@ -41,11 +41,11 @@ const CASES = [
   },
 ]
 for (const { name, links, expected } of CASES) {
-  test(`listInterfaceAddresses ${name}`, () => assert.deepEqual(listFor(links), expected))
+  test(`listInterfaceAddresses ${name}`, () => assert.deepEqual(listAddresses(links), expected))
 }
 
 test('listInterfaceAddresses prefers addresses inside pools when it truncates the list', () => {
-  const listed = listFor({ br0: Array.from({ length: 100 }, (_, at) => `10.0.0.${at}`), eth0: ['192.0.2.100'] })
+  const listed = listAddresses({ br0: Array.from({ length: 100 }, (_, at) => `10.0.0.${at}`), eth0: ['192.0.2.100'] })
   assert.equal(listed.length, MAX_INTERFACE_ADDRESSES)
   assert.equal(listed.at(-1), '192.0.2.100 eth0')
 })

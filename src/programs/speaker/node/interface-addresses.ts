@@ -2,7 +2,7 @@
 /** Lists the addresses of this node that are not in its Node object, so that the controller does not allocate them. */
 import { compareIp, formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
-import type { Model } from '../../../model/model.ts'
+import type { ConfigModel } from '../../../model/model.ts'
 import { type InterfaceAddress, MAX_INTERFACE_ADDRESSES } from '../../../model/network.ts'
 
 /**
@@ -19,7 +19,7 @@ const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'ku
 export function listInterfaceAddresses(
   node: string,
   links: readonly Link[],
-  { nodes, poolIndex }: Pick<Model, 'nodes' | 'poolIndex'>,
+  { nodes, poolIndex }: Pick<ConfigModel, 'nodes' | 'poolIndex'>,
 ): readonly InterfaceAddress[] {
   const seen = new Set(nodes.get(node)?.addresses.map(formatIp))
   const found = links.flatMap(({ name, addresses }) =>

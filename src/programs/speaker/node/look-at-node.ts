@@ -1,56 +1,62 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { Finding } from '../../../advice/finding.ts'
-import { localLinks } from '../../../l2/scan.ts'
-import { defaultLink, isStrict } from '../../../os/kernel-readings.ts'
-import type { Reported } from '../components.ts'
+import { filterExcludedLinks } from '../../../l2/scan.ts'
+import { hasStrictRpFilter, readDefaultRouteInterface } from '../../../os/kernel-readings.ts'
+import type { SpeakerComponents } from '../components.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
-import { decodeMetadata } from '../ring/ring-metadata.ts'
-import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
+import { decodeSpeakerMetadata } from '../ring/ring-metadata.ts'
+import { type NodeCheckInput, type PeerSpeakerInfo, runNodeChecks } from './node-findings.ts'
 
 /**
  * Runs the node checks on the current state of this node and returns their findings. `listenerConflicts` has a message
  * for each TCP port that is already in use.
  */
-export function lookAtNode(parts: Reported, listenerConflicts: readonly string[]): readonly Finding[] {
-  const { speaker, responder, membership, routing, links, excludeInterfaces } = parts
+export function collectNodeFindings(
+  parts: SpeakerComponents,
+  listenerConflicts: readonly string[],
+): readonly Finding[] {
+  const { speaker, responder, membership, bgpAnnouncer, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
-  const local = [...localLinks(links.list(), excludeInterfaces).values()]
-  const cards = local.filter(({ addresses }) => addresses.length > 0)
-  const strictLinks = new Set(cards.map(({ name }) => name).filter(isStrict))
-  return nodeFindings({
+  const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
+  const addressedLinks = local.filter(({ addresses }) => addresses.length > 0)
+  const strictLinks = new Set(addressedLinks.map(({ name }) => name).filter(hasStrictRpFilter))
+  return runNodeChecks({
     node,
     model: configuration.model,
     links: local,
     unusable: configuration.model
       ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
       : [],
-    ring: membership && ringOf(membership),
+    memberlist: membership && buildMemberlistInput(membership),
     // The routing table can be large, so it is read only when the result is needed.
     kernel: {
       strictLinks,
-      defaultLink: strictLinks.size > 0 && cards.length > 1 ? defaultLink() : null,
+      defaultLink: strictLinks.size > 0 && addressedLinks.length > 1 ? readDefaultRouteInterface() : null,
     },
-    bgpConflicts: routing.readings.conflicts?.() ?? new Map(),
-    bgpConflictCheckFailure: routing.readings.conflictCheckFailure?.() ?? null,
+    bgpConflicts: bgpAnnouncer.stats.conflicts?.() ?? new Map(),
+    bgpConflictCheckFailure: bgpAnnouncer.stats.conflictCheckFailure?.() ?? null,
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
 }
 
-function ringOf({ ring, config }: NonNullable<Reported['membership']>): NodeScene['ring'] {
-  const companions = ring.others().map(({ name, address, meta, detour }): Companion => {
-    const watch = ring.watchOf(name)
-    const mtu = decodeMetadata(meta)?.mtu ?? 0
-    const isDeafToUdp = detour?.way === 'tcp'
-    return { name, address, mtu, isWatched: watch === null ? null : watch === 'Up', isDeafToUdp }
+function buildMemberlistInput({
+  speakerList,
+  config,
+}: NonNullable<SpeakerComponents['membership']>): NodeCheckInput['memberlist'] {
+  const peerSpeakers = speakerList.listLivePeers().map(({ name, address, meta, reachableVia }): PeerSpeakerInfo => {
+    const bfdState = speakerList.getBfdState(name)
+    const mtu = decodeSpeakerMetadata(meta)?.mtu ?? 0
+    const isUdpBlocked = reachableVia?.way === 'tcp'
+    return { name, address, mtu, isBfdUp: bfdState === null ? null : bfdState === 'Up', isUdpBlocked }
   })
   const { address, port } = config.bind
   return {
     address,
     port,
-    watchPort: config.watch?.port ?? 0,
-    companions,
-    unreached: ring.absent(),
-    hearsOtherKey: ring.hearsOtherKey,
+    bfdPort: config.bfd?.port ?? 0,
+    peerSpeakers,
+    unreachable: speakerList.listMissing(),
+    hasKeyMismatch: speakerList.hasKeyMismatch,
   }
 }

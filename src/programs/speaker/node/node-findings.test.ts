@@ -1,69 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, l2, load, node, pool } from '../../../../test/model/objects.ts'
+import {
+  buildBgpAdvertisement,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  loadTestConfig,
+} from '../../../../test/model/objects.ts'
 import { buildLink } from '../../../../test/sim/link-builder.ts'
-import { sentenceFor } from '../../../advice/finding.ts'
+import { formatRemediation } from '../../../advice/finding.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
+import { type NodeCheckInput, type PeerSpeakerInfo, runNodeChecks } from './node-findings.ts'
 
-const link = (name: string, address: string, mtu = 1500): Link =>
+const makeLink = (name: string, address: string, mtu = 1500): Link =>
   buildLink({ name, mtu, addresses: [{ address, prefixBits: 24 }] })
-const ETH0 = link('eth0', '192.168.1.11')
-const ETH1 = link('eth1', '10.0.5.11')
+const ETH0 = makeLink('eth0', '192.168.1.11')
+const ETH1 = makeLink('eth1', '10.0.5.11')
 
-const other = (fields: Partial<Companion> = {}): Companion => ({
+const makePeerSpeaker = (fields: Partial<PeerSpeakerInfo> = {}): PeerSpeakerInfo => ({
   name: 'n2',
   address: '192.168.1.12',
   mtu: 1500,
-  isWatched: true,
-  isDeafToUdp: false,
+  isBfdUp: true,
+  isUdpBlocked: false,
   ...fields,
 })
-const ring = (companion: Partial<Companion> = {}, unreached: readonly string[] = []) => ({
-  ring: { address: '192.168.1.11', port: 7946, watchPort: 7947, companions: [other(companion)], unreached },
+const withPeerSpeaker = (peerSpeaker: Partial<PeerSpeakerInfo> = {}, unreachable: readonly string[] = []) => ({
+  memberlist: {
+    address: '192.168.1.11',
+    port: 7946,
+    bfdPort: 7947,
+    peerSpeakers: [makePeerSpeaker(peerSpeaker)],
+    unreachable,
+  },
 })
 const KERNEL = { strictLinks: new Set<string>(), defaultLink: 'eth0' }
-const strict = (...links: readonly string[]) => ({ kernel: { ...KERNEL, strictLinks: new Set(links) } })
-const at = (name: string, address: string, conditions: readonly object[] = []) =>
-  node(name, {}, { addresses: [{ type: 'InternalIP', address }], conditions })
+const withStrictFilter = (...links: readonly string[]) => ({ kernel: { ...KERNEL, strictLinks: new Set(links) } })
+const makeNode = (name: string, address: string, conditions: readonly object[] = []) =>
+  buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address }], conditions })
 const LOST = [{ type: 'Ready', status: 'Unknown' }]
 
-const BARE: Omit<NodeScene, 'model'> = {
+const HEALTHY: Omit<NodeCheckInput, 'model'> = {
   node: 'n1',
   links: [ETH0],
-  ...ring(),
+  ...withPeerSpeaker(),
   kernel: KERNEL,
   bgpConflicts: new Map(),
   bgpConflictCheckFailure: null,
 }
-const LAN = pool('lan', ['192.168.1.100-192.168.1.110'])
-const FAR = pool('far', ['203.0.113.0/28'])
+const LAN = buildPoolObject('lan', ['192.168.1.100-192.168.1.110'])
+const FAR = buildPoolObject('far', ['203.0.113.0/28'])
 
 /**
  * A test case: name, differences from a healthy node, objects in addition to the Nodes, and the expected messages by
  * finding code.
  */
-type Case = readonly [string, Partial<NodeScene>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
+type Case = readonly [string, Partial<NodeCheckInput>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
 const CASES: readonly Case[] = [
-  ['nothing', {}, [LAN, l2('lan')], {}],
+  ['nothing', {}, [LAN, buildL2Advertisement('lan')], {}],
   [
     "noCarrier if the link to a pool's network has no carrier",
     { links: [{ ...ETH0, carrier: false }, ETH1] },
-    [LAN, l2('lan')],
+    [LAN, buildL2Advertisement('lan')],
     { noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/ },
   ],
   [
     'noCarrier if the interface named by an L2Advertisement has no carrier',
     { links: [ETH0, { ...ETH1, carrier: false }] },
-    [LAN, l2('lan', { interfaces: ['eth1'] })],
+    [LAN, buildL2Advertisement('lan', { interfaces: ['eth1'] })],
     { noCarrier: /^there is no carrier on eth1,/ },
   ],
   [
     'nothing if a link that no pool uses has no carrier',
     { links: [ETH0, { ...ETH1, carrier: false }] },
-    [LAN, l2('lan')],
+    [LAN, buildL2Advertisement('lan')],
     {},
   ],
   [
@@ -72,10 +84,10 @@ const CASES: readonly Case[] = [
     [],
     { hostPortInUse: /^port 1; port 2$/ },
   ],
-  ['nothing if the memberlist is disabled', { ring: null }, [], {}],
+  ['nothing if the memberlist is disabled', { memberlist: null }, [], {}],
   [
     'speakerUnreachable for speakers missing from the memberlist',
-    ring({}, ['192.168.1.12', '192.168.1.99']),
+    withPeerSpeaker({}, ['192.168.1.12', '192.168.1.99']),
     [],
     {
       speakerUnreached:
@@ -84,55 +96,60 @@ const CASES: readonly Case[] = [
   ],
   [
     'a key mismatch for a missing speaker if undecryptable gossip arrives',
-    { ring: { ...ring({}, ['192.168.1.12']).ring, hearsOtherKey: true } },
+    { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     [],
     { speakerUnreached: /^no speaker answers on n2; .*another key: restart the speakers/ },
   ],
   [
     'nothing for a missing speaker whose Node has Ready=Unknown',
-    ring({}, ['192.168.1.13']),
-    [at('n3', '192.168.1.13', LOST)],
+    withPeerSpeaker({}, ['192.168.1.13']),
+    [makeNode('n3', '192.168.1.13', LOST)],
     {},
   ],
   [
     'speakerUnreachable for a speaker that responds only over TCP',
-    ring({ isDeafToUdp: true }),
+    withPeerSpeaker({ isUdpBlocked: true }),
     [],
     { speakerUnreached: /n2 answer.* 7946\/UDP/ },
   ],
   [
     'speakerBfdDown for a speaker whose BFD session is down',
-    ring({ isWatched: false }),
+    withPeerSpeaker({ isBfdUp: false }),
     [],
     { speakerUnwatched: /from n2, .*7947\/UDP/ },
   ],
-  ['nothing for a speaker with which no BFD session is expected', ring({ isWatched: null }), [], {}],
+  ['nothing for a speaker with which no BFD session is expected', withPeerSpeaker({ isBfdUp: null }), [], {}],
   [
     'a strict rp_filter on a second interface',
-    { links: [ETH0, ETH1], ...strict('eth0', 'eth1') },
+    { links: [ETH0, ETH1], ...withStrictFilter('eth0', 'eth1') },
     [],
     {
       reversePathFilter:
         /filter of eth1 is strict.* reached by eth0: run sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
   ],
-  ['nothing for a strict rp_filter on the only interface', strict('eth0'), [], {}],
+  ['nothing for a strict rp_filter on the only interface', withStrictFilter('eth0'), [], {}],
   ['nothing for a loose rp_filter on a second interface', { links: [ETH0, ETH1] }, [], {}],
   [
     'a strict rp_filter on a VLAN with its escaped sysctl name',
-    { links: [ETH0, link('eth0.5', '10.0.5.11')], ...strict('eth0.5') },
+    { links: [ETH0, makeLink('eth0.5', '10.0.5.11')], ...withStrictFilter('eth0.5') },
     [],
     { reversePathFilter: / net\.ipv4\.conf\.eth0\/5\.rp_filter=2$/ },
   ],
   [
     "mtuMismatch if the local MTU is larger than another node's",
-    { links: [link('eth0', '192.168.1.11', 9000)] },
+    { links: [makeLink('eth0', '192.168.1.11', 9000)] },
     [],
     { mtuDiffers: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
   ],
-  ["nothing if the local MTU is smaller than another node's", ring({ mtu: 9000 }), [], {}],
-  ["nothing if another node's MTU is unknown", ring({ mtu: 0 }), [], {}],
-  ['nothing for a smaller MTU on a node behind a router', ring({ mtu: 1400, address: '192.168.2.12' }), [], {}],
+  ["nothing if the local MTU is smaller than another node's", withPeerSpeaker({ mtu: 9000 }), [], {}],
+  ["nothing if another node's MTU is unknown", withPeerSpeaker({ mtu: 0 }), [], {}],
+  [
+    'nothing for a smaller MTU on a node behind a router',
+    withPeerSpeaker({ mtu: 1400, address: '192.168.2.12' }),
+    [],
+    {},
+  ],
   [
     'conflicting sessions of another BGP daemon',
     {
@@ -154,13 +171,13 @@ const CASES: readonly Case[] = [
   [
     'interfaceMissing if an L2Advertisement names an absent interface',
     {},
-    [LAN, l2('lan', { interfaces: ['eth9'] })],
+    [LAN, buildL2Advertisement('lan', { interfaces: ['eth9'] })],
     { interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* it has eth0$/ },
   ],
   [
     'the absent interfaces of two L2Advertisements in one finding',
     {},
-    [LAN, l2('dmz', { interfaces: ['eth8'] }), l2('lan', { interfaces: ['eth9'] })],
+    [LAN, buildL2Advertisement('dmz', { interfaces: ['eth8'] }), buildL2Advertisement('lan', { interfaces: ['eth9'] })],
     { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
   ],
   [
@@ -170,38 +187,50 @@ const CASES: readonly Case[] = [
         { protocol: 'arp', name: 'eth0', reason: 'port', master: 'br0', replacement: 'br0', isNodeWide: false },
       ],
     },
-    [LAN, l2('lan', { interfaces: ['eth0'] })],
+    [LAN, buildL2Advertisement('lan', { interfaces: ['eth0'] })],
     {
       interfaceMissing:
         /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0 in spec\.interfaces instead$/,
     },
   ],
-  ['nothing if one of several named interfaces exists', {}, [LAN, l2('lan', { interfaces: ['eth9', 'eth0'] })], {}],
+  [
+    'nothing if one of several named interfaces exists',
+    {},
+    [LAN, buildL2Advertisement('lan', { interfaces: ['eth9', 'eth0'] })],
+    {},
+  ],
   [
     'a Layer 2 pool outside all local networks',
     {},
-    [LAN, FAR, l2('all')],
+    [LAN, FAR, buildL2Advertisement('all')],
     { poolOutsideNetworks: /^pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
   ],
   [
     'nothing for an off-link Layer 2 pool that only other nodes announce',
     {},
-    [FAR, l2('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })],
+    [FAR, buildL2Advertisement('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })],
     {},
   ],
   [
     'a BGP-only pool inside a local network',
     {},
-    [LAN, FAR, bgp('all')],
+    [LAN, FAR, buildBgpAdvertisement('all')],
     { poolInsideNetwork: /^pool lan is announced by BGP only and lies in 192\.168\.1\.0\/24,/ },
   ],
-  ['nothing for an on-link pool announced by both Layer 2 and BGP', {}, [LAN, l2('lan'), bgp('lan')], {}],
+  [
+    'nothing for an on-link pool announced by both Layer 2 and BGP',
+    {},
+    [LAN, buildL2Advertisement('lan'), buildBgpAdvertisement('lan')],
+    {},
+  ],
 ]
 for (const [name, fields, objects, expected] of CASES) {
   test(`runNodeChecks reports ${name}`, () => {
-    const { model } = load(at('n1', '192.168.1.11'), at('n2', '192.168.1.12'), ...objects)
-    const found = new Map(nodeFindings({ ...BARE, model, ...fields }).map((one) => [one.code, sentenceFor(one)]))
+    const { model } = loadTestConfig(makeNode('n1', '192.168.1.11'), makeNode('n2', '192.168.1.12'), ...objects)
+    const found = new Map(
+      runNodeChecks({ ...HEALTHY, model, ...fields }).map((one) => [one.code, formatRemediation(one)]),
+    )
     assert.deepEqual([...found.keys()], Object.keys(expected))
-    for (const [code, sentence] of found) assert.match(sentence, expected[code] ?? /^$/)
+    for (const [code, message] of found) assert.match(message, expected[code] ?? /^$/)
   })
 }

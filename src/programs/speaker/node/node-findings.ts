@@ -2,37 +2,37 @@
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
 import type { Finding } from '../../../advice/finding.ts'
-import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
+import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../../advice/node-codes.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
-import { answersArp } from '../../../l2/scan.ts'
+import { supportsArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
-import { type Link, networksOf } from '../../../lib/net.ts'
-import { onLink } from '../../../lib/on-link.ts'
+import { type Link, listAttachedNetworks } from '../../../lib/net.ts'
+import { findOnLinkInterface } from '../../../lib/on-link.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
-import { describeUnusable, type UnusableInterface } from '../../../lib/unusable-interface.ts'
+import { describeUnusableInterfaces, type UnusableInterface } from '../../../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../../../model/advertisement.ts'
-import type { Model } from '../../../model/model.ts'
-import { isInNetwork, type Pool } from '../../../model/pool.ts'
-import { list } from '../../../model/wording.ts'
-import { filterUnusable, listProtocols } from '../../../plan/interfaces.ts'
+import type { ConfigModel } from '../../../model/model.ts'
+import { type Pool, poolOverlapsNetwork } from '../../../model/pool.ts'
+import { formatList } from '../../../model/wording.ts'
+import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../../plan/interfaces.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
-export type Companion = Readonly<{
+export type PeerSpeakerInfo = Readonly<{
   name: string
   address: string
   /** MTU of the speaker's link in bytes; 0 if unknown. */
   mtu: number
   /** Whether the BFD mesh session with the speaker is Up; null if no session is expected. */
-  isWatched: boolean | null
+  isBfdUp: boolean | null
   /** Whether the speaker responds to memberlist probes over TCP but not over UDP. */
-  isDeafToUdp: boolean
+  isUdpBlocked: boolean
 }>
 
 /** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
-export type NodeScene = Readonly<{
+export type NodeCheckInput = Readonly<{
   node: string
   /** The loaded configuration; null until there is one. */
-  model: Model | null
+  model: ConfigModel | null
   /** The links that Layer 2 may use. */
   links: readonly Link[]
   /**
@@ -40,18 +40,18 @@ export type NodeScene = Readonly<{
    */
   unusable?: readonly UnusableInterface[]
   /** The memberlist state; null if the memberlist is disabled. */
-  ring: Readonly<{
+  memberlist: Readonly<{
     /** The local memberlist bind address. */
     address: string
     port: number
-    watchPort: number
-    companions: readonly Companion[]
+    bfdPort: number
+    peerSpeakers: readonly PeerSpeakerInfo[]
     /** Addresses of expected speakers that are not in the memberlist. */
-    unreached: readonly string[]
+    unreachable: readonly string[]
     /** Whether gossip messages arrive that the local key cannot decrypt. */
-    hearsOtherKey?: boolean
+    hasKeyMismatch?: boolean
   }> | null
-  kernel: KernelReadings
+  kernel: KernelNetworkSettings
   /** Messages about other BGP daemons' sessions between the same addresses, by the name of the conflicting session. */
   bgpConflicts: ReadonlyMap<string, string>
   /** The reason why the speaker cannot check for conflicting BGP sessions; null if it can. */
@@ -61,7 +61,7 @@ export type NodeScene = Readonly<{
 }>
 
 /** The reverse-path filter settings and default route of the speaker's network namespace. */
-export type KernelReadings = Readonly<{
+export type KernelNetworkSettings = Readonly<{
   /** Names of the links with a strict reverse-path filter. */
   strictLinks: ReadonlySet<string>
   /** The link of the default route; null if there is none. */
@@ -72,79 +72,85 @@ export type KernelReadings = Readonly<{
  * A failed node check. `fix` is a command to run on the node; it is absent if the message already gives the
  * remediation.
  */
-export type NodeFlaw = Readonly<{ message: string; fix?: string }> & Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
+export type NodeCheckFailure = Readonly<{ message: string; fix?: string }> &
+  Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
-const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null])[] = [
-  ['speakerUnreached', speakerUnreached],
-  ['speakerUnwatched', speakerUnwatched],
-  ['reversePathFilter', reversePathFilter],
-  ['mtuDiffers', mtuDiffers],
+const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
+  ['speakerUnreached', checkSpeakersReachable],
+  ['speakerUnwatched', checkSpeakerBfd],
+  ['reversePathFilter', checkReversePathFilter],
+  ['mtuDiffers', checkMtu],
   ['bgpSessionConflict', findBgpSessionConflict],
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
-  ['interfaceMissing', (scene) => checkUnusableInterfaces(scene) ?? interfaceMissing(scene)],
+  ['interfaceMissing', (input) => checkUnusableInterfaces(input) ?? checkInterfacesExist(input)],
   ['hostPortInUse', describePortConflicts],
-  ['noCarrier', noCarrier],
-  ['poolOutsideNetworks', poolOutsideNetworks],
-  ['poolInsideNetwork', poolInsideNetwork],
+  ['noCarrier', checkCarrier],
+  ['poolOutsideNetworks', checkL2PoolsOnLink],
+  ['poolInsideNetwork', checkBgpPoolsOffLink],
 ]
 
 /** Runs all node checks and returns their findings, at most one per code. */
-export function nodeFindings(scene: NodeScene): readonly Finding[] {
-  return FLAWS.flatMap(([code, find]) => {
-    const flaw = find(scene)
-    return flaw ? [{ code, severity: NODE_CODES[code], fix: '', ...flaw }] : []
+export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
+  return CHECKS.flatMap(([code, check]) => {
+    const failure = check(input)
+    return failure ? [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], fix: '', ...failure }] : []
   })
 }
 
-function speakerUnreached({ ring, model }: NodeScene): NodeFlaw | null {
-  if (!ring) return null
+function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeCheckFailure | null {
+  if (!memberlist) return null
   const nodes = [...(model?.nodes.values() ?? [])]
-  const nodeAt = (text: string) => nodes.find(({ addresses }) => addresses.some((ip) => formatIp(ip) === text))
-  const missing = ring.unreached.filter((address) => nodeAt(address)?.isLost !== true)
-  const deaf = ring.companions.filter(({ isDeafToUdp }) => isDeafToUdp).map(({ name }) => name)
+  const findNode = (text: string) => nodes.find(({ addresses }) => addresses.some((ip) => formatIp(ip) === text))
+  const missing = memberlist.unreachable.filter((address) => findNode(address)?.isUnreachable !== true)
+  const tcpOnly = memberlist.peerSpeakers.filter(({ isUdpBlocked }) => isUdpBlocked).map(({ name }) => name)
   if (missing.length > 0) {
-    const whose = missing.map((address) => nodeAt(address)?.name ?? address)
-    const cure = ring.hearsOtherKey
+    const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
+    const remediation = memberlist.hasKeyMismatch
       ? 'messages arrive from another ring, with another key: restart the speakers that have the former key'
-      : `check that a speaker's Pod runs there, then open port ${ring.port} (TCP and UDP) between the nodes`
+      : `check that a speaker's Pod runs there, then open port ${memberlist.port} (TCP and UDP) between the nodes`
     return {
-      message: `no speaker answers on ${list(whose)}; ${cure}`,
-      peerNodes: whose,
-      cause: ring.hearsOtherKey ? 'KeyMismatch' : 'NoResponse',
+      message: `no speaker answers on ${formatList(nodeNames)}; ${remediation}`,
+      peerNodes: nodeNames,
+      cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
     }
   }
-  if (deaf.length === 0) return null
+  if (tcpOnly.length === 0) return null
   return {
-    message: `the speakers of ${list(deaf)} answer by TCP only; open port ${ring.port}/UDP between the nodes`,
-    peerNodes: deaf,
+    message: `the speakers of ${formatList(tcpOnly)} answer by TCP only; open port ${memberlist.port}/UDP between the nodes`,
+    peerNodes: tcpOnly,
     cause: 'UDPBlocked',
   }
 }
 
-function speakerUnwatched({ ring }: NodeScene): NodeFlaw | null {
-  const unheard = ring?.companions.filter(({ isWatched }) => isWatched === false) ?? []
-  if (!ring || unheard.length === 0) return null
-  const names = list(unheard.map(({ name }) => name))
-  const message = `no packets of the watch arrive from ${names}, so their death is noticed seconds later; open port ${ring.watchPort}/UDP between the nodes`
-  return { message, peerNodes: unheard.map(({ name }) => name) }
+function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | null {
+  const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
+  if (!memberlist || bfdDown.length === 0) return null
+  const names = formatList(bfdDown.map(({ name }) => name))
+  const message = `no packets of the watch arrive from ${names}, so their death is noticed seconds later; open port ${memberlist.bfdPort}/UDP between the nodes`
+  return { message, peerNodes: bfdDown.map(({ name }) => name) }
 }
 
 /**
  * Checks for a strict rp_filter. It matters only on multi-homed nodes, for links other than that of the default route.
  */
-function reversePathFilter({ links, kernel: { strictLinks, defaultLink } }: NodeScene): NodeFlaw | null {
-  const cards = links.filter((link) => answersArp(link) && networksOf([link]).some(({ family }) => family === 'ipv4'))
-  const strict = cards.filter(({ name }) => strictLinks.has(name) && name !== defaultLink).map(({ name }) => name)
-  if (cards.length < 2 || defaultLink === null || strict.length === 0) return null
-  const message = `the reverse-path filter of ${list(strict)} is strict, and drops requests of clients that are reached by ${defaultLink}`
+function checkReversePathFilter({
+  links,
+  kernel: { strictLinks, defaultLink },
+}: NodeCheckInput): NodeCheckFailure | null {
+  const ipv4Links = links.filter(
+    (link) => supportsArp(link) && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
+  )
+  const strict = ipv4Links.filter(({ name }) => strictLinks.has(name) && name !== defaultLink).map(({ name }) => name)
+  if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
+  const message = `the reverse-path filter of ${formatList(strict)} is strict, and drops requests of clients that are reached by ${defaultLink}`
   return {
     message,
-    fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${sysctlName(name)}.rp_filter=2`).join(' ')}`,
+    fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
   }
 }
 
 /** Escapes an interface name for sysctl(8), where a dot separates components and a slash stands for a literal dot. */
-function sysctlName(link: string): string {
+function escapeSysctlName(link: string): string {
   return link.replaceAll('.', '/')
 }
 
@@ -152,42 +158,44 @@ function sysctlName(link: string): string {
  * Checks for an MTU mismatch with speakers on the same link. The node with the larger MTU reports it, because its
  * packets are the ones dropped.
  */
-function mtuDiffers({ links, ring }: NodeScene): NodeFlaw | null {
-  const link = links.find(({ addresses }) => addresses.some(({ address }) => address === ring?.address))
-  if (!ring || !link) return null
-  const smaller = ring.companions.filter((one) => one.mtu > 0 && one.mtu < link.mtu && isOn(link, one.address))
+function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | null {
+  const link = links.find(({ addresses }) => addresses.some(({ address }) => address === memberlist?.address))
+  if (!memberlist || !link) return null
+  const smaller = memberlist.peerSpeakers.filter(
+    (one) => one.mtu > 0 && one.mtu < link.mtu && isOnLink(link, one.address),
+  )
   if (smaller.length === 0) return null
   const mtu = Math.min(...smaller.map((one) => one.mtu))
-  const names = list(smaller.map(({ name }) => name))
+  const names = formatList(smaller.map(({ name }) => name))
   const message = `${link.name} sends packets of up to ${link.mtu} bytes, and ${names} in the same network receives ${mtu} at most`
   return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
 }
 
-function isOn(link: Link, address: string): boolean {
+function isOnLink(link: Link, address: string): boolean {
   const ip = parseIp(address)
-  return ip !== undefined && onLink(ip, [link]) !== null
+  return ip !== undefined && findOnLinkInterface(ip, [link]) !== null
 }
 
 /**
  * Reports BGP sessions that conflict with another daemon's. The message has the addresses of the first session only;
  * `peers` lists all of them.
  */
-function findBgpSessionConflict({ bgpConflicts }: NodeScene): NodeFlaw | null {
+function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
   const [message] = bgpConflicts.values()
   const names = [...new Set(bgpConflicts.keys().map(bgpPeerOf))]
-  return message === undefined ? null : { message: `BGPPeer ${list(names)}: ${message}` }
+  return message === undefined ? null : { message: `BGPPeer ${formatList(names)}: ${message}` }
 }
 
 /**
  * Checks for L2Advertisements whose interfaces exist but cannot be used. An interface that is down is reported as
  * `noCarrier` instead.
  */
-function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeScene): NodeFlaw | null {
+function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeCheckInput): NodeCheckFailure | null {
   const blocked = (model?.pools ?? []).flatMap((pool) => {
     const ads = model?.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
     return ads.flatMap((ad) =>
-      listProtocols(pool).flatMap((protocol) => {
-        const found = filterUnusable(unusable, ad, [protocol])
+      listPoolNeighborProtocols(pool).flatMap((protocol) => {
+        const found = filterUnusableInterfaces(unusable, ad, [protocol])
         const isUsable = (name: string) =>
           links.some((link) => link.name === name) && !found.some((one) => one.name === name)
         const causes = ad.interfaces.some(isUsable) ? [] : found.filter(({ reason }) => reason !== 'down')
@@ -196,42 +204,46 @@ function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeScen
     )
   })
   if (blocked.length === 0) return null
-  const protocols = list([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
-  const ads = list([...new Set(blocked.map(({ ad }) => ad))])
-  const reasons = describeUnusable(blocked.map(({ cause }) => cause))
+  const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
+  const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
+  const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
   return { message: `this node cannot answer ${protocols} for L2Advertisement ${ads}: ${reasons}` }
 }
 
-function describePortConflicts({ portConflicts = [] }: NodeScene): NodeFlaw | null {
+function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeCheckFailure | null {
   return portConflicts.length === 0 ? null : { message: portConflicts.join('; ') }
 }
 
-function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {
+function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
   const local = new Set(links.map(({ name }) => name))
   const ads = new Set([...(model?.l2ByPool.values() ?? [])].flat())
-  const idle = [...ads].filter(({ nodes, interfaces }) => {
+  const unmatched = [...ads].filter(({ nodes, interfaces }) => {
     return nodes.has(node) && interfaces.length > 0 && !interfaces.some((name) => local.has(name))
   })
-  if (idle.length === 0) return null
-  const there = links.filter(answersArp).map(({ name }) => name)
-  const names = idle.map(({ name }) => name)
-  const interfaces = [...new Set(idle.flatMap((ad) => ad.interfaces))]
-  const message = `L2Advertisement ${list(names)} is only for interface ${list(interfaces)}, which this node lacks; it has ${list(there) || 'none'}`
+  if (unmatched.length === 0) return null
+  const available = links.filter(supportsArp).map(({ name }) => name)
+  const names = unmatched.map(({ name }) => name)
+  const interfaces = [...new Set(unmatched.flatMap((ad) => ad.interfaces))]
+  const message = `L2Advertisement ${formatList(names)} is only for interface ${formatList(interfaces)}, which this node lacks; it has ${formatList(available) || 'none'}`
   return { message }
 }
 
 /** Checks for pools none of whose Layer 2 interfaces has a carrier. */
-function noCarrier({ node, model, links }: NodeScene): NodeFlaw | null {
-  const ways = (model?.pools ?? []).map((pool) => {
+function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const poolLinks = (model?.pools ?? []).map((pool) => {
     const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
-    const isWay = (link: Link, { interfaces }: L2Advertisement) =>
-      interfaces.length > 0 ? interfaces.includes(link.name) : networksOf([link]).some((one) => isInNetwork(pool, one))
-    return { pool, own: links.filter((link) => ads.some((ad) => isWay(link, ad))) }
+    const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
+      interfaces.length > 0
+        ? interfaces.includes(link.name)
+        : listAttachedNetworks([link]).some((one) => poolOverlapsNetwork(pool, one))
+    return { pool, localLinks: links.filter((link) => ads.some((ad) => isPoolLink(link, ad))) }
   })
-  const cut = ways.filter(({ own }) => own.length > 0 && !own.some(({ carrier }) => carrier))
-  if (cut.length === 0) return null
-  const names = list([...new Set(cut.flatMap(({ own }) => own.map(({ name }) => name)))])
-  const pools = namesOf(cut.map(({ pool }) => pool))
+  const disconnected = poolLinks.filter(
+    ({ localLinks }) => localLinks.length > 0 && !localLinks.some(({ carrier }) => carrier),
+  )
+  if (disconnected.length === 0) return null
+  const names = formatList([...new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))])
+  const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
   const message = `there is no carrier on ${names}, so clients of pool ${pools} do not reach this node; check the cable, the port of the switch, and the members of a bond or bridge`
   return { message }
 }
@@ -240,15 +252,13 @@ function noCarrier({ node, model, links }: NodeScene): NodeFlaw | null {
  * Checks for Layer 2 pools outside the node's networks. Hosts send ARP requests only for addresses in their own
  * network.
  */
-function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null {
-  const networks = networksOf(links)
-  const answered = (model?.pools ?? []).filter(({ name }) =>
-    model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)),
-  )
-  const outside = answered.filter((pool) => !networks.some((network) => isInNetwork(pool, network)))
+function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const networks = listAttachedNetworks(links)
+  const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
+  const outside = l2Pools.filter((pool) => !networks.some((network) => poolOverlapsNetwork(pool, network)))
   if (networks.length === 0 || outside.length === 0) return null
-  const there = list(networks.map(formatCidr))
-  const message = `pool ${namesOf(outside)} is announced on Layer 2, and no network of this node contains it (${there}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
+  const available = formatList(networks.map(formatCidr))
+  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
@@ -256,18 +266,18 @@ function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null
  * Checks for BGP-only pools inside one of the node's networks. Hosts there resolve the addresses by ARP, and no node
  * replies.
  */
-function poolInsideNetwork({ node, model, links }: NodeScene): NodeFlaw | null {
-  const networks = networksOf(links)
+function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const networks = listAttachedNetworks(links)
   const routed = (model?.pools ?? []).filter(({ name }) => {
     return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
   })
-  const inside = routed.filter((pool) => networks.some((network) => isInNetwork(pool, network)))
-  const network = networks.find((one) => inside.some((pool) => isInNetwork(pool, one)))
+  const inside = routed.filter((pool) => networks.some((network) => poolOverlapsNetwork(pool, network)))
+  const network = networks.find((one) => inside.some((pool) => poolOverlapsNetwork(pool, one)))
   if (!network) return null
-  const message = `pool ${namesOf(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
+  const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
   return { message, pools: inside.map(({ name }) => name) }
 }
 
-function namesOf(pools: readonly Pool[]): string {
-  return list(pools.map(({ name }) => name))
+function formatPoolNames(pools: readonly Pool[]): string {
+  return formatList(pools.map(({ name }) => name))
 }

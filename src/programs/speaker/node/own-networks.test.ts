@@ -1,33 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NAMESPACE, node, pool } from '../../../../test/model/objects.ts'
+import { buildNodeObject, buildPoolObject, NAMESPACE } from '../../../../test/model/objects.ts'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
-import { takenAddresses } from '../../../ipam/taken.ts'
+import { buildExcludedAddresses } from '../../../ipam/taken.ts'
 import { parseCidr } from '../../../lib/prefix.ts'
-import { draftModel } from '../../../model/load.ts'
-import { NodeNetworks } from '../../../plan/networks.ts'
-import { isAmongFirstNodes, networksToTell } from './own-networks.ts'
+import { loadConfig } from '../../../model/load.ts'
+import { NodeSubnetIndex } from '../../../plan/networks.ts'
+import { buildNetworksStatus, isAmongFirstNodes } from './own-networks.ts'
 
 /** InternalIPs by node. All nodes are also in 10.9.0.0/24, which their Node objects do not list. */
 const ADDRESSES = { a: '10.1.0.11', b: '10.1.0.12', c: '10.2.0.13' }
 const NODES = Object.entries(ADDRESSES).map(([name, address]) =>
-  node(name, {}, { addresses: [{ type: 'InternalIP', address }] }),
+  buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address }] }),
 )
 const SETTINGS = { gateways: ['10.1.0.1'], nameServers: ['10.1.0.2', '9.9.9.9'] }
 
-type Ring = Readonly<{ live?: readonly string[]; metallb?: readonly string[]; withPool?: readonly string[] }>
+type MemberlistOptions = Readonly<{
+  live?: readonly string[]
+  metallb?: readonly string[]
+  withPool?: readonly string[]
+}>
 
-function told(name: keyof typeof ADDRESSES, { live = ['a', 'b', 'c'], metallb = [], withPool = [] }: Ring) {
+function listReported(
+  name: keyof typeof ADDRESSES,
+  { live = ['a', 'b', 'c'], metallb = [], withPool = [] }: MemberlistOptions,
+) {
   const addresses = [ADDRESSES[name], '10.9.0.5', '10.9.0.6'].map((address) => ({ address, prefixBits: 24 }))
-  const networks = new NodeNetworks(new Map(withPool.map((one) => [one, [parseCidr('10.9.0.0/24') ?? assert.fail()]])))
-  const ring = { speakers: new Set(live), unaware: new Set(metallb), networks }
-  const pools = withPool.length > 0 ? [pool('lan', ['10.9.0.128/25'])] : []
-  const { model } = draftModel([...NODES, ...pools], { namespace: NAMESPACE })
-  return networksToTell({ node: name, model, links: [{ ...ETH0, addresses }], ring }, () => SETTINGS)
+  const networks = new NodeSubnetIndex(
+    new Map(withPool.map((one) => [one, [parseCidr('10.9.0.0/24') ?? assert.fail()]])),
+  )
+  const memberlist = { speakers: new Set(live), legacySpeakers: new Set(metallb), networks }
+  const pools = withPool.length > 0 ? [buildPoolObject('lan', ['10.9.0.128/25'])] : []
+  const { model } = loadConfig([...NODES, ...pools], { namespace: NAMESPACE })
+  return buildNetworksStatus({ node: name, model, links: [{ ...ETH0, addresses }], memberlist }, () => SETTINGS)
 }
 
-const CASES: readonly (readonly [string, keyof typeof ADDRESSES, Ring, readonly string[]])[] = [
+const CASES: readonly (readonly [string, keyof typeof ADDRESSES, MemberlistOptions, readonly string[]])[] = [
   ['buildNetworksStatus reports nothing on the second speaker of a network', 'b', {}, []],
   ["buildNetworksStatus reports a rack's network on the first speaker of that rack", 'c', {}, ['10.2.0.0/24']],
   [
@@ -49,17 +58,17 @@ const CASES: readonly (readonly [string, keyof typeof ADDRESSES, Ring, readonly 
     ['10.9.0.0/24'],
   ],
 ]
-for (const [what, name, ring, expected] of CASES) {
-  test(what, () =>
+for (const [title, name, memberlist, expected] of CASES) {
+  test(title, () =>
     assert.deepEqual(
-      told(name, ring).map(({ prefix }) => prefix),
+      listReported(name, memberlist).map(({ prefix }) => prefix),
       expected,
     ),
   )
 }
 
 test('buildNetworksStatus lists the node address, gateways and name servers inside each network', () => {
-  assert.deepEqual(told('a', {}), [
+  assert.deepEqual(listReported('a', {}), [
     { prefix: '10.1.0.0/24', nodeAddresses: ['10.1.0.11'], gateways: ['10.1.0.1'], nameServers: ['10.1.0.2'] },
     { prefix: '10.9.0.0/24', nodeAddresses: ['10.9.0.5'] },
   ])
@@ -67,9 +76,9 @@ test('buildNetworksStatus lists the node address, gateways and name servers insi
 
 test('isAmongFirstNodes selects three Nodes of the network, or of the cluster if no Node lists the network', () => {
   const others = ['d', 'e'].map((name, at) =>
-    node(name, {}, { addresses: [{ type: 'InternalIP', address: `10.1.0.2${at}` }] }),
+    buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address: `10.1.0.2${at}` }] }),
   )
-  const { model } = draftModel([...NODES, ...others], { namespace: NAMESPACE })
+  const { model } = loadConfig([...NODES, ...others], { namespace: NAMESPACE })
   const select = (prefix: string, names: readonly string[]) =>
     names.filter((name) => isAmongFirstNodes(name, parseCidr(prefix) ?? assert.fail(), model))
   assert.deepEqual(select('10.1.0.0/24', ['a', 'b', 'd', 'e']), ['a', 'b', 'd'])
@@ -79,31 +88,31 @@ test('isAmongFirstNodes selects three Nodes of the network, or of the cluster if
 const ROUTE_CASES = [
   {
     name: 'a route for a part of the subnet',
-    own: { address: '10.1.0.11', prefixBits: 24 },
+    localAddress: { address: '10.1.0.11', prefixBits: 24 },
     routes: ['10.1.0.0/24', '10.1.0.224/28'],
     expected: ['10.1.0.0', '10.1.0.255'],
   },
   {
     name: 'a route for a pool outside the subnet',
-    own: { address: '2001:db8::11', prefixBits: 120 },
+    localAddress: { address: '2001:db8::11', prefixBits: 120 },
     routes: ['2001:db8::/120', '2001:db8:1::/124'],
     expected: ['2001:db8::', '2001:db8::ff'],
   },
   {
     name: 'a host address, and a route for the subnet of the gateway',
-    own: { address: '10.1.0.11', prefixBits: 32 },
+    localAddress: { address: '10.1.0.11', prefixBits: 32 },
     routes: ['10.1.0.0/24'],
     expected: ['10.1.0.0', '10.1.0.255'],
   },
 ]
-for (const { name, own, routes, expected } of ROUTE_CASES) {
+for (const { name, localAddress, routes, expected } of ROUTE_CASES) {
   test(`buildNetworksStatus excludes the first and last address of only the subnet, given ${name}`, () => {
-    const { model } = draftModel(NODES, { namespace: NAMESPACE })
-    const links = [{ ...ETH0, addresses: [own], onLinkPrefixes: routes }]
-    const networks = networksToTell({ node: 'a', model, links, ring: null }, () => SETTINGS)
-    const withheld = [...takenAddresses(null, networks)].filter(([, { by }]) => by === 'network')
+    const { model } = loadConfig(NODES, { namespace: NAMESPACE })
+    const links = [{ ...ETH0, addresses: [localAddress], onLinkPrefixes: routes }]
+    const networks = buildNetworksStatus({ node: 'a', model, links, memberlist: null }, () => SETTINGS)
+    const excluded = [...buildExcludedAddresses(null, networks)].filter(([, { kind }]) => kind === 'network')
     assert.deepEqual(
-      withheld.map(([address]) => address),
+      excluded.map(([address]) => address),
       expected,
     )
   })

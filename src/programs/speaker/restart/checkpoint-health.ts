@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Finding } from '../../../advice/finding.ts'
-import { NODE_CODES } from '../../../advice/node-codes.ts'
-import type { Metrics } from '../../../lib/metrics.ts'
+import { SPEAKER_FINDING_SEVERITIES } from '../../../advice/node-codes.ts'
+import type { MetricRegistry } from '../../../lib/metrics.ts'
 import { describeOmitted } from './checkpoint-quota.ts'
 
 /** Reports whether the speaker can write its checkpoint: as a metric, and as a finding for `status` and `doctor`. */
@@ -11,10 +11,10 @@ export class CheckpointHealth {
   #omission: string | null = null
   #listener: ((findings: readonly Finding[]) => void) | null = null
 
-  registerMetrics(metrics: Metrics): void {
+  registerMetrics(metrics: MetricRegistry): void {
     metrics
       .gauge('metallb_speaker_checkpoint_failing', 'Whether the checkpoint for a restart cannot be written.', [])
-      .readFrom(() => [[{}, Number(this.#error !== null)]])
+      .setCollector(() => [[{}, Number(this.#error !== null)]])
   }
 
   /**
@@ -40,6 +40,6 @@ export class CheckpointHealth {
         ? this.#omission
         : `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
     if (message === null) return []
-    return [{ code: 'checkpointFailed', severity: NODE_CODES.checkpointFailed, message, fix: '' }]
+    return [{ code: 'checkpointFailed', severity: SPEAKER_FINDING_SEVERITIES.checkpointFailed, message, fix: '' }]
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Limits the space that the Services and EndpointSlices of one namespace use in the speaker's checkpoint. */
 import type { DatabaseSync } from 'node:sqlite'
-import { type KubeObject, keyOf } from '../../../lib/object.ts'
+import { buildObjectKey, type KubeObject } from '../../../lib/object.ts'
 
 /**
  * Checkpoint quota per namespace in MiB. The volume has 32 MiB, and SQLite's journal can be as large as the changed
@@ -24,9 +24,9 @@ const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
  * SQL condition that matches the keys starting with the parameter. All names are ASCII, and `~` sorts after their
  * characters.
  */
-const WITH_PREFIX = "key > ?1 AND key < ?1 || '~'"
-const MEASURE = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
-  FROM (SELECT octet_length(key) + octet_length(json) AS bytes FROM objects WHERE ${WITH_PREFIX})`
+const KEY_PREFIX_SQL = "key > ?1 AND key < ?1 || '~'"
+const MEASURE_SQL = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
+  FROM (SELECT octet_length(key) + octet_length(json) AS bytes FROM objects WHERE ${KEY_PREFIX_SQL})`
 
 /**
  * Enforces the per-namespace checkpoint quota. A namespace over the quota is omitted entirely, because with only some
@@ -54,7 +54,7 @@ export class CheckpointQuota {
     const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes + (bytes > MAX_INLINE_BYTES ? PAGE_BYTES : 0)
     this.#unmeasuredBytes.set(namespace, unmeasured < MEASURE_AFTER_BYTES ? unmeasured : 0)
     if (unmeasured < MEASURE_AFTER_BYTES) return
-    const measure = database.prepare(MEASURE)
+    const measure = database.prepare(MEASURE_SQL)
     const used = listPrefixes(namespace).reduce((sum, prefix) => sum + Number(measure.get(prefix)?.['total']), 0)
     if (used <= MAX_MIB_PER_NAMESPACE * 2 ** 20) return
     this.#omitted.add(namespace)
@@ -79,10 +79,10 @@ export function describeOmitted(namespaces: ReadonlySet<string>): string {
 }
 
 function listPrefixes(namespace: string): readonly string[] {
-  return TENANT_KINDS.map((kind) => keyOf(kind, namespace, ''))
+  return TENANT_KINDS.map((kind) => buildObjectKey(kind, namespace, ''))
 }
 
 function deleteRows(database: DatabaseSync, namespace: string): void {
-  const statement = database.prepare(`DELETE FROM objects WHERE ${WITH_PREFIX}`)
+  const statement = database.prepare(`DELETE FROM objects WHERE ${KEY_PREFIX_SQL}`)
   for (const prefix of listPrefixes(namespace)) statement.run(prefix)
 }

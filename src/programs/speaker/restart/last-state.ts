@@ -7,22 +7,22 @@
 import { chmodSync, closeSync, constants, lstatSync, openSync, rmSync, statSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Fault, reasonOf } from '../../../lib/fault.ts'
-import { type KubeObject, keyOfObject, type ObjectEvent } from '../../../lib/object.ts'
-import { CAUTIOUS, distrustOf } from '../../listeners/run-directory.ts'
+import { getErrorMessage, OperationalError } from '../../../lib/fault.ts'
+import { getObjectKey, type KubeObject, type ObjectEvent } from '../../../lib/object.ts'
+import { checkFileSafety, SAFE_OPEN_FLAGS } from '../../listeners/run-directory.ts'
 import { CheckpointQuota } from './checkpoint-quota.ts'
 
-export type LastStateFault = Readonly<{ code: 'lastState' }>
+export type CheckpointErrorKind = Readonly<{ code: 'lastState' }>
 
 /**
  * Initializes the database. The page cache is 100 kB instead of the default 2 MB, because it uses memory on every node.
  */
-const SET_UP = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
+const INIT_SQL = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
   CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID`
 /** SQLite busy timeout: how long to wait for a terminating speaker that is still writing. */
-const BUSY_MS = 1000
+const BUSY_TIMEOUT_MS = 1000
 /** Number of objects written before yielding to the event loop, which takes about 2 ms. */
-const AT_ONCE = 100
+const OBJECTS_PER_TICK = 100
 const CURRENT_MODE = 0o600
 /**
  * File mode that marks a checkpoint as stale after a failed write. Changing the mode needs no free disk space. Unlike
@@ -32,12 +32,12 @@ const CURRENT_MODE = 0o600
 const STALE_MODE = 0o200
 
 /** The SQLite file in which the speaker checkpoints its Kubernetes objects across restarts. */
-export class LastState {
+export class CheckpointFile {
   readonly #path: string
   readonly #quota = new CheckpointQuota()
   #database: DatabaseSync | null = null
   /** Whether the file still holds the objects of a previous process. */
-  #isOld = true
+  #isFromPreviousProcess = true
   #isStale = false
 
   constructor(path: string) {
@@ -60,7 +60,7 @@ export class LastState {
       return { objects: Array.from(rows, ({ json }): KubeObject => JSON.parse(String(json))), writtenMs }
     } catch (thrown) {
       this.close()
-      throw this.#fault('read', thrown)
+      throw this.#createError('read', thrown)
     }
   }
 
@@ -71,30 +71,30 @@ export class LastState {
    */
   async write(events: Iterable<ObjectEvent>): Promise<void> {
     try {
-      const database = this.#openAnyway()
+      const database = this.#openOrRecreate()
       database.exec('BEGIN')
-      if (this.#isOld) database.exec('DELETE FROM objects')
+      if (this.#isFromPreviousProcess) database.exec('DELETE FROM objects')
       if (this.#isStale) this.#quota.enforce(database)
       const put = database.prepare('REPLACE INTO objects VALUES (?, ?)')
       const drop = database.prepare('DELETE FROM objects WHERE key = ?')
       let count = 0
       for (const { type, object } of events) {
-        const key = keyOfObject(object)
+        const key = getObjectKey(object)
         if (type === 'applied' && this.#quota.allows(object)) {
           const json = JSON.stringify(object)
           put.run(key, json)
           this.#quota.charge(database, object, key.length + Buffer.byteLength(json))
         } else drop.run(key)
-        if (++count % AT_ONCE === 0) await nextTurn()
+        if (++count % OBJECTS_PER_TICK === 0) await nextTurn()
       }
       database.exec('COMMIT')
-      this.#isOld = false
+      this.#isFromPreviousProcess = false
       if (this.#isStale) chmodSync(this.#path, CURRENT_MODE)
       this.#isStale = false
     } catch (thrown) {
-      if (this.#isOld) this.remove()
+      if (this.#isFromPreviousProcess) this.remove()
       else this.#markStale()
-      throw this.#fault('write', thrown)
+      throw this.#createError('write', thrown)
     }
   }
 
@@ -125,12 +125,12 @@ export class LastState {
 
   #unlink(): void {
     try {
-      for (const path of this.#files()) rmSync(path, { force: true, recursive: true })
+      for (const path of this.#listFiles()) rmSync(path, { force: true, recursive: true })
     } catch {}
   }
 
   /** Opens the checkpoint file, replacing it with a new one if it is unusable. */
-  #openAnyway(): DatabaseSync {
+  #openOrRecreate(): DatabaseSync {
     try {
       return this.#open()
     } catch {
@@ -141,24 +141,28 @@ export class LastState {
 
   #open(): DatabaseSync {
     if (this.#database) return this.#database
-    for (const path of this.#files()) {
+    for (const path of this.#listFiles()) {
       const stats = lstatSync(path, { throwIfNoEntry: false })
-      const distrust = stats ? distrustOf(stats) : null
-      if (distrust !== null) throw new Error(`${path} ${distrust}`)
+      const unsafeReason = stats ? checkFileSafety(stats) : null
+      if (unsafeReason !== null) throw new Error(`${path} ${unsafeReason}`)
       if (stats && (stats.mode & 0o777) === STALE_MODE) throw new Error('it is out of date, because a write has failed')
     }
-    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | CAUTIOUS, CURRENT_MODE))
-    this.#database = new DatabaseSync(this.#path, { timeout: BUSY_MS })
-    this.#database.exec(SET_UP)
+    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | SAFE_OPEN_FLAGS, CURRENT_MODE))
+    this.#database = new DatabaseSync(this.#path, { timeout: BUSY_TIMEOUT_MS })
+    this.#database.exec(INIT_SQL)
     return this.#database
   }
 
   /** Returns the paths of the checkpoint file and its SQLite rollback journal. */
-  #files(): readonly string[] {
+  #listFiles(): readonly string[] {
     return [this.#path, `${this.#path}-journal`]
   }
 
-  #fault(verb: string, thrown: unknown): Fault<LastStateFault> {
-    return new Fault({ code: 'lastState' }, `cannot ${verb} ${this.#path}: ${reasonOf(thrown)}`, thrown)
+  #createError(verb: string, thrown: unknown): OperationalError<CheckpointErrorKind> {
+    return new OperationalError(
+      { code: 'lastState' },
+      `cannot ${verb} ${this.#path}: ${getErrorMessage(thrown)}`,
+      thrown,
+    )
   }
 }

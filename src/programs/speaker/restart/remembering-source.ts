@@ -4,44 +4,44 @@
  * delivers in the run directory. If the API server does not respond after a restart, it delivers the checkpointed
  * objects until the first list from the API server replaces them.
  */
-import { type Clock, type Timer, within } from '../../../lib/clock.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { type Clock, type Timer, withTimeout } from '../../../lib/clock.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
 import {
+  getObjectKey,
   type KubeObject,
-  keyOfObject,
   type ObjectEvent,
   type ObjectListener,
   type ObjectSource,
 } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { fieldsOf } from '../../../lib/unchecked.ts'
-import { keptBySpeaker } from '../../../model/service.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { asRecord } from '../../../lib/unchecked.ts'
+import { trimServiceForSpeaker } from '../../../model/service.ts'
 import { describeOmitted } from './checkpoint-quota.ts'
-import type { LastState } from './last-state.ts'
+import type { CheckpointFile } from './last-state.ts'
 
 /** Time to wait for the API server at startup before falling back to the possibly stale checkpoint. */
-const GRACE_MS = 1000
+const API_GRACE_PERIOD_MS = 1000
 /** Maximum time that `refresh` waits for the latest changes from the API server. */
-const REFRESH_MS = 5000
+const REFRESH_TIMEOUT_MS = 5000
 /**
  * Maximum time that `refresh` waits for an API server that was unavailable, just long enough to detect that it is back.
  */
-const AWAY_REFRESH_MS = 500
+const UNAVAILABLE_REFRESH_TIMEOUT_MS = 500
 /** Delay for batching checkpoint writes. Only the latest change of each object is written. */
-const WRITE_MS = 1000
+const WRITE_DELAY_MS = 1000
 /** Delay before retrying a failed checkpoint write, for example on a full disk. */
-const RETRY_MS = 30_000
+const RETRY_DELAY_MS = 30_000
 /**
  * Maximum number of unwritten changes, each of which holds an object in memory. Above it the speaker abandons the
  * checkpoint.
  */
-const MOST_WAITING = 20_000
+const MAX_PENDING_CHANGES = 20_000
 
-export type RememberingOptions = Readonly<{
+export type CheckpointSourceOptions = Readonly<{
   /** The checkpoint file, or null if there is no directory for it. */
-  lastState: LastState | null
+  checkpointFile: CheckpointFile | null
   /** Whether the file may contain passwords and keys, which is the case on a memory-backed file system. */
   storesSecrets: boolean
   /** Whether cached Services keep their ports, which only connection forwarding needs. */
@@ -49,11 +49,11 @@ export type RememberingOptions = Readonly<{
   clock: Clock
   log: Log
   /** Returns whether the API server is known to be unavailable. */
-  isAway(): boolean
+  isApiUnavailable(): boolean
   /**
    * Called when the underlying source has delivered its first objects and the checkpointed ones are no longer in use.
    */
-  onFresh(): void
+  onSynced(): void
   /** Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded. */
   onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
 }>
@@ -62,40 +62,40 @@ export type RememberingOptions = Readonly<{
  * Wraps an object source with an on-disk checkpoint. `start` resolves once the first objects are delivered, from the
  * API server or from the checkpoint.
  */
-export class RememberingSource implements ObjectSource {
+export class CheckpointSource implements ObjectSource {
   readonly #source: ObjectSource
-  readonly #options: RememberingOptions
+  readonly #options: CheckpointSourceOptions
   /** The checkpoint file, or null if checkpointing is disabled. */
-  #lastState: LastState | null
+  #checkpointFile: CheckpointFile | null
   /** The latest unwritten change of each object, by object key. */
-  #waiting = new Map<string, ObjectEvent>()
+  #pending = new Map<string, ObjectEvent>()
   #timer: Timer | undefined
   /** Whether the last write failed. The next write then waits for RETRY_DELAY_MS regardless of new changes. */
   #isFailing = false
   #writing: Promise<void> = Promise.resolve()
-  #fresh = false
-  #stopped = false
+  #hasSynced = false
+  #isStopped = false
   /** A deletion event for each restored object, delivered if the API server no longer has that object. */
-  #ends = new Map<string, ObjectEvent>()
+  #tombstones = new Map<string, ObjectEvent>()
 
-  constructor(source: ObjectSource, options: RememberingOptions) {
+  constructor(source: ObjectSource, options: CheckpointSourceOptions) {
     this.#source = source
     this.#options = options
-    this.#lastState = options.lastState
+    this.#checkpointFile = options.checkpointFile
   }
 
   async start(listener: ObjectListener): Promise<void> {
     const started = this.#source.start({
       onEvents: (events) =>
-        this.#take(
-          events.map((event) => trimmed(event, this.#options)),
+        this.#onEvents(
+          events.map((event) => trimEvent(event, this.#options)),
           listener,
         ),
       onProblems: (problems) => listener.onProblems(problems),
     })
-    await within(this.#options.clock, GRACE_MS, started)
-    if (this.#fresh || this.#stopped || !this.#remember(listener)) return started
-    supervise('the first objects of the API server', started)
+    await withTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
+    if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
+    runInBackground('the first objects of the API server', started)
   }
 
   /**
@@ -103,11 +103,11 @@ export class RememberingSource implements ObjectSource {
    * announces nothing meanwhile.
    */
   async refresh(): Promise<void> {
-    if (!this.#fresh) return
+    if (!this.#hasSynced) return
     const refreshed = this.#source.refresh()
-    const { clock, isAway } = this.#options
-    if (isAway()) await within(clock, AWAY_REFRESH_MS, refreshed)
-    if (!isAway()) await within(clock, REFRESH_MS, refreshed)
+    const { clock, isApiUnavailable } = this.#options
+    if (isApiUnavailable()) await withTimeout(clock, UNAVAILABLE_REFRESH_TIMEOUT_MS, refreshed)
+    if (!isApiUnavailable()) await withTimeout(clock, REFRESH_TIMEOUT_MS, refreshed)
   }
 
   locate(problem: Problem): Problem {
@@ -116,113 +116,115 @@ export class RememberingSource implements ObjectSource {
 
   /** Stops the underlying source and flushes the pending changes to the checkpoint. */
   async stop(): Promise<void> {
-    this.#stopped = true
+    this.#isStopped = true
     await this.#source.stop()
     this.#timer?.cancel()
     await this.#writing
     await this.#write()
-    this.#lastState?.close()
+    this.#checkpointFile?.close()
   }
 
-  #take(events: readonly ObjectEvent[], listener: ObjectListener): void {
+  #onEvents(events: readonly ObjectEvent[], listener: ObjectListener): void {
     // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
-    const isUrgent = this.#ends.size > 0 || events.some(isServiceDeletion)
-    if (this.#fresh) listener.onEvents(events)
+    const isUrgent = this.#tombstones.size > 0 || events.some(isServiceDeletion)
+    if (this.#hasSynced) listener.onEvents(events)
     else {
-      this.#fresh = true
-      listener.onEvents([...this.#endsWithout(events), ...events])
-      this.#options.onFresh()
+      this.#hasSynced = true
+      listener.onEvents([...this.#takeTombstones(events), ...events])
+      this.#options.onSynced()
     }
     const { storesSecrets } = this.#options
     for (const event of events) {
       const { object } = event
       const isStored = storesSecrets || !needsSecret(object)
-      this.#waiting.set(keyOfObject(object), isStored ? event : { type: 'deleted', object })
+      this.#pending.set(getObjectKey(object), isStored ? event : { type: 'deleted', object })
     }
     if (isUrgent && !this.#isFailing) this.#writeAfter(0, { replacesTimer: true })
-    else this.#writeAfter(WRITE_MS)
+    else this.#writeAfter(WRITE_DELAY_MS)
   }
 
   #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
-    if (this.#stopped || (this.#timer && !replacesTimer)) return
+    if (this.#isStopped || (this.#timer && !replacesTimer)) return
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#timer = undefined
       this.#writing = this.#writing.then(() => this.#write())
-      supervise('writing the last known state', this.#writing)
+      runInBackground('writing the last known state', this.#writing)
     })
   }
 
   /** Returns deletion events for the restored objects that are missing from the API server's first list. */
-  #endsWithout(fresh: readonly ObjectEvent[]): readonly ObjectEvent[] {
-    const ends = this.#ends
-    if (ends.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
-    this.#ends = new Map()
-    for (const { object } of fresh) ends.delete(keyOfObject(object))
-    return [...ends.values()]
+  #takeTombstones(fresh: readonly ObjectEvent[]): readonly ObjectEvent[] {
+    const tombstones = this.#tombstones
+    if (tombstones.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
+    this.#tombstones = new Map()
+    for (const { object } of fresh) tombstones.delete(getObjectKey(object))
+    return [...tombstones.values()]
   }
 
   /** Delivers the checkpointed objects to the listener. Returns false and logs the reason if there are none. */
-  #remember(listener: ObjectListener): boolean {
-    const { log, clock, isAway } = this.#options
-    const [lack, end] = isAway()
+  #restore(listener: ObjectListener): boolean {
+    const { log, clock, isApiUnavailable } = this.#options
+    const [cause, condition] = isApiUnavailable()
       ? ['the API server does not answer', 'it does']
       : ['the API server has not said yet what there is', 'it has']
-    const { objects, writtenMs, why } = this.#read()
+    const { objects, writtenMs, emptyReason } = this.#read()
     if (objects.length === 0) {
-      log.warn(`${lack} and ${why}: nothing is announced until ${end}`)
+      log.warn(`${cause} and ${emptyReason}: nothing is announced until ${condition}`)
       return false
     }
     const ageSeconds = Math.max(0, Math.round((clock.wallMs() - writtenMs) / 1000))
-    log.warn(`${lack}: announcing from the last known state until ${end}`, { details: { ageSeconds } })
-    this.#ends = new Map(objects.map((object) => [keyOfObject(object), { type: 'deleted', object: stub(object) }]))
+    log.warn(`${cause}: announcing from the last known state until ${condition}`, { details: { ageSeconds } })
+    this.#tombstones = new Map(
+      objects.map((object) => [getObjectKey(object), { type: 'deleted', object: toTombstone(object) }]),
+    )
     listener.onEvents(objects.map((object) => ({ type: 'applied', object })))
     return true
   }
 
-  #read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number; why: string }> {
-    const why = 'there is no last known state'
+  #read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number; emptyReason: string }> {
+    const emptyReason = 'there is no last known state'
     try {
-      return { objects: [], writtenMs: 0, ...this.#lastState?.read(), why }
+      return { objects: [], writtenMs: 0, ...this.#checkpointFile?.read(), emptyReason }
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      return { objects: [], writtenMs: 0, why: `the last known state is unusable (${thrown.message})` }
+      if (!(thrown instanceof OperationalError)) throw thrown
+      return { objects: [], writtenMs: 0, emptyReason: `the last known state is unusable (${thrown.message})` }
     }
   }
 
   async #write(): Promise<void> {
-    const events = this.#waiting
-    this.#waiting = new Map()
-    if (events.size === 0 || !this.#lastState) return
+    const events = this.#pending
+    this.#pending = new Map()
+    if (events.size === 0 || !this.#checkpointFile) return
     try {
-      const { omitted } = this.#lastState
+      const { omitted } = this.#checkpointFile
       const omittedBefore = omitted.size
-      await this.#lastState.write(events.values())
+      await this.#checkpointFile.write(events.values())
       if (omitted.size > omittedBefore) this.#options.log.warn(describeOmitted(omitted), { code: 'checkpointFailed' })
       if (this.#isFailing) this.#options.log.info('the last known state is stored again')
       this.#isFailing = false
       this.#options.onWrite?.(null, omitted)
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      this.#keep(events, thrown.message)
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#requeue(events, thrown.message)
     }
   }
 
   /** Requeues the changes of a failed write for a retry, or abandons the checkpoint if too many are pending. */
-  #keep(events: ReadonlyMap<string, ObjectEvent>, error: string): void {
+  #requeue(events: ReadonlyMap<string, ObjectEvent>, error: string): void {
     const { log } = this.#options
     const fields = { code: 'checkpointFailed', error }
     this.#isFailing = true
     this.#options.onWrite?.(error)
-    this.#waiting = new Map([...events, ...this.#waiting])
-    if (this.#waiting.size > MOST_WAITING) {
-      this.#lastState?.remove()
-      this.#lastState = null
-      this.#waiting.clear()
+    this.#pending = new Map([...events, ...this.#pending])
+    if (this.#pending.size > MAX_PENDING_CHANGES) {
+      this.#checkpointFile?.remove()
+      this.#checkpointFile = null
+      this.#pending.clear()
       log.warn('the last known state cannot be stored any more: a restart will need the API server', fields)
     } else {
       log.warn('the last known state cannot be stored; the next attempt is in 30 seconds', fields)
-      this.#writeAfter(RETRY_MS, { replacesTimer: true })
+      this.#writeAfter(RETRY_DELAY_MS, { replacesTimer: true })
     }
   }
 }
@@ -235,17 +237,17 @@ function isServiceDeletion({ type, object }: ObjectEvent): boolean {
  * Strips the Service fields that the speaker does not need, because every node holds every Service in memory and in the
  * checkpoint.
  */
-function trimmed({ type, object }: ObjectEvent, { keepsPorts }: RememberingOptions): ObjectEvent {
-  return { type, object: object.kind === 'Service' ? keptBySpeaker(object, { keepsPorts }) : object }
+function trimEvent({ type, object }: ObjectEvent, { keepsPorts }: CheckpointSourceOptions): ObjectEvent {
+  return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, { keepsPorts }) : object }
 }
 
 /** Returns a copy of the object with only the fields needed for a deletion event. */
-function stub({ apiVersion, kind, metadata: { name, namespace } }: KubeObject): KubeObject {
+function toTombstone({ apiVersion, kind, metadata: { name, namespace } }: KubeObject): KubeObject {
   return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} } }
 }
 
 /** Returns whether the object is a Secret, or a BGPPeer that cannot be configured without a password. */
 function needsSecret({ kind, spec }: KubeObject): boolean {
-  const { password, passwordSecret } = fieldsOf(spec)
-  return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || fieldsOf(passwordSecret)['name']))
+  const { password, passwordSecret } = asRecord(spec)
+  return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || asRecord(passwordSecret)['name']))
 }

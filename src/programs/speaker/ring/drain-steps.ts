@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
  * One step of a Layer 2 drain. `drained` is the state published to peers. `isHandingOver` means that this node replies
  * to ARP/NDP regardless.
  */
-export type DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
+export type Layer2DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
 
 /**
  * Duration of the handover step. It is long enough for gossip to reach a thousand speakers, and for one of them to take
@@ -19,13 +19,13 @@ export type DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
 const HANDOVER_MS = 3000
 
 /** Emits the steps of a make-before-break drain or undrain of this node's Layer 2 addresses. */
-export class DrainSteps {
+export class Layer2DrainSequencer {
   readonly #clock: Clock
-  readonly #onStep: (step: DrainStep) => void
+  readonly #onStep: (step: Layer2DrainStep) => void
   #isDrained = false
   #timer: Timer | undefined
 
-  constructor(clock: Clock, onStep: (step: DrainStep) => void) {
+  constructor(clock: Clock, onStep: (step: Layer2DrainStep) => void) {
     this.#clock = clock
     this.#onStep = onStep
   }
@@ -34,14 +34,14 @@ export class DrainSteps {
    * Starts a drain or an undrain. The handover step is skipped unless `isAnnouncing` is set, because there is nothing
    * to hand over.
    */
-  set(isDrained: boolean, { hasBegun }: Readonly<{ hasBegun: boolean }>): void {
+  set(isDrained: boolean, { isAnnouncing }: Readonly<{ isAnnouncing: boolean }>): void {
     if (isDrained === this.#isDrained) return
     this.#isDrained = isDrained
     this.#timer?.cancel()
-    const last = { drained: isDrained, isHandingOver: false }
-    if (!hasBegun) return this.#onStep(last)
+    const finalStep = { drained: isDrained, isHandingOver: false }
+    if (!isAnnouncing) return this.#onStep(finalStep)
     this.#onStep({ drained: true, isHandingOver: true })
-    this.#timer = this.#clock.after(HANDOVER_MS, () => this.#onStep(last))
+    this.#timer = this.#clock.after(HANDOVER_MS, () => this.#onStep(finalStep))
   }
 
   close(): void {

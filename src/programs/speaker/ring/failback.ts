@@ -8,60 +8,68 @@
 
 import type { Finding } from '../../../advice/finding.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import type { Seniority } from '../../../plan/world.ts'
-import type { Planned } from '../planned.ts'
-import type { Ring } from './ring.ts'
-import { decodeMetadata } from './ring-metadata.ts'
+import type { FailbackState } from '../../../plan/world.ts'
+import type { PlannedService } from '../planned.ts'
+import type { SpeakerList } from './ring.ts'
+import { decodeSpeakerMetadata } from './ring-metadata.ts'
 
 /** Failback delay in milliseconds, or `manual`. With 0, a returning node takes its addresses back immediately. */
-export type FailbackTime = number | 'manual'
+export type FailbackDelay = number | 'manual'
 
 /** A live peer speaker. Its failback state is absent if it runs without --l2-failback. */
-type Fellow = Readonly<{ announces: boolean; seniority?: Seniority }>
+type PeerSpeaker = Readonly<{ announces: boolean; failback?: FailbackState }>
 
-type FailbackOptions = Readonly<{
+type FailbackControllerOptions = Readonly<{
   node: string
-  failback: FailbackTime
+  failback: FailbackDelay
   clock: Clock
-  fellows(): readonly Fellow[]
-  say(seniority: Seniority): void
+  listPeers(): readonly PeerSpeaker[]
+  publish(state: FailbackState): void
 }>
 
 /** Highest failback epoch that fits into the memberlist metadata (32 bits). */
-const LAST_TURN = 0xffff_ffff
+const MAX_EPOCH = 0xffff_ffff
 
 /**
  * Creates the controller that puts this node into hold-down each time it rejoins the memberlist. Returns null if the
  * failback delay is 0.
  */
-export function openFailback(ring: Ring, options: Omit<FailbackOptions, 'fellows' | 'say'>): Failback | null {
+export function createFailbackController(
+  speakerList: SpeakerList,
+  options: Omit<FailbackControllerOptions, 'listPeers' | 'publish'>,
+): FailbackController | null {
   if (options.failback === 0) return null
-  const fellows = () => ring.others().map(({ meta }): Fellow => decodeMetadata(meta) ?? { announces: true })
-  const failback = new Failback({ ...options, fellows, say: (seniority) => ring.say({ seniority }) })
-  ring.onChange(() => failback.membersChanged())
+  const listPeers = () =>
+    speakerList.listLivePeers().map(({ meta }): PeerSpeaker => decodeSpeakerMetadata(meta) ?? { announces: true })
+  const failback = new FailbackController({
+    ...options,
+    listPeers,
+    publish: (state) => speakerList.updateMetadata({ failback: state }),
+  })
+  speakerList.onChange(() => failback.onMembersChanged())
   return failback
 }
 
 /** Maintains this node's failback epoch and hold-down, and publishes them in its memberlist metadata. */
-export class Failback {
-  readonly #options: FailbackOptions
-  #seniority: Seniority = { turn: 0, waits: true }
-  #latestTurn = 0
-  #hasBegun = false
+export class FailbackController {
+  readonly #options: FailbackControllerOptions
+  #state: FailbackState = { epoch: 0, holdDown: true }
+  #latestEpoch = 0
+  #hasStarted = false
   #isAlone = true
   /** Whether a plan has assigned an address to another node. */
-  #othersAnswer = false
+  #hasOtherOwner = false
   /** Last value of the annotation metallb.io/settle, or undefined until the local Node is known. */
-  #order: string | null | undefined
+  #lastRequest: string | null | undefined
   #timer: Timer | undefined
   #listener: (findings: readonly Finding[]) => void = () => {}
-  #isTold = false
+  #isReported = false
   /** Number of memberlist resyncs in progress after a process pause. */
-  #resuming = 0
+  #pendingResyncs = 0
 
-  constructor(options: FailbackOptions) {
+  constructor(options: FailbackControllerOptions) {
     this.#options = options
-    options.say(this.#seniority)
+    options.publish(this.#state)
   }
 
   /** Sets the listener that receives the `nodeWaits` finding when hold-down begins, and an empty list when it ends. */
@@ -70,77 +78,78 @@ export class Failback {
   }
 
   /** Updates the failback state. Call it when the members or their metadata have changed. */
-  membersChanged(): void {
-    const active = this.#options.fellows().filter(({ announces }) => announces)
-    for (const { seniority } of active) this.#latestTurn = Math.max(this.#latestTurn, seniority?.turn ?? 0)
+  onMembersChanged(): void {
+    const active = this.#options.listPeers().filter(({ announces }) => announces)
+    for (const { failback: state } of active) this.#latestEpoch = Math.max(this.#latestEpoch, state?.epoch ?? 0)
     const wasAlone = this.#isAlone
     this.#isAlone = active.length === 0
     // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
     // later epoch.
-    if (!this.#hasBegun || (this.#isAlone && !wasAlone)) this.#comesBack()
-    else this.#set(this.#seniority)
+    if (!this.#hasStarted || (this.#isAlone && !wasAlone)) this.#beginHoldDown()
+    else this.#setState(this.#state)
   }
 
   /** Records whether a Service's plan leaves its address to a higher-ranked node. */
-  planned({ l2 }: Pick<Planned, 'l2'>): void {
-    if (l2?.announce === false && l2.ahead !== undefined) this.#othersAnswer = true
+  onPlanned({ l2 }: Pick<PlannedService, 'l2'>): void {
+    if (l2?.announce === false && l2.outrankedBy !== undefined) this.#hasOtherOwner = true
   }
 
   /** Tracks the memberlist resync that follows a process pause, and resolves when it completes. */
-  async resumes(exchange: Promise<void>): Promise<void> {
-    this.#resuming++
-    await exchange.finally(() => this.#resuming--)
+  async trackResync(resync: Promise<void>): Promise<void> {
+    this.#pendingResyncs++
+    await resync.finally(() => this.#pendingResyncs--)
   }
 
   /**
    * Handles a refuted `dead` message about this node. Hold-down begins only after a process pause, because otherwise
    * the peers may have been the partitioned side.
    */
-  refuted(): void {
-    if (this.#resuming > 0) this.#comesBack()
+  onRefuted(): void {
+    if (this.#pendingResyncs > 0) this.#beginHoldDown()
   }
 
   /** Begins hold-down after the memberlist's link was down long enough for peers to declare this node dead. */
   returnAfterOutage(): void {
-    this.#comesBack()
+    this.#beginHoldDown()
   }
 
   /** Marks the first plan as complete. Hold-down ends at once if no other node owns an address, as in a new cluster. */
-  begins(): void {
-    this.#hasBegun = true
-    const counts = this.#options.fellows().every(({ seniority }) => seniority !== undefined)
-    this.#set({ ...this.#seniority, waits: counts && this.#othersAnswer })
+  markStarted(): void {
+    this.#hasStarted = true
+    const isEnabledOnAllPeers = this.#options.listPeers().every(({ failback: state }) => state !== undefined)
+    this.#setState({ ...this.#state, holdDown: isEnabledOnAllPeers && this.#hasOtherOwner })
   }
 
   /** Advances the epoch and begins hold-down, because peers have taken over this node's addresses or may do so. */
-  #comesBack(): void {
+  #beginHoldDown(): void {
     this.#stopTimer()
-    const turn = Math.max(this.#latestTurn, this.#hasBegun ? this.#seniority.turn : 0) + 1
-    this.#set({ turn: Math.min(turn, LAST_TURN), waits: true })
+    const epoch = Math.max(this.#latestEpoch, this.#hasStarted ? this.#state.epoch : 0) + 1
+    this.#setState({ epoch: Math.min(epoch, MAX_EPOCH), holdDown: true })
   }
 
   /** Handles the current value of the local Node's metallb.io/settle annotation. Each new value ends the hold-down. */
-  ordered(order: string | null): void {
-    const isNew = this.#order !== undefined && order !== null && order !== this.#order
-    this.#order = order
-    if (isNew) this.#set({ ...this.#seniority, waits: false })
+  handleFailbackRequest(request: string | null): void {
+    const isNew = this.#lastRequest !== undefined && request !== null && request !== this.#lastRequest
+    this.#lastRequest = request
+    if (isNew) this.#setState({ ...this.#state, holdDown: false })
   }
 
   close(): void {
     this.#stopTimer()
   }
 
-  #set(seniority: Seniority): void {
-    const { failback, clock, say, fellows } = this.#options
-    this.#seniority = seniority
-    say(seniority)
-    const isBehind = ({ announces, seniority: theirs }: Fellow) => announces && (theirs?.turn ?? 0) < seniority.turn
-    const waits = seniority.waits && this.#hasBegun && fellows().some(isBehind)
-    if (!waits) this.#stopTimer()
+  #setState(state: FailbackState): void {
+    const { failback, clock, publish, listPeers } = this.#options
+    this.#state = state
+    publish(state)
+    const hasEarlierEpoch = ({ announces, failback: peerState }: PeerSpeaker) =>
+      announces && (peerState?.epoch ?? 0) < state.epoch
+    const isHeldDown = state.holdDown && this.#hasStarted && listPeers().some(hasEarlierEpoch)
+    if (!isHeldDown) this.#stopTimer()
     else if (failback !== 'manual')
-      this.#timer ??= clock.after(failback, () => this.#set({ ...seniority, waits: false }))
-    if (waits !== this.#isTold) this.#listener(waits ? [this.#finding()] : [])
-    this.#isTold = waits
+      this.#timer ??= clock.after(failback, () => this.#setState({ ...state, holdDown: false }))
+    if (isHeldDown !== this.#isReported) this.#listener(isHeldDown ? [this.#buildFinding()] : [])
+    this.#isReported = isHeldDown
   }
 
   #stopTimer(): void {
@@ -148,7 +157,7 @@ export class Failback {
     this.#timer = undefined
   }
 
-  #finding(): Finding {
+  #buildFinding(): Finding {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until you settle it' : `for ${Math.round(failback / 1000)} s`
     const message = `node ${node} has come back, and leaves its Layer 2 addresses to other nodes ${until} (--l2-failback)`

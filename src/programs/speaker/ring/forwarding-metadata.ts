@@ -5,7 +5,7 @@
  *   u8 flags: 1 strict · for each address: u8 length (4 or 16) · its bytes
  */
 import type { Ip } from '../../../lib/ip.ts'
-import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
+import { ipFromBytes, ipToBytes } from '../../../lib/ip-bytes.ts'
 
 export type ForwardingMetadata = Readonly<{
   /** The node's addresses on interfaces other than the one with its InternalIP. */
@@ -24,17 +24,17 @@ export const MAX_FORWARDING_BYTES = 96
  * drop trailing addresses that do not fit.
  */
 export function encodeForwardingMetadata({ addresses, isStrict }: ForwardingMetadata): number[][] {
-  return [[Number(isStrict)], ...addresses.map(ipBytes).map((bytes) => [bytes.length, ...bytes])]
+  return [[Number(isStrict)], ...addresses.map(ipToBytes).map((bytes) => [bytes.length, ...bytes])]
 }
 
 /** Decodes connection forwarding metadata, stopping at the first address that is truncated or has an invalid length. */
 export function decodeForwardingMetadata(bytes: Uint8Array): ForwardingMetadata {
   const addresses: Ip[] = []
-  for (let at = 1; at < Math.min(bytes.length, MAX_FORWARDING_BYTES); ) {
-    const length = bytes[at++] ?? 0
-    if ((length !== 4 && length !== 16) || at + length > bytes.length) break
-    addresses.push(readIp(bytes.subarray(at, at + length), length === 4 ? 'ipv4' : 'ipv6'))
-    at += length
+  for (let offset = 1; offset < Math.min(bytes.length, MAX_FORWARDING_BYTES); ) {
+    const length = bytes[offset++] ?? 0
+    if ((length !== 4 && length !== 16) || offset + length > bytes.length) break
+    addresses.push(ipFromBytes(bytes.subarray(offset, offset + length), length === 4 ? 'ipv4' : 'ipv6'))
+    offset += length
   }
   return { addresses, isStrict: ((bytes[0] ?? 0) & 1) !== 0 }
 }

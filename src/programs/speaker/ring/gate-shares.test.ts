@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { GateKey } from '../../../plan/gate.ts'
-import { GateShares } from './gate-shares.ts'
+import type { HealthCheckKey } from '../../../plan/gate.ts'
+import { HealthCheckQuota } from './gate-shares.ts'
 
-const CASES: [string, Readonly<Record<string, readonly GateKey[]>>, readonly GateKey[]][] = [
+const CASES: [string, Readonly<Record<string, readonly HealthCheckKey[]>>, readonly HealthCheckKey[]][] = [
   ['yields nothing without requests', {}, []],
   ['orders the checks of one namespace by port', { a: ['100/', '80/healthz', '80/'] }, ['80/', '80/healthz', '100/']],
   [
@@ -19,27 +19,27 @@ const CASES: [string, Readonly<Record<string, readonly GateKey[]>>, readonly Gat
     ['80/', '10/', '81/'],
   ],
 ]
-for (const [name, asked, expected] of CASES) {
+for (const [name, requested, expected] of CASES) {
   test(`HealthCheckQuota.listRoundRobin ${name}`, () => {
-    const shares = new GateShares()
-    for (const [namespace, gates] of Object.entries(asked)) {
-      for (const gate of gates) for (const service of ['web', 'dns']) shares.add(gate, `${namespace}/${service}`)
+    const quota = new HealthCheckQuota()
+    for (const [namespace, checks] of Object.entries(requested)) {
+      for (const check of checks) for (const service of ['web', 'dns']) quota.add(check, `${namespace}/${service}`)
     }
-    assert.deepEqual([...shares.inTurns()], expected)
-    assert.equal(shares.size, expected.length)
+    assert.deepEqual([...quota.listRoundRobin()], expected)
+    assert.equal(quota.size, expected.length)
   })
 }
 
 test('HealthCheckQuota keeps a health check until its last Service in any namespace is removed', () => {
-  const shares = new GateShares()
+  const quota = new HealthCheckQuota()
   const services = ['a/web', 'a/dns', 'b/web']
-  for (const service of [...services, 'a/web']) shares.add('80/', service)
-  shares.add('81/', 'a/web')
+  for (const service of [...services, 'a/web']) quota.add('80/', service)
+  quota.add('81/', 'a/web')
   for (const [at, namespaces] of [['a', 'b'], ['a', 'b'], ['b']].entries()) {
-    assert.deepEqual(shares.namespacesOf('80/'), namespaces)
-    assert.deepEqual([...shares.servicesOf('80/')].toSorted(), services.slice(at).toSorted())
-    shares.remove('80/', services[at] ?? '')
-    shares.remove('80/', 'a/unknown')
+    assert.deepEqual(quota.listNamespaces('80/'), namespaces)
+    assert.deepEqual([...quota.listServices('80/')].toSorted(), services.slice(at).toSorted())
+    quota.remove('80/', services[at] ?? '')
+    quota.remove('80/', 'a/unknown')
   }
-  assert.deepEqual([shares.has('80/'), shares.size, [...shares.inTurns()]], [false, 1, ['81/']])
+  assert.deepEqual([quota.has('80/'), quota.size, [...quota.listRoundRobin()]], [false, 1, ['81/']])
 })

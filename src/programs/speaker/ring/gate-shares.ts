@@ -1,51 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
-import { entryAt, insert, remove, sizeOf, type Tree } from '../../../ipam/sorted-tree.ts'
-import type { GateKey } from '../../../plan/gate.ts'
-import { numberOf } from './gate-states.ts'
+import { countEntries, getEntryByIndex, insertEntry, removeEntry, type SortedMap } from '../../../ipam/sorted-tree.ts'
+import type { HealthCheckKey } from '../../../plan/gate.ts'
+import { toHealthCheckId } from './gate-states.ts'
 
 /** Records which Services request which health checks, and orders the checks fairly across namespaces. */
-export class GateShares {
+export class HealthCheckQuota {
   /** Keys of the requesting Services, by health check and then by namespace. */
-  readonly #askers = new Map<GateKey, Map<string, Set<string>>>()
+  readonly #servicesByCheck = new Map<HealthCheckKey, Map<string, Set<string>>>()
   /** The health checks of each namespace, ordered by their numeric ID. */
-  readonly #gates = new Map<string, Tree<GateKey>>()
+  readonly #checksByNamespace = new Map<string, SortedMap<HealthCheckKey>>()
 
   /** Number of distinct health checks that Services request. */
   get size(): number {
-    return this.#askers.size
+    return this.#servicesByCheck.size
   }
 
-  has(gate: GateKey): boolean {
-    return this.#askers.has(gate)
+  has(check: HealthCheckKey): boolean {
+    return this.#servicesByCheck.has(check)
   }
 
-  namespacesOf(gate: GateKey): readonly string[] {
-    return [...(this.#askers.get(gate)?.keys() ?? [])]
+  listNamespaces(check: HealthCheckKey): readonly string[] {
+    return [...(this.#servicesByCheck.get(check)?.keys() ?? [])]
   }
 
-  *servicesOf(gate: GateKey): Generator<string> {
-    for (const services of this.#askers.get(gate)?.values() ?? []) yield* services
+  *listServices(check: HealthCheckKey): Generator<string> {
+    for (const services of this.#servicesByCheck.get(check)?.values() ?? []) yield* services
   }
 
   /** Records that a Service, given as `namespace/name`, requests a health check. */
-  add(gate: GateKey, service: string): void {
-    const namespace = namespaceOf(service)
-    const askers = this.#askers.get(gate) ?? new Map<string, Set<string>>()
-    this.#askers.set(gate, askers)
-    askers.set(namespace, (askers.get(namespace) ?? new Set()).add(service))
-    this.#gates.set(namespace, insert(this.#gates.get(namespace) ?? null, BigInt(numberOf(gate)), gate))
+  add(check: HealthCheckKey, service: string): void {
+    const namespace = parseNamespace(service)
+    const byNamespace = this.#servicesByCheck.get(check) ?? new Map<string, Set<string>>()
+    this.#servicesByCheck.set(check, byNamespace)
+    byNamespace.set(namespace, (byNamespace.get(namespace) ?? new Set()).add(service))
+    this.#checksByNamespace.set(
+      namespace,
+      insertEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)), check),
+    )
   }
 
-  remove(gate: GateKey, service: string): void {
-    const namespace = namespaceOf(service)
-    const askers = this.#askers.get(gate)
-    const services = askers?.get(namespace)
-    if (!askers || !services?.delete(service) || services.size > 0) return
-    askers.delete(namespace)
-    if (askers.size === 0) this.#askers.delete(gate)
-    const rest = remove(this.#gates.get(namespace) ?? null, BigInt(numberOf(gate)))
-    if (rest) this.#gates.set(namespace, rest)
-    else this.#gates.delete(namespace)
+  remove(check: HealthCheckKey, service: string): void {
+    const namespace = parseNamespace(service)
+    const byNamespace = this.#servicesByCheck.get(check)
+    const services = byNamespace?.get(namespace)
+    if (!byNamespace || !services?.delete(service) || services.size > 0) return
+    byNamespace.delete(namespace)
+    if (byNamespace.size === 0) this.#servicesByCheck.delete(check)
+    const rest = removeEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)))
+    if (rest) this.#checksByNamespace.set(namespace, rest)
+    else this.#checksByNamespace.delete(namespace)
   }
 
   /**
@@ -53,21 +56,21 @@ export class GateShares {
    * and so on. If only a prefix of the list can be used, no namespace loses its share because another requests more.
    * The order depends only on the requests, so it is identical on all nodes.
    */
-  *inTurns(): Generator<GateKey> {
-    const taken = new Set<GateKey>()
-    const shares = [...this.#gates].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, gates]) => gates)
-    const longest = Math.max(0, ...shares.map(sizeOf))
-    for (let turn = 0; turn < longest; turn++) {
+  *listRoundRobin(): Generator<HealthCheckKey> {
+    const yielded = new Set<HealthCheckKey>()
+    const shares = [...this.#checksByNamespace].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, checks]) => checks)
+    const longest = Math.max(0, ...shares.map(countEntries))
+    for (let round = 0; round < longest; round++) {
       for (const share of shares) {
-        const gate = entryAt(share, turn)?.value
-        if (gate === undefined || taken.has(gate)) continue
-        taken.add(gate)
-        yield gate
+        const check = getEntryByIndex(share, round)?.value
+        if (check === undefined || yielded.has(check)) continue
+        yielded.add(check)
+        yield check
       }
     }
   }
 }
 
-function namespaceOf(service: string): string {
+function parseNamespace(service: string): string {
   return service.split('/', 1)[0] ?? ''
 }

@@ -6,40 +6,42 @@
  * as one value, in ascending ID order: 2 · (difference from the previous ID), plus 1 if the check fails. Values are
  * varints with 7 bits per byte, least significant first; the top bit indicates that more bytes follow.
  */
-import { type GateKey, gateKey, gateOfKey } from '../../../plan/gate.ts'
+import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../../../plan/gate.ts'
 
 /**
  * Result of a health check on one node. `pending` means that there is no result yet. It is never encoded: any check
  * that a node omits is pending.
  */
-export type GateState = 'pending' | 'passing' | 'failing'
-export type GateStates = ReadonlyMap<GateKey, GateState>
+export type HealthCheckResult = 'pending' | 'passing' | 'failing'
+export type HealthCheckResults = ReadonlyMap<HealthCheckKey, HealthCheckResult>
 
 /** Maximum length of one encoded value in bytes. */
-const MOST_BYTES_EACH = 3
+const MAX_VARINT_BYTES = 3
 
 /** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */
-export function encodeGates(states: GateStates): readonly number[] {
-  const gates = [...states].flatMap(([gate, state]) => (state === 'pending' ? [] : { number: numberOf(gate), state }))
+export function encodeHealthCheckResults(states: HealthCheckResults): readonly number[] {
+  const checks = [...states].flatMap(([check, state]) =>
+    state === 'pending' ? [] : { number: toHealthCheckId(check), state },
+  )
   const bytes: number[] = []
-  let before = 0
-  for (const { number, state } of gates.toSorted((a, b) => a.number - b.number)) {
-    let rest = 2 * (number - before) + (state === 'failing' ? 1 : 0)
+  let previous = 0
+  for (const { number, state } of checks.toSorted((a, b) => a.number - b.number)) {
+    let rest = 2 * (number - previous) + (state === 'failing' ? 1 : 0)
     for (; rest > 0x7f; rest >>= 7) bytes.push((rest & 0x7f) | 0x80)
     bytes.push(rest)
-    before = number
+    previous = number
   }
   return bytes
 }
 
 /** Decodes health check results from untrusted memberlist metadata, stopping at the first malformed value. */
-export function decodeGates(bytes: Uint8Array): GateStates {
-  const states = new Map<GateKey, GateState>()
-  let gate = 0
-  for (const number of numbersIn(bytes)) {
-    gate += number >> 1
-    if (gate >> 1 > 0xffff) break
-    const key = gateKey({ port: gate >> 1, path: gate % 2 === 0 ? '/' : '/healthz' })
+export function decodeHealthCheckResults(bytes: Uint8Array): HealthCheckResults {
+  const states = new Map<HealthCheckKey, HealthCheckResult>()
+  let id = 0
+  for (const number of readVarints(bytes)) {
+    id += number >> 1
+    if (id >> 1 > 0xffff) break
+    const key = formatHealthCheckKey({ port: id >> 1, path: id % 2 === 0 ? '/' : '/healthz' })
     states.set(key, number % 2 === 0 ? 'passing' : 'failing')
   }
   return states
@@ -49,17 +51,20 @@ export function decodeGates(bytes: Uint8Array): GateStates {
  * Returns the longest prefix of the health checks whose encoding fits into `maxBytes`. The selection ignores their
  * results, so it is identical on all nodes and a check that starts passing never displaces another.
  */
-export function gatesThatFit(gates: Iterable<GateKey>, room: number): readonly GateKey[] {
-  let fitting = Iterator.from(gates).take(Math.max(room, 0)).toArray()
+export function selectHealthChecksThatFit(
+  checks: Iterable<HealthCheckKey>,
+  maxBytes: number,
+): readonly HealthCheckKey[] {
+  let fitting = Iterator.from(checks).take(Math.max(maxBytes, 0)).toArray()
   while (fitting.length > 0) {
-    const excess = encodeGates(new Map(fitting.map((gate) => [gate, 'failing']))).length - room
+    const excess = encodeHealthCheckResults(new Map(fitting.map((check) => [check, 'failing']))).length - maxBytes
     if (excess <= 0) break
-    fitting = fitting.slice(0, -Math.ceil(excess / MOST_BYTES_EACH))
+    fitting = fitting.slice(0, -Math.ceil(excess / MAX_VARINT_BYTES))
   }
   return fitting
 }
 
-function* numbersIn(bytes: Uint8Array): Generator<number> {
+function* readVarints(bytes: Uint8Array): Generator<number> {
   let [number, bits] = [0, 0]
   for (const byte of bytes) {
     number |= (byte & 0x7f) << bits
@@ -67,12 +72,12 @@ function* numbersIn(bytes: Uint8Array): Generator<number> {
     if (byte <= 0x7f) {
       yield number
       ;[number, bits] = [0, 0]
-    } else if (bits === 7 * MOST_BYTES_EACH) return
+    } else if (bits === 7 * MAX_VARINT_BYTES) return
   }
 }
 
 /** Returns the numeric ID of a health check. IDs sort by port, with / before /healthz. */
-export function numberOf(gate: GateKey): number {
-  const { port, path } = gateOfKey(gate)
+export function toHealthCheckId(check: HealthCheckKey): number {
+  const { port, path } = parseHealthCheckKey(check)
   return 2 * port + (path === '/' ? 0 : 1)
 }

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { GateKey } from '../../../plan/gate.ts'
-import type { GateState, GateStates } from './gate-states.ts'
-import { GateTally } from './gate-tally.ts'
+import type { HealthCheckKey } from '../../../plan/gate.ts'
+import type { HealthCheckResult, HealthCheckResults } from './gate-states.ts'
+import { HealthCheckAggregator } from './gate-tally.ts'
 
 /** Parses health check results such as `80 ok, 81 ill`, where `ill` means failing. */
-function statesOf(text: string): GateStates {
-  const states = text.split(', ').flatMap((words): [GateKey, GateState][] => {
-    const [port = '', state] = words.split(' ')
+function parseResults(text: string): HealthCheckResults {
+  const states = text.split(', ').flatMap((entry): [HealthCheckKey, HealthCheckResult][] => {
+    const [port = '', state] = entry.split(' ')
     return port === '' ? [] : [[`${Number(port)}/`, state === 'ok' ? 'passing' : 'failing']]
   })
   return new Map(states)
 }
 
-const NOBODY = { beginner: null, unheard: new Set<string>() }
+const NO_EXCEPTIONS = { startingMember: null, noBgpSession: new Set<string>() }
 
 /** Each step has a name, the results of members a and b, the starting member, and the checks that the step affects. */
-const STORY: [string, string, string, string | null, readonly GateKey[]][] = [
+const STEPS: [string, string, string, string | null, readonly HealthCheckKey[]][] = [
   ['both members pass a check', '80 ok', '80 ok', null, []],
   ['one member fails a second check that no member passes', '80 ok, 81 ill', '80 ok', null, []],
   ['one member fails a check that the other passes', '80 ill, 81 ill', '80 ok', null, ['80/']],
@@ -31,26 +31,29 @@ const STORY: [string, string, string, string | null, readonly GateKey[]][] = [
 ]
 
 test('HealthCheckAggregator reports which health checks each update affects', () => {
-  const tally = new GateTally()
-  for (const [name, a, b, beginner, expected] of STORY) {
-    const told = { a: statesOf(a), b: statesOf(b) }
-    tally.update(new Map(Object.entries(told)), { ...NOBODY, beginner })
-    assert.deepEqual(new Set(tally.takeChanged()), new Set(expected), name)
+  const aggregator = new HealthCheckAggregator()
+  for (const [name, a, b, startingMember, expected] of STEPS) {
+    const results = { a: parseResults(a), b: parseResults(b) }
+    aggregator.update(new Map(Object.entries(results)), { ...NO_EXCEPTIONS, startingMember })
+    assert.deepEqual(new Set(aggregator.takeChanged()), new Set(expected), name)
   }
 })
 
 test('HealthCheckAggregator drops the results of a member that has left', () => {
-  const tally = new GateTally()
-  const a = statesOf('80 ok, 81 ill')
-  tally.update(
+  const aggregator = new HealthCheckAggregator()
+  const a = parseResults('80 ok, 81 ill')
+  aggregator.update(
     new Map([
       ['a', a],
-      ['b', statesOf('80 ill, 81 ok')],
+      ['b', parseResults('80 ill, 81 ok')],
     ]),
-    NOBODY,
+    NO_EXCEPTIONS,
   )
-  assert.deepEqual([tally.get('80/'), tally.get('81/')], [new Set(['b']), new Set(['a'])])
-  tally.update(new Map([['a', a]]), NOBODY)
-  assert.deepEqual([tally.isPassed('80/'), tally.isPassed('81/'), tally.get('81/')], [true, false, undefined])
-  assert.deepEqual(new Set(tally.takeChanged()), new Set(['80/', '81/']))
+  assert.deepEqual([aggregator.get('80/'), aggregator.get('81/')], [new Set(['b']), new Set(['a'])])
+  aggregator.update(new Map([['a', a]]), NO_EXCEPTIONS)
+  assert.deepEqual(
+    [aggregator.isPassed('80/'), aggregator.isPassed('81/'), aggregator.get('81/')],
+    [true, false, undefined],
+  )
+  assert.deepEqual(new Set(aggregator.takeChanged()), new Set(['80/', '81/']))
 })

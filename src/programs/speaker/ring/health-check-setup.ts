@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Finding } from '../../../advice/finding.ts'
 import type { EventWrite } from '../../../lib/object.ts'
-import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
-import type { Ring } from './ring.ts'
+import { HealthCheckRunner, type HealthCheckRunnerOptions } from './health-gates.ts'
+import type { SpeakerList } from './ring.ts'
 
 export type HealthCheckSetup = Readonly<{
-  checks: HealthGates
+  checks: HealthCheckRunner
   /** Sets the receiver of Events about Services. Until it is set, Events are logged as warnings. */
   onEvent(listener: (event: EventWrite) => void): void
   /** Sets the receiver of findings about misconfigured health checks. */
@@ -14,17 +14,17 @@ export type HealthCheckSetup = Readonly<{
 
 /** Creates the per-Service health checks of this node, and publishes their results in its memberlist metadata. */
 export function createHealthChecks(
-  speakerList: Pick<Ring, 'say'>,
-  options: Omit<HealthGatesOptions, 'onStates' | 'event' | 'found'>,
+  speakerList: Pick<SpeakerList, 'updateMetadata'>,
+  options: Omit<HealthCheckRunnerOptions, 'publishResults' | 'recordEvent' | 'reportFindings'>,
 ): HealthCheckSetup {
   let recordEvent = ({ object, reason, message }: EventWrite) =>
     options.log.warn(message, { event: reason, service: `${object.namespace}/${object.name}` })
   let reportFindings: ((findings: readonly Finding[]) => void) | undefined
-  const checks = new HealthGates({
+  const checks = new HealthCheckRunner({
     ...options,
-    onStates: (states) => speakerList.say({ gates: states }),
-    event: (event) => recordEvent(event),
-    found: (findings) => reportFindings?.(findings),
+    publishResults: (states) => speakerList.updateMetadata({ healthChecks: states }),
+    recordEvent: (event) => recordEvent(event),
+    reportFindings: (findings) => reportFindings?.(findings),
   })
   return {
     checks,

@@ -6,180 +6,185 @@
  * Service that needs it.
  */
 import type { Finding } from '../../../advice/finding.ts'
-import type { Gates, GatesOptions } from '../../../health/gates.ts'
+import type { HealthCheckScheduler, HealthCheckSchedulerOptions } from '../../../health/gates.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { EventWrite } from '../../../lib/object.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { type GateKey, gateKey, gateOfKey } from '../../../plan/gate.ts'
-import type { Planned } from '../planned.ts'
-import { GateShares } from './gate-shares.ts'
-import { type GateState, type GateStates, gatesThatFit } from './gate-states.ts'
-import type { GateTally } from './gate-tally.ts'
-import { GATE_BYTES } from './ring-metadata.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../../../plan/gate.ts'
+import type { PlannedService } from '../planned.ts'
+import { HealthCheckQuota } from './gate-shares.ts'
+import { type HealthCheckResult, type HealthCheckResults, selectHealthChecksThatFit } from './gate-states.ts'
+import type { HealthCheckAggregator } from './gate-tally.ts'
+import { MAX_HEALTH_CHECK_BYTES } from './ring-metadata.ts'
 
-export type HealthGatesOptions = Readonly<{
+export type HealthCheckRunnerOptions = Readonly<{
   clock: Clock
   log: Log
   /**
    * Value of --health-check-annotation, which lets Services name any port. If false, only kube-proxy's health check
    * port is probed, when a Service names it.
    */
-  probesAnyPort: boolean
+  allowsAnyPort: boolean
   /** Returns the address of the local Node, or null while it is unknown. */
   address(): string | null
   /** Publishes this node's health check results to the other members. */
-  onStates(states: GateStates): void
-  event(event: EventWrite): void
+  publishResults(states: HealthCheckResults): void
+  recordEvent(recordEvent: EventWrite): void
   /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
-  found?(findings: readonly Finding[]): void
+  reportFindings?(findings: readonly Finding[]): void
   /** Creates the probe function. Defaults to an HTTP probe. */
-  openProbe?(at: Pick<HealthGatesOptions, 'address'>): GatesOptions['probe']
+  createProbe?(options: Pick<HealthCheckRunnerOptions, 'address'>): HealthCheckSchedulerOptions['probe']
 }>
 
-type Wish = Readonly<{ gate: GateKey; announces: boolean; uid: string }>
+type CheckRequest = Readonly<{ check: HealthCheckKey; markAnnouncing: boolean; uid: string }>
 
 /** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
-const TOGETHER_MS = 100
+const PUBLISH_INTERVAL_MS = 100
 
 /** Maximum number of Services named in the condition. The others are named once these are fixed. */
-const MOST_NAMED = 3
+const MAX_LISTED_SERVICES = 3
 
 /** The aggregated health check results of all members. */
-type Heard = Pick<GateTally, 'isPassed' | 'takeChanged'>
+type ClusterResults = Pick<HealthCheckAggregator, 'isPassed' | 'takeChanged'>
 
 /** Probes the health check ports that Services request on this node, and publishes the results to peer speakers. */
-export class HealthGates {
-  readonly #options: HealthGatesOptions
+export class HealthCheckRunner {
+  readonly #options: HealthCheckRunnerOptions
   /** The requested health check, by Service key. */
-  readonly #wishes = new Map<string, Wish>()
+  readonly #requests = new Map<string, CheckRequest>()
   /**
    * Health checks that this node is not allowed to probe, by Service key. Other nodes may probe them during a rollout
    * of the flag, and their results affect plans.
    */
-  readonly #unprobed = new Map<string, GateKey>()
-  readonly #shares = new GateShares()
+  readonly #unprobed = new Map<string, HealthCheckKey>()
+  readonly #quota = new HealthCheckQuota()
   /** The health checks that are probed and published to the memberlist. */
-  #chosen: readonly GateKey[] = []
+  #selected: readonly HealthCheckKey[] = []
   /**
    * Health checks that peers passed before this node started announcing. They are published as failing until the first
    * local result is available.
    */
-  readonly #awaited = new Set<GateKey>()
+  readonly #awaited = new Set<HealthCheckKey>()
   /** Health checks that have passed on some node since this speaker learned of them. */
-  readonly #everPassed = new Set<GateKey>()
+  readonly #everPassed = new Set<HealthCheckKey>()
   /** Services for which the warning Event has been recorded. */
   readonly #warned = new Set<string>()
   /** The warned Services that this node announces and whose health check has still not passed. */
   readonly #ignored = new Set<string>()
   /** Services whose health check results have changed since they were planned. */
-  readonly #rechecked = new Set<string>()
-  #tally: Heard | null = null
-  #gates: Gates | null = null
+  readonly #affected = new Set<string>()
+  #clusterResults: ClusterResults | null = null
+  #scheduler: HealthCheckScheduler | null = null
   #loading = false
   #stale = false
   #closed = false
-  #announces = false
+  #isAnnouncing = false
   #isFull = false
   /** Runs for `PUBLISH_INTERVAL_MS` after each publication. */
-  #pause: Timer | null = null
-  #untold = false
+  #publishTimer: Timer | null = null
+  #hasUnpublished = false
 
-  constructor(options: HealthGatesOptions) {
+  constructor(options: HealthCheckRunnerOptions) {
     this.#options = options
   }
 
   /** Marks this node as announcing. Any health check that is requested later is new to all members. */
-  announces(): void {
-    this.#announces = true
+  markAnnouncing(): void {
+    this.#isAnnouncing = true
   }
 
   /** Updates the requested health checks from a Service's plan. */
-  planned({ key, uid, gate: asked, l2 }: Planned): void {
-    const gate = asked && (this.#options.probesAnyPort || asked.path === '/healthz') ? gateKey(asked) : null
-    if (asked && !gate) this.#unprobed.set(key, gateKey(asked))
+  onPlanned({ key, uid, healthCheck: requested, l2 }: PlannedService): void {
+    const check =
+      requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
+        ? formatHealthCheckKey(requested)
+        : null
+    if (requested && !check) this.#unprobed.set(key, formatHealthCheckKey(requested))
     else this.#unprobed.delete(key)
-    const before = this.#wishes.get(key)
-    if (!gate && !before) return
-    if (gate) this.#wishes.set(key, { gate, announces: l2?.announce ?? false, uid })
-    else this.#wishes.delete(key)
-    if (gate !== before?.gate) {
-      if (before) this.#forget(before.gate, key)
-      if (gate) this.#want(gate, key)
+    const before = this.#requests.get(key)
+    if (!check && !before) return
+    if (check) this.#requests.set(key, { check, markAnnouncing: l2?.announce ?? false, uid })
+    else this.#requests.delete(key)
+    if (check !== before?.check) {
+      if (before) this.#removeRequest(before.check, key)
+      if (check) this.#addRequest(check, key)
       this.#warned.delete(key)
-      this.#probeSoon()
+      this.#scheduleSync()
     }
-    this.#warn(key)
+    this.#warnIfNeverPassed(key)
   }
 
   /** Applies the aggregated health check results of all members, and records the Services that they affect. */
-  heard(tally: Heard): void {
-    this.#tally = tally
-    for (const gate of this.#chosen) if (tally.isPassed(gate)) this.#everPassed.add(gate)
-    for (const service of this.#ignored) this.#warn(service)
-    const changed = new Set(tally.takeChanged())
+  updateClusterResults(results: ClusterResults): void {
+    this.#clusterResults = results
+    for (const check of this.#selected) if (results.isPassed(check)) this.#everPassed.add(check)
+    for (const service of this.#ignored) this.#warnIfNeverPassed(service)
+    const changed = new Set(results.takeChanged())
     if (changed.size === 0) return
-    for (const gate of changed) for (const service of this.#shares.servicesOf(gate)) this.#rechecked.add(service)
-    for (const [service, gate] of this.#unprobed) if (changed.has(gate)) this.#rechecked.add(service)
+    for (const check of changed) for (const service of this.#quota.listServices(check)) this.#affected.add(service)
+    for (const [service, check] of this.#unprobed) if (changed.has(check)) this.#affected.add(service)
   }
 
   /** Returns and clears the Services whose health check results have changed since the last call. */
-  takeRechecked(): readonly string[] {
-    const services = [...this.#rechecked]
-    this.#rechecked.clear()
+  takeAffectedServices(): readonly string[] {
+    const services = [...this.#affected]
+    this.#affected.clear()
     return services
   }
 
   close(): void {
     this.#closed = true
-    this.#pause?.cancel()
-    this.#gates?.close()
+    this.#publishTimer?.cancel()
+    this.#scheduler?.close()
   }
 
-  #want(gate: GateKey, service: string): void {
-    const isPassed = this.#tally?.isPassed(gate) ?? false
-    if (isPassed) this.#everPassed.add(gate)
-    if (isPassed && !this.#announces) this.#awaited.add(gate)
-    this.#shares.add(gate, service)
+  #addRequest(check: HealthCheckKey, service: string): void {
+    const isPassed = this.#clusterResults?.isPassed(check) ?? false
+    if (isPassed) this.#everPassed.add(check)
+    if (isPassed && !this.#isAnnouncing) this.#awaited.add(check)
+    this.#quota.add(check, service)
   }
 
-  #forget(gate: GateKey, service: string): void {
-    this.#shares.remove(gate, service)
-    if (this.#shares.has(gate)) return
-    this.#everPassed.delete(gate)
-    this.#awaited.delete(gate)
+  #removeRequest(check: HealthCheckKey, service: string): void {
+    this.#quota.remove(check, service)
+    if (this.#quota.has(check)) return
+    this.#everPassed.delete(check)
+    this.#awaited.delete(check)
   }
 
   /**
    * Schedules one update of the probed checks for all Services that are planned in the current event loop iteration.
    */
-  #probeSoon(): void {
+  #scheduleSync(): void {
     if (this.#stale) return
     this.#stale = true
     queueMicrotask(() => {
       this.#stale = false
-      if (!this.#closed) this.#probe()
+      if (!this.#closed) this.#sync()
     })
   }
 
-  #probe(): void {
-    this.#chosen = gatesThatFit(this.#shares.inTurns(), GATE_BYTES)
-    this.#sayFull()
+  #sync(): void {
+    this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_BYTES)
+    this.#warnIfOverQuota()
     // Peers must learn which checks this node is waiting for before they include it in elections.
-    if (this.#announces) this.#tellSoon()
-    else this.#tell()
-    if (this.#gates) this.#setGates(this.#gates)
-    else if (!this.#loading) supervise('loading the prober', this.#load())
+    if (this.#isAnnouncing) this.#publishThrottled()
+    else this.#publish()
+    if (this.#scheduler) this.#updateScheduler(this.#scheduler)
+    else if (!this.#loading) runInBackground('loading the prober', this.#load())
   }
 
-  #setGates(gates: Gates): void {
-    gates.set(this.#chosen.map((gate) => ({ ...gateOfKey(gate), askers: this.#shares.namespacesOf(gate) })))
+  #updateScheduler(scheduler: HealthCheckScheduler): void {
+    scheduler.set(
+      this.#selected.map((check) => ({ ...parseHealthCheckKey(check), tenants: this.#quota.listNamespaces(check) })),
+    )
   }
 
   /** Logs a warning once when some health checks do not fit into the metadata. */
-  #sayFull(): void {
-    const probed = this.#chosen.length
-    const ignored = this.#shares.size - probed
+  #warnIfOverQuota(): void {
+    const probed = this.#selected.length
+    const ignored = this.#quota.size - probed
     if (ignored > 0 && !this.#isFull) {
       const msg =
         'Services ask for more health checks than speakers can tell each other of; each namespace has its share'
@@ -190,83 +195,83 @@ export class HealthGates {
 
   async #load(): Promise<void> {
     this.#loading = true
-    const [{ Gates }, { openHttpProbe }] = await Promise.all([
+    const [{ HealthCheckScheduler }, { createHttpProbe }] = await Promise.all([
       import('../../../health/gates.ts'),
       import('../../../health/probe.ts'),
     ])
     if (this.#closed) return
-    const { clock, log, address, openProbe = openHttpProbe } = this.#options
-    this.#gates = new Gates({
-      probe: openProbe({ address }),
+    const { clock, log, address, createProbe = createHttpProbe } = this.#options
+    this.#scheduler = new HealthCheckScheduler({
+      probe: createProbe({ address }),
       clock,
-      onChange: (gate, state, why) => {
-        const { port, path } = gate
-        const about = { event: 'healthCheck', details: { port, path } }
-        if (state === 'failing') log.warn(`the health check on port ${port} fails here: ${why}`, about)
-        else log.info(`the health check on port ${port} is ${state}`, about)
-        this.#tellSoon()
-        const key = gateKey({ port, path: path === '/healthz' ? path : '/' })
-        for (const service of this.#shares.servicesOf(key)) this.#warn(service)
+      onChange: (check, state, reason) => {
+        const { port, path } = check
+        const fields = { event: 'healthCheck', details: { port, path } }
+        if (state === 'failing') log.warn(`the health check on port ${port} fails here: ${reason}`, fields)
+        else log.info(`the health check on port ${port} is ${state}`, fields)
+        this.#publishThrottled()
+        const key = formatHealthCheckKey({ port, path: path === '/healthz' ? path : '/' })
+        for (const service of this.#quota.listServices(key)) this.#warnIfNeverPassed(service)
       },
     })
-    this.#setGates(this.#gates)
+    this.#updateScheduler(this.#scheduler)
   }
 
-  #tellSoon(): void {
-    this.#untold = true
-    if (this.#pause) return
-    this.#tell()
-    this.#pause = this.#options.clock.after(TOGETHER_MS, () => {
-      this.#pause = null
-      if (this.#untold) this.#tellSoon()
+  #publishThrottled(): void {
+    this.#hasUnpublished = true
+    if (this.#publishTimer) return
+    this.#publish()
+    this.#publishTimer = this.#options.clock.after(PUBLISH_INTERVAL_MS, () => {
+      this.#publishTimer = null
+      if (this.#hasUnpublished) this.#publishThrottled()
     })
   }
 
-  #tell(): void {
-    this.#untold = false
-    const states = new Map<GateKey, GateState>()
-    for (const gate of this.#chosen) {
-      const state = this.#gates?.stateOf(gateOfKey(gate)) ?? 'unknown'
-      if (state === 'passing') this.#everPassed.add(gate)
-      if (state !== 'unknown') this.#awaited.delete(gate)
-      states.set(gate, state !== 'unknown' ? state : this.#awaited.has(gate) ? 'failing' : 'pending')
+  #publish(): void {
+    this.#hasUnpublished = false
+    const states = new Map<HealthCheckKey, HealthCheckResult>()
+    for (const check of this.#selected) {
+      const state = this.#scheduler?.getStatus(parseHealthCheckKey(check)) ?? 'unknown'
+      if (state === 'passing') this.#everPassed.add(check)
+      if (state !== 'unknown') this.#awaited.delete(check)
+      states.set(check, state !== 'unknown' ? state : this.#awaited.has(check) ? 'failing' : 'pending')
     }
-    this.#options.onStates(states)
+    this.#options.publishResults(states)
   }
 
-  #noteIgnored(service: string, isIgnored: boolean): void {
+  #setIgnored(service: string, isIgnored: boolean): void {
     if (isIgnored === this.#ignored.has(service)) return
     if (isIgnored) this.#ignored.add(service)
     else this.#ignored.delete(service)
-    const services = this.#ignored.values().take(MOST_NAMED).toArray()
+    const services = this.#ignored.values().take(MAX_LISTED_SERVICES).toArray()
     const message =
       `the health check of ${services.join(', ')} has passed on no node, so it ` +
       'is ignored; let the port of the annotation healthCheckNodePort answer 200, or remove the annotation'
     const concerns = services.map((key) => `Service ${key}`)
     const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
-    this.#options.found?.(this.#ignored.size > 0 ? [finding] : [])
+    this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
   }
 
   /**
    * Records a warning Event, once per Service, if this node announces the Service although its health check has never
    * passed on any node.
    */
-  #warn(service: string): void {
-    const wish = this.#wishes.get(service)
+  #warnIfNeverPassed(service: string): void {
+    const request = this.#requests.get(service)
     const isIgnored =
-      wish?.announces === true &&
-      !this.#everPassed.has(wish.gate) &&
-      this.#gates?.stateOf(gateOfKey(wish.gate)) === 'failing'
-    this.#noteIgnored(service, isIgnored)
+      request?.markAnnouncing === true &&
+      !this.#everPassed.has(request.check) &&
+      this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
+    this.#setIgnored(service, isIgnored)
     if (!isIgnored || this.#warned.has(service)) return
-    const { port, path } = gateOfKey(wish.gate)
+    const { port, path } = parseHealthCheckKey(request.check)
     this.#warned.add(service)
     const [namespace = '', name = ''] = service.split('/')
     const message =
       `port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored; ` +
       `let something answer GET http://<node>:${port}${path}, or remove the annotation`
-    const about = { type: 'Warning', reason: 'healthCheckNeverPassed', message } as const
-    const uid = wish.uid === '' ? {} : { uid: wish.uid }
-    this.#options.event({ object: { kind: 'Service', namespace, name }, ...about, ...uid })
+    const fields = { type: 'Warning', reason: 'healthCheckNeverPassed', message } as const
+    const uid = request.uid === '' ? {} : { uid: request.uid }
+    this.#options.recordEvent({ object: { kind: 'Service', namespace, name }, ...fields, ...uid })
   }
 }

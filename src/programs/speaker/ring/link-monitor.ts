@@ -4,35 +4,35 @@
  * memberlist after an outage.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { Gossip } from '../../../gossip/session.ts'
-import { answersArp, answersNdp, localLinks, type NamePattern } from '../../../l2/scan.ts'
-import { type Clock, sleep, within } from '../../../lib/clock.ts'
+import type { Memberlist } from '../../../gossip/session.ts'
+import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../../l2/scan.ts'
+import { type Clock, sleep, withTimeout } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import { type Link, type Links, networksOf } from '../../../lib/net.ts'
-import { sameCidr } from '../../../lib/prefix.ts'
+import { type Link, type LinkMonitor as Links, listAttachedNetworks } from '../../../lib/net.ts'
+import { isSameCidr } from '../../../lib/prefix.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { supervise } from '../../../lib/supervise.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
 import type { Node } from '../../../model/node.ts'
 import type { LinkOutage } from '../../../plan/world.ts'
 import {
-  CONNECTED,
+  CONNECTED_LINK_STATE,
   type LinkEvent,
   type LinkState,
   nextLinkState,
   REJOIN_TIMEOUT_MS,
   suspendsFailureDetection,
 } from './link-state.ts'
-import type { Ring } from './ring.ts'
-import { decodeMetadata } from './ring-metadata.ts'
+import type { SpeakerList } from './ring.ts'
+import { decodeSpeakerMetadata } from './ring-metadata.ts'
 
 export type LinkMonitorOptions = Readonly<{
   node: string
   /** The address and port of this node in the memberlist. */
   bind: SocketAddress
-  ring: Pick<Ring, 'onChange' | 'members' | 'others' | 'absent' | 'watchOf'>
-  gossip(): Pick<Gossip, 'join' | 'resync' | 'answers' | 'declareDead' | 'revokeRecentDeaths'>
+  speakerList: Pick<SpeakerList, 'onChange' | 'members' | 'listLivePeers' | 'listMissing' | 'getBfdState'>
+  getGossip(): Pick<Memberlist, 'join' | 'resync' | 'pingOverTcp' | 'declareDead' | 'revokeRecentDeaths'>
   links: Pick<Links, 'list' | 'onChange'>
-  excludeInterfaces: readonly NamePattern[]
+  excludeInterfaces: readonly InterfaceNamePattern[]
   /** Resolves when the changes to Kubernetes objects that were missed during an outage have been delivered. */
   refreshObjects(): Promise<void>
   /** Called when the carrier returns, before this node contacts any peer. */
@@ -72,7 +72,7 @@ const HANDBACK_MS = 1000
  */
 export class LinkMonitor {
   readonly #options: LinkMonitorOptions
-  #state: LinkState = CONNECTED
+  #state: LinkState = CONNECTED_LINK_STATE
   #outage: LinkOutage | undefined
   /**
    * The links that most recently had the memberlist address. DHCP clients and network managers remove the address when
@@ -91,7 +91,7 @@ export class LinkMonitor {
   constructor(options: LinkMonitorOptions) {
     this.#options = options
     options.links.onChange(() => this.#observe())
-    options.ring.onChange(() => this.#observe())
+    options.speakerList.onChange(() => this.#observe())
     this.#observe()
   }
 
@@ -138,15 +138,16 @@ export class LinkMonitor {
    */
   updateNodes(nodes: ReadonlyMap<string, Node>): void {
     if (this.#state.phase !== 'noCarrier') return
-    const { ring, gossip } = this.#options
-    for (const { name } of ring.others()) if (nodes.get(name)?.isLost) gossip().declareDead(name)
+    const { speakerList, getGossip } = this.#options
+    for (const { name } of speakerList.listLivePeers())
+      if (nodes.get(name)?.isUnreachable) getGossip().declareDead(name)
   }
 
   /** Returns whether an expired BFD session proves that the peer is dead. Just after a rejoin, a ping decides instead. */
   confirmPeerLoss(name: string): boolean {
     if (this.isDetectionSuspended) return false
     if (this.#options.clock.monotonicMs() >= this.#recoveredAtMs) return true
-    supervise('verifying a peer', this.#verifyPeer(name))
+    runInBackground('verifying a peer', this.#verifyPeer(name))
     return false
   }
 
@@ -156,18 +157,18 @@ export class LinkMonitor {
   }
 
   #observe(): void {
-    const { node, bind, ring, gossip, links, clock } = this.#options
+    const { node, bind, speakerList, getGossip, links, clock } = this.#options
     const nowMs = clock.monotonicMs()
     const holders = links.list().filter(({ addresses }) => addresses.some(({ address }) => address === bind.address))
     if (holders.length > 0) this.#linkNames = holders.map(({ name }) => name)
     // Nothing is known about the carrier of an address that was never seen on a link, such as 127.0.0.2.
-    const hasCarrier = this.#linkNames.length === 0 || this.#listOwnLinks().some(({ carrier }) => carrier)
+    const hasCarrier = this.#linkNames.length === 0 || this.#listMemberlistLinks().some(({ carrier }) => carrier)
     if (hasCarrier && this.#state.phase === 'connected') return
-    if (!hasCarrier && !this.isDetectionSuspended) gossip().revokeRecentDeaths(MAX_CARRIER_DELAY_MS)
-    const self = ring.members().find(({ name }) => name === node)
-    const metadata = self && decodeMetadata(self.meta)
+    if (!hasCarrier && !this.isDetectionSuspended) getGossip().revokeRecentDeaths(MAX_CARRIER_DELAY_MS)
+    const self = speakerList.members().find(({ name }) => name === node)
+    const metadata = self && decodeSpeakerMetadata(self.meta)
     if (!this.isDetectionSuspended) {
-      this.#published = metadata ? { node, isDrained: metadata.drained, seniority: metadata.seniority } : undefined
+      this.#published = metadata ? { node, isDrained: metadata.drained, failback: metadata.failback } : undefined
     }
     this.#dispatch({
       type: 'observed',
@@ -175,20 +176,20 @@ export class LinkMonitor {
       hasCarrier,
       otherLinks: this.#listOtherLinks().map(({ name }) => name),
       hasJoined: this.#hasJoined,
-      hasLivePeer: ring.others().length > 0,
-      lacksBgpSession: metadata?.unheard ?? false,
+      hasLivePeer: speakerList.listLivePeers().length > 0,
+      lacksBgpSession: metadata?.noBgpSession ?? false,
     })
   }
 
-  #listOwnLinks(): readonly Link[] {
+  #listMemberlistLinks(): readonly Link[] {
     return this.#options.links.list().filter(({ name }) => this.#linkNames.includes(name))
   }
 
   #listOtherLinks(): readonly Link[] {
     const { links, excludeInterfaces } = this.#options
-    const local = [...localLinks(links.list(), excludeInterfaces).values()]
+    const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
     return local.filter(
-      (link) => link.carrier && (answersArp(link) || answersNdp(link)) && !this.#linkNames.includes(link.name),
+      (link) => link.carrier && (supportsArp(link) || supportsNdp(link)) && !this.#linkNames.includes(link.name),
     )
   }
 
@@ -214,7 +215,7 @@ export class LinkMonitor {
       log.info(`${link} has a carrier again; rejoining the memberlist`, { event: 'carrierReturned', interface: link })
       onCarrierReturn(clock.monotonicMs() - state.startMs)
       this.#rejoin = new AbortController()
-      supervise('rejoining the memberlist', this.#runRejoin(this.#rejoin.signal))
+      runInBackground('rejoining the memberlist', this.#runRejoin(this.#rejoin.signal))
     }
   }
 
@@ -225,34 +226,36 @@ export class LinkMonitor {
       return { link, peers: 'unreachable', intactLinks: 'all', lostNetworks: [], withholdsRoutes: false }
     }
     const { peers, intactLinks, restoredLinks, withholdsRoutes } = state
-    const intact = networksOf(this.#listOtherLinks().filter(({ name }) => intactLinks.includes(name)))
-    const lost = networksOf(this.#options.links.list().filter(({ name }) => !intactLinks.includes(name)))
-    const lostNetworks = lost.filter((network) => !intact.some((other) => sameCidr(network, other)))
+    const intact = listAttachedNetworks(this.#listOtherLinks().filter(({ name }) => intactLinks.includes(name)))
+    const lost = listAttachedNetworks(this.#options.links.list().filter(({ name }) => !intactLinks.includes(name)))
+    const lostNetworks = lost.filter((network) => !intact.some((other) => isSameCidr(network, other)))
     return { link, peers, intactLinks, restoredLinks, lostNetworks, withholdsRoutes, published: this.#published }
   }
 
   async #runRejoin(signal: AbortSignal): Promise<void> {
-    const { ring, gossip, refreshObjects, clock, log } = this.#options
+    const { speakerList, getGossip, refreshObjects, clock, log } = this.#options
     const deadlineMs = clock.monotonicMs() + REJOIN_TIMEOUT_MS
-    const hasRejoined = await within(clock, REJOIN_TIMEOUT_MS, this.#reachPeer(signal))
+    const hasRejoined = await withTimeout(clock, REJOIN_TIMEOUT_MS, this.#reachPeer(signal))
     // The node may have been drained during the outage.
     const refreshMs = Math.min(REFRESH_TIMEOUT_MS, deadlineMs - clock.monotonicMs())
-    if (hasRejoined && !signal.aborted) await within(clock, Math.max(0, refreshMs), refreshObjects())
+    if (hasRejoined && !signal.aborted) await withTimeout(clock, Math.max(0, refreshMs), refreshObjects())
     if (signal.aborted) return
-    const silent = ring.others().filter(({ name }) => ring.watchOf(name) !== 'Up')
+    const withoutBfd = speakerList.listLivePeers().filter(({ name }) => speakerList.getBfdState(name) !== 'Up')
     if (hasRejoined) {
       log.info('rejoined the memberlist', { event: 'rejoined' })
       this.#recoveredAtMs = clock.monotonicMs() + RECOVERY_MS
       this.#dispatch({ type: 'rejoined' })
       // Peers may have died during the outage. The state exchange turns such a death into a suspicion only.
-      const unverified = silent.filter(({ name, state }) => state === 'suspect' || ring.watchOf(name) !== null)
-      for (const { name } of unverified) supervise('verifying a peer', this.#verifyPeer(name))
+      const unverified = withoutBfd.filter(
+        ({ name, state }) => state === 'suspect' || speakerList.getBfdState(name) !== null,
+      )
+      for (const { name } of unverified) runInBackground('verifying a peer', this.#verifyPeer(name))
       await sleep(clock, HANDBACK_MS, this.#closing.signal)
       if (this.#state.phase === 'connected') this.#options.onRejoined()
     } else {
       const message = `no other speaker has answered for ${REJOIN_TIMEOUT_MS / 1000} s since the carrier returned; this node announces without them unless it is drained`
       log.warn(message, { event: 'rejoinTimedOut' })
-      for (const { name } of silent) gossip().declareDead(name)
+      for (const { name } of withoutBfd) getGossip().declareDead(name)
       this.#dispatch({ type: 'rejoinTimedOut' })
       this.#observe()
     }
@@ -260,28 +263,28 @@ export class LinkMonitor {
 
   /** Resolves to true after a push/pull with a live peer, or at once if no other speaker is expected. */
   async #reachPeer(signal: AbortSignal): Promise<boolean> {
-    const { bind, ring, gossip, clock } = this.#options
+    const { bind, speakerList, getGossip, clock } = this.#options
     await this.#firstJoin.promise
     const synced = Promise.withResolvers<true>()
-    const resync = async () => void ((await gossip().resync()) && synced.resolve(true))
+    const resync = async () => void ((await getGossip().resync()) && synced.resolve(true))
     for (let attempt = 0; !signal.aborted; attempt++) {
-      const absent = ring.absent()
-      if (absent.length === 0 && ring.others().length === 0) return true
-      const first = (attempt * MAX_JOINS_PER_INTERVAL) % Math.max(1, absent.length)
-      const batch = absent.slice(first, first + MAX_JOINS_PER_INTERVAL).map((address) => ({ ...bind, address }))
-      supervise('rejoining the memberlist', gossip().join(batch))
-      supervise('rejoining the memberlist', resync())
-      if (await within(clock, REJOIN_INTERVAL_MS, synced.promise)) return true
+      const missing = speakerList.listMissing()
+      if (missing.length === 0 && speakerList.listLivePeers().length === 0) return true
+      const first = (attempt * MAX_JOINS_PER_INTERVAL) % Math.max(1, missing.length)
+      const batch = missing.slice(first, first + MAX_JOINS_PER_INTERVAL).map((address) => ({ ...bind, address }))
+      runInBackground('rejoining the memberlist', getGossip().join(batch))
+      runInBackground('rejoining the memberlist', resync())
+      if (await withTimeout(clock, REJOIN_INTERVAL_MS, synced.promise)) return true
     }
     return false
   }
 
   async #verifyPeer(name: string): Promise<void> {
-    const { ring, gossip, log } = this.#options
-    if (await gossip().answers(name, PING_TIMEOUT_MS)) return
-    if (this.#closing.signal.aborted || this.isDetectionSuspended || ring.watchOf(name) === 'Up') return
+    const { speakerList, getGossip, log } = this.#options
+    if (await getGossip().pingOverTcp(name, PING_TIMEOUT_MS)) return
+    if (this.#closing.signal.aborted || this.isDetectionSuspended || speakerList.getBfdState(name) === 'Up') return
     const message = `the speaker of node ${name} does not answer after this node's link outage; its addresses go to others`
     log.warn(message, { event: 'speakerLost', node: name })
-    gossip().declareDead(name)
+    getGossip().declareDead(name)
   }
 }

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CONNECTED, type LinkEvent, type LinkObservation, type LinkState, nextLinkState } from './link-state.ts'
+import {
+  CONNECTED_LINK_STATE,
+  type LinkEvent,
+  type LinkObservation,
+  type LinkState,
+  nextLinkState,
+} from './link-state.ts'
 
 const UP: LinkObservation = {
   type: 'observed',
@@ -26,24 +32,29 @@ const REJOINING = { ...OUTAGE, phase: 'rejoining' } as const
 const ISOLATED = { phase: 'isolated' } as const
 
 const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEvent; to: LinkState }>[] = [
-  { title: 'stays connected with a carrier', from: CONNECTED, event: UP, to: CONNECTED },
+  { title: 'stays connected with a carrier', from: CONNECTED_LINK_STATE, event: UP, to: CONNECTED_LINK_STATE },
   {
     title: 'stays connected as the last survivor',
-    from: CONNECTED,
+    from: CONNECTED_LINK_STATE,
     event: { ...UP, hasLivePeer: false },
-    to: CONNECTED,
+    to: CONNECTED_LINK_STATE,
   },
-  { title: 'ignores a takeover while connected', from: CONNECTED, event: { type: 'takeover' }, to: CONNECTED },
-  { title: 'begins an outage when the carrier is lost', from: CONNECTED, event: DOWN, to: NO_CARRIER },
+  {
+    title: 'ignores a takeover while connected',
+    from: CONNECTED_LINK_STATE,
+    event: { type: 'takeover' },
+    to: CONNECTED_LINK_STATE,
+  },
+  { title: 'begins an outage when the carrier is lost', from: CONNECTED_LINK_STATE, event: DOWN, to: NO_CARRIER },
   {
     title: 'records that no peer was alive when the carrier was lost',
-    from: CONNECTED,
+    from: CONNECTED_LINK_STATE,
     event: { ...DOWN, hasLivePeer: false },
     to: { ...NO_CARRIER, hadPeers: false },
   },
   {
     title: 'presumes live peers before the first join',
-    from: CONNECTED,
+    from: CONNECTED_LINK_STATE,
     event: { ...DOWN, hasJoined: false, hasLivePeer: false },
     to: { ...NO_CARRIER, peers: 'announcing' },
   },
@@ -98,7 +109,12 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
     event: UP,
     to: { ...REJOINING, withholdsRoutes: true },
   },
-  { title: 'becomes connected when a peer responds', from: REJOINING, event: { type: 'rejoined' }, to: CONNECTED },
+  {
+    title: 'becomes connected when a peer responds',
+    from: REJOINING,
+    event: { type: 'rejoined' },
+    to: CONNECTED_LINK_STATE,
+  },
   {
     title: 'becomes isolated when no peer responds before the timeout',
     from: REJOINING,
@@ -109,10 +125,10 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
     title: 'connects after the timeout if it was alone before',
     from: { ...REJOINING, hadPeers: false },
     event: { type: 'rejoinTimedOut' },
-    to: CONNECTED,
+    to: CONNECTED_LINK_STATE,
   },
   { title: 'stays isolated without a peer', from: ISOLATED, event: { ...UP, hasLivePeer: false }, to: ISOLATED },
-  { title: 'leaves isolation when a peer is alive', from: ISOLATED, event: UP, to: CONNECTED },
+  { title: 'leaves isolation when a peer is alive', from: ISOLATED, event: UP, to: CONNECTED_LINK_STATE },
   {
     title: 'remembers the isolation through the next outage',
     from: ISOLATED,

@@ -54,7 +54,7 @@ export type LinkObservation = Readonly<{
  */
 export type LinkEvent = LinkObservation | Readonly<{ type: 'takeover' | 'rejoined' | 'rejoinTimedOut' }>
 
-export const CONNECTED: LinkState = { phase: 'connected' }
+export const CONNECTED_LINK_STATE: LinkState = { phase: 'connected' }
 
 /**
  * Returns the state of the memberlist's link after an event. An event that does not apply to the current phase returns
@@ -68,14 +68,14 @@ export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
     case 'isolated':
       if (event.type !== 'observed') return state
       if (!event.hasCarrier) return beginOutage(event, 'unreachable')
-      return event.hasLivePeer ? CONNECTED : state
+      return event.hasLivePeer ? CONNECTED_LINK_STATE : state
     case 'noCarrier':
     case 'rejoining':
       if (event.type === 'observed') return observeOutage(state, event)
       if (event.type === 'takeover') return { ...state, peers: 'announcing', hadPeers: true }
       if (state.phase === 'noCarrier') return state
-      if (event.type === 'rejoinTimedOut') return state.hadPeers ? { phase: 'isolated' } : CONNECTED
-      return event.type === 'rejoined' ? CONNECTED : state
+      if (event.type === 'rejoinTimedOut') return state.hadPeers ? { phase: 'isolated' } : CONNECTED_LINK_STATE
+      return event.type === 'rejoined' ? CONNECTED_LINK_STATE : state
   }
 }
 

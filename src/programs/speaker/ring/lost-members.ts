@@ -5,35 +5,36 @@
  * as packets pass again. Both sides select the same pairs: the members that would be mesh peers if all were alive.
  */
 
-import type { Watched } from '../../../bfd/watches.ts'
+import type { MeshPeer } from '../../../bfd/watches.ts'
 import type { MemberView } from '../../../gossip/session.ts'
-import { remember } from '../../../lib/remember.ts'
+import { setBounded } from '../../../lib/remember.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { decodeMetadata } from './ring-metadata.ts'
-import { watchPeers } from './watch-peers.ts'
+import { decodeSpeakerMetadata } from './ring-metadata.ts'
+import { selectBfdMeshPeers } from './watch-peers.ts'
 
 /** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
-type Place = SocketAddress & Readonly<{ watched: Watched; sinceMs: number }>
+type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number }>
 
 /** Maximum number of lost members to track: half of a 2,000-member cluster. Any more must be forged. */
-const MOST_LOST = 1024
+const MAX_LOST_MEMBERS = 1024
 
 /** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
-export class LostMembers {
-  readonly #places = new Map<string, Place>()
+export class LostMemberTracker {
+  readonly #members = new Map<string, LostMember>()
 
   /**
    * Tracks a member if it is dead, and forgets it in any other state. `meshPeer` is null if the member does not run
    * BFD.
    */
-  heard({ name, address, port, state, sinceMs }: MemberView, watched: Watched | null): void {
-    if (state !== 'dead' || !watched) this.#places.delete(name)
-    else remember(this.#places, { key: name, value: { address, port, watched, sinceMs }, most: MOST_LOST })
+  update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
+    if (state !== 'dead' || !meshPeer) this.#members.delete(name)
+    else
+      setBounded(this.#members, { key: name, value: { address, port, meshPeer, sinceMs }, maxSize: MAX_LOST_MEMBERS })
   }
 
   /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */
   get(name: string): SocketAddress | undefined {
-    return this.#places.get(name)
+    return this.#members.get(name)
   }
 
   /**
@@ -41,26 +42,26 @@ export class LostMembers {
    * members at one address, only the most recent is kept, because a crashed machine is often replaced under another
    * name.
    */
-  toWatch(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): Watched[] {
-    if (this.#places.size === 0) return []
-    const taken = new Set(Array.from(live.values(), ({ address }) => address))
-    for (const [name, { address }] of [...this.#places].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
-      if (taken.has(address)) this.#places.delete(name)
-      taken.add(address)
+  listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
+    if (this.#members.size === 0) return []
+    const usedAddresses = new Set(Array.from(live.values(), ({ address }) => address))
+    for (const [name, { address }] of [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
+      if (usedAddresses.has(address)) this.#members.delete(name)
+      usedAddresses.add(address)
     }
-    const names = watchPeers(self, [...live.keys(), ...this.#places.keys()])
-    return names.flatMap((name) => this.#places.get(name)?.watched ?? [])
+    const names = selectBfdMeshPeers(self, [...live.keys(), ...this.#members.keys()])
+    return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])
   }
 
   /** Forgets the lost members whose address is not among the discovered speaker addresses. */
-  keepAt(peers: readonly SocketAddress[]): void {
+  retainAddresses(peers: readonly SocketAddress[]): void {
     const known = new Set(peers.map(({ address }) => address))
-    for (const [name, { address }] of this.#places) if (!known.has(address)) this.#places.delete(name)
+    for (const [name, { address }] of this.#members) if (!known.has(address)) this.#members.delete(name)
   }
 }
 
 /** Returns a member's BFD endpoint and instance ID from its metadata, or null if it does not run BFD. */
-export function watchedOf({ name, address, meta }: MemberView): Watched | null {
-  const { watchPort: port = 0, start = '' } = decodeMetadata(meta) ?? {}
-  return port > 0 ? { name, address, port, start } : null
+export function toBfdMeshPeer({ name, address, meta }: MemberView): MeshPeer | null {
+  const { bfdPort: port = 0, instanceId = '' } = decodeSpeakerMetadata(meta) ?? {}
+  return port > 0 ? { name, address, port, start: instanceId } : null
 }

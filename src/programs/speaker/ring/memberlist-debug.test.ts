@@ -7,20 +7,20 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import * as fc from 'fast-check'
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { createLog } from '../../../lib/log.ts'
-import { Metrics } from '../../../lib/metrics.ts'
-import type { Documents } from '../../listeners/documents.ts'
+import { MetricRegistry } from '../../../lib/metrics.ts'
+import type { AdminApiHandlers } from '../../listeners/documents.ts'
 import { openLocalSocket } from '../../listeners/local-socket.ts'
-import { locally } from '../../listeners/reading.ts'
-import { type MembersDocument, membersText, printMembers } from './memberlist-debug.ts'
+import { createLocalAdminHandler } from '../../listeners/reading.ts'
+import { formatMemberTables, type MembersResponse, printMembers } from './memberlist-debug.ts'
 
-const RING: MembersDocument = {
+const RESPONSE: MembersResponse = {
   ring: true,
   settings: { bind: '192.0.2.1:7946', suspicionMult: 4 },
   members: [
-    { ...member('node-2', '2001:db8::2'), state: 'suspect', speaker: 'memberlist', watch: '' },
-    { ...member('node-1', '192.0.2.1'), incarnation: 12 },
+    { ...buildMember('node-2', '2001:db8::2'), state: 'suspect', speaker: 'memberlist', watch: '' },
+    { ...buildMember('node-1', '192.0.2.1'), incarnation: 12 },
   ],
   leaders: [
     { ip: '2001:db8::9', service: 'default/six', leader: null },
@@ -30,7 +30,7 @@ const RING: MembersDocument = {
   ],
 }
 
-function member(name: string, address: string) {
+function buildMember(name: string, address: string) {
   return {
     name,
     address,
@@ -60,50 +60,50 @@ LEADERS
   2001:db8::9  default/six   nobody
 
 `
-const NONE = 'There is no member list: all nodes are assumed to run a speaker.\n\n'
-const HEADS = '  NAME    ADDRESS    STATE  INCARNATION  WATCH  SPEAKER\n'
-const NOTHING = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
+const DISABLED_NOTICE = 'There is no member list: all nodes are assumed to run a speaker.\n\n'
+const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  WATCH  SPEAKER\n'
+const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 
 const CASES: readonly [string, unknown, string][] = [
-  ['a response with a memberlist', RING, PRINTED],
+  ['a response with a memberlist', RESPONSE, PRINTED],
   [
     'a response without a memberlist, listing the Nodes',
     {
       ring: false,
       settings: null,
       members: [
-        { ...member('node-2', ''), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
-        { ...member('node-1', '192.0.2.1'), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
+        { ...buildMember('node-2', ''), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
+        { ...buildMember('node-1', '192.0.2.1'), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
       ],
       leaders: [],
     },
-    `${NONE}MEMBERS\n${HEADS}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
+    `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
   ],
-  ['a response with fields of the wrong type', { ring: true, members: 'x', leaders: 3 }, NOTHING],
-  ['a null response', null, NONE + NOTHING],
+  ['a response with fields of the wrong type', { ring: true, members: 'x', leaders: 3 }, EMPTY_TABLES],
+  ['a null response', null, DISABLED_NOTICE + EMPTY_TABLES],
   [
     'a response with malformed rows',
     { ring: true, members: [7], leaders: [null, { ip: 'x' }] },
     'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  WATCH  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    nobody\n  x                 nobody\n\n',
   ],
 ]
-for (const [name, document, expected] of CASES) {
+for (const [name, response, expected] of CASES) {
   test(`formatMemberTables renders ${name}`, () =>
-    assert.equal(membersText(document).replaceAll(/ +$/gm, ''), expected))
+    assert.equal(formatMemberTables(response).replaceAll(/ +$/gm, ''), expected))
 }
 
 test('formatMemberTables replaces terminal escape sequences in member names', () => {
-  const text = membersText({ ring: true, members: [member('\u001b[2Jnode', '192.0.2.1')], leaders: [] })
+  const text = formatMemberTables({ ring: true, members: [buildMember('\u001b[2Jnode', '192.0.2.1')], leaders: [] })
   assert.ok(text.includes('\u{fffd}[2Jnode'))
   assert.ok(!text.includes('\u001b'))
 })
 
 test('formatMemberTables renders both tables for any JSON value', () => {
   const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
-  const document = fc.record({ ring: fc.jsonValue(), settings: fc.jsonValue(), members: list, leaders: list })
+  const response = fc.record({ ring: fc.jsonValue(), settings: fc.jsonValue(), members: list, leaders: list })
   fc.assert(
-    fc.property(fc.oneof(document, fc.jsonValue()), (given) => {
-      const text = membersText(given)
+    fc.property(fc.oneof(response, fc.jsonValue()), (value) => {
+      const text = formatMemberTables(value)
       assert.match(text, /^MEMBERS$/m)
       assert.match(text, /^LEADERS$/m)
     }),
@@ -113,20 +113,20 @@ test('formatMemberTables renders both tables for any JSON value', () => {
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-members-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-const nothing = () => ({})
+const respondEmpty = () => ({})
 
 /** Runs `work` while a fake speaker serves this `members` response on the local admin socket. */
-async function whileTold<T>(document: MembersDocument, program: string, work: () => Promise<T>): Promise<T> {
-  const documents: Documents = {
-    state: nothing,
-    plan: nothing,
-    peers: nothing,
-    history: nothing,
-    members: () => document,
+async function withFakeSpeaker<T>(response: MembersResponse, program: string, work: () => Promise<T>): Promise<T> {
+  const endpoints: AdminApiHandlers = {
+    state: respondEmpty,
+    plan: respondEmpty,
+    peers: respondEmpty,
+    history: respondEmpty,
+    members: () => response,
   }
-  const readable = { metrics: new Metrics(), documents: () => documents }
-  const place = { program, directory: { usable: true, path: scratch } } as const
-  const socket = await openLocalSocket(place, locally(readable), createLog('none'))
+  const readable = { metrics: new MetricRegistry(), adminHandlers: () => endpoints }
+  const location = { component: program, directory: { usable: true, path: scratch } } as const
+  const socket = await openLocalSocket(location, createLocalAdminHandler(readable), createLog('none'))
   try {
     return await work()
   } finally {
@@ -137,10 +137,12 @@ async function whileTold<T>(document: MembersDocument, program: string, work: ()
 test('printMembers prints the members of the local speaker, and fails if no speaker is running', async () => {
   const program = `test-${process.pid}`
   let text = ''
-  await whileTold(RING, program, () => printMembers({ program, runDirectory: scratch }, (more) => (text += more)))
+  await withFakeSpeaker(RESPONSE, program, () =>
+    printMembers({ component: program, runDirectory: scratch }, (more) => (text += more)),
+  )
   assert.equal(text, PRINTED)
-  await assert.rejects(printMembers({ program, runDirectory: scratch }), (thrown) => {
-    assert.ok(thrown instanceof Fault)
+  await assert.rejects(printMembers({ component: program, runDirectory: scratch }), (thrown) => {
+    assert.ok(thrown instanceof OperationalError)
     assert.match(thrown.message, new RegExp(`^no ${program} answers on this machine: `))
     return true
   })
@@ -151,6 +153,6 @@ const METALLB = join(import.meta.dirname, '../../../../bin/metallb')
 test('`metallb speaker --memberlist-debug` prints only the tables and exits, without requiring a node name', async () => {
   const argv = ['speaker', '--memberlist-debug', '--run-dir', scratch]
   const run = () => promisify(execFile)(METALLB, argv, { env: { ...process.env, METALLB_NODE_NAME: '' } })
-  const { stdout, stderr } = await whileTold(RING, 'speaker', run)
+  const { stdout, stderr } = await withFakeSpeaker(RESPONSE, 'speaker', run)
   assert.deepEqual([stdout, stderr], [PRINTED, ''])
 })

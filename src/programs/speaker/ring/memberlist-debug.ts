@@ -3,15 +3,15 @@
  * Implements `speaker --memberlist-debug`, which prints the members and address leaders known to the speaker on this
  * machine.
  */
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { compareIp, parseIp } from '../../../lib/ip.ts'
-import { writeText } from '../../../lib/output.ts'
-import { fieldAt, isRecord, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
-import { type Row, section } from '../../daemon/text-table.ts'
-import { askLocal } from '../../listeners/ask-local.ts'
+import { writeEscaped } from '../../../lib/output.ts'
+import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../../../lib/unchecked.ts'
+import { formatTableSection, type TableRow } from '../../daemon/text-table.ts'
+import { queryLocalDaemon } from '../../listeners/ask-local.ts'
 
 /** Response of the speaker's `members` admin API endpoint. */
-export type MembersDocument = Readonly<{
+export type MembersResponse = Readonly<{
   /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
   ring: boolean
   /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
@@ -19,7 +19,7 @@ export type MembersDocument = Readonly<{
   members: readonly MemberRow[] | Generator<MemberRow>
   /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
   announcing?: readonly string[]
-  leaders: readonly LeaderRow[] | Generator<LeaderRow>
+  leaders: readonly AddressLeaderRow[] | Generator<AddressLeaderRow>
 }>
 
 export type MemberRow = Readonly<{
@@ -35,73 +35,88 @@ export type MemberRow = Readonly<{
 }>
 
 /** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
-export type LeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
+export type AddressLeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
 
 /**
  * Queries the local speaker and prints its members and address leaders. Throws OperationalError `noDaemon` if no
  * speaker responds, and `refused` if the response is invalid.
  */
 export async function printMembers(
-  daemon: Readonly<{ program: string; runDirectory: string }>,
-  write: (text: string) => void = toStdout,
+  daemon: Readonly<{ component: string; runDirectory: string }>,
+  write: (text: string) => void = writeToStdout,
 ): Promise<void> {
-  const document = parsedJson(await askLocal(daemon, 'members'))
-  if (document === undefined) throw new Fault({ code: 'refused' }, 'what the speaker answers is no JSON')
-  write(membersText(document))
+  const response = tryParseJson(await queryLocalDaemon(daemon, 'members'))
+  if (response === undefined) throw new OperationalError({ code: 'refused' }, 'what the speaker answers is no JSON')
+  write(formatMemberTables(response))
 }
 
 /** Writes text to stdout, and exits without an error if the reader closes the pipe early (`| head`). */
-function toStdout(text: string): void {
+function writeToStdout(text: string): void {
   process.stdout.on('error', () => process.exit())
-  writeText(text)
+  writeEscaped(text)
 }
 
 /** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */
-export function membersText(document: unknown): string {
-  const members = listAt(document, 'members').map(memberRow)
-  const leaders = listAt(document, 'leaders').toSorted(byAddress).map(leaderRow)
+export function formatMemberTables(response: unknown): string {
+  const members = getNestedList(response, 'members').map(formatMemberRow)
+  const leaders = getNestedList(response, 'leaders').toSorted(compareByAddress).map(formatLeaderRow)
   return [
-    headOf(document),
-    section('MEMBERS', ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'WATCH', 'SPEAKER'], members.toSorted(byFirst)),
-    section('LEADERS', ['ADDRESS', 'SERVICE', 'LEADER'], leaders),
+    formatSettingsSection(response),
+    formatTableSection(
+      'MEMBERS',
+      ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'WATCH', 'SPEAKER'],
+      members.toSorted(compareByName),
+    ),
+    formatTableSection('LEADERS', ['ADDRESS', 'SERVICE', 'LEADER'], leaders),
   ].join('')
 }
 
-function headOf(document: unknown): string {
-  if (fieldAt(document, 'ring') !== true) return 'There is no member list: all nodes are assumed to run a speaker.\n\n'
-  const settings = fieldAt(document, 'settings')
+function formatSettingsSection(response: unknown): string {
+  if (getNestedField(response, 'ring') !== true)
+    return 'There is no member list: all nodes are assumed to run a speaker.\n\n'
+  const settings = getNestedField(response, 'settings')
   if (!isRecord(settings)) return ''
-  return section(
+  return formatTableSection(
     'SETTINGS',
     ['NAME', 'VALUE'],
     Object.entries(settings).map(([name, value]) => [name, String(value)]),
   )
 }
 
-function memberRow(member: unknown): Row {
-  const [address, port] = [textAt(member, 'address'), numberAt(member, 'port')]
-  const shown = address.includes(':') && port !== '' ? `[${address}]` : address
-  const place = [shown, port].filter((part) => part !== '').join(':')
-  const words = ['watch', 'speaker'].map((field) => textAt(member, field))
-  return [textAt(member, 'name'), place, textAt(member, 'state'), numberAt(member, 'incarnation'), ...words]
+function formatMemberRow(member: unknown): TableRow {
+  const [address, port] = [getNestedString(member, 'address'), formatNumberField(member, 'port')]
+  const host = address.includes(':') && port !== '' ? `[${address}]` : address
+  const endpoint = [host, port].filter((part) => part !== '').join(':')
+  const columns = ['watch', 'speaker'].map((field) => getNestedString(member, field))
+  return [
+    getNestedString(member, 'name'),
+    endpoint,
+    getNestedString(member, 'state'),
+    formatNumberField(member, 'incarnation'),
+    ...columns,
+  ]
 }
 
-function leaderRow(one: unknown): Row {
-  return [textAt(one, 'ip'), textAt(one, 'service'), textAt(one, 'leader') || 'nobody']
+function formatLeaderRow(leader: unknown): TableRow {
+  return [
+    getNestedString(leader, 'ip'),
+    getNestedString(leader, 'service'),
+    getNestedString(leader, 'leader') || 'nobody',
+  ]
 }
 
 /** Formats a numeric field. Returns '' if it is missing or 0, which means not applicable. */
-function numberAt(value: unknown, field: string): string {
-  const found = fieldAt(value, field)
+function formatNumberField(value: unknown, field: string): string {
+  const found = getNestedField(value, field)
   return typeof found === 'number' && found !== 0 ? String(found) : ''
 }
 
-function byFirst([a = '']: Row, [b = '']: Row): number {
+function compareByName([a = '']: TableRow, [b = '']: TableRow): number {
   return a < b ? -1 : 1
 }
 
-function byAddress(a: unknown, b: unknown): number {
-  const [first, second] = [parseIp(textAt(a, 'ip')), parseIp(textAt(b, 'ip'))]
+function compareByAddress(a: unknown, b: unknown): number {
+  const [first, second] = [parseIp(getNestedString(a, 'ip')), parseIp(getNestedString(b, 'ip'))]
   if (!first || !second) return first ? -1 : 1
-  return compareIp(first, second) || (textAt(a, 'service') < textAt(b, 'service') ? -1 : 1)
+  return compareIp(first, second) || (getNestedString(a, 'service') < getNestedString(b, 'service') ? -1 : 1)
 }

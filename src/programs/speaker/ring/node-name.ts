@@ -5,40 +5,40 @@
  * different address may belong to a previous instance of this node whose death they have not noticed, so it is a
  * conflict only if the speaker there responds to a probe.
  */
-import type { Gossip, Namesake } from '../../../gossip/session.ts'
+import type { ConflictingNode, Memberlist } from '../../../gossip/session.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import { decodeMetadata } from './ring-metadata.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import { decodeSpeakerMetadata } from './ring-metadata.ts'
 
 /** A speaker that claims this node's name in the memberlist. */
-export type Bearer = Readonly<{ address: string; incarnation: number; announces: boolean }>
+export type NodeNameHolder = Readonly<{ address: string; incarnation: number; announces: boolean }>
 
-export type NodeNameOptions = Readonly<{
+export type NameConflictDetectorOptions = Readonly<{
   node: string
   /** Returns this speaker as its peers currently see it. */
-  own(): Bearer
-  gossip(): Pick<Gossip, 'hasNamesakeAt' | 'join' | 'replace' | 'resync'>
+  getSelf(): NodeNameHolder
+  getGossip(): Pick<Memberlist, 'probeNameConflict' | 'join' | 'reclaimName' | 'resync'>
   /** Called when another machine wins the name. */
-  onTaken(): void
+  onConflict(): void
   clock: Clock
   log: Log
 }>
 
-const ANSWER_MS = 1000
-const AGAIN_MS = 1000
-const LATER_MS = 10_000
-const SELDOM_MS = 60_000
+const PROBE_TIMEOUT_MS = 1000
+const RECHECK_DELAY_MS = 1000
+const STALE_RECHECK_DELAY_MS = 10_000
+const RATE_LIMIT_INTERVAL_MS = 60_000
 
 /** Verifies reports that another machine uses this node's name, and decides which of the two keeps it. */
-export class NodeName {
-  readonly #options: NodeNameOptions
+export class NameConflictDetector {
+  readonly #options: NameConflictDetectorOptions
   #check: Promise<boolean> | null = null
-  #saidMs = Number.NEGATIVE_INFINITY
-  #replacedMs = Number.NEGATIVE_INFINITY
+  #lastLoggedMs = Number.NEGATIVE_INFINITY
+  #lastReplacedMs = Number.NEGATIVE_INFINITY
 
-  constructor(options: NodeNameOptions) {
+  constructor(options: NameConflictDetectorOptions) {
     this.#options = options
   }
 
@@ -46,35 +46,35 @@ export class NodeName {
    * Starts verifying a report that this node's name is in use at another address, unless a check is already in
    * progress.
    */
-  told(other: Namesake): void {
+  handleReport(other: ConflictingNode): void {
     if (this.#check) return
-    this.#check = this.#look(other)
-    supervise('looking for a machine of the same name', this.#check)
+    this.#check = this.#verify(other)
+    runInBackground('looking for a machine of the same name', this.#check)
   }
 
   /** Resolves to whether another machine holds this node's name, based on the reports so far. */
-  async isTaken(): Promise<boolean> {
+  async hasConflict(): Promise<boolean> {
     return (await this.#check) ?? false
   }
 
   /** Discards the result of the last check. */
-  forget(): void {
+  reset(): void {
     this.#check = null
   }
 
-  async #look(other: Namesake): Promise<boolean> {
-    const { own, gossip, onTaken, clock } = this.#options
-    const isThere = await gossip().hasNamesakeAt(other, ANSWER_MS)
-    const announces = decodeMetadata(other.meta)?.announces !== false
-    if (isThere && hasName({ ...other, announces }, own())) {
-      this.#say(other)
-      onTaken()
+  async #verify(other: ConflictingNode): Promise<boolean> {
+    const { getSelf, getGossip, onConflict, clock } = this.#options
+    const isAlive = await getGossip().probeNameConflict(other, PROBE_TIMEOUT_MS)
+    const announces = decodeSpeakerMetadata(other.meta)?.announces !== false
+    if (isAlive && winsNameConflict({ ...other, announces }, getSelf())) {
+      this.#logConflict(other)
+      onConflict()
       return true
     }
-    const isOldNews = !isThere && !this.#replace(other)
-    clock.after(isOldNews ? LATER_MS : AGAIN_MS, () => {
+    const isStaleReport = !isAlive && !this.#replace(other)
+    clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
       this.#check = null
-      supervise('telling where this node is', this.#tell(isThere ? [other] : []))
+      runInBackground('telling where this node is', this.#republish(isAlive ? [other] : []))
     })
     return false
   }
@@ -83,32 +83,32 @@ export class NodeName {
    * Joins the conflicting nodes, which may not know this one, and resyncs. Members that still confuse the two report
    * the conflict again.
    */
-  async #tell(namesakes: readonly SocketAddress[]): Promise<void> {
-    const { gossip } = this.#options
-    await gossip().join(namesakes)
-    await gossip().resync()
+  async #republish(conflictingNodes: readonly SocketAddress[]): Promise<void> {
+    const { getGossip } = this.#options
+    await getGossip().join(conflictingNodes)
+    await getGossip().resync()
   }
 
   /**
    * Replaces the other node's memberlist entry with this node's, and returns whether it did. It is rate-limited,
    * because the report may be stale and two partitioned nodes must not keep replacing each other.
    */
-  #replace(other: Namesake): boolean {
+  #replace(other: ConflictingNode): boolean {
     const nowMs = this.#options.clock.monotonicMs()
-    if (nowMs - this.#replacedMs < SELDOM_MS) return false
-    this.#replacedMs = nowMs
-    this.#options.gossip().replace(other)
+    if (nowMs - this.#lastReplacedMs < RATE_LIMIT_INTERVAL_MS) return false
+    this.#lastReplacedMs = nowMs
+    this.#options.getGossip().reclaimName(other)
     return true
   }
 
-  #say({ address }: SocketAddress): void {
-    const { node, own, clock, log } = this.#options
+  #logConflict({ address }: SocketAddress): void {
+    const { node, getSelf, clock, log } = this.#options
     const nowMs = clock.monotonicMs()
-    if (nowMs - this.#saidMs < SELDOM_MS) return
-    this.#saidMs = nowMs
+    if (nowMs - this.#lastLoggedMs < RATE_LIMIT_INTERVAL_MS) return
+    this.#lastLoggedMs = nowMs
     const message =
       `the machine at ${address} has the name of this node, "${node}", and was there before: the speaker at ` +
-      `${own().address} stays out of the ring and answers for no address. Is one a copy of the other? Give it a name of its own`
+      `${getSelf().address} stays out of the ring and answers for no address. Is one a copy of the other? Give it a name of its own`
     log.error(message, { event: 'nameInUse', node })
   }
 }
@@ -117,8 +117,8 @@ export class NodeName {
  * Returns whether `candidate` keeps a node name that `other` also claims. A speaker that announces wins, then the one
  * that started earlier. The lower address breaks ties, so that both sides reach the same result.
  */
-export function hasName(one: Bearer, other: Bearer): boolean {
-  if (one.announces !== other.announces) return one.announces
-  if (one.incarnation !== other.incarnation) return one.incarnation < other.incarnation
-  return one.address < other.address
+export function winsNameConflict(candidate: NodeNameHolder, other: NodeNameHolder): boolean {
+  if (candidate.announces !== other.announces) return candidate.announces
+  if (candidate.incarnation !== other.incarnation) return candidate.incarnation < other.incarnation
+  return candidate.address < other.address
 }

@@ -3,10 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
-import { ownLinks } from './own-links.ts'
+import { buildLinkMetadata } from './own-links.ts'
 
 test('buildLinkMetadata reports the network of an on-link route, so that a node with a /128 is a Layer 2 candidate there', () => {
   const link = { ...ETH0, addresses: [{ address: 'fd00::11', prefixBits: 128 }], onLinkPrefixes: ['fd00::/64'] }
-  const { networks } = ownLinks(new Map([['eth0', link]]), { named: new Set(), pools: [] }, { findUnusable: () => [] })
+  const { networks } = buildLinkMetadata(
+    new Map([['eth0', link]]),
+    { interfaceNames: new Set(), pools: [] },
+    { findUnusable: () => [] },
+  )
   assert.deepEqual(networks.map(formatCidr), ['fd00::/64'])
 })

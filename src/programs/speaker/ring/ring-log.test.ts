@@ -4,23 +4,23 @@ import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import type { MemberView } from '../../../gossip/session.ts'
 import { createLog } from '../../../lib/log.ts'
-import { RingLog } from './ring-log.ts'
+import { MembershipEventLog } from './ring-log.ts'
 
-const member = (state: MemberView['state']): MemberView => {
+const buildMember = (state: MemberView['state']): MemberView => {
   return { name: 'b', address: '10.0.0.2', port: 7946, meta: new Uint8Array(0), state, incarnation: 1, sinceMs: 0 }
 }
 
-function rig() {
+function createFixture() {
   const clock = new SimClock()
   const lines: string[] = []
   const log = createLog('info', (line) => lines.push(line))
-  const ringLog = new RingLog(log, clock)
-  ringLog.joined([])
+  const eventLog = new MembershipEventLog(log, clock)
+  eventLog.logJoined([])
   lines.length = 0
-  return { clock, lines, ringLog }
+  return { clock, lines, eventLog }
 }
 
-const HEARD: [string, MemberView['state'][], string[]][] = [
+const CASES: [string, MemberView['state'][], string[]][] = [
   [
     'logs a member that joins, dies and leaves',
     ['alive', 'dead', 'alive', 'left', 'alive'],
@@ -30,20 +30,20 @@ const HEARD: [string, MemberView['state'][], string[]][] = [
   ['does not log a refuted suspicion', ['alive', 'suspect', 'alive'], ['alive']],
   ['logs the death of a suspected member', ['alive', 'suspect', 'dead'], ['alive', 'dead']],
 ]
-for (const [name, states, expected] of HEARD) {
+for (const [name, states, expected] of CASES) {
   test(`MembershipEventLog ${name}`, () => {
-    const { lines, ringLog } = rig()
-    for (const state of states) ringLog.heard(member(state))
-    const said: unknown[] = lines.map((line) => JSON.parse(line).msg.split(' ').at(-1))
-    assert.deepEqual(said, expected)
+    const { lines, eventLog } = createFixture()
+    for (const state of states) eventLog.logMemberUpdate(buildMember(state))
+    const logged: unknown[] = lines.map((line) => JSON.parse(line).msg.split(' ').at(-1))
+    assert.deepEqual(logged, expected)
   })
 }
 
 test('MembershipEventLog logs a locally detected failure once, although gossip reports it too', () => {
-  const { lines, ringLog } = rig()
-  ringLog.heard(member('alive'))
-  ringLog.lost('b')
-  ringLog.heard(member('dead'))
+  const { lines, eventLog } = createFixture()
+  eventLog.logMemberUpdate(buildMember('alive'))
+  eventLog.logLost('b')
+  eventLog.logMemberUpdate(buildMember('dead'))
   assert.deepEqual(
     lines.map((line) => JSON.parse(line).event),
     ['member', 'speakerLost'],
@@ -51,10 +51,10 @@ test('MembershipEventLog logs a locally detected failure once, although gossip r
 })
 
 test('MembershipEventLog logs repeated dead messages about the local node at most once a minute', async () => {
-  const { clock, lines, ringLog } = rig()
-  for (let time = 0; time < 50; time++) ringLog.accused('b')
+  const { clock, lines, eventLog } = createFixture()
+  for (let time = 0; time < 50; time++) eventLog.logRefutation('b')
   assert.equal(lines.length, 1)
   await clock.advance(60_000)
-  ringLog.accused('b')
+  eventLog.logRefutation('b')
   assert.equal(lines.length, 2)
 })

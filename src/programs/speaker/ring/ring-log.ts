@@ -3,18 +3,18 @@
 import type { MemberView } from '../../../gossip/session.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import { decodeMetadata } from './ring-metadata.ts'
+import { decodeSpeakerMetadata } from './ring-metadata.ts'
 
-const ACCUSED_AGAIN_MS = 60_000
+const REFUTATION_LOG_INTERVAL_MS = 60_000
 
 /** Writes deduplicated and rate-limited log lines for memberlist events. */
-export class RingLog {
+export class MembershipEventLog {
   readonly #log: Log
   readonly #clock: Clock
   /** Instance IDs of the members that were last logged as present, by name. */
-  readonly #there = new Map<string, string | undefined>()
+  readonly #present = new Map<string, string | undefined>()
   #hasJoined = false
-  #accusedMs = Number.NEGATIVE_INFINITY
+  #lastRefutationMs = Number.NEGATIVE_INFINITY
 
   constructor(log: Log, clock: Clock) {
     this.#log = log
@@ -25,15 +25,15 @@ export class RingLog {
    * Logs a gossip update about another member. It uses the info level only if the member joined, restarted or left,
    * because metadata changes with every link of a node, including those of its Pods.
    */
-  heard({ name, state, meta }: MemberView): void {
-    const { version, start } = decodeMetadata(meta) ?? {}
-    const wasThere = this.#there.has(name)
-    const isSame = wasThere && this.#there.get(name) === start
-    if (state === 'alive') this.#there.set(name, start)
-    else if (state !== 'suspect') this.#there.delete(name)
-    const isNews = state === 'alive' ? !isSame : state !== 'suspect' && wasThere
-    const at = isNews && this.#hasJoined ? this.#log.info : this.#log.debug
-    at?.(`the speaker of node ${name} is ${state === 'left' ? 'gone' : state}`, {
+  logMemberUpdate({ name, state, meta }: MemberView): void {
+    const { version, instanceId } = decodeSpeakerMetadata(meta) ?? {}
+    const wasPresent = this.#present.has(name)
+    const isSameInstance = wasPresent && this.#present.get(name) === instanceId
+    if (state === 'alive') this.#present.set(name, instanceId)
+    else if (state !== 'suspect') this.#present.delete(name)
+    const isChange = state === 'alive' ? !isSameInstance : state !== 'suspect' && wasPresent
+    const write = isChange && this.#hasJoined ? this.#log.info : this.#log.debug
+    write?.(`the speaker of node ${name} is ${state === 'left' ? 'gone' : state}`, {
       event: 'member',
       node: name,
       ...(version && { version }),
@@ -41,14 +41,14 @@ export class RingLog {
   }
 
   /** Logs the completed join. From now on, speakers that join or leave are logged at the info level. */
-  joined(nodes: readonly string[]): void {
+  logJoined(nodes: readonly string[]): void {
     this.#hasJoined = true
     this.#log.info('joined the ring of speakers', { event: 'joinedRing', nodes: nodes.toSorted() })
   }
 
   /** Logs that the local failure detector has declared a speaker dead. This node gossips that to the other members. */
-  lost(node: string): void {
-    this.#there.delete(node)
+  logLost(node: string): void {
+    this.#present.delete(node)
     const message = `the speaker of node ${node} has fallen silent; its addresses go to others`
     this.#log.warn(message, { event: 'speakerLost', node })
   }
@@ -57,10 +57,11 @@ export class RingLog {
    * Logs a warning when a member is reachable only indirectly. Reachability over TCP only is left to `doctor`, because
    * a single lost packet can cause it.
    */
-  detour({ name: node, detour }: MemberView): void {
-    if (!detour || detour.way === 'tcp') return
-    const [event, way] = detour.way === 'relay' ? ['speakerRelayed', `through ${detour.by}`] : ['ringTorn', 'the watch']
-    const message = `the speaker of node ${node} answers only ${way}; open the port of the member list (TCP and UDP) between the nodes`
+  logIndirectReachability({ name: node, reachableVia }: MemberView): void {
+    if (!reachableVia || reachableVia.way === 'tcp') return
+    const [event, path] =
+      reachableVia.way === 'relay' ? ['speakerRelayed', `through ${reachableVia.by}`] : ['ringTorn', 'the watch']
+    const message = `the speaker of node ${node} answers only ${path}; open the port of the member list (TCP and UDP) between the nodes`
     this.#log.warn(message, { event, node })
   }
 
@@ -68,10 +69,10 @@ export class RingLog {
    * Logs that a member declared this node dead. It logs at most once a minute, because any sender that can write to the
    * memberlist can repeat the message indefinitely.
    */
-  accused(from: string): void {
+  logRefutation(from: string): void {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs - this.#accusedMs < ACCUSED_AGAIN_MS) return
-    this.#accusedMs = nowMs
+    if (nowMs - this.#lastRefutationMs < REFUTATION_LOG_INTERVAL_MS) return
+    this.#lastRefutationMs = nowMs
     this.#log.warn(`the speaker of node ${from} took this one for dead`, { event: 'accused', node: from })
   }
 }

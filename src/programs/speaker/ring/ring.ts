@@ -7,58 +7,58 @@
  * `SpeakerList` connects the parts: gossip maintains the members, the BFD failure detector monitors them, and the
  * planner receives the combined view.
  */
-import type { Gossip, MemberView } from '../../../gossip/session.ts'
-import { type Clock, sleep, type Timer, within } from '../../../lib/clock.ts'
+import type { Memberlist, MemberView } from '../../../gossip/session.ts'
+import { type Clock, sleep, type Timer, withTimeout } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { supervise } from '../../../lib/supervise.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
 import { VERSION } from '../../../lib/version.ts'
-import type { Discovery } from './discovery.ts'
-import type { DrainStep } from './drain-steps.ts'
-import { GateTally } from './gate-tally.ts'
+import type { SpeakerDiscovery } from './discovery.ts'
+import type { Layer2DrainStep } from './drain-steps.ts'
+import { HealthCheckAggregator } from './gate-tally.ts'
 import { advanceJoin, hasJoined, hasNameConflict, INITIAL_JOIN_STATE, type JoinEvent } from './join-fsm.ts'
-import { type Bearer, NodeName } from './node-name.ts'
-import { RingLog } from './ring-log.ts'
-import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
-import { isLive, RingSearch } from './ring-search.ts'
-import { type RingView, Roster } from './ring-view.ts'
-import { RingWatch, type RingWatchOptions } from './ring-watch.ts'
+import { NameConflictDetector, type NodeNameHolder } from './node-name.ts'
+import { MembershipEventLog } from './ring-log.ts'
+import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './ring-metadata.ts'
+import { isLiveMember, MemberlistJoinLoop } from './ring-search.ts'
+import { MemberIndex, type MembershipView } from './ring-view.ts'
+import { BfdFailureDetector, type BfdFailureDetectorOptions } from './ring-watch.ts'
 
 /** Maximum time for which the first plan waits for peers to be found. */
-const JOIN_MS = 2000
+const JOIN_TIMEOUT_MS = 2000
 /** Delay before joining again while another machine uses this node's name. */
-const AWAY_MS = 5000
+const NAME_CONFLICT_BACKOFF_MS = 5000
 /**
  * Delay before re-announcing after a partition heals. By then each side has released the other's addresses, so clients
  * learn the correct owner.
  */
-const REUNITED_MS = 1000
+const REANNOUNCE_DELAY_MS = 1000
 /** Maximum number of dead members' names to remember, since names can be forged. */
-const MOST_DEAD = 1024
+const MAX_DEAD_MEMBERS = 1024
 /** Time to wait for a peer after a process pause. After that, this node continues with the members that it knew. */
-const RESYNC_MS = 2000
+const RESYNC_TIMEOUT_MS = 2000
 /** Timeout for broadcasting the leave message. */
-const LEAVE_MS = 1000
+const LEAVE_TIMEOUT_MS = 1000
 /**
  * Time for which a leaving node keeps replying while its peers plan and announce its addresses. It grows with the
  * number of Services, up to a maximum.
  */
-const HANDOVER_MS = 500
+const BASE_HANDOVER_MS = 500
 const HANDOVER_MS_PER_SERVICE = 0.5
-const LONGEST_HANDOVER_MS = 3000
+const MAX_HANDOVER_MS = 3000
 
-export type RingOptions = Readonly<{
+export type SpeakerListOptions = Readonly<{
   node: string
   /** UDP port of the local BFD failure detector, or 0 if it is disabled. */
-  watchPort: number
+  bfdPort: number
   /** Random ID that is unique to this process. */
-  start: string
-  openGossip(meta: Uint8Array): Promise<Gossip>
-  openWatches: RingWatchOptions['openWatches']
-  linkMonitor?: RingWatchOptions['linkMonitor']
-  discovery: Discovery
+  instanceId: string
+  openGossip(meta: Uint8Array): Promise<Memberlist>
+  createSessions: BfdFailureDetectorOptions['createSessions']
+  linkMonitor?: BfdFailureDetectorOptions['linkMonitor']
+  discovery: SpeakerDiscovery
   /** Returns the MAC address of a member from the kernel's neighbor table, or null if there is no entry. */
-  macOf(address: string): string | null
+  lookUpMac(address: string): string | null
   clock: Clock
   log: Log
   /** Called when peers have declared this node dead and may have announced its addresses. */
@@ -66,68 +66,68 @@ export type RingOptions = Readonly<{
 }>
 
 /** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
-export class Ring {
+export class SpeakerList {
   /** The health check results of all members, as of the most recent view. */
-  readonly gates = new GateTally()
-  readonly #options: RingOptions
-  #gossip: Gossip
-  readonly #watch: RingWatch
-  #search: RingSearch
-  readonly #name: NodeName
-  readonly #said: RingLog
+  readonly healthChecks = new HealthCheckAggregator()
+  readonly #options: SpeakerListOptions
+  #gossip: Memberlist
+  readonly #detector: BfdFailureDetector
+  #joinLoop: MemberlistJoinLoop
+  readonly #nameConflicts: NameConflictDetector
+  readonly #eventLog: MembershipEventLog
   readonly #dead = new Set<string>()
   readonly #listeners: (() => void)[] = []
-  #own: Metadata
+  #metadata: SpeakerMetadata
   #published: Uint8Array
   /** The other live members, by name. */
   readonly #others = new Map<string, MemberView>()
-  readonly #roster = new Roster()
+  readonly #index = new MemberIndex()
   /** Caches the list of live peers and the membership view until the next change. */
-  #known: { others?: readonly MemberView[]; view?: RingView } = {}
+  #cache: { listLivePeers?: readonly MemberView[]; view?: MembershipView } = {}
   #state = INITIAL_JOIN_STATE
-  #changed = false
+  #isNotifyScheduled = false
   #isHandingOver = false
-  #return: Timer | undefined
+  #backoffTimer: Timer | undefined
   /** Resolves when the peers have learned about this speaker. */
-  #appearing: Promise<unknown> = Promise.resolve()
+  #aliveBroadcast: Promise<unknown> = Promise.resolve()
 
   /** Creates a speaker list on an open gossip session. Use `open` instead of calling this directly. */
-  constructor(options: RingOptions, gossip: Gossip, own: Metadata) {
+  constructor(options: SpeakerListOptions, gossip: Memberlist, metadata: SpeakerMetadata) {
     this.#options = options
-    this.#gossip = this.#listenTo(gossip)
-    this.#said = new RingLog(options.log, options.clock)
-    this.#search = this.#newSearch()
-    this.#name = new NodeName({
+    this.#gossip = this.#subscribe(gossip)
+    this.#eventLog = new MembershipEventLog(options.log, options.clock)
+    this.#joinLoop = this.#createJoinLoop()
+    this.#nameConflicts = new NameConflictDetector({
       ...options,
-      own: () => this.#bearer(),
-      gossip: () => this.#gossip,
-      onTaken: () => supervise('waiting for the own name', this.#yield()),
+      getSelf: () => this.#getSelf(),
+      getGossip: () => this.#gossip,
+      onConflict: () => runInBackground('waiting for the own name', this.#withdrawOnNameConflict()),
     })
-    this.#own = own
-    this.#published = encodeMetadata(own)
-    const onLost = (name: string) => this.#said.lost(name)
-    this.#watch = new RingWatch({ ...options, gossip: () => this.#gossip, onLost })
-    if (!this.#watch.watches) this.say({ watchPort: 0 })
+    this.#metadata = metadata
+    this.#published = encodeSpeakerMetadata(metadata)
+    const onLost = (name: string) => this.#eventLog.logLost(name)
+    this.#detector = new BfdFailureDetector({ ...options, getGossip: () => this.#gossip, onLost })
+    if (!this.#detector.sessions) this.updateMetadata({ bfdPort: 0 })
   }
 
   /** Creates the speaker list and binds its sockets. Throws OperationalError if they cannot be bound. */
-  static async open(options: RingOptions): Promise<Ring> {
-    const own: Metadata = {
+  static async open(options: SpeakerListOptions): Promise<SpeakerList> {
+    const metadata: SpeakerMetadata = {
       announces: false,
-      mute: false,
+      l2Disabled: false,
       drained: false,
-      unheard: false,
+      noBgpSession: false,
       version: VERSION,
-      watchPort: options.watchPort,
-      start: options.start,
-      gates: new Map(),
-      lacking: new Set(),
-      unplugged: new Set(),
+      bfdPort: options.bfdPort,
+      instanceId: options.instanceId,
+      healthChecks: new Map(),
+      missingInterfaces: new Set(),
+      noCarrierInterfaces: new Set(),
       networks: [],
       macs: [],
       mtu: 0,
     }
-    return new Ring(options, await options.openGossip(encodeMetadata(own)), own)
+    return new SpeakerList(options, await options.openGossip(encodeSpeakerMetadata(metadata)), metadata)
   }
 
   /** Registers a listener that is called when a membership change may affect announcements. */
@@ -142,26 +142,26 @@ export class Ring {
     return effect
   }
 
-  #listenTo(gossip: Gossip): Gossip {
-    for (const name of this.#others.keys()) this.#roster.delete(name)
+  #subscribe(gossip: Memberlist): Memberlist {
+    for (const name of this.#others.keys()) this.#index.delete(name)
     this.#others.clear()
-    this.#known = {}
+    this.#cache = {}
     gossip.listen({
-      onChange: (member) => this.#heard(member),
-      onAccused: (from) => this.#accused(from),
-      onUnreadable: () => {
-        if (hasJoined(this.#state) && this.#search.mayAnswerUnreadable()) this.seek()
+      onChange: (member) => this.#onMemberUpdate(member),
+      onDeathRefuted: (from) => this.#onDeathRefuted(from),
+      onMalformedStream: () => {
+        if (hasJoined(this.#state) && this.#joinLoop.allowTriggeredRound()) this.joinMissing()
       },
-      onNamesake: (namesake) => {
-        if (!this.#state.isLeaving) this.#name.told(namesake)
+      onNameConflict: (conflictingNode) => {
+        if (!this.#state.isLeaving) this.#nameConflicts.handleReport(conflictingNode)
       },
-      onDetour: (member) => {
-        this.#said.detour(member)
-        if (isLive(member)) this.#others.set(member.name, member)
-        this.#tell()
+      onReachabilityChange: (member) => {
+        this.#eventLog.logIndirectReachability(member)
+        if (isLiveMember(member)) this.#others.set(member.name, member)
+        this.#notifyChange()
       },
-      hasProofOfLife: (name) => this.#watch.isUp(name),
-      hasFreshProof: (member) => this.#watch.hasFreshProof(member),
+      hasProofOfLife: (name) => this.#detector.isUp(name),
+      hasFreshProof: (member) => this.#detector.hasFreshProof(member),
     })
     return gossip
   }
@@ -171,23 +171,23 @@ export class Ring {
    * peers in the background.
    */
   async join(): Promise<void> {
-    await this.#enter()
+    await this.#joinWithRetry()
     this.#dispatch({ type: 'joinCompleted' })
-    this.#said.joined(this.others().map(({ name }) => name))
-    this.#tell()
+    this.#eventLog.logJoined(this.listLivePeers().map(({ name }) => name))
+    this.#notifyChange()
   }
 
   /**
    * Runs join attempts. While another machine uses this node's name, it stays out of the memberlist and does not
    * resolve.
    */
-  async #enter(): Promise<void> {
+  async #joinWithRetry(): Promise<void> {
     do {
-      const search = this.#search.run().then(() => this.#appear())
-      await within(this.#options.clock, JOIN_MS, search)
-      const isNameTaken = await this.#name.isTaken()
+      const round = this.#joinLoop.run().then(() => this.#broadcastAlive())
+      await withTimeout(this.#options.clock, JOIN_TIMEOUT_MS, round)
+      const isNameTaken = await this.#nameConflicts.hasConflict()
       if (this.#dispatch({ type: 'attemptEnded', isNameTaken }) !== 'retry') return
-      await this.#stayAway()
+      await this.#reopenAfterBackoff()
     } while (!this.#state.isLeaving)
   }
 
@@ -197,104 +197,111 @@ export class Ring {
    * metallb-ts speakers wait for `announces` in the metadata instead. It also waits while peers consider a previous
    * instance without BFD alive, because addresses would otherwise move away and back.
    */
-  async #appear(): Promise<void> {
+  async #broadcastAlive(): Promise<void> {
     const { predecessor } = this.#gossip
     const mustWait = () =>
-      (predecessor && !decodeMetadata(predecessor)?.watchPort) ||
-      this.others().some(({ meta }) => !decodeMetadata(meta))
-    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#own.announces || !mustWait())) {
-      this.#gossip.appear()
+      (predecessor && !decodeSpeakerMetadata(predecessor)?.bfdPort) ||
+      this.listLivePeers().some(({ meta }) => !decodeSpeakerMetadata(meta))
+    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#metadata.announces || !mustWait())) {
+      this.#gossip.broadcastAlive()
       // This join round finds the speakers that were also only observing during the previous one.
-      this.#appearing = Promise.all([this.#gossip.resync(), this.#search.run()])
+      this.#aliveBroadcast = Promise.all([this.#gossip.resync(), this.#joinLoop.run()])
     }
-    await this.#appearing
+    await this.#aliveBroadcast
   }
 
   /**
    * Withdraws from the memberlist when a node name conflict is detected after the join, and rejoins once the name is
    * free.
    */
-  async #yield(): Promise<void> {
+  async #withdrawOnNameConflict(): Promise<void> {
     if (this.#dispatch({ type: 'conflictDetected' }) !== 'withdraw') return
-    const { announces } = this.#own
-    this.say({ announces: false })
-    this.#tell()
-    await this.#stayAway()
-    await this.#enter()
-    this.#tell()
-    this.say({ announces })
+    const { announces } = this.#metadata
+    this.updateMetadata({ announces: false })
+    this.#notifyChange()
+    await this.#reopenAfterBackoff()
+    await this.#joinWithRetry()
+    this.#notifyChange()
+    this.updateMetadata({ announces })
   }
 
   /** Closes the gossip session and opens a new one after the name conflict backoff. */
-  async #stayAway(): Promise<void> {
-    this.#search.stop()
+  async #reopenAfterBackoff(): Promise<void> {
+    this.#joinLoop.stop()
     this.#gossip.close()
-    this.#updateWatch()
-    await new Promise<void>((resolve) => (this.#return = this.#options.clock.after(AWAY_MS, resolve)))
-    this.#name.forget()
-    this.#watch.forget()
-    this.#gossip = this.#listenTo(await this.#options.openGossip(this.#published))
-    this.#search = this.#newSearch()
+    this.#syncBfdSessions()
+    await new Promise<void>(
+      (resolve) => (this.#backoffTimer = this.#options.clock.after(NAME_CONFLICT_BACKOFF_MS, resolve)),
+    )
+    this.#nameConflicts.reset()
+    this.#detector.clearMembers()
+    this.#gossip = this.#subscribe(await this.#options.openGossip(this.#published))
+    this.#joinLoop = this.#createJoinLoop()
   }
 
-  #newSearch(): RingSearch {
-    const onPlaces = (places: readonly SocketAddress[]): void => this.#watch.lost.keepAt(places)
-    return new RingSearch({ ...this.#options, gossip: this.#gossip, onPlaces })
+  #createJoinLoop(): MemberlistJoinLoop {
+    const onDiscovered = (peers: readonly SocketAddress[]): void => this.#detector.lost.retainAddresses(peers)
+    return new MemberlistJoinLoop({ ...this.#options, gossip: this.#gossip, onDiscovered })
   }
 
-  #bearer(): Bearer {
+  #getSelf(): NodeNameHolder {
     const self = this.members().find(({ name }) => name === this.#options.node)
-    return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#own.announces }
+    return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#metadata.announces }
   }
 
   /**
    * Starts a join round for the missing speakers immediately. Call it after a change that may have made them reachable.
    */
-  seek(): void {
-    if (this.#state.phase === 'joined' && !this.#state.isLeaving) supervise('looking for speakers', this.#search.run())
+  joinMissing(): void {
+    if (this.#state.phase === 'joined' && !this.#state.isLeaving)
+      runInBackground('looking for speakers', this.#joinLoop.run())
   }
 
   /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
-  say(fields: Partial<Metadata>): void {
-    this.#own = { ...this.#own, ...fields }
-    const bytes = encodeMetadata(this.#own)
+  updateMetadata(fields: Partial<SpeakerMetadata>): void {
+    this.#metadata = { ...this.#metadata, ...fields }
+    const bytes = encodeSpeakerMetadata(this.#metadata)
     if (Buffer.compare(bytes, this.#published) === 0) return
     this.#published = bytes
     this.#gossip.setMeta(bytes)
-    this.#watch.said(this.#own)
-    this.#tell()
+    this.#detector.onLocalMetadata(this.#metadata)
+    this.#notifyChange()
   }
 
   /**
    * Publishes whether this node is drained. While `isHandingOver` is set, the node keeps replying as if it were not.
    */
-  sayDrain({ drained, isHandingOver }: DrainStep): void {
+  publishDrainStep({ drained, isHandingOver }: Layer2DrainStep): void {
     this.#isHandingOver = isHandingOver
-    this.say({ drained })
-    this.#tell()
+    this.updateMetadata({ drained })
+    this.#notifyChange()
   }
 
   /** Why this speaker stays out of the memberlist, or null if there is no node name conflict. */
-  get absence(): string | null {
+  get nameConflictReason(): string | null {
     if (!hasNameConflict(this.#state)) return null
     return `stays out of the ring: another machine is node "${this.#options.node}" as well`
   }
 
   /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
-  view(): RingView | null {
-    return hasJoined(this.#state) ? (this.#known.view ??= this.#newView()) : null
+  view(): MembershipView | null {
+    return hasJoined(this.#state) ? (this.#cache.view ??= this.#buildView()) : null
   }
 
-  #newView(): RingView {
+  #buildView(): MembershipView {
     // Use the metadata as it was published, because state that peers do not know must not affect the local election
     // either.
-    const metadata = decodeMetadata(this.#published)
-    const begins = metadata?.announces === false
+    const metadata = decodeSpeakerMetadata(this.#published)
+    const isStarting = metadata?.announces === false
     const drained = metadata?.drained === true && !this.#isHandingOver
-    const self = { name: this.#options.node, metadata: metadata && { ...metadata, announces: true, drained }, begins }
-    if (hasNameConflict(this.#state)) this.#roster.delete(self.name)
-    else this.#roster.set(self)
-    return this.#roster.view(this.gates)
+    const self = {
+      name: this.#options.node,
+      metadata: metadata && { ...metadata, announces: true, drained },
+      isStarting,
+    }
+    if (hasNameConflict(this.#state)) this.#index.delete(self.name)
+    else this.#index.set(self)
+    return this.#index.buildView(this.healthChecks)
   }
 
   members(): readonly MemberView[] {
@@ -302,26 +309,26 @@ export class Ring {
   }
 
   /** Returns the other live members, as of the most recent change. */
-  others(): readonly MemberView[] {
-    this.#known.others ??= [...this.#others.values()]
-    return this.#known.others
+  listLivePeers(): readonly MemberView[] {
+    this.#cache.listLivePeers ??= [...this.#others.values()]
+    return this.#cache.listLivePeers
   }
 
   /**
    * Returns the addresses of the expected speakers if this speaker reaches none of them, and otherwise an empty list.
    */
-  unreached(): readonly string[] {
-    return this.isAlone ? this.absent() : []
+  listUnreachable(): readonly string[] {
+    return this.isAlone ? this.listMissing() : []
   }
 
   /** Returns the discovered speaker addresses at which the memberlist has no member. */
-  absent(): readonly string[] {
-    return this.#state.phase === 'joined' ? this.#search.absent() : []
+  listMissing(): readonly string[] {
+    return this.#state.phase === 'joined' ? this.#joinLoop.listMissing() : []
   }
 
   /** Whether the missing speakers appear to use a different encryption key. */
-  get hearsOtherKey(): boolean {
-    return this.#search.hearsOtherKey
+  get hasKeyMismatch(): boolean {
+    return this.#joinLoop.hasKeyMismatch
   }
 
   /** Whether no other member is alive. */
@@ -330,8 +337,8 @@ export class Ring {
   }
 
   /** Returns the state of the BFD session with a member, as named in RFC 5880, or null if there is no session. */
-  watchOf(name: string): string | null {
-    return this.#watch.watches?.stateOf(name) ?? null
+  getBfdState(name: string): string | null {
+    return this.#detector.sessions?.getState(name) ?? null
   }
 
   /**
@@ -339,9 +346,9 @@ export class Ring {
    * addresses, so they are looked up in the kernel's neighbor table.
    */
   hasMac(mac: string): boolean {
-    const { macOf } = this.#options
+    const { lookUpMac } = this.#options
     return this.members().some(
-      ({ meta, address }) => decodeMetadata(meta)?.macs.includes(mac) ?? macOf(address) === mac,
+      ({ meta, address }) => decodeSpeakerMetadata(meta)?.macs.includes(mac) ?? lookUpMac(address) === mac,
     )
   }
 
@@ -351,31 +358,32 @@ export class Ring {
    */
   async resync(): Promise<void> {
     if (!hasJoined(this.#state) || this.isAlone) return
-    const heard = await within(this.#options.clock, RESYNC_MS, this.#gossip.resync())
-    if (heard !== true) this.#options.log.warn('no other speaker answers; going on with the members known before', {})
+    const isSynced = await withTimeout(this.#options.clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
+    if (isSynced !== true)
+      this.#options.log.warn('no other speaker answers; going on with the members known before', {})
   }
 
   /**
    * Leaves the memberlist. Resolves when the peers have had time to take over `serviceCount` Services, during which
    * this node should keep replying.
    */
-  async leave(services: number): Promise<void> {
+  async leave(serviceCount: number): Promise<void> {
     this.#dispatch({ type: 'leave' })
-    this.#search.stop()
+    this.#joinLoop.stop()
     const view = this.view()
-    this.#watch.close()
+    this.#detector.close()
     if (hasNameConflict(this.#state)) return // Peers would apply the leave message to the other machine with this name.
-    await this.#gossip.leave(LEAVE_MS)
+    await this.#gossip.leave(LEAVE_TIMEOUT_MS)
     if (!view || view.speakers.size < 2) return
-    const forAllMs = Math.min(HANDOVER_MS + services * HANDOVER_MS_PER_SERVICE, LONGEST_HANDOVER_MS)
-    await sleep(this.#options.clock, services > 0 ? forAllMs : 0)
+    const handoverMs = Math.min(BASE_HANDOVER_MS + serviceCount * HANDOVER_MS_PER_SERVICE, MAX_HANDOVER_MS)
+    await sleep(this.#options.clock, serviceCount > 0 ? handoverMs : 0)
   }
 
   close(): void {
     this.#dispatch({ type: 'leave' })
-    this.#return?.cancel()
-    this.#search.stop()
-    this.#watch.close()
+    this.#backoffTimer?.cancel()
+    this.#joinLoop.stop()
+    this.#detector.close()
     this.#gossip.close()
   }
 
@@ -383,56 +391,58 @@ export class Ring {
    * Called after refuting a `dead` message about this node. It triggers a re-announcement, because neighbor caches may
    * point to the node that took over.
    */
-  #accused(from: string): void {
-    this.#said.accused(from)
+  #onDeathRefuted(from: string): void {
+    this.#eventLog.logRefutation(from)
     if (!this.#state.isLeaving) this.#options.onRefuted()
   }
 
   /** Handles a gossip update about a member. */
-  #heard(member: MemberView): void {
+  #onMemberUpdate(member: MemberView): void {
     const { name, state, meta } = member
-    this.#tell()
-    if (name !== this.#options.node) this.#note(member)
-    this.#watch.heard(member)
+    this.#notifyChange()
+    if (name !== this.#options.node) this.#indexPeer(member)
+    this.#detector.onMemberUpdate(member)
     if (state === 'dead') this.#dead.add(name)
     // The last peer is gone, so this node may be the partitioned one.
-    if (state === 'dead' && this.unreached().length > 0) this.seek()
-    const [oldest] = this.#dead.size > MOST_DEAD ? this.#dead : []
+    if (state === 'dead' && this.listUnreachable().length > 0) this.joinMissing()
+    const [oldest] = this.#dead.size > MAX_DEAD_MEMBERS ? this.#dead : []
     if (oldest !== undefined) this.#dead.delete(oldest)
     // A member that returns from a partition has declared this node dead too. A restarted speaker, in contrast, has
     // announced nothing.
-    const isBack = state === 'alive' && this.#dead.delete(name) && decodeMetadata(meta)?.announces !== false
-    if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#state.isLeaving || this.#options.onRefuted())
+    const isPartitionHealed =
+      state === 'alive' && this.#dead.delete(name) && decodeSpeakerMetadata(meta)?.announces !== false
+    if (isPartitionHealed)
+      this.#options.clock.after(REANNOUNCE_DELAY_MS, () => this.#state.isLeaving || this.#options.onRefuted())
   }
 
-  #note(member: MemberView): void {
+  #indexPeer(member: MemberView): void {
     const { name, meta } = member
-    this.#said.heard(member)
-    if (isLive(member)) {
+    this.#eventLog.logMemberUpdate(member)
+    if (isLiveMember(member)) {
       this.#others.set(name, member)
-      this.#roster.set({ name, metadata: decodeMetadata(meta) })
-    } else if (this.#others.delete(name)) this.#roster.delete(name)
+      this.#index.set({ name, metadata: decodeSpeakerMetadata(meta) })
+    } else if (this.#others.delete(name)) this.#index.delete(name)
   }
 
   /**
    * Invalidates the cached view and notifies the listeners, once for all changes in the current event loop iteration.
    */
-  #tell(): void {
-    this.#known = {}
-    if (this.#changed) return
-    this.#changed = true
+  #notifyChange(): void {
+    this.#cache = {}
+    if (this.#isNotifyScheduled) return
+    this.#isNotifyScheduled = true
     queueMicrotask(() => {
-      this.#changed = false
+      this.#isNotifyScheduled = false
       if (this.#state.isLeaving) return
-      if (!hasNameConflict(this.#state) && (this.#own.announces || !this.isAlone))
-        supervise('joining the ring', this.#appear())
-      this.#updateWatch()
+      if (!hasNameConflict(this.#state) && (this.#metadata.announces || !this.isAlone))
+        runInBackground('joining the ring', this.#broadcastAlive())
+      this.#syncBfdSessions()
       for (const listener of this.#listeners) listener()
     })
   }
 
-  #updateWatch(): void {
-    if (hasNameConflict(this.#state)) this.#watch.watches?.set([])
-    else this.#watch.update()
+  #syncBfdSessions(): void {
+    if (hasNameConflict(this.#state)) this.#detector.sessions?.set([])
+    else this.#detector.syncSessions()
   }
 }

@@ -5,7 +5,7 @@
  * A single packet is no proof. Its sender may be about to notice that it has lost its own carrier, or may have learned a moment
  * earlier that the address follows a Pod. A node that yielded then would leave all its addresses without an owner.
  */
-import { ROUND_INTERVAL_MS } from '../../../l2/burst.ts'
+import { ANNOUNCE_INTERVAL_MS } from '../../../l2/burst.ts'
 
 /**
  * Minimum duration of a conflict that proves a takeover. The third of the five gratuitous ARP rounds comes later than
@@ -16,7 +16,7 @@ const MIN_CONFLICT_MS = 2000
  * Maximum gap between packets of one announcement, which allows for one lost round. A later packet belongs to a new
  * announcement.
  */
-const MAX_SILENCE_MS = 2.5 * ROUND_INTERVAL_MS
+const MAX_GAP_MS = 2.5 * ANNOUNCE_INTERVAL_MS
 
 export class TakeoverDetector {
   readonly #isAnnounced: (ip: string) => boolean
@@ -33,7 +33,7 @@ export class TakeoverDetector {
    */
   recordConflict(ip: string, nowMs: number): boolean {
     const conflict = this.#conflict
-    if (!conflict || nowMs - conflict.lastMs > MAX_SILENCE_MS || !this.#isAnnounced(conflict.ip)) {
+    if (!conflict || nowMs - conflict.lastMs > MAX_GAP_MS || !this.#isAnnounced(conflict.ip)) {
       this.#conflict = { ip, firstMs: nowMs, lastMs: nowMs }
       return false
     }

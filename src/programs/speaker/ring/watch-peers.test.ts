@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { watchPeers } from './watch-peers.ts'
+import { selectBfdMeshPeers } from './watch-peers.ts'
 
-const nodes = (count: number): string[] => Array.from({ length: count }, (_, i) => `node${i}`)
+const buildNodeNames = (count: number): string[] => Array.from({ length: count }, (_, i) => `node${i}`)
 
-const hexOf = (name: string): string => hash('sha256', name)
+const hashName = (name: string): string => hash('sha256', name)
 
 const SIZES: [string, number, number][] = [
   ['selectBfdMeshPeers returns no peer for a single member', 1, 0],
@@ -18,7 +18,7 @@ const SIZES: [string, number, number][] = [
 ]
 for (const [name, members, expected] of SIZES) {
   test(name, () => {
-    const peers = watchPeers('node0', nodes(members))
+    const peers = selectBfdMeshPeers('node0', buildNodeNames(members))
     assert.equal(peers.length, expected)
     assert.equal(new Set(peers).size, expected)
     assert.ok(!peers.includes('node0'))
@@ -28,23 +28,23 @@ for (const [name, members, expected] of SIZES) {
 test('selectBfdMeshPeers orders peers by the SHA-256 of their names', () => {
   // printf %s NAME | sha256sum: n2 0480…, n1 676b…, n3 8721…, n4 8845…
   const members = ['n1', 'n2', 'n3', 'n4']
-  assert.deepEqual(watchPeers('n1', members), ['n3', 'n4', 'n2'])
+  assert.deepEqual(selectBfdMeshPeers('n1', members), ['n3', 'n4', 'n2'])
 })
 
 test('selectBfdMeshPeers returns the 3 successors and 3 predecessors on the hash ring of 33 members', () => {
-  const members = nodes(33)
-  const ring = members.toSorted((a, b) => (hexOf(a) < hexOf(b) ? -1 : 1))
-  const at = ring.indexOf('node5')
-  const around = [1, 2, 3, -3, -2, -1].map((by) => ring.at((at + by) % 33))
-  assert.deepEqual(watchPeers('node5', members), around)
+  const members = buildNodeNames(33)
+  const hashRing = members.toSorted((a, b) => (hashName(a) < hashName(b) ? -1 : 1))
+  const at = hashRing.indexOf('node5')
+  const neighbors = [1, 2, 3, -3, -2, -1].map((offset) => hashRing.at((at + offset) % 33))
+  assert.deepEqual(selectBfdMeshPeers('node5', members), neighbors)
 })
 
 test('selectBfdMeshPeers gives the same result with duplicate members or without the local node', () => {
-  const members = nodes(40)
-  const expected = watchPeers('node7', members)
-  assert.deepEqual(watchPeers('node7', [...members, ...members]), expected)
+  const members = buildNodeNames(40)
+  const expected = selectBfdMeshPeers('node7', members)
+  assert.deepEqual(selectBfdMeshPeers('node7', [...members, ...members]), expected)
   assert.deepEqual(
-    watchPeers(
+    selectBfdMeshPeers(
       'node7',
       members.filter((name) => name !== 'node7'),
     ),
@@ -58,13 +58,16 @@ test('selectBfdMeshPeers is symmetric, regardless of the order of the members', 
     maxLength: 60,
   })
   fc.assert(
-    fc.property(names, fc.integer(), (members, turn) => {
-      const rotated = [...members.slice(turn % members.length), ...members.slice(0, turn % members.length)]
+    fc.property(names, fc.integer(), (members, rotation) => {
+      const rotated = [...members.slice(rotation % members.length), ...members.slice(0, rotation % members.length)]
       const [self = ''] = members
-      for (const peer of watchPeers(self, members)) assert.ok(watchPeers(peer, rotated).includes(self))
+      for (const peer of selectBfdMeshPeers(self, members)) assert.ok(selectBfdMeshPeers(peer, rotated).includes(self))
       for (const other of members) {
         if (other === self) continue
-        assert.equal(watchPeers(self, members).includes(other), watchPeers(other, rotated).includes(self))
+        assert.equal(
+          selectBfdMeshPeers(self, members).includes(other),
+          selectBfdMeshPeers(other, rotated).includes(self),
+        )
       }
     }),
     { numRuns: 30 },

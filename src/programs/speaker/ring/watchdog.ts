@@ -4,7 +4,7 @@
  * hangs, which would prevent a failover. So they stop unless they receive regular heartbeats from the event loop.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import type { Ring } from './ring.ts'
+import type { SpeakerList } from './ring.ts'
 
 const HEARTBEAT_INTERVAL_MS = 500
 /** Long work yields every 20 ms, so a healthy process stays far below this timeout, even with a tenth of a CPU. */
@@ -15,7 +15,7 @@ const WATCHDOG_TIMEOUT_MS = 2500
  * The timeout is 0, which disables the watchdog, while no peer speaker is alive that could take over.
  */
 export function startWatchdog(
-  speakerList: Pick<Ring, 'isAlone' | 'onChange'>,
+  speakerList: Pick<SpeakerList, 'isAlone' | 'onChange'>,
   clock: Clock,
   sendHeartbeat: (timeoutMs: number) => void,
 ): Timer {

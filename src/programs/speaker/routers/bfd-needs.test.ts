@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { peer } from '../../../../test/plan/sample-world.ts'
+import { buildPeer } from '../../../../test/plan/sample-world.ts'
 import { buildLink } from '../../../../test/sim/link-builder.ts'
 import { SimLinks } from '../../../../test/sim/wire.ts'
-import type { BfdNeed } from '../../../bfd/sessions.ts'
+import type { BfdSessionConfig } from '../../../bfd/sessions.ts'
 import { type Ip, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { BfdProfile } from '../../../model/bfd-profile.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { bfdNeed, type Near } from './bfd-needs.ts'
+import { type BfdPathState, buildBfdSessionConfig } from './bfd-needs.ts'
 
-const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const PROFILE: BfdProfile = {
   name: 'fast',
   transmitMs: null,
@@ -30,17 +30,21 @@ const ETH0 = buildLink({
 })
 const RED: Link = { ...ETH0, index: 7, name: 'red', linkLocal: null, addresses: [] }
 const IN_RED: Link = { ...ETH0, index: 8, name: 'eth8', hasMaster: true, master: 7 }
-const need = (fields: Partial<Peer> = {}, near: Partial<Near> = {}, profile: Partial<BfdProfile> = {}) => {
-  const tor = peer('tor', ['n1'], fields)
-  const { links = [ETH0] } = near
+const buildConfig = (
+  fields: Partial<Peer> = {},
+  path: Partial<BfdPathState> = {},
+  profile: Partial<BfdProfile> = {},
+) => {
+  const tor = buildPeer('tor', ['n1'], fields)
+  const { links = [ETH0] } = path
   const route = tor.address && new SimLinks(links).lookUpRoute({ to: tor.address, from: null, device: tor.vrf })
-  return bfdNeed(tor, { ...PROFILE, ...profile }, { links, route, neighbour: null, live: null, ...near })
+  return buildBfdSessionConfig(tor, { ...PROFILE, ...profile }, { links, route, neighbour: null, live: null, ...path })
 }
-const place = (found: BfdNeed | null) =>
+const formatEndpoints = (found: BfdSessionConfig | null) =>
   found && [found.address, found.local, found.link ?? '-', found.device ?? '-'].join(' ')
 
 test("buildBfdSessionConfig uses FRR's defaults for unset profile fields", () => {
-  assert.deepEqual(need()?.timers, {
+  assert.deepEqual(buildConfig()?.timers, {
     transmitMs: 300,
     receiveMs: 300,
     detectMult: 3,
@@ -48,14 +52,14 @@ test("buildBfdSessionConfig uses FRR's defaults for unset profile fields", () =>
     passive: false,
     minTtl: 254,
   })
-  assert.equal(need({}, {}, { echoMode: true })?.timers.echoMs, 50)
+  assert.equal(buildConfig({}, {}, { echoMode: true })?.timers.echoMs, 50)
 })
 
 const UNNUMBERED = { address: null, interface: 'eth0' }
-const heard = { neighbour: 'fe80::1' }
-const OFF_LINK = { address: ip('198.51.100.1') }
+const discovered = { neighbour: 'fe80::1' }
+const OFF_LINK = { address: mustParseIp('198.51.100.1') }
 const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
-const PLACES: readonly (readonly [string, Partial<Peer>, Partial<Near>, string | null])[] = [
+const ENDPOINT_CASES: readonly (readonly [string, Partial<Peer>, Partial<BfdPathState>, string | null])[] = [
   ['uses single-hop BFD for a directly connected peer', {}, {}, '192.168.1.1 192.168.1.10 eth0 -'],
   ['uses multihop BFD if ebgpMultiHop is set', { ebgpMultiHop: true }, {}, '192.168.1.1 0.0.0.0 - -'],
   ['uses multihop BFD for a peer that is not on a local link', OFF_LINK, {}, '198.51.100.1 0.0.0.0 - -'],
@@ -73,12 +77,12 @@ const PLACES: readonly (readonly [string, Partial<Peer>, Partial<Near>, string |
   ],
   [
     'uses sourceAddress as the local address',
-    { ...OFF_LINK, sourceAddress: ip('192.168.1.10') },
+    { ...OFF_LINK, sourceAddress: mustParseIp('192.168.1.10') },
     {},
     '198.51.100.1 192.168.1.10 - -',
   ],
-  ['returns null if sourceAddress is not a local address', { sourceAddress: ip('192.168.1.99') }, {}, null],
-  ['uses link-local addresses for an unnumbered peer', UNNUMBERED, heard, 'fe80::1 fe80::5 eth0 -'],
+  ['returns null if sourceAddress is not a local address', { sourceAddress: mustParseIp('192.168.1.99') }, {}, null],
+  ['uses link-local addresses for an unnumbered peer', UNNUMBERED, discovered, 'fe80::1 fe80::5 eth0 -'],
   ['returns null for an unnumbered peer whose router is not discovered', UNNUMBERED, {}, null],
   [
     "uses the VRF's link for a peer in a VRF",
@@ -87,24 +91,24 @@ const PLACES: readonly (readonly [string, Partial<Peer>, Partial<Near>, string |
     '192.168.1.1 192.168.1.10 eth8 red',
   ],
 ]
-for (const [name, fields, near, expected] of PLACES) {
-  test(`buildBfdSessionConfig ${name}`, () => assert.equal(place(need(fields, near)), expected))
+for (const [name, fields, path, expected] of ENDPOINT_CASES) {
+  test(`buildBfdSessionConfig ${name}`, () => assert.equal(formatEndpoints(buildConfig(fields, path)), expected))
 }
 
-const LOST: readonly (readonly [string, Partial<Peer>, Partial<Near>, Partial<Peer>, boolean])[] = [
+const CHANGE_CASES: readonly (readonly [string, Partial<Peer>, Partial<BfdPathState>, Partial<Peer>, boolean])[] = [
   ['its link disappears', {}, { links: [] }, {}, true],
-  ['the unnumbered router stops advertising', UNNUMBERED, { ...heard, neighbour: null }, UNNUMBERED, true],
+  ['the unnumbered router stops advertising', UNNUMBERED, { ...discovered, neighbour: null }, UNNUMBERED, true],
   ['the peer address changes', {}, { links: [] }, OFF_LINK, false],
   ['ebgpMultiHop is set', {}, {}, { ebgpMultiHop: true }, false],
-  ['sourceAddress changes', {}, {}, { sourceAddress: ip('192.168.1.99') }, false],
+  ['sourceAddress changes', {}, {}, { sourceAddress: mustParseIp('192.168.1.99') }, false],
   ['a VRF is set', {}, {}, { vrf: 'red' }, false],
 ]
-for (const [name, before, near, after, stays] of LOST) {
+for (const [name, before, path, after, stays] of CHANGE_CASES) {
   test(`a BFD session that is Up ${stays ? 'keeps its endpoints' : 'ends'} when ${name}`, () => {
-    const live = need(before, heard)
+    const live = buildConfig(before, discovered)
     assert.ok(live)
-    const now = need(after, { ...near, live }, { transmitMs: 50 })
-    assert.equal(place(now) === place(live), stays)
+    const now = buildConfig(after, { ...path, live }, { transmitMs: 50 })
+    assert.equal(formatEndpoints(now) === formatEndpoints(live), stays)
     if (stays) assert.equal(now?.timers.transmitMs, 50)
   })
 }

@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PEERS, READINGS } from '../../../../test/speaker/peers-sample.ts'
-import { encode } from '../../../bgp/codec/codec.ts'
-import { INITIAL_DIALECT, type Update } from '../../../bgp/codec/message.ts'
+import { SAMPLE_PEER_STATS, SAMPLE_PEERS } from '../../../../test/speaker/peers-sample.ts'
+import { encodeBgpMessage } from '../../../bgp/codec/codec.ts'
+import { INITIAL_CODEC_OPTIONS, type UpdateMessage } from '../../../bgp/codec/message.ts'
 import { createLog, type Log } from '../../../lib/log.ts'
 import { parseCidr } from '../../../lib/prefix.ts'
-import { fieldsOf } from '../../../lib/unchecked.ts'
-import { BgpDebug } from './bgp-debug.ts'
+import { asRecord } from '../../../lib/unchecked.ts'
+import { BgpDebugLog } from './bgp-debug.ts'
 
 type Line = Readonly<Record<string, unknown>>
 
-function debug(readings = READINGS): { bgp: BgpDebug; lines: Line[] } {
+function createDebugLog(peerStats = SAMPLE_PEER_STATS): { bgp: BgpDebugLog; lines: Line[] } {
   const lines: Line[] = []
   const log: Log = createLog('info', (line) => {
     const { ts: _, level: _level, ...rest }: Line = JSON.parse(line)
     lines.push(rest)
   })
-  return { bgp: new BgpDebug(log, readings), lines }
+  return { bgp: new BgpDebugLog(log, peerStats), lines }
 }
 
 const KEEPALIVE = { type: 'keepalive' } as const
 
-const PLACES: readonly (readonly [string, readonly string[]])[] = [
+const NEIGHBOR_CASES: readonly (readonly [string, readonly string[]])[] = [
   ['10.0.0.1', ['tor-a']],
   ['fd00::2', ['tor-b']],
   ['eth1', ['uplink']],
@@ -30,21 +30,21 @@ const PLACES: readonly (readonly [string, readonly string[]])[] = [
   ['10.0.0.10', []],
   ['', []],
 ]
-for (const [neighbour, expected] of PLACES) {
+for (const [neighbour, expected] of NEIGHBOR_CASES) {
   test(`BgpDebugLog selects the peers that match the neighbor ${JSON.stringify(neighbour)}`, () =>
-    assert.deepEqual(debug().bgp.debugBgp(neighbour, true), expected))
+    assert.deepEqual(createDebugLog().bgp.debugBgp(neighbour, true), expected))
 }
 
 test('BgpDebugLog matches a link-local neighbor with and without its zone', () => {
-  const [tor] = PEERS
-  const near = { ...(tor ?? assert.fail()), name: 'uplink', to: { address: 'fe80::1%eth1', port: 179 } }
-  const { bgp } = debug({ ...READINGS, peers: () => [near] })
+  const [tor] = SAMPLE_PEERS
+  const unnumbered = { ...(tor ?? assert.fail()), name: 'uplink', to: { address: 'fe80::1%eth1', port: 179 } }
+  const { bgp } = createDebugLog({ ...SAMPLE_PEER_STATS, peers: () => [unnumbered] })
   assert.deepEqual(bgp.debugBgp('fe80::1', true), ['uplink'])
   assert.deepEqual(bgp.debugBgp('fe80::1%eth1', true), ['uplink'])
 })
 
 test("BgpDebugLog logs only the selected peer's messages until debugging is turned off", () => {
-  const { bgp, lines } = debug()
+  const { bgp, lines } = createDebugLog()
   bgp.message('tor-a', 'sent', KEEPALIVE)
   bgp.debugBgp('10.0.0.1', true)
   bgp.message('tor-a', 'received', KEEPALIVE)
@@ -59,14 +59,16 @@ test("BgpDebugLog logs only the selected peer's messages until debugging is turn
 })
 
 /** Logs one message of peer tor-a and returns the `details` of its log line. */
-function said(...[direction, message]: Parameters<BgpDebug['message']> extends [string, ...infer R] ? R : never): Line {
-  const { bgp, lines } = debug()
+function logMessage(
+  ...[direction, message]: Parameters<BgpDebugLog['message']> extends [string, ...infer R] ? R : never
+): Line {
+  const { bgp, lines } = createDebugLog()
   bgp.debugBgp('tor-a', true)
   bgp.message('tor-a', direction, message)
-  return fieldsOf(lines[1]?.['details'])
+  return asRecord(lines[1]?.['details'])
 }
 
-function update(prefixes: number): Update {
+function makeUpdate(prefixes: number): UpdateMessage {
   const all = Array.from({ length: prefixes }, (_, at) => parseCidr(`10.0.${at}.0/24`) ?? assert.fail())
   const attributes = {
     origin: 'igp',
@@ -75,7 +77,7 @@ function update(prefixes: number): Update {
   } as const
   const nextHops = [{ family: 'ipv4', bits: 0x0a00_0001n }] as const
   const reach = [{ family: 'ipv4', nextHops, prefixes: all } as const]
-  return { type: 'update', reach, unreach: [], attributes, endOfRib: null, flaw: null }
+  return { type: 'update', reach, unreach: [], attributes, endOfRib: null, updateError: null }
 }
 
 test('BgpDebugLog decodes and logs a sent UPDATE', () => {
@@ -87,27 +89,35 @@ test('BgpDebugLog decodes and logs a sent UPDATE', () => {
     origin: 'igp',
     communities: ['graceful-shutdown'],
   }
-  const modern = { ...INITIAL_DIALECT, fourOctetAs: true }
-  assert.deepEqual(said('sent', encode(update(1), modern)), expected)
-  assert.deepEqual(said('sent', encode(update(1), INITIAL_DIALECT)), expected, 'with 2-octet AS numbers')
+  const modern = { ...INITIAL_CODEC_OPTIONS, fourOctetAs: true }
+  assert.deepEqual(logMessage('sent', encodeBgpMessage(makeUpdate(1), modern)), expected)
+  assert.deepEqual(
+    logMessage('sent', encodeBgpMessage(makeUpdate(1), INITIAL_CODEC_OPTIONS)),
+    expected,
+    'with 2-octet AS numbers',
+  )
 })
 
 test('BgpDebugLog lists the first 20 prefixes of a large UPDATE and counts the rest', () => {
-  const { announced, announcedMore } = said('received', update(100))
+  const { announced, announcedMore } = logMessage('received', makeUpdate(100))
   assert.ok(Array.isArray(announced))
   assert.deepEqual([announced.length, announcedMore], [20, 80])
 })
 
-const OTHERS: readonly (readonly [string, Parameters<BgpDebug['message']>[2], Line])[] = [
+const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message']>[2], Line])[] = [
   [
     'a withdrawal',
-    { ...update(0), reach: [], unreach: [{ family: 'ipv4', prefixes: [parseCidr('10.0.0.0/24') ?? assert.fail()] }] },
+    {
+      ...makeUpdate(0),
+      reach: [],
+      unreach: [{ family: 'ipv4', prefixes: [parseCidr('10.0.0.0/24') ?? assert.fail()] }],
+    },
     { type: 'update', withdrawn: ['10.0.0.0/24'] },
   ],
-  ['an End-of-RIB marker', { ...update(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
+  ['an End-of-RIB marker', { ...makeUpdate(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
   [
     'the attribute error of an UPDATE',
-    { ...update(0), reach: [], flaw: { treatment: 'attributeDiscard', why: 'odd' } },
+    { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', why: 'odd' } },
     { type: 'update', flaw: 'odd' },
   ],
   [
@@ -127,8 +137,8 @@ const OTHERS: readonly (readonly [string, Parameters<BgpDebug['message']>[2], Li
   ],
   ['undecodable bytes as a malformed message', new Uint8Array(3), { type: 'malformed', why: 'a message of 3 bytes' }],
 ]
-for (const [name, message, expected] of OTHERS) {
-  test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(said('received', message), expected))
+for (const [name, message, expected] of MESSAGE_CASES) {
+  test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(logMessage('received', message), expected))
 }
 
 test('BgpDebugLog logs the fields and capabilities of an OPEN', () => {
@@ -140,5 +150,5 @@ test('BgpDebugLog logs the fields and capabilities of an OPEN', () => {
     capabilities: [{ type: 'routeRefresh' }],
   } as const
   const expected = { type: 'open', asn: 64_500, holdSeconds: 90, routerId: '10.0.0.1', capabilities: ['route refresh'] }
-  assert.deepEqual(said('received', open), expected)
+  assert.deepEqual(logMessage('received', open), expected)
 })

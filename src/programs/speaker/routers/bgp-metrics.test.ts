@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BFD, PEERS, READINGS } from '../../../../test/speaker/peers-sample.ts'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
-import { Metrics } from '../../../lib/metrics.ts'
+import { SAMPLE_BFD_SESSION, SAMPLE_PEER_STATS, SAMPLE_PEERS } from '../../../../test/speaker/peers-sample.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
+import { MetricRegistry } from '../../../lib/metrics.ts'
 import { registerPeerMetrics } from './bgp-metrics.ts'
-import type { PeerReadings } from './peers-readings.ts'
+import type { BgpPeerStats } from './peers-readings.ts'
 
-function scrape(readings: Partial<PeerReadings> = {}): string[] {
-  const metrics = new Metrics()
-  registerPeerMetrics(metrics, { ...READINGS, ...readings })
+function scrape(peerStats: Partial<BgpPeerStats> = {}): string[] {
+  const metrics = new MetricRegistry()
+  registerPeerMetrics(metrics, { ...SAMPLE_PEER_STATS, ...peerStats })
   return metrics
     .render()
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'))
 }
 
-const unknown = () => undefined
+const findNoPeer = () => undefined
 
 /** The first peer of the fixture. Fails the tests if the fixture has none. */
-const tor: PeerView = PEERS[0] ?? assert.fail()
+const tor: BgpPeerStatus = SAMPLE_PEERS[0] ?? assert.fail()
 
 test('BGP metrics label an IPv4 peer, an IPv6 peer in a VRF and an unnumbered peer', () => {
   assert.deepEqual(
@@ -63,7 +63,7 @@ test('BGP metrics export every counter and gauge of a session', () => {
 })
 
 test('BGP metrics report no announced prefixes while a session is down', () => {
-  const down: PeerView = { ...tor, session: { ...tor.session, state: 'OpenSent' } }
+  const down: BgpPeerStatus = { ...tor, session: { ...tor.session, state: 'OpenSent' } }
   const lines = scrape({ peers: () => [down] })
   assert.ok(lines.includes('metallb_bgp_announced_prefixes_total{peer="10.0.0.1:179"} 0'))
 })
@@ -84,13 +84,16 @@ test('BFD metrics label a peer by its address without a port', () => {
 })
 
 test('BFD metrics label an unnumbered peer by its interface and report a Down session as 0', () => {
-  const session = { ...BFD, names: ['uplink'], address: 'fe80::1', link: 'eth1', state: 'Down' as const }
+  const session = { ...SAMPLE_BFD_SESSION, names: ['uplink'], address: 'fe80::1', link: 'eth1', state: 'Down' as const }
   assert.ok(scrape({ bfd: () => [session] }).includes('metallb_bfd_session_up{peer="eth1"} 0'))
 })
 
 test('BGP and BFD metrics merge sessions with equal labels: counters are summed, and session_up requires both', () => {
-  const twin: PeerView = { ...tor, name: 'twin', session: { ...tor.session, state: 'Idle' } }
-  const lines = scrape({ peers: () => [tor, twin], bfd: () => [BFD, { ...BFD, state: 'Down' }] })
+  const twin: BgpPeerStatus = { ...tor, name: 'twin', session: { ...tor.session, state: 'Idle' } }
+  const lines = scrape({
+    peers: () => [tor, twin],
+    bfd: () => [SAMPLE_BFD_SESSION, { ...SAMPLE_BFD_SESSION, state: 'Down' }],
+  })
   const names = lines.map((line) => line.split(' ')[0])
   assert.equal(new Set(names).size, names.length)
   for (const line of [
@@ -103,30 +106,34 @@ test('BGP and BFD metrics merge sessions with equal labels: counters are summed,
   }
 })
 
-const bgpOf = (view: PeerView) => scrape({ peers: () => [view] }).filter((line) => line.includes('bgp_'))
+const scrapeBgp = (view: BgpPeerStatus) => scrape({ peers: () => [view] }).filter((line) => line.includes('bgp_'))
 
 test('BGP metrics omit a peer whose sourceAddress the node never had, but include it if the address was lost', () => {
   const withheld = { reason: 'sourceAddressMissing', message: '' } as const
   const session = { ...tor.session, state: 'Idle' as const }
-  const never: PeerView = { ...tor, withheld, session: { ...session, counters: { ...session.counters, ups: 0 } } }
-  assert.deepEqual(bgpOf(never), [])
-  assert.ok(bgpOf({ ...tor, withheld, session }).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
-  const waits: PeerView = { ...never, withheld: { reason: 'waitsForBfd', message: '' } }
-  assert.ok(bgpOf(waits).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
+  const neverUp: BgpPeerStatus = {
+    ...tor,
+    withheld,
+    session: { ...session, counters: { ...session.counters, ups: 0 } },
+  }
+  assert.deepEqual(scrapeBgp(neverUp), [])
+  assert.ok(scrapeBgp({ ...tor, withheld, session }).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
+  const waitingForBfd: BgpPeerStatus = { ...neverUp, withheld: { reason: 'waitsForBfd', message: '' } }
+  assert.ok(scrapeBgp(waitingForBfd).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
 })
 
 test('BGP metrics drop the series of a removed peer', () => {
-  let peers = PEERS
-  const metrics = new Metrics()
-  registerPeerMetrics(metrics, { ...READINGS, peers: () => peers, bfd: () => [] })
+  let peers = SAMPLE_PEERS
+  const metrics = new MetricRegistry()
+  registerPeerMetrics(metrics, { ...SAMPLE_PEER_STATS, peers: () => peers, bfd: () => [] })
   assert.match(metrics.render(), /10\.0\.0\.1/)
-  peers = PEERS.slice(1)
+  peers = SAMPLE_PEERS.slice(1)
   assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
 })
 
 test('BGP metrics label the session of a deleted BGPPeer by its dialed address, or else by its name', () => {
   assert.deepEqual(
-    scrape({ configured: unknown }).filter((line) => line.includes('bgp_session_up{')),
+    scrape({ configured: findNoPeer }).filter((line) => line.includes('bgp_session_up{')),
     [
       'metallb_bgp_session_up{peer="10.0.0.1:179"} 1',
       'metallb_bgp_session_up{peer="fd00::2:1790"} 0',

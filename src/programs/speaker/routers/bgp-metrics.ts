@@ -3,54 +3,61 @@
  * Metrics of the BGP and BFD sessions with BGP peers, with MetalLB's names where it has one. BFD sessions between
  * speakers are not included.
  */
-import type { BfdView } from '../../../bfd/sessions.ts'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
-import type { Counters, MessageCounts } from '../../../bgp/view.ts'
+import type { BfdSessionStatus } from '../../../bfd/sessions.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
+import type { BgpMessageCounts, BgpSessionCounts } from '../../../bgp/view.ts'
 import { formatIp } from '../../../lib/ip.ts'
-import type { Sample } from '../../../lib/metric.ts'
-import type { Metrics } from '../../../lib/metrics.ts'
-import { type ConfiguredPeer, isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
+import type { MetricSample } from '../../../lib/metric.ts'
+import type { MetricRegistry } from '../../../lib/metrics.ts'
+import {
+  type BgpPeerDisplayConfig,
+  type BgpPeerStats,
+  isEstablished,
+  selectRepresentativeSessions,
+} from './peers-readings.ts'
 
 const PEER_LABELS = ['peer', 'vrf'] as const
-type PeerSample = Sample<(typeof PEER_LABELS)[number]>
+type PeerSample = MetricSample<(typeof PEER_LABELS)[number]>
 
 /** A metric's name, help text and value accessor. */
-type Read<From> = readonly [name: string, help: string, value: (from: From) => number]
+type MetricDefinition<From> = readonly [name: string, help: string, value: (from: From) => number]
 
 /**
  * Registers the Prometheus metrics of the BGP and BFD sessions. All are read at scrape time, so that a peer's series
  * disappear with it.
  */
-export function registerPeerMetrics(metrics: Metrics, { peers, configured, bfd }: PeerReadings): void {
-  const ofBgp = (value: (view: PeerView) => number, merge = sum, from = peers()): Iterable<PeerSample> => {
-    const views = Iterator.from(from).filter(isMeantForUs)
-    const samples = views.map((view): PeerSample => [bgpLabels(view, configured(view.name)), value(view)])
-    return merged(samples, merge)
+export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured, bfd }: BgpPeerStats): void {
+  const collectBgp = (value: (view: BgpPeerStatus) => number, merge = sum, from = peers()): Iterable<PeerSample> => {
+    const views = Iterator.from(from).filter(appliesToThisNode)
+    const samples = views.map((view): PeerSample => [buildBgpLabels(view, configured(view.name)), value(view)])
+    return mergeSamples(samples, merge)
   }
-  const ofBfd = (value: (session: BfdView) => number, merge = sum): Iterable<PeerSample> => {
+  const collectBfd = (value: (session: BfdSessionStatus) => number, merge = sum): Iterable<PeerSample> => {
     const samples = Iterator.from(bfd()).map((session): PeerSample => {
-      return [bfdLabels(session, configured(session.names[0] ?? '')), value(session)]
+      return [buildBfdLabels(session, configured(session.names[0] ?? '')), value(session)]
     })
-    return merged(samples, merge)
+    return mergeSamples(samples, merge)
   }
   metrics
     .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
-    .readFrom(() => ofBgp((view) => Number(isEstablished(view)), Math.min, perBgpPeer(peers())))
+    .setCollector(() =>
+      collectBgp((view) => Number(isEstablished(view)), Math.min, selectRepresentativeSessions(peers())),
+    )
   metrics
     .gauge('metallb_bfd_session_up', 'Whether the BFD session is up: 1 or 0.', PEER_LABELS)
-    .readFrom(() => ofBfd(({ state }) => Number(state === 'Up'), Math.min))
+    .setCollector(() => collectBfd(({ state }) => Number(state === 'Up'), Math.min))
   for (const [name, help, value] of GAUGES) {
-    metrics.gauge(name, help, PEER_LABELS).readFrom(() => ofBgp(value))
+    metrics.gauge(name, help, PEER_LABELS).setCollector(() => collectBgp(value))
   }
   for (const [name, help, value] of COUNTERS) {
-    metrics.counter(name, help, PEER_LABELS).readFrom(() => ofBgp(({ session }) => value(session.counters)))
+    metrics.counter(name, help, PEER_LABELS).setCollector(() => collectBgp(({ session }) => value(session.counters)))
   }
   for (const [name, help, value] of BFD_COUNTERS) {
-    metrics.counter(name, help, PEER_LABELS).readFrom(() => ofBfd(value))
+    metrics.counter(name, help, PEER_LABELS).setCollector(() => collectBfd(value))
   }
 }
 
-const GAUGES: readonly Read<PeerView>[] = [
+const GAUGES: readonly MetricDefinition<BgpPeerStatus>[] = [
   [
     'metallb_bgp_announced_prefixes_total',
     'Prefixes that the peer was told and has not lost.',
@@ -68,7 +75,7 @@ const GAUGES: readonly Read<PeerView>[] = [
   ],
 ]
 
-const COUNTERS: readonly Read<Counters>[] = [
+const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
   ['metallb_bgp_updates_total', 'UPDATEs sent.', ({ sent }) => sent.update],
   ['metallb_bgp_updates_total_received', 'UPDATEs received.', ({ received }) => received.update],
   ['metallb_bgp_opens_sent', 'OPENs sent.', ({ sent }) => sent.open],
@@ -79,13 +86,13 @@ const COUNTERS: readonly Read<Counters>[] = [
   ['metallb_bgp_keepalives_received', 'KEEPALIVEs received.', ({ received }) => received.keepalive],
   ['metallb_bgp_route_refresh_sent', 'ROUTE-REFRESHes sent.', ({ sent }) => sent.routeRefresh],
   ['metallb_bgp_route_refresh_received', 'ROUTE-REFRESHes received.', ({ received }) => received.routeRefresh],
-  ['metallb_bgp_total_sent', 'Messages sent.', ({ sent }) => total(sent)],
-  ['metallb_bgp_total_received', 'Messages received that could be read.', ({ received }) => total(received)],
+  ['metallb_bgp_total_sent', 'Messages sent.', ({ sent }) => sumMessageCounts(sent)],
+  ['metallb_bgp_total_received', 'Messages received that could be read.', ({ received }) => sumMessageCounts(received)],
   ['metallb_bgp_malformed_total', 'Messages received that could not be read.', ({ malformed }) => malformed],
   [
     'metallb_bgp_flawed_updates_total',
     'UPDATEs received with a flaw that does not end a session.',
-    ({ flaws }) => flaws,
+    ({ flaws: updateErrors }) => updateErrors,
   ],
   ['metallb_bgp_session_up_events', 'How often the session was established.', ({ ups }) => ups],
   ['metallb_bgp_session_down_events', 'How often an established session has ended.', ({ downs }) => downs],
@@ -96,7 +103,7 @@ const COUNTERS: readonly Read<Counters>[] = [
   ],
 ]
 
-const BFD_COUNTERS: readonly Read<BfdView>[] = [
+const BFD_COUNTERS: readonly MetricDefinition<BfdSessionStatus>[] = [
   ['metallb_bfd_control_packet_input', 'Control packets received.', ({ counters }) => counters.controlIn],
   ['metallb_bfd_control_packet_output', 'Control packets sent.', ({ counters }) => counters.controlOut],
   ['metallb_bfd_echo_packet_input', 'Echoes of ours that came back.', ({ counters }) => counters.echoIn],
@@ -110,11 +117,11 @@ const BFD_COUNTERS: readonly Read<BfdView>[] = [
  * that address, even if it selects all nodes, so the other nodes must not report a down session. A node that had the
  * session and then lost the address must report it.
  */
-function isMeantForUs({ withheld, session }: PeerView): boolean {
-  return withheld?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0
+function appliesToThisNode({ withheld: dialBlocker, session }: BgpPeerStatus): boolean {
+  return dialBlocker?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0
 }
 
-function total(counts: MessageCounts): number {
+function sumMessageCounts(counts: BgpMessageCounts): number {
   return Object.values(counts).reduce(sum, 0)
 }
 
@@ -122,28 +129,28 @@ function total(counts: MessageCounts): number {
  * Returns the labels of a BGP session. `peer` is `192.0.2.1:179`, `2001:db8::1:179` (without brackets, as in MetalLB),
  * or `eth0:179` for an unnumbered peer, whose address is not always known.
  */
-function bgpLabels({ name, to }: PeerView, peer: ConfiguredPeer | undefined): PeerSample[0] {
+function buildBgpLabels({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): PeerSample[0] {
   const address = peer?.address ? formatIp(peer.address) : to?.address
-  const place = peer?.interface ?? address ?? name
+  const host = peer?.interface ?? address ?? name
   const port = peer?.port ?? to?.port
-  return { peer: port === undefined ? place : `${place}:${port}`, vrf: peer?.vrf ?? null }
+  return { peer: port === undefined ? host : `${host}:${port}`, vrf: peer?.vrf ?? null }
 }
 
 /**
  * Returns the labels of a BFD session, with the address (without a port) or the interface as the peer label. If several
  * BGPPeers share the session, the `peer` argument is the first of them.
  */
-function bfdLabels({ address }: BfdView, peer: ConfiguredPeer | undefined): PeerSample[0] {
+function buildBfdLabels({ address }: BfdSessionStatus, peer: BgpPeerDisplayConfig | undefined): PeerSample[0] {
   return { peer: peer?.interface ?? address, vrf: peer?.vrf ?? null }
 }
 
 /** Merges samples that have the same labels, because Prometheus rejects duplicate series. */
-function merged(samples: Iterable<PeerSample>, merge: (a: number, b: number) => number): Iterable<PeerSample> {
+function mergeSamples(samples: Iterable<PeerSample>, merge: (a: number, b: number) => number): Iterable<PeerSample> {
   const byLabels = new Map<string, PeerSample>()
   for (const [labels, value] of samples) {
     const key = `${labels.vrf ?? ''} ${labels.peer}`
-    const known = byLabels.get(key)
-    byLabels.set(key, [labels, known ? merge(known[1], value) : value])
+    const existing = byLabels.get(key)
+    byLabels.set(key, [labels, existing ? merge(existing[1], value) : value])
   }
   return byLabels.values()
 }

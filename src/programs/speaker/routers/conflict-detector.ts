@@ -4,15 +4,15 @@
  * each connection that the speaker dials or accepts, and also polls, because the kernel does not report new
  * connections.
  */
-import type { Dial, PeerSetup, PeerView } from '../../../bgp/peer-setup.ts'
+import type { BgpDialOptions, BgpPeerConfig, BgpPeerStatus } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Timer } from '../../../lib/clock.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import { parseIp } from '../../../lib/ip.ts'
-import type { ForeignConnection, PeerSockets, PeerStream } from '../../../lib/peer-sockets.ts'
-import type { PeeringOptions } from './peering-options.ts'
+import type { BgpSockets, BgpStream, ForeignConnection } from '../../../lib/peer-sockets.ts'
+import type { BgpSessionReconcilerOptions } from './peering-options.ts'
 import { isEstablished } from './peers-readings.ts'
-import { describeConflict, findConflict, type SessionEndpoints } from './session-conflict.ts'
+import { describeConflict, findConflictingConnection, type SessionEndpoints } from './session-conflict.ts'
 
 /**
  * Poll interval while a conflict exists. During a migration from MetalLB, this bounds how long a node has no routes
@@ -23,26 +23,29 @@ const CONFLICT_POLL_MS = 500
 const IDLE_POLL_MS = 5000
 const CODE = 'bgpSessionConflict'
 
-export type ConflictDetectorOptions = Pick<PeeringOptions, 'links' | 'clock' | 'log' | 'listForeignConnections'> &
+export type BgpConflictDetectorOptions = Pick<
+  BgpSessionReconcilerOptions,
+  'links' | 'clock' | 'log' | 'listForeignConnections'
+> &
   Readonly<{
     /** Returns the current BGP sessions. */
-    peers(): Iterable<PeerView>
+    peers(): Iterable<BgpPeerStatus>
     /** Called from a timer when a conflict begins or ends. */
     onChange(): void
   }>
 
-type Target = Readonly<{ dial: Dial; isPassive: boolean }>
+type Target = Readonly<{ dial: BgpDialOptions; isPassive: boolean }>
 
 /** Detects BGP sessions of other daemons on this node that would collide with the speaker's sessions. */
-export class ConflictDetector {
-  readonly #options: ConflictDetectorOptions
+export class BgpConflictDetector {
+  readonly #options: BgpConflictDetectorOptions
   /** The sessions that would be attempted if there were no conflicts, by name. */
   #targets: ReadonlyMap<string, Target> = new Map()
   /**
    * The local address that the router last connected to, by passive session. The router chooses it, not the local
    * routing table.
    */
-  readonly #dialledAt = new Map<string, string>()
+  readonly #acceptedAddresses = new Map<string, string>()
   /** Conflict messages by session name. */
   #conflicts: ReadonlyMap<string, string> = new Map()
   /** Established sessions whose conflict has been seen in only one check so far. */
@@ -52,7 +55,7 @@ export class ConflictDetector {
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
 
-  constructor(options: ConflictDetectorOptions) {
+  constructor(options: BgpConflictDetectorOptions) {
     this.#options = options
   }
 
@@ -70,14 +73,15 @@ export class ConflictDetector {
   }
 
   /** Sets the BGP sessions to check. Returns the conflict messages of the sessions that must stay down, by name. */
-  configure(setups: readonly PeerSetup[]): ReadonlyMap<string, string> {
+  configure(peerConfigs: readonly BgpPeerConfig[]): ReadonlyMap<string, string> {
     const before = this.#targets
     this.#targets = new Map(
-      setups.flatMap(({ name, config, reach: { dial } }) =>
+      peerConfigs.flatMap(({ name, config, transport: { dial } }) =>
         dial ? [[name, { dial, isPassive: config.passive }]] : [],
       ),
     )
-    for (const name of this.#dialledAt.keys()) if (!this.#targets.has(name)) this.#dialledAt.delete(name)
+    for (const name of this.#acceptedAddresses.keys())
+      if (!this.#targets.has(name)) this.#acceptedAddresses.delete(name)
     const established = this.#listEstablished()
     const isSame = JSON.stringify([...before]) === JSON.stringify([...this.#targets])
     if (!isSame) this.#check(new Map([...established].filter(([name]) => this.#isUnchanged(name, before))))
@@ -88,7 +92,7 @@ export class ConflictDetector {
    * Wraps the sockets so that they neither dial nor accept a connection that would collide with another daemon's
    * session.
    */
-  guard(sockets: PeerSockets): PeerSockets {
+  guard(sockets: BgpSockets): BgpSockets {
     return {
       dial: async (dial) => {
         const early = this.#checkDial(dial)
@@ -118,25 +122,27 @@ export class ConflictDetector {
     return old?.to.address === now?.to.address && old?.from === now?.from && old?.device === now?.device
   }
 
-  #checkDial(dial: Dial, source?: string): Fault<Readonly<{ code: string }>> | null {
-    const ours = this.#findEndpoints(dial, source)
-    return this.#hasConflict(ours, this.#check()) ? new Fault({ code: CODE }, describeConflict(ours, false)) : null
+  #checkDial(dial: BgpDialOptions, source?: string): OperationalError<Readonly<{ code: string }>> | null {
+    const endpoints = this.#findEndpoints(dial, source)
+    return this.#hasConflict(endpoints, this.#check())
+      ? new OperationalError({ code: CODE }, describeConflict(endpoints, false))
+      : null
   }
 
-  #mayAccept({ local, remote }: PeerStream, device: string | undefined): boolean {
+  #mayAccept({ local, remote }: BgpStream, device: string | undefined): boolean {
     const source = local && removeScope(local.address)
     const targets = [...this.#targets].filter(
       ([, { dial }]) => dial.to.address === remote.address && dial.device === device,
     )
-    for (const [name, { isPassive }] of targets) if (isPassive && source) this.#dialledAt.set(name, source)
+    for (const [name, { isPassive }] of targets) if (isPassive && source) this.#acceptedAddresses.set(name, source)
     const connections = this.#check()
     return targets.every(([name, { dial }]) => {
-      const ours = this.#findEndpoints(dial, source)
-      if (!this.#hasConflict(ours, connections)) return true
+      const endpoints = this.#findEndpoints(dial, source)
+      if (!this.#hasConflict(endpoints, connections)) return true
       // The router may connect to a different local address than the one checked for the session.
-      if (!this.#conflicts.has(name) && this.#dialledAt.get(name) !== source)
-        this.#warn(name, describeConflict(ours, false))
-      if (source) this.#dialledAt.set(name, source)
+      if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source)
+        this.#warn(name, describeConflict(endpoints, false))
+      if (source) this.#acceptedAddresses.set(name, source)
       return false
     })
   }
@@ -147,14 +153,14 @@ export class ConflictDetector {
     const conflicts = new Map<string, string>()
     const unconfirmed = new Set<string>()
     for (const [name, { dial, isPassive }] of this.#targets) {
-      const ours = this.#findEndpoints(
+      const endpoints = this.#findEndpoints(
         dial,
-        established.get(name) ?? (isPassive ? this.#dialledAt.get(name) : undefined),
+        established.get(name) ?? (isPassive ? this.#acceptedAddresses.get(name) : undefined),
       )
-      if (!this.#hasConflict(ours, connections)) continue
+      if (!this.#hasConflict(endpoints, connections)) continue
       // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
       const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
-      if (isConfirmed) conflicts.set(name, describeConflict(ours, established.has(name)))
+      if (isConfirmed) conflicts.set(name, describeConflict(endpoints, established.has(name)))
       else unconfirmed.add(name)
     }
     for (const [name, message] of conflicts) if (this.#conflicts.get(name) !== message) this.#warn(name, message)
@@ -195,7 +201,7 @@ export class ConflictDetector {
       this.#failure = null
       return connections
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
       const failure = `${thrown.message}, so the speaker connects without checking for the BGP sessions of other daemons; load the kernel module tcp_diag, and allow the speaker to open netlink sockets`
       if (failure === this.#failure) return []
       log.warn(failure, { event: 'bgpSessionsNotChecked', code: 'bgpSessionsNotChecked' })
@@ -214,7 +220,7 @@ export class ConflictDetector {
    * Returns the endpoints of a session. `source` is the local address of an existing connection and defaults to the
    * address that a dial would use.
    */
-  #findEndpoints({ to, from, device }: Dial, source = from): SessionEndpoints {
+  #findEndpoints({ to, from, device }: BgpDialOptions, source = from): SessionEndpoints {
     const [address = '', scope = null] = to.address.split('%')
     const ip = parseIp(address)
     const vrf = device ?? null
@@ -222,8 +228,8 @@ export class ConflictDetector {
     return { source: source ?? lookUp() ?? null, address, port: to.port, scope, vrf }
   }
 
-  #hasConflict(ours: SessionEndpoints, connections: readonly ForeignConnection[]): boolean {
-    return findConflict(ours, connections, this.#options.links.list()) !== null
+  #hasConflict(endpoints: SessionEndpoints, connections: readonly ForeignConnection[]): boolean {
+    return findConflictingConnection(endpoints, connections, this.#options.links.list()) !== null
   }
 
   #warn(session: string, message: string): void {

@@ -2,30 +2,30 @@
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { awaitedSecret, passwordSecretOf, readCopy } from '../../../model/password-copy.ts'
+import { buildPendingSecret, getPasswordSecretName, parsePasswordCopy } from '../../../model/password-copy.ts'
 
 /**
  * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer
  * delay is reported as a missing Secret.
  */
-const PATIENCE_MS = 2000
+const PASSWORD_WAIT_MS = 2000
 
-type Held = Readonly<{ event: ObjectEvent; timer: Timer }>
+type DeferredPeer = Readonly<{ event: ObjectEvent; timer: Timer }>
 
 /**
- * An object source that unpacks the aggregated BGP password Secret (see `readCopy`), the only Secret that the speaker
+ * An object source that unpacks the aggregated BGP password Secret (see `parsePasswordCopy`), the only Secret that the speaker
  * watches, into the original Secrets. A BGPPeer that references a Secret missing from the copy is deferred briefly,
  * after which the model reports the missing Secret. A copied password stays known even if the copy is deleted, so that
  * no session ends because of that.
  */
-export class CopiedPasswords implements ObjectSource {
+export class BgpPasswordSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #clock: Clock
   #onEvents: ObjectListener['onEvents'] = () => {}
   /** Names of the Secrets in the aggregated copy. */
   #copied: ReadonlySet<string> = new Set()
   /** BGPPeers that are waiting for their password, by name. */
-  readonly #held = new Map<string, Held>()
+  readonly #deferred = new Map<string, DeferredPeer>()
   #hasStarted = false
 
   constructor(source: ObjectSource, clock: Clock) {
@@ -35,7 +35,7 @@ export class CopiedPasswords implements ObjectSource {
 
   start({ onEvents, onProblems }: ObjectListener): Promise<void> {
     this.#onEvents = onEvents
-    return this.#source.start({ onEvents: (events) => this.#take(events), onProblems })
+    return this.#source.start({ onEvents: (events) => this.#handleEvents(events), onProblems })
   }
 
   refresh(): Promise<void> {
@@ -47,54 +47,57 @@ export class CopiedPasswords implements ObjectSource {
   }
 
   stop(): Promise<void> {
-    for (const { timer } of this.#held.values()) timer.cancel()
+    for (const { timer } of this.#deferred.values()) timer.cancel()
     return this.#source.stop()
   }
 
-  #take(events: readonly ObjectEvent[]): void {
-    const told: ObjectEvent[] = []
+  #handleEvents(events: readonly ObjectEvent[]): void {
+    const forwarded: ObjectEvent[] = []
     for (const event of events) {
       const { kind } = event.object
-      if (kind === 'Secret') told.push(...this.#unpack(event))
-      else if (kind !== 'BGPPeer' || !this.#hold(event)) told.push(event)
+      if (kind === 'Secret') forwarded.push(...this.#unpack(event))
+      else if (kind !== 'BGPPeer' || !this.#defer(event)) forwarded.push(event)
     }
-    for (const [name, { event }] of this.#held) {
-      if (!this.#hasStarted || this.#isCopied(event.object)) told.push(...this.#release(name))
+    for (const [name, { event }] of this.#deferred) {
+      if (!this.#hasStarted || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
     }
     this.#hasStarted = true
-    this.#onEvents(told)
+    this.#onEvents(forwarded)
   }
 
   #unpack({ type, object }: ObjectEvent): readonly ObjectEvent[] {
     if (type === 'deleted') return []
-    const secrets = readCopy(object)
+    const secrets = parsePasswordCopy(object)
     this.#copied = new Set(secrets.map((secret) => secret.object.metadata.name))
     return secrets
   }
 
   /** Defers a BGPPeer event whose password has not been copied yet. Returns false if the event can be delivered now. */
-  #hold(event: ObjectEvent): boolean {
+  #defer(event: ObjectEvent): boolean {
     const { name } = event.object.metadata
-    this.#held.get(name)?.timer.cancel()
-    this.#held.delete(name)
+    this.#deferred.get(name)?.timer.cancel()
+    this.#deferred.delete(name)
     if (event.type === 'deleted' || this.#isCopied(event.object)) return false
-    const timer = this.#clock.after(PATIENCE_MS, () => this.#onEvents(this.#release(name)))
-    this.#held.set(name, { event, timer })
+    const timer = this.#clock.after(PASSWORD_WAIT_MS, () => this.#onEvents(this.#release(name)))
+    this.#deferred.set(name, { event, timer })
     return true
   }
 
   #isCopied(peer: KubeObject): boolean {
-    const name = passwordSecretOf(peer)
+    const name = getPasswordSecretName(peer)
     return name === '' || this.#copied.has(name)
   }
 
   #release(name: string): ObjectEvent[] {
-    const held = this.#held.get(name)
-    if (!held) return []
-    held.timer.cancel()
-    this.#held.delete(name)
-    const { object } = held.event
-    if (this.#isCopied(object)) return [held.event]
-    return [{ type: 'applied', object: awaitedSecret(passwordSecretOf(object), object.metadata.namespace) }, held.event]
+    const deferred = this.#deferred.get(name)
+    if (!deferred) return []
+    deferred.timer.cancel()
+    this.#deferred.delete(name)
+    const { object } = deferred.event
+    if (this.#isCopied(object)) return [deferred.event]
+    return [
+      { type: 'applied', object: buildPendingSecret(getPasswordSecretName(object), object.metadata.namespace) },
+      deferred.event,
+    ]
   }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
-import { isUnheard } from './first-sessions.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
+import { areAllBgpSessionsDown } from './first-sessions.ts'
 
-type State = PeerView['session']['state']
+type State = BgpPeerStatus['session']['state']
 const CASES: [string, readonly State[], boolean][] = [
   ['is false without peers', [], false],
   ['is true if no session is established', ['Active', 'OpenConfirm'], true],
@@ -13,6 +13,6 @@ const CASES: [string, readonly State[], boolean][] = [
 for (const [name, states, expected] of CASES) {
   test(`areAllBgpSessionsDown ${name}`, () => {
     const peers = states.map((state) => ({ session: { state } }))
-    assert.equal(isUnheard(peers), expected)
+    assert.equal(areAllBgpSessionsDown(peers), expected)
   })
 }

@@ -4,31 +4,31 @@
  * announced with the lowest preference for the drain time, and only then withdrawn.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import { isDrained, type Node } from '../../../model/node.ts'
+import { isNodeDrained, type Node } from '../../../model/node.ts'
 
 /** The reason why a node drains and withdraws its BGP routes. */
-export type Leaving = Readonly<{
+export type NodeDrainReason = Readonly<{
   code: 'nodeBeingDeleted' | 'nodeShuttingDown' | 'nodeDrained' | 'nodeLabeledExcludeBalancers' | 'daemonSetDeleted'
   /** Human-readable reason, used in logs and in the shutdown communication sent to peers. */
   message: string
 }>
 
-type Said = Readonly<{ ignoreExcludeLabel: boolean; daemonSetDeleted: boolean; drainOnCordon: boolean }>
+type DrainSettings = Readonly<{ ignoreExcludeLabel: boolean; daemonSetDeleted: boolean; drainOnCordon: boolean }>
 
 /**
  * Returns the reason why this node must stop announcing routes, or null if it may continue. An unknown Node is not a
  * reason.
  */
-export function leavingOf(node: Node | undefined, said: Said): Leaving | null {
-  const { ignoreExcludeLabel, daemonSetDeleted, drainOnCordon } = said
+export function getNodeDrainReason(node: Node | undefined, settings: DrainSettings): NodeDrainReason | null {
+  const { ignoreExcludeLabel, daemonSetDeleted, drainOnCordon } = settings
   if (daemonSetDeleted) return { code: 'daemonSetDeleted', message: 'the DaemonSet of the speakers is being deleted' }
   if (node?.leaving === 'deleted') return { code: 'nodeBeingDeleted', message: `node ${node.name} is being deleted` }
   if (node?.leaving === 'shuttingDown') {
     return { code: 'nodeShuttingDown', message: `node ${node.name} is shutting down` }
   }
-  if (node && isDrained(node, { onCordon: drainOnCordon })) {
-    const why = node.drain ? ` (${node.drain})` : ''
-    return { code: 'nodeDrained', message: `node ${node.name} is drained${why}` }
+  if (node && isNodeDrained(node, { onCordon: drainOnCordon })) {
+    const note = node.drain ? ` (${node.drain})` : ''
+    return { code: 'nodeDrained', message: `node ${node.name} is drained${note}` }
   }
   if (node?.excluded !== true || ignoreExcludeLabel) return null
   return { code: 'nodeLabeledExcludeBalancers', message: `node ${node.name} is excluded from external load balancers` }
@@ -38,34 +38,34 @@ export function leavingOf(node: Node | undefined, said: Said): Leaving | null {
  * Phase of a node's BGP graceful shutdown. `draining`: routes are announced with the lowest preference. `left`: they
  * are withdrawn. `announced` is false if the node never had routes because it was excluded from the start.
  */
-export type DrainState =
+export type BgpDrainState =
   | Readonly<{ phase: 'stays' }>
-  | Readonly<{ phase: 'draining'; leaving: Leaving; sinceMs: number }>
-  | Readonly<{ phase: 'left'; leaving: Leaving; announced: boolean }>
+  | Readonly<{ phase: 'draining'; leaving: NodeDrainReason; sinceMs: number }>
+  | Readonly<{ phase: 'left'; leaving: NodeDrainReason; announced: boolean }>
 
-export type DrainOptions = Readonly<{
+export type BgpDrainControllerOptions = Readonly<{
   clock: Clock
   /**
    * How long routes are announced with the lowest preference before they are withdrawn; 0 withdraws them immediately.
    */
   drainMs: number
   /** Called on each phase transition. */
-  onChange(state: DrainState): void
+  onChange(state: BgpDrainState): void
 }>
 
 /**
  * State machine for the BGP graceful shutdown of a node. It returns to `stays` when the reason for draining goes away.
  */
-export class Drain {
-  readonly #options: DrainOptions
-  #state: DrainState = { phase: 'stays' }
+export class BgpDrainController {
+  readonly #options: BgpDrainControllerOptions
+  #state: BgpDrainState = { phase: 'stays' }
   #timer: Timer | undefined
 
-  constructor(options: DrainOptions) {
+  constructor(options: BgpDrainControllerOptions) {
     this.#options = options
   }
 
-  get state(): DrainState {
+  get state(): BgpDrainState {
     return this.#state
   }
 
@@ -81,7 +81,7 @@ export class Drain {
    * Applies the result of `getNodeDrainReason`. A new reason replaces the previous one without restarting the timer.
    * `announced` is false if this node has not announced anything yet and so has nothing to drain.
    */
-  update(leaving: Leaving | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
+  update(leaving: NodeDrainReason | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
     const state = this.#state
     if (leaving === null) {
       if (state.phase !== 'stays') this.#enter({ phase: 'stays' })
@@ -99,7 +99,7 @@ export class Drain {
     this.#timer?.cancel()
   }
 
-  #enter(state: DrainState): void {
+  #enter(state: BgpDrainState): void {
     const { clock, drainMs, onChange } = this.#options
     this.#timer?.cancel()
     this.#state = state

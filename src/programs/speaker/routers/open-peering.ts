@@ -3,54 +3,56 @@
 import { systemClock } from '../../../lib/clock.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { unguessable } from '../../../lib/unguessable.ts'
-import { openBfdReflex } from '../../../os/bfd-reflex.ts'
-import { openPeerSockets } from '../../../os/peer-sockets.ts'
-import { openRouters } from '../../../os/routers.ts'
+import { secureRandom } from '../../../lib/unguessable.ts'
+import { startBfdFastPath } from '../../../os/bfd-reflex.ts'
+import { createBgpSocketFactory } from '../../../os/peer-sockets.ts'
+import { createRouterDiscovery } from '../../../os/routers.ts'
 import { listForeignConnections } from '../../../os/tcp-connections.ts'
 import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
-import { Peering } from './peering.ts'
-import type { PeeringOptions } from './peering-options.ts'
+import { BgpSessionReconciler } from './peering.ts'
+import type { BgpSessionReconcilerOptions } from './peering-options.ts'
 
 /** The speaker's command-line settings for BGP sessions. */
-export type PeeringFlags = Pick<PeeringOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>
+export type BgpFlags = Pick<BgpSessionReconcilerOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>
 
-type Surroundings = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openReflex' | 'clock' | 'random'
+type SystemDeps = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openReflex' | 'clock' | 'random'
 
 /**
  * Creates and starts the BGP session reconciler. Opens no socket until there is a peer, except the --bgp-listen port.
  * Rejects with an OperationalError if that port cannot be opened.
  */
-export async function openPeering(options: Omit<PeeringOptions, Surroundings>): Promise<Peering> {
+export async function startBgpSessions(
+  options: Omit<BgpSessionReconcilerOptions, SystemDeps>,
+): Promise<BgpSessionReconciler> {
   const { links, log } = options
-  const peering = new Peering({
+  const reconciler = new BgpSessionReconciler({
     ...options,
-    sockets: openPeerSockets(),
+    sockets: createBgpSocketFactory(),
     listForeignConnections,
     openRouters: () =>
-      openRouters({
+      createRouterDiscovery({
         links,
         clock: systemClock,
         random: Math.random,
-        onFault: (fault) => log.warn(fault.message, { event: 'routersNotHeard' }),
+        onError: (error) => log.warn(error.message, { event: 'routersNotHeard' }),
       }),
-    openReflex: () => openBfdReflex(),
+    openFastPath: () => startBfdFastPath(),
     clock: systemClock,
-    random: unguessable,
+    random: secureRandom,
   })
-  await peering.start()
-  return peering
+  await reconciler.start()
+  return reconciler
 }
 
 /** Extracts the BGP session settings from the speaker's flags. */
-export function peeringFlags(flags: SpeakerFlags): PeeringFlags {
+export function getBgpFlags(flags: SpeakerFlags): BgpFlags {
   const listen = flags['bgp-listen']
-  const place: SocketAddress | null = listen && {
+  const listenAddress: SocketAddress | null = listen && {
     address: listen.address ? formatIp(listen.address) : '::',
     port: listen.port,
   }
   return {
-    listen: place,
+    listen: listenAddress,
     drainMs: flags['bgp-drain-time'],
     ignoreExcludeLabel: flags['ignore-exclude-lb'],
     drainOnCordon: flags['drain-on-cordon'],

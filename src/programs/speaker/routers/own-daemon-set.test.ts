@@ -2,27 +2,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { refused, ScriptedApi } from '../../../../test/sim/scripted-api.ts'
-import { type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest } from '../../../kube/api.ts'
+import { createApiError, ScriptedKubeApi } from '../../../../test/sim/scripted-api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../../../kube/api.ts'
 import { createLog } from '../../../lib/log.ts'
-import { isDaemonSetDeleted, isLastWith } from './own-daemon-set.ts'
+import { isDaemonSetDeleted, isLastPodWithContainer } from './own-daemon-set.ts'
 
-const owner = (kind: string, name = 'speaker') => ({ apiVersion: 'apps/v1', kind, name, uid: 'u1', controller: true })
-const pod = (...ownerReferences: readonly object[]) => ({
+const makeOwner = (kind: string, name = 'speaker') => ({
+  apiVersion: 'apps/v1',
+  kind,
+  name,
+  uid: 'u1',
+  controller: true,
+})
+const makePod = (...ownerReferences: readonly object[]) => ({
   metadata: { name: 'speaker-x', deletionTimestamp: '2026-01-01T00:00:00Z', ownerReferences },
 })
-const OURS = pod(owner('DaemonSet'))
-const set = (more: object = {}) => ({ metadata: { name: 'speaker', uid: 'u1', ...more } })
-const GOING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
+const SPEAKER_POD = makePod(makeOwner('DaemonSet'))
+const makeDaemonSet = (more: object = {}) => ({ metadata: { name: 'speaker', uid: 'u1', ...more } })
+const TERMINATING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
 
-async function outcomeOf(answers: readonly (KubeFault | object)[], podName = 'speaker-x') {
-  const api = new ScriptedApi()
-  api.answers.push(...answers)
+async function runLookup(responses: readonly (KubeError | object)[], podName = 'speaker-x') {
+  const api = new ScriptedKubeApi()
+  api.responses.push(...responses)
   const lines: string[] = []
   const log = createLog('info', (line) => lines.push(line))
   const clock = new SimClock()
   const deleted = await isDaemonSetDeleted({ api, namespace: 'metallb-system', podName, clock, log })
-  assert.equal(clock.waiting, 0)
+  assert.equal(clock.pendingTimerCount, 0)
   return { deleted, lines, paths: api.requests.map(({ method, path }) => `${method} ${path}`) }
 }
 
@@ -30,58 +36,69 @@ const POD_PATH = 'GET /api/v1/namespaces/metallb-system/pods/speaker-x'
 const SET_PATH = 'GET /apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
 
 test('isDaemonSetDeleted requests only the Pod and its owning DaemonSet', async () => {
-  const { deleted, paths, lines } = await outcomeOf([pod(owner('Other', 'x'), owner('DaemonSet')), set()])
+  const { deleted, paths, lines } = await runLookup([
+    makePod(makeOwner('Other', 'x'), makeOwner('DaemonSet')),
+    makeDaemonSet(),
+  ])
   assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH], []])
 })
 
-const ANSWERS: readonly (readonly [string, readonly (KubeFault | object)[], boolean])[] = [
-  ['is false if the DaemonSet exists', [OURS, set()], false],
-  ['is true if the DaemonSet has a deletionTimestamp', [OURS, set(GOING)], true],
-  ['is true if the DaemonSet is not found', [OURS, refused('notFound')], true],
-  ['is false if a new DaemonSet has the same name', [OURS, set({ uid: 'u2' })], false],
-  ['is false if a new DaemonSet of the same name is being deleted', [OURS, set({ uid: 'u2', ...GOING })], false],
-  ['is false if the Pod has no owner', [pod()], false],
-  ['is false if the Pod is owned by a ReplicaSet', [pod(owner('ReplicaSet'))], false],
+const DELETION_CASES: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
+  ['is false if the DaemonSet exists', [SPEAKER_POD, makeDaemonSet()], false],
+  ['is true if the DaemonSet has a deletionTimestamp', [SPEAKER_POD, makeDaemonSet(TERMINATING)], true],
+  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
+  ['is false if a new DaemonSet has the same name', [SPEAKER_POD, makeDaemonSet({ uid: 'u2' })], false],
+  [
+    'is false if a new DaemonSet of the same name is being deleted',
+    [SPEAKER_POD, makeDaemonSet({ uid: 'u2', ...TERMINATING })],
+    false,
+  ],
+  ['is false if the Pod has no owner', [makePod()], false],
+  ['is false if the Pod is owned by a ReplicaSet', [makePod(makeOwner('ReplicaSet'))], false],
   ['is false if the response is not a Pod', [[]], false],
   ['is false if ownerReferences is not a list', [{ metadata: { ownerReferences: 'DaemonSet' } }], false],
-  ['is false if the response is not a DaemonSet', [OURS, [GOING]], false],
-  ['is false if deletionTimestamp is not a string', [OURS, set({ deletionTimestamp: 7 })], false],
+  ['is false if the response is not a DaemonSet', [SPEAKER_POD, [TERMINATING]], false],
+  ['is false if deletionTimestamp is not a string', [SPEAKER_POD, makeDaemonSet({ deletionTimestamp: 7 })], false],
 ]
-for (const [name, answers, expected] of ANSWERS) {
+for (const [name, responses, expected] of DELETION_CASES) {
   test(`isDaemonSetDeleted ${name}`, async () => {
-    const { deleted, lines } = await outcomeOf(answers)
+    const { deleted, lines } = await runLookup(responses)
     assert.deepEqual([deleted, lines], [expected, []])
   })
 }
 
 const withContainers = (...names: readonly string[]) => ({
-  ...set(),
+  ...makeDaemonSet(),
   spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
 })
-const SUCCESSORS: readonly (readonly [string, readonly (KubeFault | object)[], boolean])[] = [
-  ['is false if the Pod template still has the container', [OURS, withContainers('speaker', 'connections')], false],
-  ['is true if the container was removed from the Pod template', [OURS, withContainers('speaker')], true],
-  ['is true if the DaemonSet is not found', [OURS, refused('notFound')], true],
-  ['is true if the request is forbidden', [refused('forbidden')], true],
-  ['is true if the request is unauthorized', [refused('unauthorized')], true],
-  ['is false if the API server is unavailable', [refused('unavailable')], false],
+const SUCCESSORS: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
+  [
+    'is false if the Pod template still has the container',
+    [SPEAKER_POD, withContainers('speaker', 'connections')],
+    false,
+  ],
+  ['is true if the container was removed from the Pod template', [SPEAKER_POD, withContainers('speaker')], true],
+  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
+  ['is true if the request is forbidden', [createApiError('forbidden')], true],
+  ['is true if the request is unauthorized', [createApiError('unauthorized')], true],
+  ['is false if the API server is unavailable', [createApiError('unavailable')], false],
 ]
-for (const [name, answers, expected] of SUCCESSORS) {
+for (const [name, responses, expected] of SUCCESSORS) {
   test(`isLastPodWithContainer ${name}`, async () => {
-    const api = new ScriptedApi()
-    api.answers.push(...answers)
-    const place = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
-    assert.equal(await isLastWith('connections', { ...place, podName: 'speaker-x' }), expected)
+    const api = new ScriptedKubeApi()
+    api.responses.push(...responses)
+    const options = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
+    assert.equal(await isLastPodWithContainer('connections', { ...options, podName: 'speaker-x' }), expected)
   })
 }
 
 test('isDaemonSetDeleted sends no request if the Pod name is unknown', async () => {
-  const { deleted, paths } = await outcomeOf([], '')
+  const { deleted, paths } = await runLookup([], '')
   assert.deepEqual([deleted, paths], [false, []])
 })
 
 test('isDaemonSetDeleted returns false and logs once on any API error', async () => {
-  const codes: readonly KubeFaultCode[] = [
+  const codes: readonly KubeErrorCode[] = [
     'forbidden',
     'unavailable',
     'timeout',
@@ -90,12 +107,12 @@ test('isDaemonSetDeleted returns false and logs once on any API error', async ()
     'invalid',
   ]
   for (const code of codes) {
-    for (const answers of [[refused(code)], [OURS, refused(code)]]) {
-      const { deleted, lines } = await outcomeOf(answers)
+    for (const responses of [[createApiError(code)], [SPEAKER_POD, createApiError(code)]]) {
+      const { deleted, lines } = await runLookup(responses)
       assert.deepEqual([deleted, lines.length], [false, 1], code)
     }
   }
-  const { deleted, lines } = await outcomeOf([refused('notFound')])
+  const { deleted, lines } = await runLookup([createApiError('notFound')])
   assert.deepEqual([deleted, lines.length], [false, 1], 'the Pod is not found')
 })
 
@@ -103,19 +120,19 @@ test('isDaemonSetDeleted returns false and logs once on any API error', async ()
  * An API client that responds to the first request with `first`, if given. All other requests hang until they are
  * aborted.
  */
-class SilentApi implements KubeApi {
+class UnresponsiveApi implements KubeApi {
   readonly #first: object | null
-  asked = 0
+  requestCount = 0
 
   constructor(first: object | null) {
     this.#first = first
   }
 
   request({ signal }: KubeRequest): Promise<unknown> {
-    if (this.#first && this.asked++ === 0) return Promise.resolve(this.#first)
+    if (this.#first && this.requestCount++ === 0) return Promise.resolve(this.#first)
     return new Promise((_, reject) => {
-      const fault = new KubeFault({ code: 'aborted', status: 0, retryAfterMs: null }, 'aborted')
-      signal?.addEventListener('abort', () => reject(fault))
+      const error = new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, 'aborted')
+      signal?.addEventListener('abort', () => reject(error))
     })
   }
 
@@ -126,24 +143,24 @@ class SilentApi implements KubeApi {
 
 for (const [name, first] of [
   ['the Pod request hangs', null],
-  ['the DaemonSet request hangs', OURS],
+  ['the DaemonSet request hangs', SPEAKER_POD],
 ] as const) {
   test(`isDaemonSetDeleted times out after 500 ms if ${name}`, async () => {
     const clock = new SimClock()
     const lines: string[] = []
     const options = { namespace: 'metallb-system', podName: 'speaker-x', clock }
     const log = createLog('info', (line) => lines.push(line))
-    let isAnswered = false
-    const ask = async () => {
-      const deleted = await isDaemonSetDeleted({ ...options, api: new SilentApi(first), log })
-      isAnswered = true
+    let isResolved = false
+    const lookUp = async () => {
+      const deleted = await isDaemonSetDeleted({ ...options, api: new UnresponsiveApi(first), log })
+      isResolved = true
       return deleted
     }
-    const asking = ask()
+    const pending = lookUp()
     await clock.advance(499)
-    assert.equal(isAnswered, false)
+    assert.equal(isResolved, false)
     await clock.advance(1)
-    assert.equal(await asking, false)
+    assert.equal(await pending, false)
     assert.match(lines.join(), /no answer within 500 ms/)
   })
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the local addresses of a BGP session: source address, next hops and router ID. Performs no I/O. */
 import { crc32 } from 'node:zlib'
-import type { OwnAddresses } from '../../../bgp/attributes.ts'
-import { type Family, formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
+import type { NextHopAddresses } from '../../../bgp/attributes.ts'
+import { formatIp, type Ip, type IpFamily, parseIp } from '../../../lib/ip.ts'
 import type { KernelRoute, Link } from '../../../lib/net.ts'
-import { onLink } from '../../../lib/on-link.ts'
+import { findOnLinkInterface } from '../../../lib/on-link.ts'
 import type { Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
 
@@ -12,7 +12,7 @@ import type { Peer } from '../../../model/peer.ts'
  * Returns the links that can lead to a BGP peer. For a peer in a VRF, these are the VRF device and its members.
  * Otherwise they are all links, those without a master first, because separate networks may use the same addresses.
  */
-export function linksFor({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
+export function listPeerLinks({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
   if (vrf === null)
     return [...links.filter(({ hasMaster }) => !hasMaster), ...links.filter(({ hasMaster }) => hasMaster)]
   const device = links.find(({ name }) => name === vrf)
@@ -26,11 +26,11 @@ export function hasAddress(ip: Ip, links: readonly Link[]): boolean {
 }
 
 /** Returns the addresses that were assigned to a link in `before` and to none in `now`. */
-export function lostAddresses(before: readonly Link[], now: readonly Link[]): ReadonlySet<string> {
-  return addressesOf(before).difference(addressesOf(now))
+export function listRemovedAddresses(before: readonly Link[], now: readonly Link[]): ReadonlySet<string> {
+  return collectAddresses(before).difference(collectAddresses(now))
 }
 
-function addressesOf(links: readonly Link[]): Set<string> {
+function collectAddresses(links: readonly Link[]): Set<string> {
   return new Set(
     links.flatMap(({ addresses, linkLocal }) => addresses.map((one) => one.address).concat(linkLocal ?? [])),
   )
@@ -41,29 +41,33 @@ function addressesOf(links: readonly Link[]): Set<string> {
  * first address of the other family on the same link, and the link-local address if the peer is on that link (RFC 2545
  * §3). `route` is the kernel's route to the peer.
  */
-export function ownAddresses(
+export function selectNextHops(
   peer: Peer,
   local: string,
   { links: all, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
-): OwnAddresses {
-  const links = linksFor(peer, all)
+): NextHopAddresses {
+  const links = listPeerLinks(peer, all)
   const [text = ''] = local.split('%')
-  const own = parseIp(text)
+  const localIp = parseIp(text)
   const link = links.find(
     ({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text),
   )
   const named = peer.interface === null ? link : links.find(({ name }) => name === peer.interface)
-  const of = (family: Family): Ip | null => {
-    if (own?.family === family && text !== named?.linkLocal) return own
-    return named ? firstOf(family, named) : null
+  const selectByFamily = (family: IpFamily): Ip | null => {
+    if (localIp?.family === family && text !== named?.linkLocal) return localIp
+    return named ? findFirstAddress(family, named) : null
   }
   const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === named?.name)
-  return { ipv4: of('ipv4'), ipv6: of('ipv6'), linkLocal: isOnLink ? linkLocalFor(own, named) : null }
+  return {
+    ipv4: selectByFamily('ipv4'),
+    ipv6: selectByFamily('ipv6'),
+    linkLocal: isOnLink ? selectLinkLocal(localIp, named) : null,
+  }
 }
 
 /** Returns the link-local next hop, or null for an IPv4 session, which does not need one. */
-function linkLocalFor(own: Ip | undefined, link: Link | undefined): Ip | null {
-  if (own?.family !== 'ipv6' || !link) return null
+function selectLinkLocal(localIp: Ip | undefined, link: Link | undefined): Ip | null {
+  if (localIp?.family !== 'ipv6' || !link) return null
   return link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
 }
 
@@ -72,33 +76,33 @@ function linkLocalFor(own: Ip | undefined, link: Link | undefined): Ip | null {
  * the session's local IPv4 address, an IPv4 address of the session's link, an IPv4 address of the Node, and finally a
  * CRC-32 of the node name. Never returns 0.
  */
-export function routerIdOf(
+export function selectRouterId(
   peer: Peer,
   node: Readonly<{ name: string; known: Node | undefined }>,
   all: readonly Link[],
 ): number {
-  const links = linksFor(peer, all)
+  const links = listPeerLinks(peer, all)
   const link =
     peer.address === null
       ? links.find(({ name }) => name === peer.interface)
       : (links.find((one) => peer.sourceAddress && hasAddress(peer.sourceAddress, [one])) ??
-        onLink(peer.sourceAddress ?? peer.address, links)?.link)
-  const near = peer.address?.family === 'ipv4' ? onLink(peer.address, links)?.own : undefined
+        findOnLinkInterface(peer.sourceAddress ?? peer.address, links)?.link)
+  const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
   const candidates = [
     peer.routerId,
     peer.sourceAddress,
-    near,
-    link && firstOf('ipv4', link),
+    onLinkAddress,
+    link && findFirstAddress('ipv4', link),
     node.known?.addresses.find(({ family }) => family === 'ipv4'),
   ]
   const found = candidates.find((ip) => ip?.family === 'ipv4')
   if (found) return Number(found.bits)
-  const sum = Buffer.alloc(4)
-  sum.writeUInt32LE(crc32(node.name))
-  return sum.readUInt32BE() || 1
+  const checksum = Buffer.alloc(4)
+  checksum.writeUInt32LE(crc32(node.name))
+  return checksum.readUInt32BE() || 1
 }
 
-function firstOf(family: Family, { addresses }: Link): Ip | null {
+function findFirstAddress(family: IpFamily, { addresses }: Link): Ip | null {
   for (const { address } of addresses) {
     const ip = parseIp(address)
     if (ip?.family === family) return ip

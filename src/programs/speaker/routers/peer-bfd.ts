@@ -3,43 +3,50 @@
  * Manages the BFD sessions with BGP peers. The BFD fast path thread starts with the first peer that has a BFD profile
  * and keeps running.
  */
-import { type BfdNeed, BfdSessions, type BfdSessionsOptions, type BfdView } from '../../../bfd/sessions.ts'
-import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
-import { Fault } from '../../../lib/fault.ts'
+import {
+  type BfdSessionConfig,
+  BfdSessionManager,
+  type BfdSessionManagerOptions,
+  type BfdSessionStatus,
+} from '../../../bfd/sessions.ts'
+import type { BfdFastPath } from '../../../lib/bfd-reflex.ts'
+import { OperationalError } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
 
-type Hears = Pick<BfdSessionsOptions, 'onUp' | 'onDown' | 'onDoubt'>
-type Opening = Omit<BfdSessionsOptions, 'reflex' | keyof Hears> & Readonly<{ openReflex(): BfdReflex }>
+type BfdCallbacks = Pick<BfdSessionManagerOptions, 'onUp' | 'onDown' | 'onPeerRestart'>
+type PeerBfdOptions = Omit<BfdSessionManagerOptions, 'fastPath' | keyof BfdCallbacks> &
+  Readonly<{ openFastPath(): BfdFastPath }>
 
 /** Returns the interface index of a link or VRF device, or null if there is none of that name. */
-export type IndexOf = (device: string) => number | null
+export type InterfaceIndexLookup = (device: string) => number | null
 
 /** Runs the BFD sessions of the BGP peers that have a BFD profile. */
-export class PeerBfd {
-  readonly #options: Opening
-  readonly #hears: Hears
-  #sessions: BfdSessions | null = null
-  #needs: readonly BfdNeed[] = []
+export class BgpPeerBfdManager {
+  readonly #options: PeerBfdOptions
+  readonly #callbacks: BfdCallbacks
+  #sessions: BfdSessionManager | null = null
+  #configs: readonly BfdSessionConfig[] = []
   /**
    * Interface index of each device when its sessions were opened. A socket stays bound to that index even if the device
    * is recreated.
    */
   readonly #indexes = new Map<string, number>()
-  #failed = ''
+  #lastError = ''
   #isQuiet = false
 
-  constructor(options: Opening, hears: Hears) {
+  constructor(options: PeerBfdOptions, callbacks: BfdCallbacks) {
     this.#options = options
-    this.#hears = hears
+    this.#callbacks = callbacks
   }
 
   /** Sets the desired BFD sessions and closes all others. */
-  configure(needs: readonly BfdNeed[], indexOf: IndexOf): void {
-    this.#needs = needs
-    if (needs.length > 0) this.#sessions ??= this.#opened()
-    const renewed = this.#renewed(indexOf)
-    if (renewed.size > 0) this.#sessions?.configure(needs.filter((need) => !renewed.has(deviceOf(need))))
-    this.#sessions?.configure(needs)
+  configure(configs: readonly BfdSessionConfig[], getIndex: InterfaceIndexLookup): void {
+    this.#configs = configs
+    if (configs.length > 0) this.#sessions ??= this.#tryOpen()
+    const recreated = this.#findRecreatedDevices(getIndex)
+    if (recreated.size > 0)
+      this.#sessions?.configure(configs.filter((config) => !recreated.has(getBoundDevice(config))))
+    this.#sessions?.configure(configs)
   }
 
   /** Returns whether the peer's BFD session is Up, or null if it has none. */
@@ -50,21 +57,21 @@ export class PeerBfd {
   /**
    * Returns the peer's BFD configuration while its session is Up or has not yet been declared down, and null otherwise.
    */
-  live(name: string): BfdNeed | null {
-    return this.#isLive(name) ? (this.#needs.find((need) => need.name === name) ?? null) : null
+  getLiveConfig(name: string): BfdSessionConfig | null {
+    return this.#isLive(name) ? (this.#configs.find((config) => config.name === name) ?? null) : null
   }
 
-  bgpIsUp(name: string): void {
-    this.#sessions?.bgpIsUp(name)
+  onBgpEstablished(name: string): void {
+    this.#sessions?.onBgpUp(name)
   }
 
-  views(): Iterable<BfdView> {
-    return this.#sessions?.views() ?? []
+  views(): Iterable<BfdSessionStatus> {
+    return this.#sessions?.listStatuses() ?? []
   }
 
   /** Returns the number of dropped BFD packets by reason. */
   drops(): Readonly<Record<string, number>> {
-    return this.#sessions?.drops() ?? {}
+    return this.#sessions?.getDropCounts() ?? {}
   }
 
   /** Suppresses warnings about BFD sessions going down, because the speaker is closing them itself. */
@@ -81,39 +88,46 @@ export class PeerBfd {
    * Returns the devices that were recreated under the same name and have no live session on the old device. Updates the
    * stored indexes.
    */
-  #renewed(indexOf: IndexOf): ReadonlySet<string> {
-    const devices = new Set(this.#needs.map(deviceOf))
+  #findRecreatedDevices(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
+    const devices = new Set(this.#configs.map(getBoundDevice))
     for (const device of this.#indexes.keys()) if (!devices.has(device)) this.#indexes.delete(device)
-    const busy = new Set(this.#needs.filter(({ name }) => this.#isLive(name)).map(deviceOf))
-    const renewed = new Set<string>()
+    const busy = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
+    const recreated = new Set<string>()
     for (const device of devices) {
-      const [before, now] = [this.#indexes.get(device), indexOf(device)]
+      const [before, now] = [this.#indexes.get(device), getIndex(device)]
       if (now === null || now === before || (before !== undefined && busy.has(device))) continue
-      if (before !== undefined) renewed.add(device)
+      if (before !== undefined) recreated.add(device)
       this.#indexes.set(device, now)
     }
-    return renewed
+    return recreated
   }
 
   #isLive(name: string): boolean {
-    return this.isUp(name) === true || this.#sessions?.isInDoubt(name) === true
+    return this.isUp(name) === true || this.#sessions?.isInRestartGrace(name) === true
   }
 
-  #opened(): BfdSessions | null {
-    const { openReflex, clock, random, log: loud } = this.#options
-    const warn: Log['warn'] = (...line) => (this.#isQuiet ? undefined : loud.warn(...line))
+  #tryOpen(): BfdSessionManager | null {
+    const { openFastPath, clock, random, log: baseLog } = this.#options
+    const warn: Log['warn'] = (...line) => (this.#isQuiet ? undefined : baseLog.warn(...line))
     try {
-      return new BfdSessions({ reflex: openReflex(), clock, random, log: { ...loud, warn }, ...this.#hears })
+      return new BfdSessionManager({
+        fastPath: openFastPath(),
+        clock,
+        random,
+        log: { ...baseLog, warn },
+        ...this.#callbacks,
+      })
     } catch (thrown) {
-      if (!(thrown instanceof Fault)) throw thrown
-      if (this.#failed !== thrown.message) loud.warn(`there is no BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
-      this.#failed = thrown.message
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (this.#lastError !== thrown.message)
+        baseLog.warn(`there is no BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
+      this.#lastError = thrown.message
       return null
     }
   }
 }
 
 /** Returns the device to which a BFD session's sockets are bound, or '' if they are unbound. */
-function deviceOf({ link, device }: BfdNeed): string {
+function getBoundDevice({ link, device }: BfdSessionConfig): string {
   return link ?? device ?? ''
 }

@@ -5,38 +5,38 @@
  */
 import { formatIp } from '../../../lib/ip.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { describePlace } from '../../../model/peer-conflicts.ts'
+import { describePeerEndpoint } from '../../../model/peer-conflicts.ts'
 
 /**
  * Pairs each removed BGPPeer of a node with an added one that leads to the same router. This happens when a new BGPPeer
  * replaces an old one, and also when the new one is deleted while the old one still exists.
  */
-export function renamedPeers(
+export function findRenamedPeers(
   before: readonly Peer[],
   after: readonly Peer[],
 ): readonly Readonly<{ from: string; to: string }>[] {
-  const gone = new Map(onlyIn(before, after).map((peer) => [describePlace(peer), peer.name]))
-  return onlyIn(after, before).flatMap((peer) => {
-    const from = gone.get(describePlace(peer))
+  const gone = new Map(subtractByName(before, after).map((peer) => [describePeerEndpoint(peer), peer.name]))
+  return subtractByName(after, before).flatMap((peer) => {
+    const from = gone.get(describePeerEndpoint(peer))
     return from === undefined ? [] : { from, to: peer.name }
   })
 }
 
-function onlyIn(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
+function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
   const names = new Set(others.map(({ name }) => name))
   return peers.filter(({ name }) => !names.has(name))
 }
 
 /** Returns whether a BGPPeer's address, interface or source address has changed. */
-export function isMoved(before: Peer, after: Peer): boolean {
-  return before.name === after.name && placeOf(before) !== placeOf(after)
+export function hasPeerEndpointChanged(before: Peer, after: Peer): boolean {
+  return before.name === after.name && formatEndpointKey(before) !== formatEndpointKey(after)
 }
 
-function placeOf({ address, interface: link, sourceAddress }: Peer): string {
+function formatEndpointKey({ address, interface: link, sourceAddress }: Peer): string {
   return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
 }
 
 /** Formats a peer as `address:port` or `interface:port`, like the peer label of MetalLB's metrics. */
-export function addressOf({ address, interface: link, port }: Peer): string {
+export function formatPeerAddress({ address, interface: link, port }: Peer): string {
   return `${address ? formatIp(address) : link}:${port}`
 }

@@ -5,23 +5,23 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import type { KernelRoute, Links } from '../../../lib/net.ts'
+import type { KernelRoute, LinkMonitor } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
 
 /**
- * Interval for polling the routes, because `Links` does not report changes of policy rules or of routes through a
+ * Interval for polling the routes, because `LinkMonitor` does not report changes of policy rules or of routes through a
  * gateway.
  */
-const POLL_MS = 5000
+const POLL_INTERVAL_MS = 5000
 
 /** Looks up and polls the kernel's routes to the BGP peers. */
-export class PeerRoutes {
-  readonly #links: Links
+export class PeerRouteMonitor {
+  readonly #links: LinkMonitor
   readonly #clock: Clock
   readonly #onChange: () => void
   #timer: Timer | null = null
 
-  constructor({ links, clock }: Readonly<{ links: Links; clock: Clock }>, onChange: () => void) {
+  constructor({ links, clock }: Readonly<{ links: LinkMonitor; clock: Clock }>, onChange: () => void) {
     this.#links = links
     this.#clock = clock
     this.#onChange = onChange
@@ -41,10 +41,10 @@ export class PeerRoutes {
     const lookUpAll = () => peers.map((peer) => this.lookUp(peer))
     const known = lookUpAll()
     const poll = (): void => {
-      if (isDeepStrictEqual(lookUpAll(), known)) this.#timer = this.#clock.after(POLL_MS, poll)
+      if (isDeepStrictEqual(lookUpAll(), known)) this.#timer = this.#clock.after(POLL_INTERVAL_MS, poll)
       else this.#onChange()
     }
-    if (peers.length > 0) this.#timer = this.#clock.after(POLL_MS, poll)
+    if (peers.length > 0) this.#timer = this.#clock.after(POLL_INTERVAL_MS, poll)
   }
 
   close(): void {

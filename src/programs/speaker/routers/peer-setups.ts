@@ -4,17 +4,17 @@
  * Performs no I/O.
  */
 import type { AddressFamily } from '../../../bgp/codec/message.ts'
-import type { Config } from '../../../bgp/negotiate.ts'
-import type { PeerReach, PeerSetup, Withheld } from '../../../bgp/peer-setup.ts'
+import type { BgpSessionConfig } from '../../../bgp/negotiate.ts'
+import type { BgpDialBlocker, BgpPeerConfig, BgpPeerTransport } from '../../../bgp/peer-setup.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
-import { NOT_LISTENING } from '../../../model/parse-peer.ts'
+import { NOT_LISTENING_MESSAGE } from '../../../model/parse-peer.ts'
 import type { Peer } from '../../../model/peer.ts'
-import type { Leaving } from './leaving.ts'
-import { hasAddress, linksFor } from './own-side.ts'
+import type { NodeDrainReason } from './leaving.ts'
+import { hasAddress, listPeerLinks } from './own-side.ts'
 
 /** The node state, in addition to the BGPPeer, from which a BGP session is configured. */
-export type SetupContext = Readonly<{
+export type BgpPeerContext = Readonly<{
   node: string
   routerId: number
   links: readonly Link[]
@@ -27,36 +27,36 @@ export type SetupContext = Readonly<{
   /** Whether the speaker accepts incoming BGP connections (--bgp-listen). */
   listens: boolean
   /** The reason why this node must have no sessions; null if it may have them. */
-  leaving: Leaving | null
+  leaving: NodeDrainReason | null
 }>
 
 /** Default BGP hold time, as in MetalLB's native mode. */
-const HOLD_MS = 90_000
+const DEFAULT_HOLD_TIME_MS = 90_000
 /**
  * Base for the minimum TTL of GTSM (RFC 5082 §3): a packet sent with TTL 255 arrives over n hops with a TTL of at least
  * 256 - n.
  */
-const MOST_TTL = 256
+const GTSM_TTL_BASE = 256
 
 /** Builds the configuration of this node's BGP session with a peer. */
-export function peerSetup(peer: Peer, around: SetupContext): PeerSetup {
-  return { name: peer.name, config: configOf(peer, around), reach: reachOf(peer, around) }
+export function buildBgpPeerConfig(peer: Peer, context: BgpPeerContext): BgpPeerConfig {
+  return { name: peer.name, config: buildSessionConfig(peer, context), transport: buildTransport(peer, context) }
 }
 
 /** Blocks dialing the peer if `conflicts` has a message for its session name. */
-export function withhold(setup: PeerSetup, conflicts: ReadonlyMap<string, string>): PeerSetup {
-  const message = conflicts.get(setup.name)
-  return message === undefined ? setup : { ...setup, reach: without('bgpSessionConflict', message) }
+export function blockIfConflicting(config: BgpPeerConfig, conflicts: ReadonlyMap<string, string>): BgpPeerConfig {
+  const message = conflicts.get(config.name)
+  return message === undefined ? config : { ...config, transport: blockDial('bgpSessionConflict', message) }
 }
 
-function configOf(peer: Peer, { node, routerId }: SetupContext): Config {
+function buildSessionConfig(peer: Peer, { node, routerId }: BgpPeerContext): BgpSessionConfig {
   const { gracefulRestart } = peer
-  const families = familiesOf(peer)
+  const families = listAddressFamilies(peer)
   return {
     localAsn: peer.localAsn ?? peer.myAsn,
     remoteAs: peer.remoteAs,
     routerId,
-    holdMs: peer.holdMs ?? HOLD_MS,
+    holdMs: peer.holdMs ?? DEFAULT_HOLD_TIME_MS,
     keepaliveMs: peer.keepaliveMs,
     connectMs: peer.connectMs,
     passive: peer.passive,
@@ -68,26 +68,26 @@ function configOf(peer: Peer, { node, routerId }: SetupContext): Config {
   }
 }
 
-function familiesOf({ address, dualStackAddressFamily }: Peer): readonly AddressFamily[] {
+function listAddressFamilies({ address, dualStackAddressFamily }: Peer): readonly AddressFamily[] {
   return address === null || dualStackAddressFamily ? ['ipv4', 'ipv6'] : [address.family]
 }
 
-function reachOf(peer: Peer, around: SetupContext): PeerReach {
+function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
   const { sourceAddress, vrf, password, ttlSecurityHops } = peer
-  if (around.leaving) return without('nodeLeaving', around.leaving.message)
-  if (peer.passive && !around.listens) return without('notListening', NOT_LISTENING)
-  if (sourceAddress && !hasAddress(sourceAddress, linksFor(peer, around.links)))
-    return without('sourceAddressMissing', missing(peer, around))
-  if (around.strictStart && around.bfdUp === false)
-    return without('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
-  const place = placeOf(peer, around)
-  if (typeof place !== 'string') return { dial: null, withheld: place }
+  if (context.leaving) return blockDial('nodeLeaving', context.leaving.message)
+  if (peer.passive && !context.listens) return blockDial('notListening', NOT_LISTENING_MESSAGE)
+  if (sourceAddress && !hasAddress(sourceAddress, listPeerLinks(peer, context.links)))
+    return blockDial('sourceAddressMissing', describeMissingSource(peer, context))
+  if (context.strictStart && context.bfdUp === false)
+    return blockDial('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
+  const address = resolvePeerAddress(peer, context)
+  if (typeof address !== 'string') return { dial: null, withheld: address }
   const dial = {
-    to: { address: place, port: peer.port },
+    to: { address, port: peer.port },
     ...(sourceAddress && { from: formatIp(sourceAddress) }),
     ...(vrf !== null && { device: vrf }),
     ...(password !== null && { md5: password }),
-    ...(ttlSecurityHops !== null && { minTtl: MOST_TTL - ttlSecurityHops }),
+    ...(ttlSecurityHops !== null && { minTtl: GTSM_TTL_BASE - ttlSecurityHops }),
   }
   return { dial, withheld: null }
 }
@@ -96,7 +96,10 @@ function reachOf(peer: Peer, around: SetupContext): PeerReach {
  * Returns the peer's address, or the zoned link-local address of the router for an unnumbered peer, or the reason why
  * it cannot be dialed.
  */
-function placeOf({ address, interface: link }: Peer, { links, neighbour }: SetupContext): string | Withheld {
+function resolvePeerAddress(
+  { address, interface: link }: Peer,
+  { links, neighbour }: BgpPeerContext,
+): string | BgpDialBlocker {
   if (address) return formatIp(address)
   const name = link ?? ''
   if (!links.some((one) => one.name === name))
@@ -105,10 +108,10 @@ function placeOf({ address, interface: link }: Peer, { links, neighbour }: Setup
   return { reason: 'noNeighbour', message: `no router has been heard on interface ${name} yet` }
 }
 
-function missing({ sourceAddress }: Peer, { node }: SetupContext): string {
+function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext): string {
   return `node ${node} does not have the sourceAddress ${sourceAddress ? formatIp(sourceAddress) : ''}`
 }
 
-function without(reason: Withheld['reason'], message: string): PeerReach {
+function blockDial(reason: BgpDialBlocker['reason'], message: string): BgpPeerTransport {
   return { dial: null, withheld: { reason, message } }
 }

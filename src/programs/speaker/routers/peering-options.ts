@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Dependencies and command-line settings of the BGP session reconciler. */
-import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
+import type { BfdFastPath } from '../../../lib/bfd-reflex.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Ip } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Links } from '../../../lib/net.ts'
-import type { ForeignConnection, PeerSockets } from '../../../lib/peer-sockets.ts'
-import type { Routers } from '../../../lib/routers.ts'
+import type { LinkMonitor } from '../../../lib/net.ts'
+import type { BgpSockets, ForeignConnection } from '../../../lib/peer-sockets.ts'
+import type { RouterDiscovery } from '../../../lib/routers.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
 import type { Peer } from '../../../model/peer.ts'
 
-export type PeeringOptions = Readonly<{
+export type BgpSessionReconcilerOptions = Readonly<{
   node: string
-  links: Links
-  sockets: PeerSockets
+  links: LinkMonitor
+  sockets: BgpSockets
   /**
    * Lists other processes' established TCP connections to these addresses. Throws an OperationalError if they cannot be
    * listed.
    */
   listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[]
   /** Opens the router advertisement listener. Called for the first unnumbered peer. */
-  openRouters(): Routers
+  openRouters(): RouterDiscovery
   /** Opens the BFD fast path. Called for the first peer with a BFD profile. */
-  openReflex(): BfdReflex
+  openFastPath(): BfdFastPath
   clock: Clock
   /** Returns a cryptographically secure random number in [0, 1). */
   random: () => number
@@ -37,5 +37,5 @@ export type PeeringOptions = Readonly<{
   /** Resolves to true if no other speaker will start on this node. Called at shutdown. */
   isRemoved?: (() => Promise<boolean>) | undefined
   /** Resolves to true if this router has a session with a speaker whose OPEN had no capabilities. Never rejects. */
-  tookBareOpen?: ((peer: Peer) => Promise<boolean>) | undefined
+  acceptedOpenWithoutCapabilities?: ((peer: Peer) => Promise<boolean>) | undefined
 }>

@@ -5,54 +5,54 @@
  * disturbing unchanged sessions. The BFD and BGP implementations are independent and are coupled only by `#onBfdDown`.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { StopReason } from '../../../bgp/fsm.ts'
-import { type PeerEvent, type PeerSetup, whyDeaf } from '../../../bgp/peer-setup.ts'
+import type { BgpStopReason } from '../../../bgp/fsm.ts'
+import { type BgpPeerConfig, type BgpPeerEvent, findSessionBlocker } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { PeerRoute } from '../../../bgp/rib-offers.ts'
-import { BgpSpeaker } from '../../../bgp/speaker.ts'
-import { warningOf } from '../../../bgp/view.ts'
-import { sleep, within } from '../../../lib/clock.ts'
+import { BgpServer } from '../../../bgp/speaker.ts'
+import { buildCapabilityWarning } from '../../../bgp/view.ts'
+import { sleep, withTimeout } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { supervise } from '../../../lib/supervise.ts'
-import type { Model } from '../../../model/model.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
+import type { ConfigModel } from '../../../model/model.ts'
 import { ignoresExcludeLabel, type Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
-import type { Orders } from '../../listeners/orders.ts'
-import { bfdNeed } from './bfd-needs.ts'
-import { BgpDebug } from './bgp-debug.ts'
-import { ConflictDetector } from './conflict-detector.ts'
-import { farewellFor, leaveFor } from './farewell.ts'
-import { firstSessionsLack } from './first-sessions.ts'
-import { Drain, type DrainState, type Leaving, leavingOf } from './leaving.ts'
-import { NearRouters } from './near-routers.ts'
-import { lostAddresses, ownAddresses } from './own-side.ts'
-import { PeerBfd } from './peer-bfd.ts'
-import { addressOf, isMoved, renamedPeers } from './peer-places.ts'
-import { PeerRoutes } from './peer-routes.ts'
-import { peerSetup, withhold } from './peer-setups.ts'
-import type { PeeringOptions } from './peering-options.ts'
-import { isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
+import type { AdminCommands } from '../../listeners/orders.ts'
+import { buildBfdSessionConfig } from './bfd-needs.ts'
+import { BgpDebugLog } from './bgp-debug.ts'
+import { BgpConflictDetector } from './conflict-detector.ts'
+import { chooseSessionStopReason, createDrainStopReason } from './farewell.ts'
+import { checkFirstSessions } from './first-sessions.ts'
+import { BgpDrainController, type BgpDrainState, getNodeDrainReason, type NodeDrainReason } from './leaving.ts'
+import { UnnumberedPeerDiscovery } from './near-routers.ts'
+import { listRemovedAddresses, selectNextHops } from './own-side.ts'
+import { BgpPeerBfdManager } from './peer-bfd.ts'
+import { findRenamedPeers, formatPeerAddress, hasPeerEndpointChanged } from './peer-places.ts'
+import { PeerRouteMonitor } from './peer-routes.ts'
+import { blockIfConflicting, buildBgpPeerConfig } from './peer-setups.ts'
+import type { BgpSessionReconcilerOptions } from './peering-options.ts'
+import { type BgpPeerStats, isEstablished, selectRepresentativeSessions } from './peers-readings.ts'
 import { RouterIdCache } from './router-ids.ts'
-import { type Routing, type SessionNews, WITHHELD_EVENTS } from './routing.ts'
-import { SessionLog } from './session-log.ts'
+import { type BgpAnnouncer, type BgpSessionEvent, DIAL_BLOCKER_EVENT_TYPES } from './routing.ts'
+import { BgpSessionLogger } from './session-log.ts'
 
 /** Maximum time to wait at shutdown for routers to accept the pending UPDATEs. */
-const TELLING_MS = 2000
+const FLUSH_TIMEOUT_MS = 2000
 
 /** Keeps this node's BGP and BFD sessions in sync with its BGPPeers, and announces routes over them. */
-export class Peering implements Routing {
-  readonly #options: PeeringOptions
-  readonly #bgp: BgpSpeaker
-  readonly #bfd: PeerBfd
-  readonly #routers: NearRouters
-  readonly #drain: Drain
-  readonly #said: SessionLog
-  readonly #debug: BgpDebug
-  readonly #detector: ConflictDetector
-  readonly #routes: PeerRoutes
+export class BgpSessionReconciler implements BgpAnnouncer {
+  readonly #options: BgpSessionReconcilerOptions
+  readonly #bgp: BgpServer
+  readonly #bfd: BgpPeerBfdManager
+  readonly #unnumbered: UnnumberedPeerDiscovery
+  readonly #drain: BgpDrainController
+  readonly #sessionLog: BgpSessionLogger
+  readonly #debug: BgpDebugLog
+  readonly #detector: BgpConflictDetector
+  readonly #routes: PeerRouteMonitor
   readonly #routerIds = new RouterIdCache()
-  #model: Model | null = null
+  #model: ConfigModel | null = null
   #peers: readonly Peer[] = []
   /** The peers of the previous configuration, whose final events may still arrive. */
   #peersBefore: readonly Peer[] = []
@@ -62,61 +62,61 @@ export class Peering implements Routing {
    * Set once this node has withdrawn its routes. It then has no sessions until the drain is cancelled or it is the only
    * node that can announce a Service.
    */
-  #left: Leaving | null = null
+  #leftReason: NodeDrainReason | null = null
   #stopping: Promise<void> | null = null
-  #deaf: ReadonlyMap<string, string> = new Map()
+  #unusablePeers: ReadonlyMap<string, string> = new Map()
   #configuredAtMs: number | null = null
   /** How each session ends at shutdown, by session name. */
-  readonly #farewells = new Map<string, StopReason>()
-  #tellChange: () => void = () => {}
-  #tellSession: (news: SessionNews) => void = () => {}
-  readonly #readers: (() => void)[] = []
+  readonly #stopReasons = new Map<string, BgpStopReason>()
+  #notifyChange: () => void = () => {}
+  #notifySession: (event: BgpSessionEvent) => void = () => {}
+  readonly #statsListeners: (() => void)[] = []
 
-  constructor(options: PeeringOptions) {
+  constructor(options: BgpSessionReconcilerOptions) {
     const { links, sockets, clock, random, log, drainMs } = options
     this.#options = options
-    this.#said = new SessionLog(log)
+    this.#sessionLog = new BgpSessionLogger(log)
     // An operator enables these messages explicitly, so they are logged at any log level. They are not recorded in the
     // history.
-    this.#debug = new BgpDebug(createLog('info'), this.readings)
+    this.#debug = new BgpDebugLog(createLog('info'), this.stats)
     const onChange = () => {
-      this.#apply()
-      this.#tellSession({ type: 'conflictsChanged' })
+      this.#reconcile()
+      this.#notifySession({ type: 'conflictsChanged' })
     }
-    this.#detector = new ConflictDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
-    this.#routes = new PeerRoutes(options, () => {
-      this.#apply()
+    this.#detector = new BgpConflictDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
+    this.#routes = new PeerRouteMonitor(options, () => {
+      this.#reconcile()
       this.#bgp.addressesChanged()
     })
-    this.#bgp = new BgpSpeaker({
+    this.#bgp = new BgpServer({
       sockets: this.#detector.guard(sockets),
       clock,
       random,
       restarting: true,
-      ownAddresses: (name, local) => this.#ownAddresses(name, local),
-      onEvent: (event) => this.#told(event),
-      tookBareOpen: async (name) => {
-        const peer = this.#peerOf(name)
-        return peer !== undefined && (await options.tookBareOpen?.(peer)) === true
+      resolveNextHops: (name, local) => this.#selectNextHops(name, local),
+      onEvent: (event) => this.#onPeerEvent(event),
+      acceptedOpenWithoutCapabilities: async (name) => {
+        const peer = this.#findPeer(name)
+        return peer !== undefined && (await options.acceptedOpenWithoutCapabilities?.(peer)) === true
       },
-      onFault: (fault) => log.warn(fault.message, { event: 'bgpListening' }),
+      onFault: (error) => log.warn(error.message, { event: 'bgpListening' }),
       onMessage: (...message) => this.#debug.message(...message),
     })
-    this.#bfd = new PeerBfd(options, {
-      onUp: (names) => this.#bfdUp(names),
-      onDown: (names, why, { peerIndependent }) => this.#bfdDown(names, why, peerIndependent),
-      onDoubt: (name, onBroken) => this.#bgp.probe(name, onBroken),
+    this.#bfd = new BgpPeerBfdManager(options, {
+      onUp: (names) => this.#onBfdUp(names),
+      onDown: (names, reason, { peerIndependent }) => this.#onBfdDown(names, reason, peerIndependent),
+      onPeerRestart: (name, onBroken) => this.#bgp.probe(name, onBroken),
     })
-    this.#routers = new NearRouters(
+    this.#unnumbered = new UnnumberedPeerDiscovery(
       () => options.openRouters(),
       log,
-      () => this.#apply(),
+      () => this.#reconcile(),
     )
-    this.#drain = new Drain({ clock, drainMs, onChange: (state) => this.#drainChanged(state) })
+    this.#drain = new BgpDrainController({ clock, drainMs, onChange: (state) => this.#onDrainChange(state) })
     let known = links.list()
     links.onChange(() => {
-      this.#apply()
-      this.#bgp.addressesChanged(lostAddresses(known, links.list()))
+      this.#reconcile()
+      this.#bgp.addressesChanged(listRemovedAddresses(known, links.list()))
       known = links.list()
     })
   }
@@ -127,17 +127,17 @@ export class Peering implements Routing {
   }
 
   onChange(listener: () => void): void {
-    this.#tellChange = listener
+    this.#notifyChange = listener
   }
 
   /** Sets the listener for BGP sessions that come up, go down or cannot be attempted. */
-  onSession(listener: (news: SessionNews) => void): void {
-    this.#tellSession = listener
+  onSession(listener: (event: BgpSessionEvent) => void): void {
+    this.#notifySession = listener
   }
 
   /** Registers a listener that is called when the state of a session in `stats` may have changed. */
-  onReadings(listener: () => void): void {
-    this.#readers.push(listener)
+  onStatsChange(listener: () => void): void {
+    this.#statsListeners.push(listener)
   }
 
   get isDraining(): boolean {
@@ -148,17 +148,20 @@ export class Peering implements Routing {
     return this.#options.listen !== null
   }
 
-  get deaf(): ReadonlyMap<string, string> {
-    return this.#deaf
+  get unusablePeers(): ReadonlyMap<string, string> {
+    return this.#unusablePeers
   }
 
   /** A message naming the BGP sessions that a starting speaker waits for before it is ready; null if there are none. */
-  get lack(): string | null {
+  get notReadyReason(): string | null {
     if (this.#configuredAtMs === null) return null
-    return firstSessionsLack(perBgpPeer(this.#bgp.peers()), this.#options.clock.monotonicMs() - this.#configuredAtMs)
+    return checkFirstSessions(
+      selectRepresentativeSessions(this.#bgp.peers()),
+      this.#options.clock.monotonicMs() - this.#configuredAtMs,
+    )
   }
 
-  configured(model: Model): void {
+  applyConfig(model: ConfigModel): void {
     const { node, clock, drainOnCordon } = this.#options
     this.#configuredAtMs ??= clock.monotonicMs()
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
@@ -167,10 +170,18 @@ export class Peering implements Routing {
     this.#peersBefore = before
     this.#model = model
     this.#peers = model.peers.filter(({ nodes }) => nodes.has(node))
-    for (const { from, to } of renamedPeers(before, this.#peers)) this.#rename(from, to)
-    const leaving = leavingOf(model.nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted: false })
+    for (const { from, to } of findRenamedPeers(before, this.#peers)) this.#rename(from, to)
+    const leaving = getNodeDrainReason(model.nodes.get(node), {
+      ignoreExcludeLabel,
+      drainOnCordon,
+      daemonSetDeleted: false,
+    })
     this.#drain.update(leaving, { announced })
-    this.#apply(new Set(this.#peers.filter((peer) => before.some((one) => isMoved(one, peer))).map(({ name }) => name)))
+    this.#reconcile(
+      new Set(
+        this.#peers.filter((peer) => before.some((one) => hasPeerEndpointChanged(one, peer))).map(({ name }) => name),
+      ),
+    )
   }
 
   /**
@@ -181,17 +192,17 @@ export class Peering implements Routing {
     this.#bgp.rename(from, to)
     this.#routerIds.rename(from, to)
     this.#options.log.info(`BGPPeer ${to} takes over from BGPPeer ${from}`, { event: 'sessionRenamed', bgpPeer: to })
-    this.#tellSession({ type: 'renamed', peer: from })
-    const up = perBgpPeer(this.#bgp.peers()).find((view) => view.name === to && isEstablished(view))
-    if (up) this.#tellSession({ type: 'up', peer: to, local: null, ...warningOf(up.session) })
+    this.#notifySession({ type: 'renamed', peer: from })
+    const up = selectRepresentativeSessions(this.#bgp.peers()).find((view) => view.name === to && isEstablished(view))
+    if (up) this.#notifySession({ type: 'up', peer: to, local: null, ...buildCapabilityWarning(up.session) })
   }
 
   set(service: string, routes: readonly PeerRoute[]): void {
     this.#bgp.set(service, routes)
   }
 
-  planned(): void {
-    this.#bgp.planned()
+  onInitialPlanComplete(): void {
+    this.#bgp.markPlanned()
   }
 
   /**
@@ -199,23 +210,23 @@ export class Peering implements Routing {
    * sessions end once those withdrawals are sent, unless it still has routes. A node that was excluded from the start
    * keeps its sessions, as kubeadm control plane nodes do with MetalLB.
    */
-  settled(): void {
+  onPlansApplied(): void {
     const { state } = this.#drain
     if (state.phase !== 'left' || !state.announced || this.#isFrozen) return
-    if (this.#bgp.hasRoutes) return this.#comeBack()
-    if (this.#left) return
-    this.#left = state.leaving
-    supervise('taking leave of routers', this.#cease(state.leaving))
+    if (this.#bgp.hasRoutes) return this.#resumeSessions()
+    if (this.#leftReason) return
+    this.#leftReason = state.leaving
+    runInBackground('taking leave of routers', this.#cease(state.leaving))
   }
 
   /** The current state of the BGP and BFD sessions, for metrics and admin API responses. */
-  get readings(): PeerReadings {
+  get stats(): BgpPeerStats {
     return {
       node: this.#options.node,
       peers: () => this.#bgp.peers(),
-      configured: (name) => this.#peerOf(name),
+      configured: (name) => this.#findPeer(name),
       sent: (name) => this.#bgp.sent(name),
-      held: (name) => this.#bgp.held(name),
+      suppressed: (name) => this.#bgp.listSuppressed(name),
       conflicts: () => this.#detector.conflicts,
       conflictCheckFailure: () => this.#detector.failure,
       bfd: () => this.#bfd.views(),
@@ -224,16 +235,16 @@ export class Peering implements Routing {
   }
 
   /** The BGP commands that the admin API accepts at run time. */
-  get orders(): Orders {
+  get adminCommands(): AdminCommands {
     return this.#debug
   }
 
   stop(): Promise<void> {
-    this.#stopping ??= this.#leave()
+    this.#stopping ??= this.#shutDown()
     return this.#stopping
   }
 
-  async #leave(): Promise<void> {
+  async #shutDown(): Promise<void> {
     const { node, isRemoved, drainOnCordon } = this.#options
     const nodes = this.#model?.nodes ?? new Map<string, Node>()
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, nodes)
@@ -244,152 +255,167 @@ export class Peering implements Routing {
     this.#drain.stop()
     this.#routes.close()
     this.#detector.close()
-    const leaving = leavingOf(nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted })
+    const leaving = getNodeDrainReason(nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted })
     const views = [...this.#bgp.peers()]
     for (const { name, session } of views) {
-      const peer = this.#peerOf(name) ?? { gracefulRestart: null }
-      this.#farewells.set(name, farewellFor(peer, leaving, session))
+      const peer = this.#findPeer(name) ?? { gracefulRestart: null }
+      this.#stopReasons.set(name, chooseSessionStopReason(peer, leaving, session))
     }
-    const reason = (name: string) => this.#farewells.get(name) ?? { kind: 'drain' as const, text: '' }
+    const getStopReason = (name: string) => this.#stopReasons.get(name) ?? { kind: 'drain' as const, text: '' }
     const drained = views.filter(
       ({ name, session, routes }) =>
-        session.state === 'Established' && routes.sent > 0 && reason(name).kind === 'drain',
+        session.state === 'Established' && routes.sent > 0 && getStopReason(name).kind === 'drain',
     )
-    if (drained.length > 0) await this.#leadElsewhere(drained.map(({ name }) => name))
+    if (drained.length > 0) await this.#drainPeers(drained.map(({ name }) => name))
     this.#bfd.stopReporting()
-    await this.#bgp.close(reason)
+    await this.#bgp.close(getStopReason)
     this.#bfd.close()
-    this.#routers.close()
+    this.#unnumbered.close()
   }
 
   /** Drains the routes of these peers. The drain time starts when the UPDATEs have been sent to all of them. */
-  async #leadElsewhere(names: readonly string[]): Promise<void> {
+  async #drainPeers(names: readonly string[]): Promise<void> {
     const { clock, drainMs } = this.#options
     if (drainMs === 0) return
     for (const name of names) this.#bgp.drain(true, name)
-    await this.#heard()
-    const leftMs = this.#drain.remainingMs ?? drainMs
-    if (leftMs > 0) await sleep(clock, leftMs)
+    await this.#flushUpdates()
+    const remainingMs = this.#drain.remainingMs ?? drainMs
+    if (remainingMs > 0) await sleep(clock, remainingMs)
   }
 
-  async #cease(leaving: Leaving): Promise<void> {
-    await this.#heard()
-    if (this.#isFrozen || this.#left !== leaving) return
-    this.#bgp.configure([], leaveFor(leaving.message))
-    this.#apply()
+  async #cease(leaving: NodeDrainReason): Promise<void> {
+    await this.#flushUpdates()
+    if (this.#isFrozen || this.#leftReason !== leaving) return
+    this.#bgp.configure([], createDrainStopReason(leaving.message))
+    this.#reconcile()
   }
 
   /** Resolves when all pending UPDATEs have been sent, or after a timeout for slow routers. */
-  async #heard(): Promise<void> {
-    await within(this.#options.clock, TELLING_MS, this.#bgp.settled())
+  async #flushUpdates(): Promise<void> {
+    await withTimeout(this.#options.clock, FLUSH_TIMEOUT_MS, this.#bgp.waitForFlush())
   }
 
   /**
    * Computes and applies the desired BGP and BFD sessions. `moved` holds the peers whose configured endpoints changed.
    */
-  #apply(moved: ReadonlySet<string> = new Set()): void {
+  #reconcile(moved: ReadonlySet<string> = new Set()): void {
     if (this.#isFrozen || !this.#model) return
     const links = this.#options.links.list()
-    this.#routers.watch(this.#peers.flatMap((peer) => peer.interface ?? []))
+    this.#unnumbered.watch(this.#peers.flatMap((peer) => peer.interface ?? []))
     const up = new Set([...this.#bgp.peers()].filter(isEstablished).map(({ to }) => to?.address))
-    const sessions = this.#peers.flatMap((peer) => this.#routers.sessionsOf(peer, up))
+    const sessions = this.#peers.flatMap((peer) => this.#unnumbered.listSessions(peer, up))
     // A conflict also blocks BFD, because the router would attribute the packets to the other daemon's BFD session.
-    const blocked = this.#detector.configure(sessions.map((one) => this.#planSetup(one.peer, one.neighbour, false)))
-    const needs = (this.#left ? [] : sessions).flatMap(({ peer, neighbour }) => {
+    const blocked = this.#detector.configure(
+      sessions.map((one) => this.#buildPeerConfig(one.peer, one.neighbour, false)),
+    )
+    const bfdConfigs = (this.#leftReason ? [] : sessions).flatMap(({ peer, neighbour }) => {
       if (!peer.bfd || blocked.has(peer.name)) return []
-      const near = { links, neighbour, route: this.#routes.lookUp(peer), live: this.#bfd.live(peer.name) }
-      return bfdNeed(peer, peer.bfd, near) ?? []
+      const path = { links, neighbour, route: this.#routes.lookUp(peer), live: this.#bfd.getLiveConfig(peer.name) }
+      return buildBfdSessionConfig(peer, peer.bfd, path) ?? []
     })
     this.#routes.watch(this.#peers)
-    this.#bfd.configure(needs, (device) => links.find(({ name }) => name === device)?.index ?? null)
-    const setups = sessions.map(({ peer, neighbour }) => withhold(this.#planSetup(peer, neighbour), blocked))
+    this.#bfd.configure(bfdConfigs, (device) => links.find(({ name }) => name === device)?.index ?? null)
+    const peerConfigs = sessions.map(({ peer, neighbour }) =>
+      blockIfConflicting(this.#buildPeerConfig(peer, neighbour), blocked),
+    )
     // A session survives the loss of its path, but not a reconfiguration to a path that does not exist yet.
-    const ended = setups.filter(({ name, reach }) => reach.withheld && moved.has(bgpPeerOf(name)))
-    if (ended.length > 0) this.#bgp.configure(setups.filter((setup) => !ended.includes(setup)))
-    this.#bgp.configure(setups)
-    this.#sayWithheld(setups)
-    this.#findDeaf()
-    for (const reader of this.#readers) reader()
+    const ended = peerConfigs.filter(({ name, transport }) => transport.withheld && moved.has(bgpPeerOf(name)))
+    if (ended.length > 0) this.#bgp.configure(peerConfigs.filter((config) => !ended.includes(config)))
+    this.#bgp.configure(peerConfigs)
+    this.#reportBlockedPeers(peerConfigs)
+    this.#updateUnusablePeers()
+    for (const listener of this.#statsListeners) listener()
   }
 
-  #planSetup(peer: Peer, neighbour: string | null, strictStart = peer.bfd?.strictStart ?? false): PeerSetup {
+  #buildPeerConfig(peer: Peer, neighbour: string | null, strictStart = peer.bfd?.strictStart ?? false): BgpPeerConfig {
     const { node } = this.#options
     const links = this.#options.links.list()
     // While the peer's address is unknown there is no BFD session, which is treated as BFD being down.
     const bfdUp = peer.bfd ? (this.#bfd.isUp(peer.name) ?? false) : null
     const routerId = this.#routerIds.get(peer, { name: node, known: this.#model?.nodes.get(node) }, links)
     const { listens } = this
-    return peerSetup(peer, { links, neighbour, node, bfdUp, strictStart, leaving: this.#left, listens, routerId })
+    return buildBgpPeerConfig(peer, {
+      links,
+      neighbour,
+      node,
+      bfdUp,
+      strictStart,
+      leaving: this.#leftReason,
+      listens,
+      routerId,
+    })
   }
 
   /**
    * Updates the peers with which this node currently cannot have a session. The result is cached because planning needs
    * it for every Service.
    */
-  #findDeaf(): void {
-    const whys = perBgpPeer(this.#bgp.peers()).map((view) => [view.name, whyDeaf(view)] as const)
-    const deaf = new Map(whys.flatMap(([name, why]) => (why === null ? [] : [[name, why]])))
-    if (isDeepStrictEqual(deaf, this.#deaf)) return
-    this.#deaf = deaf
-    this.#tellChange()
+  #updateUnusablePeers(): void {
+    const reasons = selectRepresentativeSessions(this.#bgp.peers()).map(
+      (view) => [view.name, findSessionBlocker(view)] as const,
+    )
+    const unusablePeers = new Map(reasons.flatMap(([name, reason]) => (reason === null ? [] : [[name, reason]])))
+    if (isDeepStrictEqual(unusablePeers, this.#unusablePeers)) return
+    this.#unusablePeers = unusablePeers
+    this.#notifyChange()
   }
 
-  #sayWithheld(setups: readonly PeerSetup[]): void {
-    const names = new Set(setups.map(({ name }) => name))
-    this.#said.forget((name) => names.has(name))
-    this.#routerIds.keep(names)
-    for (const { name, reach } of setups) {
-      const isNews = reach.withheld && this.#said.withheld(name, reach.withheld)
-      const type = isNews && WITHHELD_EVENTS[reach.withheld.reason]
-      if (type) this.#tellSession({ type, peer: bgpPeerOf(name), why: reach.withheld.message })
+  #reportBlockedPeers(peerConfigs: readonly BgpPeerConfig[]): void {
+    const names = new Set(peerConfigs.map(({ name }) => name))
+    this.#sessionLog.forget((name) => names.has(name))
+    this.#routerIds.retainOnly(names)
+    for (const { name, transport } of peerConfigs) {
+      const isNew = transport.withheld && this.#sessionLog.logBlocked(name, transport.withheld)
+      const type = isNew && DIAL_BLOCKER_EVENT_TYPES[transport.withheld.reason]
+      if (type) this.#notifySession({ type, peer: bgpPeerOf(name), why: transport.withheld.message })
     }
   }
 
-  #peerOf(session: string): Peer | undefined {
+  #findPeer(session: string): Peer | undefined {
     return this.#peers.find(({ name }) => name === bgpPeerOf(session))
   }
 
-  #ownAddresses(name: string, local: SocketAddress): ReturnType<typeof ownAddresses> {
-    const peer = this.#peerOf(name)
+  #selectNextHops(name: string, local: SocketAddress): ReturnType<typeof selectNextHops> {
+    const peer = this.#findPeer(name)
     if (!peer) return { ipv4: null, ipv6: null, linkLocal: null }
-    return ownAddresses(peer, local.address, { links: this.#options.links.list(), route: this.#routes.lookUp(peer) })
+    return selectNextHops(peer, local.address, { links: this.#options.links.list(), route: this.#routes.lookUp(peer) })
   }
 
-  #told(event: PeerEvent): void {
+  #onPeerEvent(event: BgpPeerEvent): void {
     const bgpPeer = bgpPeerOf(event.peer)
     const peer = [...this.#peers, ...this.#peersBefore].find(({ name }) => name === bgpPeer)
-    this.#said.told(event, peer ? addressOf(peer) : bgpPeer)
+    this.#sessionLog.logEvent(event, peer ? formatPeerAddress(peer) : bgpPeer)
     const others = [...this.#bgp.peers()].filter(({ name }) => name !== event.peer && bgpPeerOf(name) === bgpPeer)
-    if (!others.some(isEstablished)) this.#tellSession({ ...event, peer: bgpPeer })
-    if (event.type === 'up') this.#bfd.bgpIsUp(event.peer)
-    if (event.type !== 'failed') this.#findDeaf()
-    for (const reader of this.#readers) reader()
-    const isLate = event.type === 'up' && this.#farewells.get(event.peer)?.kind === 'drain'
+    if (!others.some(isEstablished)) this.#notifySession({ ...event, peer: bgpPeer })
+    if (event.type === 'up') this.#bfd.onBgpEstablished(event.peer)
+    if (event.type !== 'failed') this.#updateUnusablePeers()
+    for (const listener of this.#statsListeners) listener()
+    const isLate = event.type === 'up' && this.#stopReasons.get(event.peer)?.kind === 'drain'
     if (isLate) this.#bgp.drain(true, event.peer)
   }
 
-  #bfdUp(names: readonly string[]): void {
-    this.#apply()
+  #onBfdUp(names: readonly string[]): void {
+    this.#reconcile()
     for (const name of names) this.#bgp.peerUp(name)
   }
 
   /** Ends the BGP sessions of peers whose BFD session went down, without waiting for the hold timer. */
-  #bfdDown(names: readonly string[], why: string, isIndependent: boolean): void {
-    for (const name of names) this.#bgp.peerDown(name, why, isIndependent)
-    this.#apply()
+  #onBfdDown(names: readonly string[], reason: string, isIndependent: boolean): void {
+    for (const name of names) this.#bgp.peerDown(name, reason, isIndependent)
+    this.#reconcile()
   }
 
-  #drainChanged(state: DrainState): void {
-    this.#said.drain(state)
+  #onDrainChange(state: BgpDrainState): void {
+    this.#sessionLog.logDrain(state)
     // Routes keep the GRACEFUL_SHUTDOWN marking until they are withdrawn.
     this.#bgp.drain(state.phase !== 'stays')
-    if (state.phase === 'stays') this.#comeBack()
-    this.#tellChange()
+    if (state.phase === 'stays') this.#resumeSessions()
+    this.#notifyChange()
   }
 
-  #comeBack(): void {
-    if (!this.#left) return
-    this.#left = null
-    this.#apply()
+  #resumeSessions(): void {
+    if (!this.#leftReason) return
+    this.#leftReason = null
+    this.#reconcile()
   }
 }

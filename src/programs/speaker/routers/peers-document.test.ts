@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { READINGS } from '../../../../test/speaker/peers-sample.ts'
-import { fieldAt, listAt } from '../../../lib/unchecked.ts'
-import { capabilityText, communityText } from '../../daemon/bgp-words.ts'
-import { jsonPieces } from '../../listeners/documents.ts'
-import { peersDocument } from './peers-document.ts'
+import { SAMPLE_PEER_STATS } from '../../../../test/speaker/peers-sample.ts'
+import { getNestedField, getNestedList } from '../../../lib/unchecked.ts'
+import { formatCapability, formatCommunity } from '../../daemon/bgp-words.ts'
+import { streamJsonObject } from '../../listeners/documents.ts'
+import { buildPeersResponse } from './peers-document.ts'
 
-const text = [...jsonPieces(peersDocument(READINGS))].join('')
-const document: unknown = JSON.parse(text)
-const [up, down, idle] = listAt(document, 'peers')
+const text = [...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join('')
+const response: unknown = JSON.parse(text)
+const [up, down, idle] = getNestedList(response, 'peers')
 
 test('buildPeersResponse includes all fields of an established session', () => {
   assert.deepEqual(up, {
@@ -99,18 +99,21 @@ test('buildPeersResponse includes all fields of an established session', () => {
 test('buildPeersResponse reports null fields and the blocking reason for sessions that are down', () => {
   const fields = ['state', 'peerAsn', 'remote', 'dialledBy', 'attempts', 'bfd', 'vrf', 'expectedAsn']
   assert.deepEqual(
-    fields.map((field) => fieldAt(down, field)),
+    fields.map((field) => getNestedField(down, field)),
     ['Active', null, null, null, 7, null, 'red', 'external'],
   )
-  assert.equal(fieldAt(down, 'capabilities', 'received'), null)
-  assert.deepEqual(fieldAt(idle, 'withheld'), { reason: 'noNeighbour', message: 'no router has been heard on eth1' })
-  assert.deepEqual([fieldAt(idle, 'address'), fieldAt(idle, 'interface')], [null, 'eth1'])
+  assert.equal(getNestedField(down, 'capabilities', 'received'), null)
+  assert.deepEqual(getNestedField(idle, 'withheld'), {
+    reason: 'noNeighbour',
+    message: 'no router has been heard on eth1',
+  })
+  assert.deepEqual([getNestedField(idle, 'address'), getNestedField(idle, 'interface')], [null, 'eth1'])
 })
 
 test('buildPeersResponse lists sent routes with their path attributes', () => {
   const nextHops = ['10.0.0.11']
   const common = { peer: 'tor-a', nextHops, origin: 'igp' }
-  assert.deepEqual(listAt(document, 'routes'), [
+  assert.deepEqual(getNestedList(response, 'routes'), [
     {
       ...common,
       prefix: '192.0.2.1/32',
@@ -133,24 +136,26 @@ test('buildPeersResponse lists sent routes with their path attributes', () => {
 })
 
 test('buildPeersResponse lists suppressed routes with their reason', () => {
-  assert.deepEqual(listAt(document, 'held'), [{ peer: 'tor-a', prefix: '2001:db8::1/128', why: 'familyNotNegotiated' }])
+  assert.deepEqual(getNestedList(response, 'held'), [
+    { peer: 'tor-a', prefix: '2001:db8::1/128', why: 'familyNotNegotiated' },
+  ])
 })
 
 test('buildPeersResponse reports dropped BFD packets by reason, and omits the field without BFD', () => {
-  assert.deepEqual(fieldAt(document, 'bfdDropped'), { authentication: 2 })
-  const { bfdDropped: _, ...readings } = READINGS
-  assert.equal(Object.hasOwn(peersDocument(readings), 'bfdDropped'), false)
+  assert.deepEqual(getNestedField(response, 'bfdDropped'), { authentication: 2 })
+  const { bfdDropped: _, ...stats } = SAMPLE_PEER_STATS
+  assert.equal(Object.hasOwn(buildPeersResponse(stats), 'bfdDropped'), false)
 })
 
 test("buildPeersResponse never includes a BGPPeer's password", () => {
-  assert.equal(fieldAt(READINGS.configured('tor-a'), 'password'), 'hunter2')
+  assert.equal(getNestedField(SAMPLE_PEER_STATS.configured('tor-a'), 'password'), 'hunter2')
   assert.doesNotMatch(text, /hunter2|password/i)
 })
 
 test('buildPeersResponse streams 10,000 routes in small chunks', () => {
-  const [route] = READINGS.sent('tor-a')
+  const [route] = SAMPLE_PEER_STATS.sent('tor-a')
   const sent = (name: string) => (name === 'tor-a' && route ? Array.from({ length: 10_000 }, () => route) : [])
-  const pieces = [...jsonPieces(peersDocument({ ...READINGS, sent }))]
+  const pieces = [...streamJsonObject(buildPeersResponse({ ...SAMPLE_PEER_STATS, sent }))]
   assert.ok(pieces.length > 10_000)
   assert.ok(Math.max(...pieces.map(({ length }) => length)) < 4096)
 })
@@ -177,7 +182,7 @@ const CAPABILITIES = [
   ],
 ] as const
 for (const [capability, expected] of CAPABILITIES) {
-  test(`a BGP capability is formatted as "${expected}"`, () => assert.equal(capabilityText(capability), expected))
+  test(`a BGP capability is formatted as "${expected}"`, () => assert.equal(formatCapability(capability), expected))
 }
 
 const COMMUNITIES: readonly (readonly [number, string])[] = [
@@ -188,5 +193,5 @@ const COMMUNITIES: readonly (readonly [number, string])[] = [
   [0x0000_ff01, '0:65281'],
 ]
 for (const [value, expected] of COMMUNITIES) {
-  test(`a BGP community is formatted as "${expected}"`, () => assert.equal(communityText(value), expected))
+  test(`a BGP community is formatted as "${expected}"`, () => assert.equal(formatCommunity(value), expected))
 }

@@ -4,45 +4,51 @@
  * with their reasons. Routes are in separate flat lists that name their peer, so that ten thousand of them can be
  * streamed one by one.
  */
-import type { BfdView } from '../../../bfd/sessions.ts'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
-import type { SentRoute } from '../../../bgp/rib.ts'
-import { type LastError, limitsText, type SessionView } from '../../../bgp/view.ts'
+import type { BfdSessionStatus } from '../../../bfd/sessions.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
+import type { AdvertisedRoute } from '../../../bgp/rib.ts'
+import { type BgpSessionStatus, describeCapabilityLimits, type TimestampedError } from '../../../bgp/view.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
-import type { Fields } from '../../../lib/unchecked.ts'
-import { asnOf, asPathText, capabilityText, communityText, routerIdText } from '../../daemon/bgp-words.ts'
-import type { ConfiguredPeer, PeerReadings } from './peers-readings.ts'
+import type { UnstructuredObject } from '../../../lib/unchecked.ts'
+import {
+  formatAsPath,
+  formatCapability,
+  formatCommunity,
+  formatRouterId,
+  getSenderAsn,
+} from '../../daemon/bgp-words.ts'
+import type { BgpPeerDisplayConfig, BgpPeerStats } from './peers-readings.ts'
 
 /** Builds the admin API's `peers` response. Its lists are generated lazily, and it contains no secrets. */
-export function peersDocument(readings: PeerReadings): Fields {
-  const conflictCheckFailure = readings.conflictCheckFailure?.()
+export function buildPeersResponse(stats: BgpPeerStats): UnstructuredObject {
+  const conflictCheckFailure = stats.conflictCheckFailure?.()
   return {
-    node: readings.node,
-    peers: peersOf(readings),
+    node: stats.node,
+    peers: listPeers(stats),
     ...(conflictCheckFailure && { conflictCheckFailure }),
-    bfd: bfdOf(readings),
-    ...(readings.bfdDropped && { bfdDropped: readings.bfdDropped() }),
-    routes: routesOf(readings),
-    held: heldOf(readings),
+    bfd: listBfdSessions(stats),
+    ...(stats.bfdDropped && { bfdDropped: stats.bfdDropped() }),
+    routes: listSentRoutes(stats),
+    held: listSuppressedRoutes(stats),
   }
 }
 
-function* peersOf({ peers, configured, bfd, conflicts }: PeerReadings): Generator<Fields> {
+function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Generator<UnstructuredObject> {
   const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
   for (const view of peers()) {
-    const watch = sessions.get(view.name)
+    const bfdSession = sessions.get(view.name)
     yield {
-      ...placeOf(view, configured(view.name)),
-      ...sessionFields(view),
+      ...toIdentityFields(view, configured(view.name)),
+      ...toSessionFields(view),
       conflict: conflicts?.().get(view.name) ?? null,
-      bfd: watch ? bfdFields(watch) : null,
+      bfd: bfdSession ? toBfdFields(bfdSession) : null,
     }
   }
 }
 
 /** Returns the fields that identify a peer, from its BGPPeer if that still exists. */
-function placeOf({ name, to }: PeerView, peer: ConfiguredPeer | undefined): Fields {
+function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): UnstructuredObject {
   const address = peer?.address ? formatIp(peer.address) : (to?.address ?? null)
   return {
     name,
@@ -57,24 +63,24 @@ function placeOf({ name, to }: PeerView, peer: ConfiguredPeer | undefined): Fiel
   }
 }
 
-function sessionFields({ session, withheld, routes, received }: PeerView): Fields {
+function toSessionFields({ session, withheld, routes, received }: BgpPeerStatus): UnstructuredObject {
   const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
   return {
     state,
-    since: isoOf(sinceMs),
+    since: formatTimestamp(sinceMs),
     enabled,
     withheld,
-    limits: limitsText(session),
+    limits: describeCapabilityLimits(session),
     local,
     remote,
     dialledBy: remote === null ? null : isAccepted ? 'peer' : 'us',
-    localAsn: asnOf(sent),
+    localAsn: getSenderAsn(sent),
     peerAsn,
-    routerId: routerIdText(sent.routerId),
-    peerRouterId: session.received === null ? null : routerIdText(session.received.routerId),
-    ...negotiatedFields(session),
-    lastError: errorFields(lastError),
-    lastDown: errorFields(lastDown),
+    routerId: formatRouterId(sent.routerId),
+    peerRouterId: session.received === null ? null : formatRouterId(session.received.routerId),
+    ...toNegotiatedFields(session),
+    lastError: toErrorFields(lastError),
+    lastDown: toErrorFields(lastDown),
     attempts: session.attempts,
     flaps: session.flaps,
     waitingBytes: session.waitingBytes,
@@ -84,7 +90,7 @@ function sessionFields({ session, withheld, routes, received }: PeerView): Field
   }
 }
 
-function negotiatedFields({ sent, received, families, stale, ...session }: SessionView): Fields {
+function toNegotiatedFields({ sent, received, families, stale, ...session }: BgpSessionStatus): UnstructuredObject {
   const { holdMs, keepaliveMs, timersMs } = session
   return {
     families,
@@ -97,53 +103,53 @@ function negotiatedFields({ sent, received, families, stale, ...session }: Sessi
       leftMs: Object.fromEntries(Object.entries(timersMs).map(([name, ms]) => [name, Math.round(ms)])),
     },
     capabilities: {
-      sent: sent.capabilities.map(capabilityText),
-      received: received === null ? null : received.capabilities.map(capabilityText),
+      sent: sent.capabilities.map(formatCapability),
+      received: received === null ? null : received.capabilities.map(formatCapability),
       leftOut: session.leftOut,
-      lacking: session.lacks,
+      lacking: session.missingCapabilities,
     },
   }
 }
 
-function* bfdOf({ bfd }: PeerReadings): Generator<Fields> {
-  for (const one of bfd()) yield { peers: one.names, ...bfdFields(one) }
+function* listBfdSessions({ bfd }: BgpPeerStats): Generator<UnstructuredObject> {
+  for (const one of bfd()) yield { peers: one.names, ...toBfdFields(one) }
 }
 
-function bfdFields(session: BfdView): Fields {
-  const { names: _, sinceMs, lastDown, ...told } = session
-  return { ...told, since: isoOf(sinceMs), lastDown: errorFields(lastDown) }
+function toBfdFields(session: BfdSessionStatus): UnstructuredObject {
+  const { names: _, sinceMs, lastDown, ...rest } = session
+  return { ...rest, since: formatTimestamp(sinceMs), lastDown: toErrorFields(lastDown) }
 }
 
-function errorFields(error: LastError | null): Fields | null {
-  return error && { why: error.why, at: isoOf(error.atMs) }
+function toErrorFields(error: TimestampedError | null): UnstructuredObject | null {
+  return error && { why: error.why, at: formatTimestamp(error.atMs) }
 }
 
-function* routesOf({ peers, sent }: PeerReadings): Generator<Fields> {
+function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<UnstructuredObject> {
   for (const { name } of peers()) {
-    for (const route of sent(name)) yield { peer: name, ...routeFields(route) }
+    for (const route of sent(name)) yield { peer: name, ...toRouteFields(route) }
   }
 }
 
-function routeFields({ prefix, outgoing: { attributes, nextHops } }: SentRoute): Fields {
+function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: AdvertisedRoute): UnstructuredObject {
   const { origin, asPath = [], med = null, localPref = null, communities = [], largeCommunities = [] } = attributes
   return {
     prefix: formatCidr(prefix),
     nextHops: nextHops.map(formatIp),
-    asPath: asPathText(asPath),
+    asPath: formatAsPath(asPath),
     origin,
     med,
     localPref,
-    communities: communities.map(communityText),
+    communities: communities.map(formatCommunity),
     largeCommunities,
   }
 }
 
-function* heldOf({ peers, held }: PeerReadings): Generator<Fields> {
+function* listSuppressedRoutes({ peers, suppressed }: BgpPeerStats): Generator<UnstructuredObject> {
   for (const { name } of peers()) {
-    for (const { prefix, why } of held(name)) yield { peer: name, prefix: formatCidr(prefix), why }
+    for (const { prefix, why } of suppressed(name)) yield { peer: name, prefix: formatCidr(prefix), why }
   }
 }
 
-function isoOf(ms: number): string {
+function formatTimestamp(ms: number): string {
   return new Date(ms).toISOString()
 }

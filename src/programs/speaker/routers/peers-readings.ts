@@ -3,20 +3,20 @@
  * Read-only view of a running speaker's BGP and BFD sessions, for the looking glass and the metrics. It is computed on
  * demand.
  */
-import type { BfdView } from '../../../bfd/sessions.ts'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
-import type { HeldRoute, SentRoute } from '../../../bgp/rib.ts'
+import type { BfdSessionStatus } from '../../../bfd/sessions.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
+import type { AdvertisedRoute, SuppressedRoute } from '../../../bgp/rib.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Peer } from '../../../model/peer.ts'
 
 /** The BGPPeer fields that are displayed with its session. Excludes the password. */
-export type ConfiguredPeer = Pick<
+export type BgpPeerDisplayConfig = Pick<
   Peer,
   'address' | 'interface' | 'port' | 'vrf' | 'remoteAs' | 'bfdProfile' | 'passive' | 'ebgpMultiHop'
 >
 
 /** Returns whether a BGP session is in the Established state. */
-export function isEstablished({ session }: Readonly<{ session: Pick<PeerView['session'], 'state'> }>): boolean {
+export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatus['session'], 'state'> }>): boolean {
   return session.state === 'Established'
 }
 
@@ -24,25 +24,25 @@ export function isEstablished({ session }: Readonly<{ session: Pick<PeerView['se
  * Returns the sessions that represent the health of each BGPPeer. An unnumbered peer with several routers is
  * represented by its established sessions if it has any, because any host on the link can claim to be a router.
  */
-export function perBgpPeer(views: Iterable<PeerView>): readonly PeerView[] {
+export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): readonly BgpPeerStatus[] {
   const all = [...views]
   const up = new Set(all.filter(isEstablished).map(({ name }) => bgpPeerOf(name)))
   return all.filter((view) => (up.has(bgpPeerOf(view.name)) ? isEstablished(view) : view.name === bgpPeerOf(view.name)))
 }
 
 /** Accessors for the current state of the speaker's BGP sessions, BFD sessions and routes. */
-export type PeerReadings = Readonly<{
+export type BgpPeerStats = Readonly<{
   node: string
-  peers(): Iterable<PeerView>
+  peers(): Iterable<BgpPeerStatus>
   /** Returns the BGPPeer of this name, or undefined if it was deleted. */
-  configured(name: string): ConfiguredPeer | undefined
-  sent(name: string): Iterable<SentRoute>
-  held(name: string): Iterable<HeldRoute>
+  configured(name: string): BgpPeerDisplayConfig | undefined
+  sent(name: string): Iterable<AdvertisedRoute>
+  suppressed(name: string): Iterable<SuppressedRoute>
   /** Returns the messages about other daemons' sessions between the same addresses, by session name. */
   conflicts?(): ReadonlyMap<string, string>
   /** Returns the reason why the speaker cannot check for conflicting sessions, or null if it can. */
   conflictCheckFailure?(): string | null
-  bfd(): Iterable<BfdView>
+  bfd(): Iterable<BfdSessionStatus>
   /** Returns the number of dropped BFD packets by reason. Absent without BFD. */
   bfdDropped?(): Readonly<Record<string, number>>
 }>

@@ -3,7 +3,7 @@
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { routerIdOf } from './own-side.ts'
+import { selectRouterId } from './own-side.ts'
 
 /**
  * Caches the router ID of each BGPPeer until a different one is configured, so that link changes do not reset sessions.
@@ -11,10 +11,10 @@ import { routerIdOf } from './own-side.ts'
 export class RouterIdCache {
   readonly #ids = new Map<string, number>()
 
-  get(peer: Peer, node: Parameters<typeof routerIdOf>[1], links: readonly Link[]): number {
+  get(peer: Peer, node: Parameters<typeof selectRouterId>[1], links: readonly Link[]): number {
     if (peer.routerId) return Number(peer.routerId.bits)
     const name = bgpPeerOf(peer.name)
-    const id = this.#ids.get(name) ?? routerIdOf(peer, node, links)
+    const id = this.#ids.get(name) ?? selectRouterId(peer, node, links)
     this.#ids.set(name, id)
     return id
   }
@@ -25,7 +25,7 @@ export class RouterIdCache {
   }
 
   /** Drops the cached router IDs of all BGPPeers that are not in `names`. */
-  keep(names: ReadonlySet<string>): void {
+  retainOnly(names: ReadonlySet<string>): void {
     for (const name of this.#ids.keys()) if (!names.has(name)) this.#ids.delete(name)
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { PeerEvent, Withheld } from '../../../bgp/peer-setup.ts'
-import type { Model } from '../../../model/model.ts'
+import type { BgpDialBlocker, BgpPeerEvent } from '../../../bgp/peer-setup.ts'
+import type { ConfigModel } from '../../../model/model.ts'
 import type { PeerRoute } from '../../../plan/bgp.ts'
 
 /**
@@ -9,8 +9,8 @@ import type { PeerRoute } from '../../../plan/bgp.ts'
  * - `renamed`: another BGPPeer has taken over this peer's sessions.
  * - `conflictsChanged`: a conflict with another daemon's session has begun or ended.
  */
-export type SessionNews =
-  | PeerEvent
+export type BgpSessionEvent =
+  | BgpPeerEvent
   | Readonly<{ type: 'impossible'; peer: string; why: string }>
   | Readonly<{ type: 'renamed'; peer: string }>
   | Readonly<{ type: 'conflictsChanged' }>
@@ -20,32 +20,32 @@ export type SessionNews =
  * attempt, which becomes a Kubernetes Event only if it persists, because it is expected for a few seconds during a
  * migration from MetalLB.
  */
-export const WITHHELD_EVENTS: Partial<Record<Withheld['reason'], 'impossible' | 'failed'>> = {
+export const DIAL_BLOCKER_EVENT_TYPES: Partial<Record<BgpDialBlocker['reason'], 'impossible' | 'failed'>> = {
   notListening: 'impossible',
   bgpSessionConflict: 'failed',
 }
 
 /** The interface through which the speaker announces Service routes to its BGP peers. */
-export interface Routing {
+export interface BgpAnnouncer {
   /** Whether this node is in graceful shutdown: it still announces routes, but with the lowest preference. */
   readonly isDraining: boolean
   /** Whether the speaker accepts incoming BGP connections. */
   readonly listens: boolean
   /** The reasons why this node currently cannot have a session with some of its BGPPeers, by peer name. */
-  readonly deaf: ReadonlyMap<string, string>
+  readonly unusablePeers: ReadonlyMap<string, string>
   /** Sets the listener that is called when `isDraining` or `unusablePeers` changes. */
   onChange(listener: () => void): void
   /** Applies a changed configuration to the BGP sessions. */
-  configured(model: Model): void
+  applyConfig(model: ConfigModel): void
   /** Replaces all routes that this node announces for the Service. */
   set(service: string, routes: readonly PeerRoute[]): void
   /**
    * Signals that `set` was called once for every Service, so any other route that a peer still has from this node is
    * stale.
    */
-  planned(): void
+  onInitialPlanComplete(): void
   /** Signals that all pending Services were planned and passed to `set`. */
-  settled(): void
+  onPlansApplied(): void
   /** Ends each BGP session according to the capabilities negotiated with its router. */
   stop(): Promise<void>
 }

@@ -29,16 +29,16 @@ const OTHER_ROUTING_PORTS: ReadonlySet<number> = new Set([323, 639, 646])
 const MIN_EPHEMERAL_PORT = 32_768
 
 /** Returns the first connection that is a BGP session between the same two addresses in the same VRF, or null. */
-export function findConflict(
-  ours: SessionEndpoints,
+export function findConflictingConnection(
+  session: SessionEndpoints,
   connections: readonly ForeignConnection[],
   links: readonly Link[],
 ): ForeignConnection | null {
   const isConflict = (connection: ForeignConnection) =>
-    connection.remote.address === ours.address &&
-    connection.local.address === ours.source &&
-    isBgp(connection, ours.port) &&
-    isInSameScope(connection, ours, links)
+    connection.remote.address === session.address &&
+    connection.local.address === session.source &&
+    isBgp(connection, session.port) &&
+    isInSameScope(connection, session, links)
   return connections.find(isConflict) ?? null
 }
 
@@ -56,12 +56,12 @@ function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): bo
  * Returns whether a connection is in the session's VRF and link scope. A socket belongs to the VRF of its bound device,
  * and an unbound socket to the default VRF.
  */
-function isInSameScope({ deviceIndex }: ForeignConnection, ours: SessionEndpoints, links: readonly Link[]): boolean {
+function isInSameScope({ deviceIndex }: ForeignConnection, session: SessionEndpoints, links: readonly Link[]): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
-  if (ours.scope !== null && device?.name === ours.scope) return true
-  if (ours.scope !== null && device && !device.isVrf) return false
+  if (session.scope !== null && device?.name === session.scope) return true
+  if (session.scope !== null && device && !device.isVrf) return false
   const vrf = device && [device, links.find(({ index }) => index === device.master)].find((link) => link?.isVrf)
-  return (vrf?.name ?? null) === ours.vrf
+  return (vrf?.name ?? null) === session.vrf
 }
 
 /**

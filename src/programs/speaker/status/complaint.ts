@@ -1,21 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-import { openSink } from '../../../kube/sink.ts'
-import { Versions } from '../../../kube/versions.ts'
-import { nextConfigurationState } from '../../daemon/configuration-state.ts'
-import { findOwnPod, type OwnPodOptions } from '../../daemon/own-pod.ts'
-import { Writer } from '../../daemon/writer.ts'
+import { createStatusWriter } from '../../../kube/sink.ts'
+import { ResourceVersionTracker } from '../../../kube/versions.ts'
+import { buildConfigurationStateStatus } from '../../daemon/configuration-state.ts'
+import { findSelfPod, type SelfPodOptions } from '../../daemon/own-pod.ts'
+import { StatusWriteQueue } from '../../daemon/writer.ts'
 
 /**
  * Writes the reason why this speaker cannot start to the ConfigurationState `speaker-<node>`. Once the speaker starts,
  * the status reporter takes over the object and clears the error.
  */
-export async function complain(why: string, options: OwnPodOptions & Readonly<{ node: string }>): Promise<void> {
+export async function reportStartupError(
+  message: string,
+  options: SelfPodOptions & Readonly<{ node: string }>,
+): Promise<void> {
   const { api, namespace, node, clock, log } = options
-  const owner = await findOwnPod(options, new AbortController().signal) // Closing the API client aborts the request.
-  const common = { api, versions: new Versions(), mayWrite: () => true, clock }
-  const sink = openSink({ ...common, component: 'speaker', nodeName: node, owner: () => owner })
+  const owner = await findSelfPod(options, new AbortController().signal) // Closing the API client aborts the request.
+  const common = { api, versions: new ResourceVersionTracker(), mayWrite: () => true, clock }
+  const sink = createStatusWriter({ ...common, component: 'speaker', nodeName: node, getOwner: () => owner })
   const wallMs = clock.wallMs()
-  const status = nextConfigurationState({ type: 'configReconcilerValid', summary: why, said: null, wallMs })
+  const status = buildConfigurationStateStatus({
+    type: 'configReconcilerValid',
+    summary: message,
+    currentStatus: null,
+    wallMs,
+  })
   const object = { kind: 'ConfigurationState', namespace, name: `speaker-${node}` }
-  if (status) new Writer(sink, log, clock).status({ object, status, annotations: {} })
+  if (status) new StatusWriteQueue(sink, log, clock).enqueueStatus({ object, status, annotations: {} })
 }

@@ -8,13 +8,13 @@ import type { Finding } from '../../../advice/finding.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { ObjectEvent, StatusWrite } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
-import { EMPTY_SURROUNDING, type Surrounding } from '../../../model/network.ts'
-import { nextConfigurationState } from '../../daemon/configuration-state.ts'
-import { summaryOf } from '../../daemon/problem-log.ts'
+import { asRecord, type UnstructuredObject } from '../../../lib/unchecked.ts'
+import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../../model/network.ts'
+import { buildConfigurationStateStatus } from '../../daemon/configuration-state.ts'
+import { formatErrorSummary } from '../../daemon/problem-log.ts'
 import type { DrainResult } from '../drain-report.ts'
 
-export type ConfigurationStateOptions = Readonly<{
+export type ConfigurationStateReporterOptions = Readonly<{
   clock: Clock
   namespace: string
   node: string
@@ -23,22 +23,22 @@ export type ConfigurationStateOptions = Readonly<{
 }>
 
 /** Computes and writes the status of this speaker's ConfigurationState. */
-export class ConfigurationState {
-  readonly #options: ConfigurationStateOptions
+export class ConfigurationStateReporter {
+  readonly #options: ConfigurationStateReporterOptions
   readonly #name: string
   #summary: string | null = null
   /** Findings by topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
   /** Additional status fields by topic. */
-  readonly #fields = new Map<string, Fields>()
+  readonly #fields = new Map<string, UnstructuredObject>()
   #drained: DrainResult | null = null
   #openConnections: number | null = null
-  #surrounding: Surrounding = EMPTY_SURROUNDING
+  #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
   /** The status that the object has or that is being written. */
-  #told: Fields | null = null
-  #begun = false
+  #current: UnstructuredObject | null = null
+  #isStarted = false
 
-  constructor(options: ConfigurationStateOptions) {
+  constructor(options: ConfigurationStateReporterOptions) {
     this.#options = options
     this.#name = `speaker-${options.node}`
   }
@@ -47,64 +47,64 @@ export class ConfigurationState {
    * Handles a watch event and returns whether it concerns this ConfigurationState. Rewrites the object if another
    * client changed or deleted it.
    */
-  take({ type, object }: ObjectEvent): boolean {
+  onEvent({ type, object }: ObjectEvent): boolean {
     if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
-    this.#told = type === 'applied' ? fieldsOf(object['status']) : null
-    this.#put()
+    this.#current = type === 'applied' ? asRecord(object['status']) : null
+    this.#sync()
     return true
   }
 
   /** Replaces the list of configuration problems. */
-  report(problems: readonly Problem[]): void {
-    const summary = summaryOf(problems)
+  setProblems(problems: readonly Problem[]): void {
+    const summary = formatErrorSummary(problems)
     if (summary === this.#summary) return
     this.#summary = summary
-    this.#put()
+    this.#sync()
   }
 
   /**
    * Replaces the findings (at most one per code) and the additional status fields of a topic. The node checks use the
    * default topic, and each other component has a separate one.
    */
-  found(findings: readonly Finding[], topic = 'node', fields: Fields = {}): void {
+  setFindings(findings: readonly Finding[], topic = 'node', fields: UnstructuredObject = {}): void {
     this.#findings.set(topic, findings)
     this.#fields.set(topic, fields)
-    this.#put()
+    this.#sync()
   }
 
   /** Sets the networks that this speaker reports and the external hosts found in them. */
-  surrounded(surrounding: Surrounding): void {
-    if (isDeepStrictEqual(surrounding, this.#surrounding)) return
+  setNetworkInfo(networkInfo: NodeNetworkInfo): void {
+    if (isDeepStrictEqual(networkInfo, this.#networkInfo)) return
     // The controller delays allocations from a new pool until it reads that the pool has been probed.
-    const isAwaited = surrounding.probedPools.some((id) => !this.#surrounding.probedPools.includes(id))
-    this.#surrounding = surrounding
-    this.#put(isAwaited)
+    const isAwaited = networkInfo.probedPools.some((id) => !this.#networkInfo.probedPools.includes(id))
+    this.#networkInfo = networkInfo
+    this.#sync(isAwaited)
   }
 
   /**
    * Sets what the drained node still announces, or null if it is not drained. `kubectl metallb drain` relies solely on
    * this status.
    */
-  drained(result: DrainResult | null): void {
+  setDrainResult(result: DrainResult | null): void {
     this.#drained = result
-    this.#put()
+    this.#sync()
   }
 
   /** Sets `status.openConnections`; null removes the field. */
   setOpenConnections(count: number | null): void {
     this.#openConnections = count
-    this.#put()
+    this.#sync()
   }
 
   /** Enables writes. Must be called after the existing object has been read. */
-  begin(): void {
-    this.#begun = true
-    this.#put()
+  start(): void {
+    this.#isStarted = true
+    this.#sync()
   }
 
-  #put(isUrgent = false): void {
+  #sync(isUrgent = false): void {
     const { clock, namespace, write } = this.#options
-    if (!this.#begun || this.#summary === null) return
+    if (!this.#isStarted || this.#summary === null) return
     const isDrained = this.#drained !== null
     const drained = {
       code: 'nodeDrained',
@@ -113,8 +113,8 @@ export class ConfigurationState {
       fix: '',
     } as const
     const findings = [...this.#findings.values()].flat()
-    const { strangers: externalHosts, ...lists } = this.#surrounding
-    const status = nextConfigurationState({
+    const { strangers: externalHosts, ...lists } = this.#networkInfo
+    const status = buildConfigurationStateStatus({
       type: 'configReconcilerValid',
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
@@ -125,11 +125,11 @@ export class ConfigurationState {
         drain: this.#drained?.status,
         openConnections: this.#openConnections,
       },
-      said: this.#told,
+      currentStatus: this.#current,
       wallMs: clock.wallMs(),
     })
     if (!status) return
-    this.#told = status
+    this.#current = status
     write(
       { object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} },
       isUrgent || isDrained,

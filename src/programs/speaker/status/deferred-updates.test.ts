@@ -2,13 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { DeferredUpdates } from './deferred-updates.ts'
+import { DeferredStatusUpdates } from './deferred-updates.ts'
 
 function createUpdates() {
   const [clock, idle] = [new SimClock(), Promise.withResolvers<void>()]
   const applied: string[] = []
   const apply = (service: string, value: number) => void applied.push(`${service}=${value}`)
-  return { clock, idle, applied, updates: new DeferredUpdates({ clock, waitUntilIdle: () => idle.promise, apply }) }
+  return {
+    clock,
+    idle,
+    applied,
+    updates: new DeferredStatusUpdates({ clock, waitUntilIdle: () => idle.promise, apply }),
+  }
 }
 
 test('DeferredStatusUpdates applies immediately before start, and afterwards applies only the latest value once planning ends', async () => {

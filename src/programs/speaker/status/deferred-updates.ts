@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Clock, sleep, within } from '../../../lib/clock.ts'
-import { supervise } from '../../../lib/supervise.ts'
+import { type Clock, sleep, withTimeout } from '../../../lib/clock.ts'
+import { runInBackground } from '../../../lib/supervise.ts'
 
 /**
  * Status updates applied per batch. The resulting 1,600 updates per second need little CPU time and still far exceed
@@ -11,7 +11,7 @@ const BATCH_INTERVAL_MS = 20
 /** Maximum time to wait for planning to finish, so that a speaker that plans continuously still reports. */
 const MAX_WAIT_MS = 5000
 
-export type DeferredUpdatesOptions<Value> = Readonly<{
+export type DeferredStatusUpdatesOptions<Value> = Readonly<{
   clock: Clock
   /** Resolves when announcements no longer need the CPU. */
   waitUntilIdle(): Promise<void>
@@ -22,13 +22,13 @@ export type DeferredUpdatesOptions<Value> = Readonly<{
  * Defers status computations out of the Service planning loop, where each would delay all later routes. Only the latest
  * value for each Service is applied, in batches, after planning has finished.
  */
-export class DeferredUpdates<Value> {
-  readonly #options: DeferredUpdatesOptions<Value>
+export class DeferredStatusUpdates<Value> {
+  readonly #options: DeferredStatusUpdatesOptions<Value>
   readonly #pending = new Map<string, Value>()
   #draining: Promise<void> | null = null
   #isDeferring = false
 
-  constructor(options: DeferredUpdatesOptions<Value>) {
+  constructor(options: DeferredStatusUpdatesOptions<Value>) {
     this.#options = options
   }
 
@@ -46,7 +46,7 @@ export class DeferredUpdates<Value> {
     this.#pending.set(service, value)
     if (this.#draining) return
     this.#draining = this.#drain()
-    supervise('applying status updates', this.#draining)
+    runInBackground('applying status updates', this.#draining)
   }
 
   /** Resolves when no update is pending. */
@@ -62,7 +62,7 @@ export class DeferredUpdates<Value> {
 
   async #drain(): Promise<void> {
     const { clock, waitUntilIdle, apply } = this.#options
-    await within(clock, MAX_WAIT_MS, waitUntilIdle())
+    await withTimeout(clock, MAX_WAIT_MS, waitUntilIdle())
     for (;;) {
       for (const [service, value] of this.#pending.entries().take(BATCH_SIZE)) {
         this.#pending.delete(service)

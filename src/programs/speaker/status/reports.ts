@@ -13,204 +13,222 @@ import {
   SERVICE_BGP_STATUSES,
   SERVICE_L2_STATUSES,
 } from '../../../kube/resource.ts'
-import { type Owner, openSink } from '../../../kube/sink.ts'
-import { openSource } from '../../../kube/source.ts'
-import { Versions } from '../../../kube/versions.ts'
-import type { NamePattern } from '../../../l2/scan.ts'
-import { answersArp, answersNdp, localLinks } from '../../../l2/scan.ts'
+import { createStatusWriter, type OwnerReference } from '../../../kube/sink.ts'
+import { createInformerSet } from '../../../kube/source.ts'
+import { ResourceVersionTracker } from '../../../kube/versions.ts'
+import type { InterfaceNamePattern } from '../../../l2/scan.ts'
+import { filterExcludedLinks, supportsArp, supportsNdp } from '../../../l2/scan.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { Links } from '../../../lib/net.ts'
+import type { LinkMonitor } from '../../../lib/net.ts'
 import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import type { Fields } from '../../../lib/unchecked.ts'
-import type { Surrounding } from '../../../model/network.ts'
-import { namesOf } from '../../../model/wording.ts'
-import { Writer } from '../../daemon/writer.ts'
+import type { UnstructuredObject } from '../../../lib/unchecked.ts'
+import type { NodeNetworkInfo } from '../../../model/network.ts'
+import { getNames } from '../../../model/wording.ts'
+import { StatusWriteQueue } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
-import type { PeerReadings } from '../routers/peers-readings.ts'
-import type { SessionNews } from '../routers/routing.ts'
-import type { SpeakerView } from '../speaker-view.ts'
-import { AnnouncementReports } from './announcement-reports.ts'
-import { ConfigurationState } from './configuration-state.ts'
-import { DeferredUpdates } from './deferred-updates.ts'
-import { Pace } from './pace.ts'
-import { Sampling } from './sampling.ts'
+import type { BgpPeerStats } from '../routers/peers-readings.ts'
+import type { BgpSessionEvent } from '../routers/routing.ts'
+import type { SpeakerSnapshot } from '../speaker-view.ts'
+import { AnnouncementReporter } from './announcement-reports.ts'
+import { ConfigurationStateReporter } from './configuration-state.ts'
+import { DeferredStatusUpdates } from './deferred-updates.ts'
+import { ClusterRateLimiter } from './pace.ts'
+import { ServiceStatusSampler } from './sampling.ts'
 import { NODE_LABEL } from './service-status.ts'
-import { openStatusApi } from './service-status-api.ts'
-import { ServiceStatuses } from './service-statuses.ts'
-import { SessionEvents } from './session-events.ts'
-import { sessionStates } from './session-state.ts'
-import { openSessionStateApi } from './session-state-api.ts'
-import { SessionStates } from './session-states.ts'
-import { Silences } from './silences.ts'
-import { StateWriter } from './state-writer.ts'
-import { BGP_STATUS, type BgpAnswer, L2_STATUS, type L2Answer } from './status-forms.ts'
-import { WriteHoldOff } from './write-hold-off.ts'
+import { createServiceStatusClient } from './service-status-api.ts'
+import { ServiceStatusReconciler } from './service-statuses.ts'
+import { BgpSessionEventRecorder } from './session-events.ts'
+import { buildSessionStates } from './session-state.ts'
+import { createSessionStateClient } from './session-state-api.ts'
+import { SessionStateReconciler } from './session-states.ts'
+import { NotAnnouncedReporter } from './silences.ts'
+import { ConfigurationStateWriter } from './state-writer.ts'
+import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './status-forms.ts'
+import { StatusWriteHoldOff } from './write-hold-off.ts'
 
-export type ReportsOptions = Readonly<{
+export type SpeakerStatusReporterOptions = Readonly<{
   api: KubeApi
   namespace: string
   node: string
-  links: Links
-  excludeInterfaces: readonly NamePattern[]
+  links: LinkMonitor
+  excludeInterfaces: readonly InterfaceNamePattern[]
   /** Returns the nodes with a live speaker, which share the write rate limit. */
-  ring(): ReadonlySet<string>
+  liveSpeakers(): ReadonlySet<string>
   /**
    * Returns whether this node reports the BGP announcement of the Service (`namespace/name`) on behalf of all nodes.
    */
   reportsBgp(service: string): boolean
   /** Returns another node that is known to send the Service's routes to a router, or null. */
   otherSender(service: string): string | null
-  whySilent: SpeakerView['whySilent']
+  explainNotAnnounced: SpeakerSnapshot['findNotAnnouncedReason']
   /** Resolves when the API server is reachable. Writes wait for this instead of retrying. */
-  reachable(): Promise<void>
+  waitUntilReachable(): Promise<void>
   /**
    * Resolves when all Services are planned. Status writes, and the watch events that they cause, have lower priority.
    */
-  decided(): Promise<void>
+  waitUntilPlanned(): Promise<void>
   /** The current state of the BGP sessions. */
-  peers: PeerReadings
+  peers: BgpPeerStats
   /** Returns the UID of a BGPPeer, if known. */
-  uidOfPeer?(name: string): string | undefined
+  getPeerUid?(name: string): string | undefined
   clock: Clock
   log: Log
 }>
 
 /** Writes the speaker's status objects and Events to the API server. */
-export class Reports {
+export class SpeakerStatusReporter {
   /** Receives the speaker's plans and state changes. */
   readonly observer: SpeakerObserver
-  readonly #writer: Writer
+  readonly #writer: StatusWriteQueue
   /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
-  readonly #urgent: Writer
-  readonly #stateWriter: StateWriter
-  readonly #answers: ServiceStatuses<L2Answer>
-  readonly #routed: ServiceStatuses<BgpAnswer>
-  readonly #announcements: AnnouncementReports
-  readonly #sampling: Sampling<BgpAnswer>
+  readonly #urgentWriter: StatusWriteQueue
+  readonly #stateWriter: ConfigurationStateWriter
+  readonly #l2Statuses: ServiceStatusReconciler<L2StatusContent>
+  readonly #bgpStatuses: ServiceStatusReconciler<BgpStatusContent>
+  readonly #announcements: AnnouncementReporter
+  readonly #sampler: ServiceStatusSampler<BgpStatusContent>
   /** Electing the reporter of a Service needs the plans of other nodes, which must not delay this node's routes. */
-  readonly #bgpUpdates: DeferredUpdates<BgpAnswer | null>
-  readonly #sessions: SessionEvents
-  readonly #sessionStates: SessionStates
-  readonly #silences: Silences
-  readonly #state: ConfigurationState
-  readonly #own: ObjectSource
+  readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
+  readonly #sessions: BgpSessionEventRecorder
+  readonly #sessionStates: SessionStateReconciler
+  readonly #notAnnounced: NotAnnouncedReporter
+  readonly #state: ConfigurationStateReporter
+  readonly #informers: ObjectSource
   readonly #node: string
-  #owner: Owner | null = null
-  #torn: readonly Finding[] = []
-  #hasToldOfLabels = false
+  #owner: OwnerReference | null = null
+  #gossipFindings: readonly Finding[] = []
+  #hasReportedExcludeLabel = false
 
-  constructor(options: ReportsOptions) {
-    const { api, namespace, node, ring, reportsBgp, reachable, decided, clock, log } = options
-    const holdOff = new WriteHoldOff(clock)
-    const waitUntilIdle = () => decided().then(() => holdOff.wait())
-    const apply = (service: string, answer: BgpAnswer | null) => this.#sampling.set(service, answer)
-    this.#bgpUpdates = new DeferredUpdates({ clock, waitUntilIdle, apply })
-    const free = () => waitUntilIdle().then(() => this.#bgpUpdates.flushed())
-    const pace = new Pace(clock, { node, ring, reachable, free })
+  constructor(options: SpeakerStatusReporterOptions) {
+    const { api, namespace, node, liveSpeakers, reportsBgp, waitUntilReachable, waitUntilPlanned, clock, log } = options
+    const holdOff = new StatusWriteHoldOff(clock)
+    const waitUntilIdle = () => waitUntilPlanned().then(() => holdOff.wait())
+    const apply = (service: string, content: BgpStatusContent | null) => this.#sampler.set(service, content)
+    this.#bgpUpdates = new DeferredStatusUpdates({ clock, waitUntilIdle, apply })
+    const waitUntilFlushed = () => waitUntilIdle().then(() => this.#bgpUpdates.flushed())
+    const rateLimiter = new ClusterRateLimiter(clock, {
+      node,
+      liveSpeakers,
+      waitUntilReachable,
+      waitUntilIdle: waitUntilFlushed,
+    })
     this.#node = node
-    const versions = new Versions()
+    const versions = new ResourceVersionTracker()
     const owner = () => this.#owner
-    const writerTo = (to: KubeApi) => {
-      const about = { component: 'speaker', nodeName: node, owner } as const // The owner Pod is looked up later.
-      return new Writer(openSink({ api: to, versions, mayWrite: () => true, clock, ...about }), log, clock)
+    const createWriter = (to: KubeApi) => {
+      const identity = { component: 'speaker', nodeName: node, getOwner: owner } as const // The owner Pod is looked up later.
+      return new StatusWriteQueue(
+        createStatusWriter({ api: to, versions, mayWrite: () => true, clock, ...identity }),
+        log,
+        clock,
+      )
     }
-    this.#writer = writerTo(paced(api, pace))
-    this.#urgent = writerTo(api)
-    this.#stateWriter = new StateWriter(pace, (rateLimit) => writerTo(paced(api, rateLimit)))
-    const place = { api, namespace, node, owner }
-    const common = { node, pace, clock, log }
-    this.#answers = new ServiceStatuses({
+    this.#writer = createWriter(withRateLimit(api, rateLimiter))
+    this.#urgentWriter = createWriter(api)
+    this.#stateWriter = new ConfigurationStateWriter(rateLimiter, (rateLimit) =>
+      createWriter(withRateLimit(api, rateLimit)),
+    )
+    const clientOptions = { api, namespace, node, owner }
+    const common = { node, rateLimiter, clock, log }
+    this.#l2Statuses = new ServiceStatusReconciler({
       ...common,
-      form: L2_STATUS,
-      api: openStatusApi(L2_STATUS, place),
-      onBegin: (service) => this.#announcements.begins(service, 'layer2'),
+      statusKind: L2_STATUS_KIND,
+      api: createServiceStatusClient(L2_STATUS_KIND, clientOptions),
+      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'layer2'),
     })
-    this.#routed = new ServiceStatuses({
+    this.#bgpStatuses = new ServiceStatusReconciler({
       ...common,
-      form: BGP_STATUS,
-      api: openStatusApi(BGP_STATUS, place),
-      onBegin: (service) => this.#announcements.begins(service, 'bgp'),
+      statusKind: BGP_STATUS_KIND,
+      api: createServiceStatusClient(BGP_STATUS_KIND, clientOptions),
+      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'bgp'),
     })
-    this.#sessionStates = new SessionStates({
-      api: openSessionStateApi({ ...place, versions, pace }),
-      read: () => sessionStates(options.peers),
-      pace,
+    this.#sessionStates = new SessionStateReconciler({
+      api: createSessionStateClient({ ...clientOptions, versions, rateLimiter }),
+      read: () => buildSessionStates(options.peers),
+      rateLimiter,
       clock,
       log,
     })
-    this.#sampling = new Sampling({
-      form: BGP_STATUS,
+    this.#sampler = new ServiceStatusSampler({
+      statusKind: BGP_STATUS_KIND,
       clock,
-      ring,
+      liveSpeakers,
       countServices: () => this.#announcements.routedCount,
-      reports: reportsBgp,
-      isWritten: (service) => this.#routed.has(service),
-      tell: (service, answer) => this.#routed.set(service, answer),
+      isReporter: reportsBgp,
+      isWritten: (service) => this.#bgpStatuses.has(service),
+      publish: (service, content) => this.#bgpStatuses.set(service, content),
     })
-    this.#state = new ConfigurationState({
+    this.#state = new ConfigurationStateReporter({
       clock,
       namespace,
       node,
       write: (write, isUrgent) => this.#stateWriter.write(write, isUrgent),
     })
-    this.#sessions = new SessionEvents({
+    this.#sessions = new BgpSessionEventRecorder({
       clock,
       namespace,
       node,
-      event: (event) => this.#writer.event(event),
-      uidOf: (peer) => options.uidOfPeer?.(peer),
+      event: (event) => this.#writer.enqueueEvent(event),
+      getPeerUid: (peer) => options.getPeerUid?.(peer),
     })
-    const local = ofLinks(
+    const local = memoizeByLinks(
       options,
-      (links) => new Set(namesOf(links.values().filter((link) => answersArp(link) || answersNdp(link)))),
+      (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
     )
-    const answering = ofLinks(options, (links) => namesOf(links.values().filter(answersArp)).toSorted())
-    this.#silences = new Silences({
+    const answering = memoizeByLinks(options, (links) => getNames(links.values().filter(supportsArp)).toSorted())
+    this.#notAnnounced = new NotAnnouncedReporter({
       clock,
-      whySilent: (service) => options.whySilent(service, { interfaces: local(), cards: answering() }),
-      tell: (sentences) => this.#state.found([], 'notAnnounced', { notAnnounced: buildNotAnnounced(sentences) }),
+      explainNotAnnounced: (service) =>
+        options.explainNotAnnounced(service, { interfaces: local(), arpInterfaces: answering() }),
+      publish: (entries) => this.#state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnounced(entries) }),
     })
-    this.#announcements = new AnnouncementReports({
+    this.#announcements = new AnnouncementReporter({
       clock,
       node,
       localInterfaces: local,
       answeringInterfaces: answering,
       reportsBgp,
       otherSender: (service) => options.otherSender(service),
-      event: (event) => this.#writer.event(event),
-      answer: (service, answer) => this.#answers.set(service, answer),
-      routed: (service, answer) => this.#bgpUpdates.set(service, answer),
+      event: (event) => this.#writer.enqueueEvent(event),
+      setL2Status: (service, content) => this.#l2Statuses.set(service, content),
+      setBgpStatus: (service, content) => this.#bgpUpdates.set(service, content),
     })
-    options.links.onChange(() => this.#announcements.interfacesChanged())
+    options.links.onChange(() => this.#announcements.onInterfacesChange())
     this.observer = {
-      planned: (planned) => {
+      onPlanned: (planned) => {
         holdOff.recordPlan()
-        this.#announcements.planned(planned)
-        this.#silences.planned(planned.key)
+        this.#announcements.onServicePlanned(planned)
+        this.#notAnnounced.onServicePlanned(planned.key)
       },
-      ringChanged: () => this.#sampling.review(),
-      problems: (problems) => {
-        this.#state.report(problems)
-        this.#tellOfLabels(problems, node)
+      onMembersChanged: () => this.#sampler.updateMode(),
+      onConfigProblems: (problems) => {
+        this.#state.setProblems(problems)
+        this.#reportExcludeLabel(problems, node)
       },
-      drained: (result) => {
-        this.#state.drained(result)
+      onDrainChanged: (result) => {
+        this.#state.setDrainResult(result)
         if (!result) return
         const object = { kind: 'Node', namespace: '', name: node }
-        this.#urgent.event({ object, uid: node, type: 'Normal', reason: 'nodeDrained', message: result.message })
+        this.#urgentWriter.enqueueEvent({
+          object,
+          uid: node,
+          type: 'Normal',
+          reason: 'nodeDrained',
+          message: result.message,
+        })
       },
     }
     const labelSelector = `${NODE_LABEL}=${node}`
     const fieldSelector = `metadata.name=speaker-${node}`
-    this.#own = openSource({
+    this.#informers = createInformerSet({
       api,
       versions,
       log,
       clock,
       random: Math.random,
-      wanted: [
+      resources: [
         { resource: SERVICE_L2_STATUSES, namespace, labelSelector, optional: true },
         { resource: SERVICE_BGP_STATUSES, namespace, labelSelector, optional: true },
         { resource: BGP_SESSION_STATES, namespace, labelSelector, optional: true },
@@ -220,35 +238,35 @@ export class Reports {
   }
 
   /** Lists the existing status objects and starts reconciling them. `owner` is the speaker's Pod. */
-  async begin(owner: Owner | null): Promise<void> {
+  async start(owner: OwnerReference | null): Promise<void> {
     this.#owner = owner
-    await this.#own.start({
+    await this.#informers.start({
       onEvents: (events) => {
         for (const event of events) {
-          const isTaken = [this.#answers, this.#routed, this.#sessionStates].some((one) => one.take(event))
-          if (!isTaken) this.#state.take(event)
+          const isHandled = [this.#l2Statuses, this.#bgpStatuses, this.#sessionStates].some((one) => one.onEvent(event))
+          if (!isHandled) this.#state.onEvent(event)
         }
       },
       onProblems: () => {},
     })
-    this.#answers.begin()
-    this.#routed.begin()
+    this.#l2Statuses.start()
+    this.#bgpStatuses.start()
     this.#bgpUpdates.start()
-    this.#sessionStates.begin()
-    this.#state.begin()
+    this.#sessionStates.start()
+    this.#state.start()
   }
 
   /**
    * Replaces the findings (at most one per code) of a topic in the ConfigurationState. The node checks use the default
    * topic, and each other component has a separate one.
    */
-  found(findings: readonly Finding[], topic?: string, fields?: Fields): void {
-    this.#state.found(findings, topic, fields)
+  setFindings(findings: readonly Finding[], topic?: string, fields?: UnstructuredObject): void {
+    this.#state.setFindings(findings, topic, fields)
   }
 
   /** Sets the networks that this speaker reports and the external hosts found in them. */
-  surrounded(surrounding: Surrounding): void {
-    this.#state.surrounded(surrounding)
+  setNetworkInfo(networkInfo: NodeNetworkInfo): void {
+    this.#state.setNetworkInfo(networkInfo)
   }
 
   /**
@@ -260,75 +278,77 @@ export class Reports {
   }
 
   /** Sets the findings about blocked gossip paths to other speakers, and emits a Node Event for each new one. */
-  torn(findings: readonly Finding[]): void {
-    const fresh = findings.filter(({ message }) => !this.#torn.some((told) => told.message === message))
-    if (fresh.length === 0 && findings.length === this.#torn.length) return
-    this.#torn = findings
-    this.#state.found(findings, 'ring')
+  setGossipFindings(findings: readonly Finding[]): void {
+    const added = findings.filter(
+      ({ message }) => !this.#gossipFindings.some((previous) => previous.message === message),
+    )
+    if (added.length === 0 && findings.length === this.#gossipFindings.length) return
+    this.#gossipFindings = findings
+    this.#state.setFindings(findings, 'ring')
     const object = { kind: 'Node', namespace: '', name: this.#node }
-    for (const { code: reason, message } of fresh) {
-      this.#writer.event({ object, uid: this.#node, type: 'Warning', reason, message })
+    for (const { code: reason, message } of added) {
+      this.#writer.enqueueEvent({ object, uid: this.#node, type: 'Warning', reason, message })
     }
   }
 
   /** Emits a Kubernetes Event, subject to the rate limit. */
   event(event: EventWrite): void {
-    this.#writer.event(event)
+    this.#writer.enqueueEvent(event)
   }
 
   /** Emits the `excludeLabelIgnored` Event once, and only on the Node that the problem names. */
-  #tellOfLabels(problems: readonly Problem[], node: string): void {
+  #reportExcludeLabel(problems: readonly Problem[], node: string): void {
     const problem = problems.find(({ code, object }) => code === 'excludeLabelIgnored' && object.name === node)
-    if (problem && !this.#hasToldOfLabels) {
+    if (problem && !this.#hasReportedExcludeLabel) {
       const { object, message } = problem
       // The kubelet's Node Events use the node name as UID, and kubectl looks Events up by it.
-      this.#writer.event({ object, uid: node, type: 'Normal', reason: 'excludeLabelIgnored', message })
+      this.#writer.enqueueEvent({ object, uid: node, type: 'Normal', reason: 'excludeLabelIgnored', message })
     }
-    this.#hasToldOfLabels = problem !== undefined
+    this.#hasReportedExcludeLabel = problem !== undefined
   }
 
   /**
    * Emits the Events for a BGP session change: on the BGPPeer, and on the Services for which it is the first session.
    */
-  session(news: SessionNews): void {
-    if (news.type === 'conflictsChanged') return
-    this.#announcements.session(news.peer, news.type === 'up')
-    if (news.type === 'up') this.#sessions.up(news.peer, news.warning)
-    else if (news.type !== 'renamed') this.#sessions[news.type](news.peer, news.why)
+  onSessionEvent(event: BgpSessionEvent): void {
+    if (event.type === 'conflictsChanged') return
+    this.#announcements.onSessionChange(event.peer, event.type === 'up')
+    if (event.type === 'up') this.#sessions.up(event.peer, event.warning)
+    else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.why)
   }
 
   /** Must be called when the other speakers or their published metadata change. */
-  othersChanged(): void {
-    this.#announcements.othersChanged()
+  onMembersChange(): void {
+    this.#announcements.onRemoteSessionsChange()
   }
 
   /** Must be called when the state or configuration of a BGP session may have changed. */
-  sessionsChanged(): void {
-    this.#sessionStates.changed()
+  onSessionsChange(): void {
+    this.#sessionStates.requestSync()
   }
 
   /** Stops all status writes and watches. */
   async stop(): Promise<void> {
     this.#announcements.close()
     this.#bgpUpdates.close()
-    this.#sampling.close()
-    this.#silences.close()
-    this.#answers.close()
-    this.#routed.close()
+    this.#sampler.close()
+    this.#notAnnounced.close()
+    this.#l2Statuses.close()
+    this.#bgpStatuses.close()
     this.#sessions.close()
     this.#sessionStates.close()
     this.#writer.close()
-    this.#urgent.close()
+    this.#urgentWriter.close()
     this.#stateWriter.close()
-    await this.#own.stop()
+    await this.#informers.stop()
   }
 }
 
 /** Wraps an API client so that each request waits for a rate limit slot. */
-function paced(api: KubeApi, pace: Pick<Pace, 'turn'>): KubeApi {
+function withRateLimit(api: KubeApi, rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>): KubeApi {
   return {
     async request(request) {
-      await pace.turn()
+      await rateLimiter.waitForSlot()
       return await api.request(request)
     },
     stream: (request) => api.stream(request),
@@ -339,14 +359,14 @@ function paced(api: KubeApi, pace: Pick<Pace, 'turn'>): KubeApi {
 /**
  * Returns a getter that recomputes `read` only when the list of links changes, because it is called for every Service.
  */
-function ofLinks<T>(
-  { links, excludeInterfaces }: ReportsOptions,
-  read: (local: ReturnType<typeof localLinks>) => T,
+function memoizeByLinks<T>(
+  { links, excludeInterfaces }: SpeakerStatusReporterOptions,
+  read: (local: ReturnType<typeof filterExcludedLinks>) => T,
 ): () => T {
   let last: Readonly<{ list: unknown; value: T }> | undefined
   return () => {
     const list = links.list()
-    if (last?.list !== list) last = { list, value: read(localLinks(list, excludeInterfaces)) }
+    if (last?.list !== list) last = { list, value: read(filterExcludedLinks(list, excludeInterfaces)) }
     return last.value
   }
 }

@@ -1,30 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-import { isThere, type KubeApi, MERGE_PATCH } from '../../../kube/api.ts'
-import { pagesOf } from '../../../kube/list.ts'
-import { pathOf, type Resource } from '../../../kube/resource.ts'
-import type { Owner } from '../../../kube/sink.ts'
+import { checkObjectExists, type KubeApi, MERGE_PATCH } from '../../../kube/api.ts'
+import { iterateListPages } from '../../../kube/list.ts'
+import { type ApiResource, buildResourcePath } from '../../../kube/resource.ts'
+import type { OwnerReference } from '../../../kube/sink.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { fieldAt, fieldsOf, textAt } from '../../../lib/unchecked.ts'
-import { NAMESPACE_LABEL, NODE_LABEL, SERVICE_LABEL, statusBody } from './service-status.ts'
-import type { ServiceStatusApi } from './service-statuses.ts'
-import type { StatusForm } from './status-forms.ts'
+import { asRecord, getNestedField, getNestedString } from '../../../lib/unchecked.ts'
+import { buildServiceStatusBody, NAMESPACE_LABEL, NODE_LABEL, SERVICE_LABEL } from './service-status.ts'
+import type { ServiceStatusClient } from './service-statuses.ts'
+import type { ServiceStatusKind } from './status-forms.ts'
 
 const PAGE_SIZE = 500
 
-export type StatusApiOptions = Readonly<{
+export type ServiceStatusClientOptions = Readonly<{
   api: KubeApi
   namespace: string
   node: string
   /** Returns the speaker's Pod, if known. It owns the status objects, so they are garbage-collected with it. */
-  owner(): Owner | null
+  owner(): OwnerReference | null
 }>
 
 /** Creates the API client for one kind of Service status object (ServiceL2Status or ServiceBGPStatus). */
-export function openStatusApi<Answer>(
-  form: StatusForm<Answer>,
-  { api, namespace, node, owner }: StatusApiOptions,
-): ServiceStatusApi<Answer> {
-  const { resource, generateName } = form
+export function createServiceStatusClient<Content>(
+  statusKind: ServiceStatusKind<Content>,
+  { api, namespace, node, owner }: ServiceStatusClientOptions,
+): ServiceStatusClient<Content> {
+  const { resource, generateName } = statusKind
   return {
     async create(service) {
       const [serviceNamespace = '', serviceName = ''] = service.split('/')
@@ -33,28 +33,29 @@ export function openStatusApi<Answer>(
       const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
       const apiVersion = `${resource.group}/${resource.version}`
       const body = { apiVersion, kind: resource.kind, metadata, spec: {} }
-      return textAt(
-        await api.request({ method: 'POST', path: pathOf(resource, { namespace }), body }),
+      return getNestedString(
+        await api.request({ method: 'POST', path: buildResourcePath(resource, { namespace }), body }),
         'metadata',
         'name',
       )
     },
-    async write(service, name, answer) {
-      const path = pathOf(resource, { namespace, name, subresource: 'status' })
-      const body = { status: statusBody(form, service, { node, answer }) }
-      return isThere(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body }))
+    async write(service, name, content) {
+      const path = buildResourcePath(resource, { namespace, name, subresource: 'status' })
+      const body = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
+      return checkObjectExists(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body }))
     },
     async delete(name) {
-      await isThere(api.request({ method: 'DELETE', path: pathOf(resource, { namespace, name }) }))
+      await checkObjectExists(api.request({ method: 'DELETE', path: buildResourcePath(resource, { namespace, name }) }))
     },
-    async others(service) {
-      const [ofNamespace = '', ofName = ''] = service?.split('/') ?? []
-      const ofService = service === null ? '' : `,${SERVICE_LABEL}=${ofName},${NAMESPACE_LABEL}=${ofNamespace}`
-      const query = { labelSelector: `${NODE_LABEL}!=${node}${ofService}`, limit: String(PAGE_SIZE) }
-      const path = pathOf(resource, { namespace })
+    async listOtherNodes(service) {
+      const [serviceNamespace = '', serviceName = ''] = service?.split('/') ?? []
+      const serviceSelector =
+        service === null ? '' : `,${SERVICE_LABEL}=${serviceName},${NAMESPACE_LABEL}=${serviceNamespace}`
+      const query = { labelSelector: `${NODE_LABEL}!=${node}${serviceSelector}`, limit: String(PAGE_SIZE) }
+      const path = buildResourcePath(resource, { namespace })
       const objects: KubeObject[] = []
-      for await (const page of pagesOf(api, () => ({ method: 'GET', path, query }))) {
-        objects.push(...page.map((item) => bare(item, resource)))
+      for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) {
+        objects.push(...page.map((item) => toMetadataOnly(item, resource)))
       }
       return objects
     },
@@ -62,11 +63,11 @@ export function openStatusApi<Answer>(
 }
 
 /** Reduces another node's status object to its name, namespace and labels. */
-function bare(item: unknown, { group, version, kind }: Resource): KubeObject {
-  const labels = Object.keys(fieldsOf(fieldAt(item, 'metadata', 'labels'))).map((key) => {
-    return [key, textAt(item, 'metadata', 'labels', key)] as const
+function toMetadataOnly(item: unknown, { group, version, kind }: ApiResource): KubeObject {
+  const labels = Object.keys(asRecord(getNestedField(item, 'metadata', 'labels'))).map((key) => {
+    return [key, getNestedString(item, 'metadata', 'labels', key)] as const
   })
-  const [name, namespace] = [textAt(item, 'metadata', 'name'), textAt(item, 'metadata', 'namespace')]
+  const [name, namespace] = [getNestedString(item, 'metadata', 'name'), getNestedString(item, 'metadata', 'namespace')]
   const metadata = { name, namespace, labels: Object.fromEntries(labels), annotations: {} }
   return { apiVersion: `${group}/${version}`, kind, metadata }
 }

@@ -5,27 +5,27 @@
  * Performs no I/O; service-status-reconciler.ts applies the computed actions.
  */
 import type { KubeObject } from '../../../lib/object.ts'
-import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
-import type { StatusForm } from './status-forms.ts'
+import { asRecord, type UnstructuredObject } from '../../../lib/unchecked.ts'
+import type { ServiceStatusKind } from './status-forms.ts'
 
 export const NODE_LABEL = 'metallb.io/node'
 export const SERVICE_LABEL = 'metallb.io/service-name'
 export const NAMESPACE_LABEL = 'metallb.io/service-namespace'
 
 /** An existing ServiceL2Status or ServiceBGPStatus. `status` is null if it has not been written yet. */
-export type ServiceStatus<Answer> = Readonly<{ name: string; node: string; status: Answer | null }>
+export type ServiceStatusObject<Content> = Readonly<{ name: string; node: string; status: Content | null }>
 
 /** An API call that reconciles a ServiceL2Status or ServiceBGPStatus. */
-export type StatusStep<Answer> =
+export type ServiceStatusAction<Content> =
   | Readonly<{ type: 'create' }>
-  | Readonly<{ type: 'write'; name: string; answer: Answer }>
+  | Readonly<{ type: 'write'; name: string; content: Content }>
   | Readonly<{ type: 'delete'; name: string }>
 
 /** Input for reconciling one Service's status objects: the name of this node and the known objects of all nodes. */
-export type Situation<Answer> = Readonly<{
-  form: Pick<StatusForm<Answer>, 'same'>
+export type ServiceStatusDiffInput<Content> = Readonly<{
+  statusKind: Pick<ServiceStatusKind<Content>, 'same'>
   node: string
-  known: readonly ServiceStatus<Answer>[]
+  known: readonly ServiceStatusObject<Content>[]
 }>
 
 /**
@@ -33,53 +33,53 @@ export type Situation<Answer> = Readonly<{
  * announcing node deletes its duplicates and the known objects of other nodes. A node that does not announce deletes
  * only its own objects, so that two nodes that briefly disagree do not fight.
  */
-export function decideStatus<Answer>(
-  answer: Answer | null,
-  { form, node, known }: Situation<Answer>,
-): readonly StatusStep<Answer>[] {
-  const own = known.filter((status) => status.node === node).toSorted(bestFirst)
-  if (answer === null) return own.map(remove)
-  const [kept, ...doubles] = own
+export function diffServiceStatus<Content>(
+  content: Content | null,
+  { statusKind, node, known }: ServiceStatusDiffInput<Content>,
+): readonly ServiceStatusAction<Content>[] {
+  const local = known.filter((status) => status.node === node).toSorted(compareCompleteFirst)
+  if (content === null) return local.map(toDeleteAction)
+  const [kept, ...duplicates] = local
   const others = known.filter((status) => status.node !== node)
-  const steps: StatusStep<Answer>[] = []
+  const steps: ServiceStatusAction<Content>[] = []
   if (!kept) steps.push({ type: 'create' })
-  else if (kept.status === null || !form.same(kept.status, answer)) {
-    steps.push({ type: 'write', name: kept.name, answer })
+  else if (kept.status === null || !statusKind.same(kept.status, content)) {
+    steps.push({ type: 'write', name: kept.name, content })
   }
-  return [...steps, ...[...doubles, ...others].map(remove)]
+  return [...steps, ...[...duplicates, ...others].map(toDeleteAction)]
 }
 
 /**
  * Parses a status object into its Service key (`namespace/name`) and status. Returns null if its identifying labels are
  * missing, because then no speaker created it.
  */
-export function readStatus<Answer>(
-  form: Pick<StatusForm<Answer>, 'read'>,
+export function parseServiceStatus<Content>(
+  statusKind: Pick<ServiceStatusKind<Content>, 'read'>,
   object: KubeObject,
-): Readonly<{ service: string; status: ServiceStatus<Answer> }> | null {
+): Readonly<{ service: string; status: ServiceStatusObject<Content> }> | null {
   const { name, labels } = object.metadata
   const [node, service, namespace] = [labels[NODE_LABEL], labels[SERVICE_LABEL], labels[NAMESPACE_LABEL]]
   if (!node || !service || !namespace) return null
-  const fields = fieldsOf(object['status'])
-  const status = Object.hasOwn(fields, 'node') ? form.read(fields) : null
+  const fields = asRecord(object['status'])
+  const status = Object.hasOwn(fields, 'node') ? statusKind.read(fields) : null
   return { service: `${namespace}/${service}`, status: { name, node, status } }
 }
 
 /** Builds the body of a Service status object's status subresource. */
-export function statusBody<Answer>(
-  form: Pick<StatusForm<Answer>, 'fields'>,
+export function buildServiceStatusBody<Content>(
+  statusKind: Pick<ServiceStatusKind<Content>, 'fields'>,
   service: string,
-  { node, answer }: Readonly<{ node: string; answer: Answer }>,
-): Fields {
+  { node, content }: Readonly<{ node: string; content: Content }>,
+): UnstructuredObject {
   const [serviceNamespace, serviceName] = service.split('/')
-  return { node, serviceName, serviceNamespace, ...form.fields(answer) }
+  return { node, serviceName, serviceNamespace, ...statusKind.fields(content) }
 }
 
-function remove({ name }: ServiceStatus<unknown>): StatusStep<never> {
+function toDeleteAction({ name }: ServiceStatusObject<unknown>): ServiceStatusAction<never> {
   return { type: 'delete', name }
 }
 
 /** Orders objects with a status first and then by name, so that every reconcile keeps the same object. */
-function bestFirst(a: ServiceStatus<unknown>, b: ServiceStatus<unknown>): number {
+function compareCompleteFirst(a: ServiceStatusObject<unknown>, b: ServiceStatusObject<unknown>): number {
   return Number(b.status !== null) - Number(a.status !== null) || (a.name < b.name ? -1 : 1)
 }

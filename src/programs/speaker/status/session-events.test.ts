@@ -3,40 +3,40 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import type { EventWrite } from '../../../lib/object.ts'
-import { SAY_EVERY_MS, SessionEvents } from './session-events.ts'
+import { BgpSessionEventRecorder, MIN_EVENT_INTERVAL_MS } from './session-events.ts'
 
-const SECOND = 1000
+const SECOND_MS = 1000
 
-function rig() {
+function createFixture() {
   const clock = new SimClock()
   const written: EventWrite[] = []
   const uids = new Map([['tor', 'u']])
-  const events = new SessionEvents({
+  const events = new BgpSessionEventRecorder({
     clock,
     namespace: 'metallb-system',
     node: 'n',
     event: (event) => written.push(event),
-    uidOf: (peer) => uids.get(peer),
+    getPeerUid: (peer) => uids.get(peer),
   })
-  const take = () =>
+  const takeEvents = () =>
     written.splice(0).map(({ reason, object, message }) => {
       return `${object.name} ${reason.replace('BGPSession', '')} ${/: (.*)/.exec(message)?.[1] ?? ''}`.trim()
     })
-  return { clock, events, written, take, uids }
+  return { clock, events, written, takeEvents, uids }
 }
 
 test('BgpSessionEventRecorder adds a Warning for a limited session, even if it was already reported as up', async () => {
-  const { clock, events, written } = rig()
+  const { clock, events, written } = createFixture()
   events.up('tor')
   events.up('tor', 'the session lacks IPv6')
-  await clock.advance(SAY_EVERY_MS)
-  const said = written.map(({ type, reason }) => `${type} ${reason}`)
-  assert.deepEqual(said, ['Normal BGPSessionUp', 'Normal BGPSessionUp', 'Warning BGPSessionLimited'])
+  await clock.advance(MIN_EVENT_INTERVAL_MS)
+  const expected = written.map(({ type, reason }) => `${type} ${reason}`)
+  assert.deepEqual(expected, ['Normal BGPSessionUp', 'Normal BGPSessionUp', 'Warning BGPSessionLimited'])
   assert.equal(written.at(-1)?.message, 'node "n" has a BGP session with peer "tor", but the session lacks IPv6')
 })
 
 test('BgpSessionEventRecorder emits Events on the BGPPeer when a session comes up and goes down', () => {
-  const { events, written } = rig()
+  const { events, written } = createFixture()
   events.up('tor')
   events.down('tor', 'the hold time is over')
   const object = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
@@ -59,9 +59,9 @@ test('BgpSessionEventRecorder emits Events on the BGPPeer when a session comes u
 })
 
 test('BgpSessionEventRecorder emits BGPSessionDown if the configuration allows no session', () => {
-  const { events, take } = rig()
+  const { events, takeEvents } = createFixture()
   events.impossible('tor', 'passive is true')
-  assert.deepEqual(take(), ['tor Down passive is true'])
+  assert.deepEqual(takeEvents(), ['tor Down passive is true'])
 })
 
 /** Cases of failed attempts: the timeline and the expected Events, with times in seconds. */
@@ -89,7 +89,7 @@ const ATTEMPTS: [
   ],
   [
     'reports each of two alternating failure causes once',
-    Array.from({ length: 20 }, (_, turn) => [turn * 10, 'failed', turn % 2 === 0 ? 'refused' : 'bad AS']),
+    Array.from({ length: 20 }, (_, attempt) => [attempt * 10, 'failed', attempt % 2 === 0 ? 'refused' : 'bad AS']),
     ['10 Down refused', '70 Down bad AS'],
   ],
   [
@@ -113,24 +113,26 @@ const ATTEMPTS: [
     ['10 Down refused', '100 Up', '200 Down closed', '260 Down refused'],
   ],
 ]
-for (const [name, happens, said] of ATTEMPTS) {
+for (const [name, timeline, expected] of ATTEMPTS) {
   test(`BgpSessionEventRecorder ${name}`, async () => {
-    const { clock, events, take } = rig()
-    const heard: string[] = []
-    const listen = () => heard.push(...take().map((one) => one.replace('tor', String(clock.monotonicMs() / SECOND))))
+    const { clock, events, takeEvents } = createFixture()
+    const actual: string[] = []
+    const collect = () =>
+      actual.push(...takeEvents().map((one) => one.replace('tor', String(clock.monotonicMs() / SECOND_MS))))
     for (let second = 0; second < 400; second++) {
-      for (const [, what, why] of happens.filter(([at]) => at === second)) events[what]('tor', what === 'up' ? '' : why)
-      listen()
-      await clock.advance(SECOND)
-      listen()
+      for (const [, transition, reason] of timeline.filter(([at]) => at === second))
+        events[transition]('tor', transition === 'up' ? '' : reason)
+      collect()
+      await clock.advance(SECOND_MS)
+      collect()
     }
-    assert.deepEqual(heard, said)
-    assert.equal(clock.waiting, 0)
+    assert.deepEqual(actual, expected)
+    assert.equal(clock.pendingTimerCount, 0)
   })
 }
 
 /** Cases of session transitions: the timeline and the expected Events, with times in seconds. */
-const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said: readonly string[]][] = [
+const FLAP_CASES: [name: string, happens: readonly [number, 'up' | 'down'][], said: readonly string[]][] = [
   ['reports a stable session once', [[0, 'up']], ['0 Up']],
   [
     'ignores a duplicate up notification',
@@ -190,47 +192,49 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up', '10 Down', '60 Up', '70 Down'],
   ],
 ]
-for (const [name, happens, said] of STORIES) {
+for (const [name, timeline, expected] of FLAP_CASES) {
   test(`BgpSessionEventRecorder ${name}`, async () => {
-    const { clock, events, take } = rig()
-    const heard: string[] = []
-    const listen = () => heard.push(...take().map((one) => `${clock.monotonicMs() / SECOND} ${one.split(' ')[1]}`))
+    const { clock, events, takeEvents } = createFixture()
+    const actual: string[] = []
+    const collect = () =>
+      actual.push(...takeEvents().map((one) => `${clock.monotonicMs() / SECOND_MS} ${one.split(' ')[1]}`))
     for (let second = 0; second < 300; second++) {
-      for (const [, what] of happens.filter(([at]) => at === second)) events[what]('tor', what === 'up' ? '' : 'why')
-      listen()
-      await clock.advance(SECOND)
-      listen()
+      for (const [, transition] of timeline.filter(([at]) => at === second))
+        events[transition]('tor', transition === 'up' ? '' : 'why')
+      collect()
+      await clock.advance(SECOND_MS)
+      collect()
     }
-    assert.deepEqual(heard, said)
-    assert.equal(clock.waiting, 0)
+    assert.deepEqual(actual, expected)
+    assert.equal(clock.pendingTimerCount, 0)
   })
 }
 
 test('BgpSessionEventRecorder emits no further Event for a session that flaps within the minute and stays down', async () => {
-  const { clock, events, take } = rig()
+  const { clock, events, takeEvents } = createFixture()
   events.up('tor')
   events.down('tor', 'first')
-  assert.deepEqual(take(), ['tor Up', 'tor Down first'])
-  await clock.advance(SAY_EVERY_MS - SECOND)
+  assert.deepEqual(takeEvents(), ['tor Up', 'tor Down first'])
+  await clock.advance(MIN_EVENT_INTERVAL_MS - SECOND_MS)
   events.up('tor')
   events.down('tor', 'second')
   events.up('tor')
   events.down('tor', 'third')
-  assert.deepEqual(take(), [])
-  await clock.advance(10 * SAY_EVERY_MS)
-  assert.deepEqual(take(), [])
+  assert.deepEqual(takeEvents(), [])
+  await clock.advance(10 * MIN_EVENT_INTERVAL_MS)
+  assert.deepEqual(takeEvents(), [])
 })
 
 test('BgpSessionEventRecorder limits 1,000 flaps in ten minutes to one Event per minute, peer and reason', async () => {
-  const { clock, events, take } = rig()
+  const { clock, events, takeEvents } = createFixture()
   const counts: number[] = []
   for (let minute = 0; minute < 10; minute++) {
     for (let flap = 0; flap < 100; flap++) {
       for (const peer of ['tor', 'spine']) events.up(peer)
       for (const peer of ['tor', 'spine']) events.down(peer, 'why')
-      await clock.advance(SAY_EVERY_MS / 100)
+      await clock.advance(MIN_EVENT_INTERVAL_MS / 100)
     }
-    counts.push(take().length)
+    counts.push(takeEvents().length)
   }
   assert.ok(
     counts.every((count) => count <= 4),
@@ -240,13 +244,13 @@ test('BgpSessionEventRecorder limits 1,000 flaps in ten minutes to one Event per
 })
 
 test('BgpSessionEventRecorder resets the rate limit for a BGPPeer that is recreated with a new UID', async () => {
-  const { clock, events, written, take, uids } = rig()
+  const { clock, events, written, takeEvents, uids } = createFixture()
   events.up('tor')
   uids.delete('tor')
   events.down('tor', 'no such peer any more')
-  assert.deepEqual(take(), ['tor Up', 'tor Down no such peer any more'])
+  assert.deepEqual(takeEvents(), ['tor Up', 'tor Down no such peer any more'])
   uids.set('tor', 'v')
-  await clock.advance(SECOND)
+  await clock.advance(SECOND_MS)
   events.up('tor')
   assert.deepEqual(
     written.map(({ uid, reason }) => `${uid} ${reason}`),
@@ -255,12 +259,12 @@ test('BgpSessionEventRecorder resets the rate limit for a BGPPeer that is recrea
 })
 
 test('BgpSessionEventRecorder emits no pending Event after close', async () => {
-  const { clock, events, take } = rig()
+  const { clock, events, takeEvents } = createFixture()
   events.up('tor')
   events.down('tor', 'why')
   events.up('tor')
-  take()
+  takeEvents()
   events.close()
-  await clock.advance(2 * SAY_EVERY_MS)
-  assert.deepEqual(take(), [])
+  await clock.advance(2 * MIN_EVENT_INTERVAL_MS)
+  assert.deepEqual(takeEvents(), [])
 })

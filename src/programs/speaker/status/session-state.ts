@@ -5,15 +5,15 @@
  * writes the objects.
  */
 import { createHash } from 'node:crypto'
-import type { BfdView } from '../../../bfd/sessions.ts'
+import type { BfdSessionStatus } from '../../../bfd/sessions.ts'
 import { toCapabilityIds } from '../../../bgp/offer.ts'
-import type { PeerView } from '../../../bgp/peer-setup.ts'
+import type { BgpPeerStatus } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
-import { limitsText } from '../../../bgp/view.ts'
+import { describeCapabilityLimits } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
-import { listAt, textAt } from '../../../lib/unchecked.ts'
+import { getNestedList, getNestedString } from '../../../lib/unchecked.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
+import { type BgpPeerStats, selectRepresentativeSessions } from '../routers/peers-readings.ts'
 
 /**
  * Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. The fleet controller checks them for
@@ -24,49 +24,49 @@ const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
 const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message', ...TIMERS] as const
 
 /** The status of a BGPSessionState object. */
-export type SessionState = Readonly<
+export type BgpSessionStatus = Readonly<
   Record<(typeof FIELDS)[number], string> & { omittedCapabilities?: readonly string[] }
 >
 
-const LONGEST_NAME = 240
+const MAX_NAME_PREFIX_LENGTH = 240
 
 /** Builds the BGPSessionState status of each of this node's sessions, keyed by object name. */
-export function sessionStates({
+export function buildSessionStates({
   node,
   peers,
   configured,
   bfd,
   conflicts,
-}: PeerReadings): ReadonlyMap<string, SessionState> {
-  const watched = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
-  const states = new Map<string, SessionState>()
-  for (const view of perBgpPeer(peers())) {
+}: BgpPeerStats): ReadonlyMap<string, BgpSessionStatus> {
+  const bfdSessions = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
+  const states = new Map<string, BgpSessionStatus>()
+  for (const view of selectRepresentativeSessions(peers())) {
     const peer = configured(view.name)
     if (!peer) continue // The BGPPeer was deleted and its connection is closing.
-    const isUp = watched.get(view.name)?.state === 'Up'
+    const isUp = bfdSessions.get(view.name)?.state === 'Up'
     const omittedCapabilities = view.session.state === 'Established' ? toCapabilityIds(view.session.leftOut) : []
     const state = {
       node,
-      peer: labelOf(peer),
+      peer: formatPeerLabel(peer),
       vrf: peer.vrf ?? '',
-      bgpStatus: wordOf(view),
+      bgpStatus: getBgpStatus(view),
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
       bgpPeer: bgpPeerOf(view.name),
-      message: conflicts?.().get(view.name) ?? messageOf(view),
-      ...readTimers(view, watched.get(view.name)),
+      message: conflicts?.().get(view.name) ?? getStatusMessage(view),
+      ...readTimers(view, bfdSessions.get(view.name)),
       ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
     }
-    states.set(nameOf(state), state)
+    states.set(buildObjectName(state), state)
   }
   return states
 }
 
 /** Parses the status of an existing BGPSessionState. Returns null if it has none. */
-export function readSessionState(status: unknown): SessionState | null {
-  const texts = FIELDS.map((field) => [field, textAt(status, field)] as const)
+export function readSessionState(status: unknown): BgpSessionStatus | null {
+  const texts = FIELDS.map((field) => [field, getNestedString(status, field)] as const)
   const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
   if (texts.every(([, text]) => text === '')) return null
-  const omittedCapabilities = listAt(status, 'omittedCapabilities').filter((id) => typeof id === 'string')
+  const omittedCapabilities = getNestedList(status, 'omittedCapabilities').filter((id) => typeof id === 'string')
   return {
     ...state,
     ...NO_TIMERS,
@@ -79,15 +79,16 @@ export function readSessionState(status: unknown): SessionState | null {
  * Returns the negotiated timers that determine how long the router keeps this node's routes after the speaker stops
  * responding.
  */
-function readTimers({ session }: PeerView, bfd: BfdView | undefined): typeof NO_TIMERS {
+function readTimers({ session }: BgpPeerStatus, bfd: BfdSessionStatus | undefined): typeof NO_TIMERS {
   if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
-  const [ours, theirs] = [session.sent, session.received].map((open) =>
+  const [localCapability, remoteCapability] = [session.sent, session.received].map((open) =>
     open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
   )
   // RFC 5880 §6.8.4: the router's detection time is the local multiplier times the agreed local transmit interval.
   const detectionMs = bfd?.state === 'Up' ? Math.ceil(bfd.timers.detectMult * bfd.intervalMs) : 0
   // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
-  const restartSeconds = theirs && ours && ours.families.length > 0 ? ours.restartSeconds : 0
+  const restartSeconds =
+    remoteCapability && localCapability && localCapability.families.length > 0 ? localCapability.restartSeconds : 0
   return {
     holdTime: `${session.holdMs / 1000}s`,
     bfdDetectionTime: detectionMs > 0 ? `${detectionMs}ms` : '',
@@ -99,26 +100,26 @@ function readTimers({ session }: PeerView, bfd: BfdView | undefined): typeof NO_
  * Returns the `bgpStatus` value. A session in retry backoff is reported as Active, so that a failing session does not
  * change its status constantly.
  */
-function wordOf({ session, withheld }: PeerView): string {
+function getBgpStatus({ session, withheld: dialBlocker }: BgpPeerStatus): string {
   if (session.state === 'Established') return 'Established'
-  return withheld ? 'Idle' : 'Active'
+  return dialBlocker ? 'Idle' : 'Active'
 }
 
-function messageOf({ session, withheld }: PeerView): string {
-  if (session.state === 'Established') return limitsText(session)
-  return withheld?.message ?? session.lastError?.why ?? ''
+function getStatusMessage({ session, withheld: dialBlocker }: BgpPeerStatus): string {
+  if (session.state === 'Established') return describeCapabilityLimits(session)
+  return dialBlocker?.message ?? session.lastError?.why ?? ''
 }
 
 /** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */
-export function labelOf({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
-  return address ? dashed(address) : (link ?? '')
+export function formatPeerLabel({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
+  return address ? formatLabelAddress(address) : (link ?? '')
 }
 
 /**
  * Formats an IP address as a label value. IPv6 is written in full with dashes, because a label value cannot contain
  * colons or end with a separator.
  */
-function dashed(ip: Ip): string {
+function formatLabelAddress(ip: Ip): string {
   if (ip.family === 'ipv4') return formatIp(ip)
   return (ip.bits.toString(16).padStart(32, '0').match(/.{4}/g) ?? []).join('-')
 }
@@ -127,17 +128,17 @@ function dashed(ip: Ip): string {
  * Builds an object name that is unique for the node, the BGPPeer and the labels, so that the labels never need to
  * change.
  */
-function nameOf({ node, peer, vrf, bgpPeer }: SessionState): string {
+function buildObjectName({ node, peer, vrf, bgpPeer }: BgpSessionStatus): string {
   const hash = createHash('sha256').update([node, bgpPeer, peer, vrf].join('\n')).digest('hex')
-  const words = `${node}-${bgpPeer}`.slice(0, LONGEST_NAME).replace(/[^a-z0-9]+$/, '')
-  return `${words}-${hash.slice(0, 8)}`
+  const prefix = `${node}-${bgpPeer}`.slice(0, MAX_NAME_PREFIX_LENGTH).replace(/[^a-z0-9]+$/, '')
+  return `${prefix}-${hash.slice(0, 8)}`
 }
 
 /** The desired and the last written state of one BGPSessionState. Times are monotonic milliseconds. */
-export type Writing = Readonly<{
-  wanted: SessionState | null
+export type SessionStateWriteInput = Readonly<{
+  desired: BgpSessionStatus | null
   /** The last written status; null if the object does not exist. */
-  told: SessionState | null
+  written: BgpSessionStatus | null
   /** The time since which the desired and written states differ. */
   sinceMs: number
   /** The times of the recent writes, oldest first. */
@@ -145,36 +146,37 @@ export type Writing = Readonly<{
 }>
 
 /** Debounce delay for reporting a session as down, because most sessions come up immediately. */
-const SETTLE_MS = 3000
+const DOWN_DEBOUNCE_MS = 3000
 /**
  * Debounce delay for reporting a new failure reason of a session that stays down, because two reasons may alternate.
  */
-const REASON_MS = 60_000
+const REASON_DEBOUNCE_MS = 60_000
 const MINUTE_MS = 60_000
 /**
  * Maximum number of writes per minute for a flapping session, each with its latest state. A recovery is exempt, because
  * Services would be treated as not announced in the meantime.
  */
-export const WRITES_PER_MINUTE = 4
+export const MAX_WRITES_PER_MINUTE = 4
 
 /**
  * Returns the monotonic time at which a BGPSessionState must be written or deleted, or infinity if it is up to date.
  */
-export function writeAtMs({ wanted, told, sinceMs, writtenMs }: Writing): number {
-  if (isSame(wanted, told)) return Number.POSITIVE_INFINITY
-  const isBack = wanted?.bgpStatus === 'Established' && told !== null && told.bgpStatus !== 'Established'
+export function getNextWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
+  if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
+  const isBack = desired?.bgpStatus === 'Established' && written !== null && written.bgpStatus !== 'Established'
   if (isBack) return sinceMs
-  const limitMs = (writtenMs.at(-WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
-  return Math.max(sinceMs + patienceMs(wanted, told), limitMs)
+  const limitMs = (writtenMs.at(-MAX_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
+  return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
 }
 
-function patienceMs(wanted: SessionState | null, told: SessionState | null): number {
-  if (wanted === null || wanted.bgpStatus === 'Established') return 0
-  const isOnlyReason = told !== null && told.message !== '' && isSame({ ...wanted, message: told.message }, told)
-  return isOnlyReason ? REASON_MS : SETTLE_MS
+function getDebounceMs(desired: BgpSessionStatus | null, written: BgpSessionStatus | null): number {
+  if (desired === null || desired.bgpStatus === 'Established') return 0
+  const isOnlyReason =
+    written !== null && written.message !== '' && isSameSessionState({ ...desired, message: written.message }, written)
+  return isOnlyReason ? REASON_DEBOUNCE_MS : DOWN_DEBOUNCE_MS
 }
 
-export function isSame(a: SessionState | null, b: SessionState | null): boolean {
+export function isSameSessionState(a: BgpSessionStatus | null, b: BgpSessionStatus | null): boolean {
   if (a === null || b === null) return a === b
   return (
     FIELDS.every((field) => a[field] === b[field]) && a.omittedCapabilities?.join() === b.omittedCapabilities?.join()

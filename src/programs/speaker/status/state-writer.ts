@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { StatusWrite } from '../../../lib/object.ts'
-import type { Writer } from '../../daemon/writer.ts'
-import type { Pace } from './pace.ts'
+import type { StatusWriteQueue } from '../../daemon/writer.ts'
+import type { ClusterRateLimiter } from './pace.ts'
 
-type RateLimit = Pick<Pace, 'turn'>
+type RateLimit = Pick<ClusterRateLimiter, 'waitForSlot'>
 
 /**
  * Writes the speaker's ConfigurationState. Urgent and rate-limited writes share one queue because each replaces the
  * whole status: an older write still waiting for the rate limit would otherwise undo an urgent write that overtook it.
  */
-export class StateWriter {
-  readonly #writer: Writer
+export class ConfigurationStateWriter {
+  readonly #writer: StatusWriteQueue
   /** The number of writes so far, and the sequence number of the last urgent write (0 once it has been sent). */
   #count = 0
   #urgentNumber = 0
@@ -18,12 +18,12 @@ export class StateWriter {
   #release: () => void = () => {}
 
   /** `createWriter` returns a writer whose requests wait for the given rate limit. */
-  constructor(rateLimit: RateLimit, openWriter: (rateLimit: RateLimit) => Writer) {
-    const turn = async () => {
+  constructor(rateLimit: RateLimit, createWriter: (rateLimit: RateLimit) => StatusWriteQueue) {
+    const waitForSlot = async () => {
       if (this.#urgentNumber > 0) return
-      await Promise.race([rateLimit.turn(), new Promise<void>((resolve) => (this.#release = resolve))])
+      await Promise.race([rateLimit.waitForSlot(), new Promise<void>((resolve) => (this.#release = resolve))])
     }
-    this.#writer = openWriter({ turn })
+    this.#writer = createWriter({ waitForSlot })
   }
 
   /** Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written. */
@@ -33,7 +33,7 @@ export class StateWriter {
       this.#urgentNumber = number
       this.#release()
     }
-    this.#writer.status(write, () => {
+    this.#writer.enqueueStatus(write, () => {
       if (number >= this.#urgentNumber) this.#urgentNumber = 0
     })
   }

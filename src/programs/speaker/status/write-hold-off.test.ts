@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { WriteHoldOff } from './write-hold-off.ts'
+import { StatusWriteHoldOff } from './write-hold-off.ts'
 
 /** In each step, `plans` Services are planned, and a write is requested `idleMs` later. Steps start 2 s apart. */
 const CASES = [
@@ -19,7 +19,7 @@ const CASES = [
 for (const { name, plans, idleMs, delaysMs } of CASES) {
   test(`StatusWriteHoldOff ${name}`, async () => {
     const clock = new SimClock()
-    const holdOff = new WriteHoldOff(clock)
+    const holdOff = new StatusWriteHoldOff(clock)
     const measuredMs: number[] = []
     for (const count of plans) {
       for (let plan = 0; plan < count; plan++) holdOff.recordPlan()
