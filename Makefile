@@ -16,48 +16,48 @@ help: ## Show this list
 setup: packages-test native ## Install everything that the other targets need, and build the native part
 
 demo: packages-demo native ## Run the demo in network namespaces: Layer 2 first, then routers (DEMO=--keep leaves it running)
-	@node lab/demo.ts $(DEMO)
+	@node demo/demo.ts $(DEMO)
 
 cluster-demo: packages-cluster image ## Run the demo on a real cluster of three nodes, with our images and a client (needs root; DEMO=--keep leaves it running)
 	@tools/build-kubernetes node >/dev/null
-	@node lab/whole-cluster/demo.ts $(DEMO)
+	@node demo/cluster/demo.ts $(DEMO)
 
 fleet-demo: packages-fleet native ## Run the demo of several clusters: one address, one name and one balancer for three API servers, with two routers and a client (DEMO=--keep leaves it running)
 	@tools/build-kubernetes >/dev/null
-	@node lab/fleet/demo.ts $(DEMO)
+	@node demo/fleet/demo.ts $(DEMO)
 
 test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="rules unit" runs only these)
-	@node tools/test.ts $(STAGES)
+	@node tools/run-tests.ts $(STAGES)
 
 test-all: packages-test native ## Run make test, and then all that takes long: whole clusters, every guide, take-overs, failures and figures
-	@node tools/test.ts $(or $(STAGES),all)
+	@node tools/run-tests.ts $(or $(STAGES),all)
 
 test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
-	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/test.ts kubernetes cluster cluster-long || exit 1; done
-	@LINK_OUTAGES=10 node --test test/lab/link-outage.long.test.ts
-	@METALLB_PROBE_ROUNDS=20 node --test test/interop/neighbors.long.test.ts
-	@ROLLING_UPDATES=20 node --test test/cluster-whole/connections.long.test.ts
-	@METALLB_HELM=3 node --test --test-concurrency=1 test/build/chart.test.ts test/cluster-whole/chart.long.test.ts
+	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes cluster cluster-long || exit 1; done
+	@LINK_OUTAGES=10 node --test test/integration/netns/link-outage.long.test.ts
+	@METALLB_PROBE_ROUNDS=20 node --test test/integration/interop/network-daemons.long.test.ts
+	@ROLLING_UPDATES=20 node --test test/e2e/connections.long.test.ts
+	@METALLB_HELM=3 node --test --test-concurrency=1 test/packaging/chart.test.ts test/e2e/chart.long.test.ts
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \
-	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/cluster-whole/take-over.long.test.ts || exit 1; done; done
-	@METALLB_HELM=3 node --test test/build/chart-ports.test.ts
-	@METALLB_THROTTLED_SECONDS=180 node --test test/lab/speaker-host.long.test.ts
+	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/e2e/take-over.long.test.ts || exit 1; done; done
+	@METALLB_HELM=3 node --test test/packaging/chart-ports.test.ts
+	@METALLB_THROTTLED_SECONDS=180 node --test test/integration/netns/speaker-host.long.test.ts
 
 test-demos: packages-test packages-fleet packages-cluster image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)
 	@tools/build-kubernetes node >/dev/null
-	@for demo in lab/demo.ts lab/whole-cluster/demo.ts lab/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
+	@for demo in demo/demo.ts demo/cluster/demo.ts demo/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
 	  echo "$$demo, run $$run"; node $$demo || exit 1; done; done
 
 test-kernels: packages-test native ## Test the rules that keep connections on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
 	@sh tools/setup kernels
-	@node --test test/lab/connections.test.ts # builds its tools, which the emulator may not
+	@node --test test/integration/netns/conn-forwarding.test.ts # builds its tools, which the emulator may not
 	@for suite in bullseye bookworm sid; do \
-	  tools/other-kernel $$suite node test/lab/failover-sandbox.ts test/lab/connections-cases.ts vlan bond || exit 1; done
+	  tools/other-kernel $$suite node test/framework/netns/run-script-in-sandbox.ts test/integration/netns/conn-forwarding-cases.ts vlan bond || exit 1; done
 
 check: native ## Run the quick stages of make test: types, lint, format, generated files, rules and unit tests
-	@node tools/test.ts quick
+	@node tools/run-tests.ts quick
 
 bench: packages-test native ## Measure the figures of docs/dev/benchmarks.md and compare them with their bounds (BENCH=--record adds them there)
 	@node test/bench/run.ts $(BENCH)
@@ -68,32 +68,32 @@ bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a 
 
 soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS
-	@node tools/repeat.ts $(TESTS)
+	@node tools/detect-flaky-tests.ts $(TESTS)
 else
 	@tools/build-kubernetes >/dev/null
-	@test/bench-cluster/alone node test/bench-cluster/soak.ts
-	@test/bench-cluster/alone node test/bench-cluster/diff-soak.ts
+	@test/bench-cluster/alone node test/bench/cluster/soak.ts
+	@test/bench-cluster/alone node test/bench/cluster/helm-drift-soak.ts
 	@node test/bench/failover-soak.ts
 	@node test/bench/bfd-soak.ts
-	@node test/failures/measure.ts
-	@CONNECTION_SEEDS=10 node --test test/cluster-whole/connections.long.test.ts
+	@node test/e2e/disruption/measure.ts
+	@CONNECTION_SEEDS=10 node --test test/e2e/connections.long.test.ts
 endif
 
 build: native ## Build dist/: the bundle, its native part and a launcher
 	@node tools/bundle.ts
 
 image: packages-image build ## Build the container images controller, speaker and connections in build/image/
-	@node tools/image.ts
+	@node tools/build-images.ts
 
 image-debug: packages-image-debug build ## Build the same images, and also variants with the tag -debug that contain sh, ping, nc, ip and tcpdump
-	@node tools/image.ts debug
+	@node tools/build-images.ts debug
 
 release: packages-release build ## Make all that a release consists of, in build/release/ (REGISTRY=where the images will be pushed to)
 	@node tools/release.ts
 
 generate: $(INSTALLED) ## Write *.generated.ts and what is kept of the chart's output from the files in deploy/
 	@node tools/generate.ts
-	@node tools/chart.ts
+	@node tools/render-chart.ts
 
 clean: ## Delete dist/, build/ and coverage/
 	rm -rf dist build coverage

@@ -9,8 +9,8 @@ import { chmod, copyFile, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
-import { getErrorMessage } from '../src/lib/fault.ts'
-import { buildWebUi } from './page.ts'
+import { getErrorMessage } from '../src/lib/errors.ts'
+import { buildWebUi } from './build-ui.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 /**

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { parse, stringify } from 'yaml'
-import { computeDigest, createReproducibleTar, type OciDescriptor, type OciLayout } from './oci.ts'
+import { computeDigest, createReproducibleTar, type OciDescriptor, type OciLayout } from './oci-layout.ts'
 
 export type ChartPackage = Readonly<{ metadata: Chart; content: Buffer }>
 type Chart = Readonly<{ name: string; version: string; annotations?: Readonly<Record<string, string>> }>

@@ -5,7 +5,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { CRD_SOURCE_DIRECTORY } from './crd.ts'
+import { CRD_SOURCE_DIRECTORY } from './read-crds.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const TYPES = 'src/model/resources.generated.ts'

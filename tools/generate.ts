@@ -9,12 +9,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { readCrds } from './crd.ts'
-import { emitConfigurationReference } from './emit-configuration.ts'
-import { emitForbiddenAddressPattern } from './emit-forbidden-pattern.ts'
-import { emitTestedGuidesDoc } from './emit-guides.ts'
-import { emitCrdSchemas } from './emit-schemas.ts'
-import { emitCrdTypes } from './emit-types.ts'
+import { emitConfigurationReference } from './emit-configuration-reference.ts'
+import { emitCrdSchemas } from './emit-crd-schemas.ts'
+import { emitCrdTypes } from './emit-crd-types.ts'
+import { emitForbiddenAddressPattern } from './emit-forbidden-address-pattern.ts'
+import { emitTestedGuidesDoc } from './emit-tested-guides.ts'
+import { readCrds } from './read-crds.ts'
 
 const BANNER = `// SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run \`make generate\`.

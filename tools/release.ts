@@ -9,7 +9,6 @@ import { createHash } from 'node:crypto'
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
-import { addChartToLayout, packChart, renderRepositoryIndex } from './chart-package.ts'
 import {
   collectImageFiles,
   createLayerPacker,
@@ -18,8 +17,9 @@ import {
   LOCAL_REPOSITORY,
   PLATFORMS,
   VERSION,
-} from './image.ts'
-import { createReproducibleTar, type OciDescriptor, type OciLayer, OciLayout } from './oci.ts'
+} from './build-images.ts'
+import { addChartToLayout, packChart, renderRepositoryIndex } from './chart-package.ts'
+import { createReproducibleTar, type OciDescriptor, type OciLayer, OciLayout } from './oci-layout.ts'
 import { extractReleaseNotes } from './release-notes.ts'
 import { checkLibraryVersions, checkNodeVersion, checkUncommittedChanges } from './release-warnings.ts'
 import { buildSbom, type ImageContents, readImageContents } from './sbom.ts'

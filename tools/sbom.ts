@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
-import type { Architecture } from './oci.ts'
+import type { Architecture } from './oci-layout.ts'
 
 /** A Debian package in an image, with the fields of its dpkg status file. */
 export type SystemPackage = Readonly<{ Package: string; Source: string; Version: string }>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex, toHex } from '../lib/bytes.ts'
+import { fromHex, toHex } from '../net/bytes.ts'
 import {
   type BfdControlPacket,
   clearPollAndFinalBits,

@@ -4,13 +4,14 @@
  * misconfiguration otherwise leaves the session Down without any error. The other port is open only while a session
  * receives no response, and nothing is sent from it.
  */
-import type { BfdReceivedPacket } from '../lib/bfd-reflex.ts'
+
 import type { Clock } from '../lib/clock.ts'
-import { OperationalError } from '../lib/fault.ts'
+import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
-import { type BfdSessionConfig, describeBfdPeer } from './need.ts'
-import type { SharedBfdSession } from './peer-session.ts'
-import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './ports.ts'
+import type { BfdReceivedPacket } from '../net/bfd-fast-path.ts'
+import { type BfdSessionConfig, describeBfdPeer } from './session-config.ts'
+import type { SharedBfdSession } from './shared-session.ts'
+import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './sockets.ts'
 
 /**
  * Time after which an observed port mismatch expires. A peer in state Down sends about once per second (RFC 5880

@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the BFD state machine (fsm.ts, timing.ts) for one peer on the fast path. Contains no protocol decisions. */
-import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
-import type { BfdEchoConfig, BfdFastPath, BfdFastPathPeer, BfdFastPathSession, FastPathId } from '../lib/bfd-reflex.ts'
-import { OperationalError } from '../lib/fault.ts'
+
+import { OperationalError } from '../lib/errors.ts'
+import type { BfdSessionCounters } from '../net/bfd-counters.ts'
+import type {
+  BfdEchoConfig,
+  BfdFastPath,
+  BfdFastPathPeer,
+  BfdFastPathSession,
+  FastPathId,
+} from '../net/bfd-fast-path.ts'
 import { type BfdControlPacket, clearPollAndFinalBits, encodeControlPacket } from './codec.ts'
 import { type BfdEvent, buildControlPacket, stepBfdSession } from './fsm.ts'
 import type { BfdStateVariables } from './state.ts'

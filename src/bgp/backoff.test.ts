@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { computeConnectRetryMs, computeIdleHoldMs } from './timing.ts'
+import { computeConnectRetryMs, computeIdleHoldMs } from './timers.ts'
 
 const mapRange = <Row>(from: number, to: number, compute: (n: number) => Row): Row[] =>
   Array.from({ length: to - from + 1 }, (_, at) => compute(from + at))

@@ -3,7 +3,7 @@
 import { BGP_MESSAGE_TYPES } from './codec/header.ts'
 import type { BgpMessage, NotificationMessage } from './codec/message.ts'
 import { CEASE, MAX_SHUTDOWN_COMMUNICATION_BYTES } from './codec/notification.ts'
-import { encodeLengthPrefixedText } from './codec/text.ts'
+import { encodeLengthPrefixedText } from './codec/peer-text.ts'
 import { type BgpFsmSession, type BgpState, type BgpStopReason, buildNotification } from './fsm-state.ts'
 
 /** NOTIFICATION error code for Hold Timer Expired (RFC 4271 §4.5). */

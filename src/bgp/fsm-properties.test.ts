@@ -5,7 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createSeededRandom } from '../../test/fuzz/mutations.ts'
+import { createSeededRandom } from '../../test/fuzz/manifest-mutator.ts'
+import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpMessage, OpenMessage } from './codec/message.ts'
 import {
   type BgpFsmAction,
@@ -15,8 +16,7 @@ import {
   stepBgpSession,
 } from './fsm.ts'
 import { type BgpSessionConfig, buildLocalOpen } from './negotiate.ts'
-import { NO_CAPABILITY_FALLBACK } from './offer.ts'
-import type { BgpTimerName } from './timing.ts'
+import type { BgpTimerName } from './timers.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const config: BgpSessionConfig = {

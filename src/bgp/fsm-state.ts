@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the state, events and actions of the BGP state machine, and constructors for the actions. */
+
+import { type CapabilityFallback, NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type {
   AddressFamily,
   BgpMessage,
@@ -9,8 +11,7 @@ import type {
   UpdateMessage,
 } from './codec/message.ts'
 import { type BgpSessionConfig, buildLocalOpen, type NegotiatedSession } from './negotiate.ts'
-import { type CapabilityFallback, NO_CAPABILITY_FALLBACK } from './offer.ts'
-import { type BgpTimerName, DIAL_RETRY_MS } from './timing.ts'
+import { type BgpTimerName, DIAL_RETRY_MS } from './timers.ts'
 
 /** State of a BGP session (RFC 4271 §8.2.2). */
 export type BgpState = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'

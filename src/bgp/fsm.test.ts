@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpMessage, NotificationMessage, OpenMessage, UpdateMessage } from './codec/message.ts'
 import {
   type BgpConnectionRef,
@@ -12,8 +13,7 @@ import {
   stepBgpSession,
 } from './fsm.ts'
 import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
-import { NO_CAPABILITY_FALLBACK } from './offer.ts'
-import { BGP_TIMER_NAMES } from './timing.ts'
+import { BGP_TIMER_NAMES } from './timers.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const LOCAL_ID = 0x0a_00_00_01

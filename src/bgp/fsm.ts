@@ -12,21 +12,11 @@
  * rejects (NOTIFICATION 6/5), leads to Active instead of Idle, so that the peer can connect to us. The timeout for the
  * peer's OPEN is one minute instead of four, and also applies to its first KEEPALIVE if the hold time is 0.
  */
+
+import { skipLastFallbackDelay } from './capability-fallback.ts'
 import type { BgpMessage, UpdateMessage } from './codec/message.ts'
-import {
-  closeCollidingConnection,
-  finishPeerRestart,
-  onAddressLost,
-  onClosed,
-  onHoldExpired,
-  onNotification,
-  onPeerDown,
-  onStop,
-  onUnexpected,
-  transitionToIdle,
-} from './fsm-ending.ts'
 import { HOLD_TIMER_EXPIRED_CODE } from './fsm-notification.ts'
-import { onAccepted, onCollidingMessage, onConnected, onConnectFailed, onOpeningMessage } from './fsm-opening.ts'
+import { onAccepted, onCollidingMessage, onConnected, onConnectFailed, onOpeningMessage } from './fsm-open.ts'
 import {
   armConnectRetry,
   armTimer,
@@ -43,14 +33,25 @@ import {
   sendMessage,
   startConnecting,
 } from './fsm-state.ts'
-import { skipLastFallbackDelay } from './offer.ts'
+import {
+  closeCollidingConnection,
+  finishPeerRestart,
+  onAddressLost,
+  onClosed,
+  onHoldExpired,
+  onNotification,
+  onPeerDown,
+  onStop,
+  onUnexpected,
+  transitionToIdle,
+} from './fsm-teardown.ts'
 import {
   type BgpTimerName,
   computeConnectRetryMs,
   computeKeepaliveMs,
   computeSendHoldMs,
   STALE_ROUTES_TIMEOUT_MS,
-} from './timing.ts'
+} from './timers.ts'
 
 export type {
   BgpConnectionRef,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpCapability, OpenMessage } from './codec/message.ts'
 import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
-import { NO_CAPABILITY_FALLBACK } from './offer.ts'
 
 const config: BgpSessionConfig = {
   localAsn: 64_500,

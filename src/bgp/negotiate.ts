@@ -3,6 +3,13 @@
  * Implements BGP capability negotiation: builds the local OPEN, validates the peer's OPEN, and derives the session
  * parameters from both.
  */
+
+import {
+  type CapabilityFallback,
+  type CapabilityName,
+  selectOmittedCapabilities,
+  toCapabilityNames,
+} from './capability-fallback.ts'
 import { AS_TRANS } from './codec/as-path.ts'
 import { MAX_STANDARD_MESSAGE_BYTES } from './codec/header.ts'
 import type {
@@ -13,8 +20,7 @@ import type {
   OpenMessage,
 } from './codec/message.ts'
 import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
-import { type CapabilityFallback, type CapabilityName, selectOmittedCapabilities, toCapabilityNames } from './offer.ts'
-import { computeKeepaliveMs, negotiateHoldTimeMs } from './timing.ts'
+import { computeKeepaliveMs, negotiateHoldTimeMs } from './timers.ts'
 
 export type BgpSessionConfig = Readonly<{
   /** Local AS number as seen by the peer. */

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { EGRESS, FakeRibPeer, mustParseCidr, type ReceivedPath } from '../../test/bgp/rib-sample.ts'
-import { formatCidr } from '../lib/prefix.ts'
-import { buildOutboundAttributes, type EgressContext } from './attributes.ts'
+import { EGRESS, FakeRibPeer, mustParseCidr, type ReceivedPath } from '../../test/framework/builders/bgp/rib-fixture.ts'
+import { formatCidr } from '../net/prefix.ts'
 import type { AddressFamily } from './codec/message.ts'
+import type { PeerRoute } from './originated-routes.ts'
+import { buildOutboundAttributes, type EgressContext } from './outbound-attributes.ts'
 import { Rib } from './rib.ts'
-import type { PeerRoute } from './rib-offers.ts'
 import { type BgpRoute, mergeRoutes } from './route.ts'
 
 const PEERS = ['p', 'q']

@@ -1,11 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildRoute, EGRESS, FakeRibPeer, flushUpdates, mustParseIp } from '../../test/bgp/rib-sample.ts'
-import { formatCidr } from '../lib/prefix.ts'
+import {
+  buildRoute,
+  EGRESS,
+  FakeRibPeer,
+  flushUpdates,
+  mustParseIp,
+} from '../../test/framework/builders/bgp/rib-fixture.ts'
+import { formatCidr } from '../net/prefix.ts'
 import { INITIAL_CODEC_OPTIONS } from './codec/message.ts'
+import type { PeerRoute } from './originated-routes.ts'
 import { Rib } from './rib.ts'
-import type { PeerRoute } from './rib-offers.ts'
 import type { BgpRoute } from './route.ts'
 
 const A = '198.51.100.1/32'

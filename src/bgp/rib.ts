@@ -5,14 +5,14 @@
  * several Services originate is one route with merged attributes.
  */
 import assert from 'node:assert/strict'
-import type { Cidr } from '../lib/prefix.ts'
-import type { EgressContext, OutboundAttributes, RouteSuppressionReason } from './attributes.ts'
+import type { Cidr } from '../net/prefix.ts'
+import { AdjRibOut } from './adj-rib-out.ts'
 import { encodeBgpMessage } from './codec/codec.ts'
 import type { AddressFamily, CodecOptions } from './codec/message.ts'
 import { packAnnouncements, packWithdrawals } from './codec/update-encode.ts'
-import { bgpPeerOf } from './rib-keys.ts'
-import { getMergedPath, type OriginatedPrefix, OriginatedRouteTable, type PeerRoute } from './rib-offers.ts'
-import { AdjRibOut } from './rib-out.ts'
+import { getMergedPath, type OriginatedPrefix, OriginatedRouteTable, type PeerRoute } from './originated-routes.ts'
+import type { EgressContext, OutboundAttributes, RouteSuppressionReason } from './outbound-attributes.ts'
+import { bgpPeerOf } from './rib-peer-keys.ts'
 
 /** A route with the attributes that were advertised to a BGP peer. */
 export type AdvertisedRoute = Readonly<{ prefix: Cidr; outgoing: OutboundAttributes }>

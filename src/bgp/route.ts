@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { type Cidr, isSameCidr } from '../lib/prefix.ts'
+import { type Cidr, isSameCidr } from '../net/prefix.ts'
 
 /** A BGP route for one session, before the session adds the local AS path and next hop. */
 export type BgpRoute = Readonly<{

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the messages and state changes of a BGP session, and records its most recent errors. */
 import type { BgpMessage, MalformedMessage } from './codec/message.ts'
-import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './view.ts'
+import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './session-status.ts'
 
 /**
  * Callback for every BGP message of a session. Received messages are passed decoded, and sent messages as their

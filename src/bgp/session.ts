@@ -3,12 +3,15 @@
  * Runs the BGP state machine (fsm.ts) for one peer by executing its actions on sockets and timers. Contains no protocol
  * decisions.
  */
+
+import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-import { OperationalError } from '../lib/fault.ts'
-import type { BgpStream } from '../lib/peer-sockets.ts'
-import type { SocketAddress } from '../lib/sockets.ts'
-import { runInBackground } from '../lib/supervise.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { BgpStream } from '../net/bgp-sockets.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import type { CapabilityFallback } from './capability-fallback.ts'
 import type { AddressFamily, UpdateMessage } from './codec/message.ts'
+import { BgpConnectionSet } from './connection.ts'
 import {
   type BgpFsmAction,
   type BgpFsmEvent,
@@ -19,11 +22,9 @@ import {
   stepBgpSession,
 } from './fsm.ts'
 import type { BgpSessionConfig, NegotiatedSession } from './negotiate.ts'
-import type { CapabilityFallback } from './offer.ts'
-import { BgpConnectionSet } from './session-connection.ts'
 import { type BgpMessageObserver, BgpSessionCounters } from './session-counters.ts'
-import { applyTimerJitter, type BgpTimerName, HOLD_TIMER_GRACE_MS } from './timing.ts'
-import { type BgpSessionStatus, buildBgpSessionStatus } from './view.ts'
+import { type BgpSessionStatus, buildBgpSessionStatus } from './session-status.ts'
+import { applyTimerJitter, type BgpTimerName, HOLD_TIMER_GRACE_MS } from './timers.ts'
 
 /** Sends one complete encoded BGP message. Returns false if the send buffer is full or the session has ended. */
 export type SendMessageFn = (bytes: Uint8Array) => boolean

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseIp } from '../lib/ip.ts'
+import { parseIp } from '../net/ip.ts'
 import { buildDnsEndpointRecords, type DnsEndpointRecord } from './dns-endpoint.ts'
-import type { GlobalServiceEvaluation } from './outcome-types.ts'
+import type { GlobalServiceEvaluation } from './evaluation-types.ts'
 
 type Fixture = Readonly<{
   /** The readable clusters, separated by spaces. The last one is the local cluster. */

@@ -4,9 +4,9 @@
  * only one cluster writes them: the first member whose fleet controller is running.
  * docs/dev/decisions/0023-names-and-balancers.md describes what happens when the writer changes.
  */
-import { formatIp } from '../lib/ip.ts'
+import { formatIp } from '../net/ip.ts'
+import type { GlobalServiceEvaluation } from './evaluation-types.ts'
 import { ADDRESS_RECORD_TYPES } from './name-servers.ts'
-import type { GlobalServiceEvaluation } from './outcome-types.ts'
 
 /** An entry of `spec.endpoints` of a DNSEndpoint. */
 export type DnsEndpointRecord = Readonly<{

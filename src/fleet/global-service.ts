@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Types of a validated GlobalService with its defaults applied. */
-import type { Ip } from '../lib/ip.ts'
+import type { Ip } from '../net/ip.ts'
 
 /**
  * The request with which a member cluster is probed. `port` is a port of its Service; null selects the first port, or

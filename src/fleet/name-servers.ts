@@ -3,7 +3,7 @@
  * Describes the authoritative DNS servers of all clusters, and builds the delegation and forwarding configuration that
  * points to them.
  */
-import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
+import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 
 /** The authoritative DNS server of one cluster. */
 export type NameServer = Readonly<{ cluster: string; ips: readonly Ip[] }>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseIp } from '../lib/ip.ts'
+import { parseIp } from '../net/ip.ts'
 import type { GlobalService } from './global-service.ts'
 import { parseGlobalService } from './parse-global-service.ts'
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { parseIp } from '../lib/ip.ts'
-import { type KubeObject, toObjectRef } from '../lib/object.ts'
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
-import { reportDuplicates } from '../model/duplicates.ts'
+import { reportDuplicates } from '../model/duplicate-entries.ts'
 import { parseDuration } from '../model/duration.ts'
-import { FieldErrorCollector, FieldReader } from '../model/read.ts'
+import { FieldErrorCollector, FieldReader } from '../model/field-reader.ts'
+import { parseIp } from '../net/ip.ts'
 import type { GlobalService, HealthCheckConfig, HealthProbeConfig } from './global-service.ts'
-import { isValidClusterName } from './report.ts'
+import { isValidClusterName } from './member-status.ts'
 
 /**
  * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code

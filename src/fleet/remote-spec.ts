@@ -4,10 +4,10 @@
  * has one purpose: the local DNS servers must not return NXDOMAIN for its hostnames. It never affects the balancer,
  * ExternalDNS, health checks or local Services.
  */
-import type { KubeObject } from '../lib/object.ts'
-import { getNestedList } from '../lib/unchecked.ts'
-import { computeFingerprint, type SpecFingerprints } from './fingerprint.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedList } from '../lib/unstructured.ts'
 import type { GlobalService } from './global-service.ts'
+import { computeFingerprint, type SpecFingerprints } from './spec-fingerprint.ts'
 
 /** The copy of a GlobalService in one remote cluster. */
 export type RemoteGlobalServiceCopy = Readonly<{

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGES } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../lib/bytes.ts'
+import { fromHex, toHex } from '../net/bytes.ts'
 import { decodeGossipMessage, encodeGossipMessage, MAX_REMOTE_STATES } from './codec.ts'
 import type { AliveMessage, GossipMessage, RemoteState } from './messages.ts'
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the record of a memberlist member, with conversions and validation for its fields. */
-import { formatIp, parseIp } from '../lib/ip.ts'
-import { ipFromBytes, ipToBytes, unmapIpv4 } from '../lib/ip-bytes.ts'
-import type { SocketAddress } from '../lib/sockets.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { ipFromBytes, ipToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
+import type { SocketAddress } from '../net/sockets.ts'
 import type { AliveMessage, RemoteState } from './messages.ts'
 
 export type MemberState = RemoteState['state']

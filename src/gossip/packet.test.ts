@@ -9,7 +9,7 @@ import {
   PACKETS,
   SERF_KEY,
 } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../lib/bytes.ts'
+import { fromHex, toHex } from '../net/bytes.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { decrypt } from './crypto.ts'
 import { compressLzw } from './lzw.ts'

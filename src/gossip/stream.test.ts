@@ -10,7 +10,7 @@ import {
   STREAM_KEY_BYTE,
   STREAMS,
 } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../lib/bytes.ts'
+import { fromHex, toHex } from '../net/bytes.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { compressLzw } from './lzw.ts'
 import type { GossipMessage, MalformedGossip } from './messages.ts'

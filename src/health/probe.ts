@@ -2,7 +2,7 @@
 /** Health probes over HTTP, HTTPS or TCP. They use plain sockets, because `node:http` needs twice the CPU time. */
 import { connect, isIP, isIPv6, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
-import type { HealthCheckTarget, HealthProbeResult } from './gates.ts'
+import type { HealthCheckTarget, HealthProbeResult } from './scheduler.ts'
 
 export type HttpProbeOptions = Readonly<{
   /** Returns this node's IP address, or null if it is not known yet. */

@@ -11,15 +11,15 @@ import {
   withMetallbAnnotations,
   withPorts,
   withServiceAllocation,
-} from '../../test/ipam/objects.ts'
-import { formatIp } from '../lib/ip.ts'
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
+import { formatIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
+import type { AllocationErrorCode } from './allocation-error.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import { AllocationTable } from './allocation-table.ts'
 import { convergeService } from './converge.ts'
-import { AllocationTable } from './ledger.ts'
-import type { AllocationErrorCode } from './refusal.ts'
-import { parseAllocationRequest } from './request.ts'
 
 type Fields = Partial<Service>
 type Fixture = Readonly<{ pools: Pool[]; others?: Service[] }>

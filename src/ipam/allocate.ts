@@ -4,34 +4,35 @@
  * Service's previous addresses, the first usable addresses of the requested pool, or those of the first autoAssign pool
  * that has any. All addresses come from one pool. This file does not modify the allocation table.
  */
-import { formatIp, type Ip } from '../lib/ip.ts'
+
+import { getNames } from '../model/message-format.ts'
 import type { Pool } from '../model/pool.ts'
-import { getNames } from '../model/wording.ts'
-import { type AllocateResult, allocateRequested, createAllocateFailure } from './admit.ts'
-import { getPrimaryFamily, listFamilies } from './family.ts'
-import type { AllocationTable, CandidateAllocation } from './ledger.ts'
-import { checkOversizedNamespace } from './oversized.ts'
-import { checkServiceAllocation, listAutoAssignGroups } from './pools.ts'
-import {
-  explainNoAutoAssignPool,
-  explainNoFreeAddress,
-  explainWithheldAddress,
-  poolHasRequiredFamilies,
-  preferStaleConfigError,
-} from './reasons.ts'
-import { isEntitledDespiteHint, reusePreviousAddresses } from './recall.ts'
+import { formatIp, type Ip } from '../net/ip.ts'
+import { type AllocateResult, allocateRequested, createAllocateFailure } from './allocate-requested.ts'
 import {
   createNoPoolsError,
   createPoolNotForServiceError,
   createSingleStackMismatchError,
   createUnknownFamilyError,
   createUnknownPoolError,
-} from './refusal.ts'
-import type { AllocationRequest } from './request-types.ts'
+} from './allocation-error.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import {
+  explainNoAutoAssignPool,
+  explainNoFreeAddress,
+  explainWithheldAddress,
+  poolHasRequiredFamilies,
+  preferStaleConfigError,
+} from './failure-reason.ts'
+import { getPrimaryFamily, listFamilies } from './ip-family.ts'
+import { checkOversizedNamespace } from './oversized-objects.ts'
+import { checkServiceAllocation, listAutoAssignGroups } from './pool-selection.ts'
+import { isEntitledDespiteHint, reusePreviousAddresses } from './previous-address.ts'
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
- * actionable for the user (see reasons.ts).
+ * actionable for the user (see failure-reason.ts).
  */
 export function findAllocation(table: AllocationTable, request: AllocationRequest): AllocateResult {
   if (request.chosen) return { ok: true, candidate: request.chosen }
@@ -103,7 +104,7 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
 /**
  * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
  * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
- * other family. A pool that has only retained addresses left is tried last. In-use hints (taken.ts) do not affect the
+ * other family. A pool that has only retained addresses left is tried last. In-use hints (excluded-addresses.ts) do not affect the
  * choice of the pool.
  */
 function chooseFromPools(

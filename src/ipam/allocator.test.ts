@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildPool, buildService, withIngressIps, withMetallbAnnotations } from '../../test/ipam/objects.ts'
+import {
+  buildPool,
+  buildService,
+  withIngressIps,
+  withMetallbAnnotations,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Service } from '../model/service.ts'
 import { Allocator, type ServiceEntry } from './allocator.ts'
 

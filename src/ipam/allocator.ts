@@ -9,22 +9,22 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ConfigModel } from '../model/model.ts'
+import type { ConfigModel } from '../model/config-model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { getStatusAddresses } from './address-lists.ts'
-import { AddressConflictChecker, type ConflictingService } from './clashes.ts'
+import { AddressConflictChecker, type ConflictingService } from './address-conflicts.ts'
+import { getStatusAddresses } from './address-index.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import { AllocationTable } from './allocation-table.ts'
 import { buildNotConfiguredResult, type ConvergeResult, isStatusUpToDate, withAssignedAddresses } from './converge.ts'
 import { convergeInSteps } from './converge-all.ts'
-import { mustAwaitProbes, undoAllocation } from './defer.ts'
-import { AllocationTable } from './ledger.ts'
-import { RetentionTracker } from './notes.ts'
-import { findReservation } from './promised.ts'
-import { parseAllocationRequest } from './request.ts'
-import { ReservationTracker } from './reservations.ts'
-import { type ServiceEvent, validateExisting } from './review.ts'
-import type { ExcludedAddresses } from './taken.ts'
-import { PendingServiceQueue } from './waiting.ts'
+import type { ExcludedAddresses } from './excluded-addresses.ts'
+import { PendingServiceQueue } from './pending-queue.ts'
+import { mustAwaitProbes, undoAllocation } from './probe-deferral.ts'
+import { findReservation } from './reservation-policy.ts'
+import { ReservationTracker } from './reservation-sync.ts'
+import { RetentionTracker } from './retention.ts'
+import { type ServiceEvent, validateExisting } from './validate-existing.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
 export type ServiceEntry = {
@@ -48,7 +48,7 @@ export type AllocationDecision<Entry extends ServiceEntry> = Readonly<{
   isFirst: boolean
 }>
 
-/** A new address conflict warning (see clashes.ts) for the Service with this key. */
+/** A new address conflict warning (see address-conflicts.ts) for the Service with this key. */
 export type ConflictWarning = Readonly<{ key: string; event: ServiceEvent }>
 
 /** Read-only view of the Service cache, keyed by `namespace/name`. */

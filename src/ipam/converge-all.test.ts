@@ -11,11 +11,11 @@ import {
   withIngressIps,
   withMetallbAnnotations,
   withPorts,
-} from '../../test/ipam/objects.ts'
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
+import { AllocationTable } from './allocation-table.ts'
 import { convergeAll, convergeInSteps } from './converge-all.ts'
-import { AllocationTable } from './ledger.ts'
 
 const a = buildPool('a', '192.0.2.0/30')
 const tiny = buildPool('a', '192.0.2.0/31')

@@ -10,10 +10,14 @@
  * the other while no controller was the leader. The result depends on nothing else, so `simulate` can predict it.
  * Unlike in MetalLB, a Service that moves never gets the address of a Service that could have kept it.
  */
-import { formatIp, getOtherFamily, parseIp } from '../lib/ip.ts'
-import { compareResourceVersions } from '../lib/object.ts'
+
+import { compareResourceVersions } from '../lib/kube-object.ts'
 import type { Service } from '../model/service.ts'
+import { formatIp, getOtherFamily, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import {
   type ConvergeResult,
   commitAllocation,
@@ -21,13 +25,10 @@ import {
   needsSecondAddress,
   prefersDualStack,
 } from './converge.ts'
-import { getPrimaryFamily } from './family.ts'
-import type { AllocationTable, CandidateAllocation } from './ledger.ts'
-import { findReservation } from './promised.ts'
-import { findPreviousAddresses, findReusableAddresses } from './recall.ts'
-import { parseAllocationRequest } from './request.ts'
-import type { AllocationRequest } from './request-types.ts'
-import { hasIngressIp, validateExisting } from './review.ts'
+import { getPrimaryFamily } from './ip-family.ts'
+import { findPreviousAddresses, findReusableAddresses } from './previous-address.ts'
+import { findReservation } from './reservation-policy.ts'
+import { hasIngressIp, validateExisting } from './validate-existing.ts'
 
 type ConvergePass = Readonly<{
   table: AllocationTable

@@ -13,11 +13,11 @@ import {
   withMetallbAnnotations,
   withPorts,
   withServiceAllocation,
-} from '../../test/ipam/objects.ts'
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
+import { AllocationTable } from './allocation-table.ts'
 import { type ConvergeResult, convergeService } from './converge.ts'
-import { AllocationTable } from './ledger.ts'
 
 /**
  * Summary of a result: pool and addresses, error code, event reasons, pools waited for, and pools with freed capacity.

@@ -2,7 +2,7 @@
 /**
  * Reconciles the addresses of one Service with its spec and the configuration, like MetalLB's convergeBalancer. The
  * Service's status determines its current addresses, and the allocation table those of other Services. The rules apply
- * in this order (review.ts implements rules 1 to 11; "clear" releases all addresses):
+ * in this order (validate-existing.ts implements rules 1 to 11; "clear" releases all addresses):
  *
  *    1 The type is not LoadBalancer: clear.
  *    2 There are no pools: clear.
@@ -24,22 +24,23 @@
  * Service cannot get.
  */
 
-import { formatIp, getOtherFamily, type Ip } from '../lib/ip.ts'
 import {
   ALLOCATED_FROM_POOL_NAME,
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
   isDeprecatedAnnotation,
 } from '../model/annotations.ts'
+import { joinClauses } from '../model/message-format.ts'
 import type { Service } from '../model/service.ts'
-import { joinClauses } from '../model/wording.ts'
+import { formatIp, getOtherFamily, type Ip } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
-import type { Allocation, AllocationTable, CandidateAllocation } from './ledger.ts'
-import { findServiceToEvict } from './promised.ts'
-import { buildRetainedLostEvents } from './recall.ts'
-import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY_NAMES } from './refusal.ts'
-import { isAutomaticRequest, parseAllocationRequest } from './request.ts'
-import type { AllocationRequest } from './request-types.ts'
+import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY_NAMES } from './allocation-error.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { Allocation, AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { describeExcludedAddress, type ExcludedAddress, isProvidedByService } from './excluded-addresses.ts'
+import { buildRetainedLostEvents } from './previous-address.ts'
+import { findServiceToEvict } from './reservation-policy.ts'
 import {
   createAllocationFailedEvent,
   createNormalEvent,
@@ -47,8 +48,7 @@ import {
   type ServiceEvent,
   type ValidationResult,
   validateExisting,
-} from './review.ts'
-import { describeExcludedAddress, type ExcludedAddress, isProvidedByService } from './taken.ts'
+} from './validate-existing.ts'
 
 /**
  * Service annotation that names the pool of the allocated addresses. The controller writes it together with the

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { isRetentionRecord, type ObjectEvent, toObjectRef } from '../lib/object.ts'
+import { isRetentionRecord, type ObjectEvent, toObjectRef } from '../lib/kube-object.ts'
 import { parseReservation, parseRetentionRecord, parseRetentionRecordName } from '../model/reservation.ts'
-import { AddressIndex } from './address-lists.ts'
-import { mayUseReservedAddress } from './promised.ts'
-import { ReservationIndex } from './promises.ts'
+import { AddressIndex } from './address-index.ts'
+import { ReservationIndex } from './reservation-index.ts'
+import { mayUseReservedAddress } from './reservation-policy.ts'
 
 /**
  * Tracks for which Services addresses are reserved or retained, so that they are not announced for another tenant's

@@ -10,8 +10,8 @@
  *
  * The webhook port is unauthenticated, so the input is untrusted. An invalid request yields an error message.
  */
-import type { KubeObject } from '../lib/object.ts'
-import { getNestedString, isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unchecked.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedString, isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
 type ReviewSpec = Readonly<{
   kind: string

@@ -2,7 +2,7 @@
 /**
  * Interface of the Kubernetes API client: requests, patch content types and errors. client.ts implements it over HTTPS.
  */
-import { OperationalError } from '../lib/fault.ts'
+import { OperationalError } from '../lib/errors.ts'
 
 export const JSON_CONTENT_TYPE = 'application/json'
 export const MERGE_PATCH = 'application/merge-patch+json'

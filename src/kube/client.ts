@@ -10,11 +10,11 @@
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import type { Socket } from 'node:net'
-import { readStreamText } from '../lib/read-text.ts'
-import { formatRequest, isCertificateError, parseErrorResponse, wrapConnectionError } from './answer.ts'
+import { readStreamText } from '../lib/read-stream.ts'
 import { JSON_CONTENT_TYPE, type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import type { KubeConfig } from './config.ts'
 import { Credentials } from './credentials.ts'
+import { formatRequest, isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
 
 export type KubeClientOptions = Readonly<{
   /** User-Agent header in the form component/version, which identifies this client to cluster operators. */

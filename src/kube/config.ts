@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { getErrorCode, getErrorMessage, OperationalError } from '../lib/fault.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.ts'
 
 /**
  * Error codes of loading the client configuration. `noCluster` means that the process is not in a Pod and no kubeconfig

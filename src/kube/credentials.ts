@@ -4,7 +4,7 @@
  * request.
  */
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { getErrorMessage, OperationalError } from '../lib/fault.ts'
+import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { createKubeConfigError, type DataOrFile, type KubeConfig, readDataOrFile } from './config.ts'
 
 /**

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
-import { isRecord, type UnstructuredObject } from '../lib/unchecked.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import { createKubeConfigError, type DataOrFile, type KubeConfig, parseServerUrl, readDataOrFile } from './config.ts'
 
 /** Maximum size of a kubeconfig file. */

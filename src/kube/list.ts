@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import { OperationalError } from '../lib/fault.ts'
-import type { KubeObject } from '../lib/object.ts'
-import { getNestedList, getNestedString } from '../lib/unchecked.ts'
-import { formatRequest } from './answer.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { TimeSlicer } from '../lib/time-slicer.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from './api.ts'
-import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-items.ts'
-import type { TimeSlicer } from './slices.ts'
+import { formatRequest } from './errors.ts'
+import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-stream.ts'
 
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
 const LIST_IDLE_TIMEOUT_MS = 30_000

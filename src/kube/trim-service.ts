@@ -2,9 +2,9 @@
 /**
  * Cache transforms for Services and EndpointSlices. Tenants write both kinds, so every cached field is bounded in size.
  */
-import { MAX_EXTERNAL_IPS } from '../lib/object.ts'
-import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unchecked.ts'
-import { copyString, type FieldLimiter, measureJson } from './limiter.ts'
+import { MAX_EXTERNAL_IPS } from '../lib/kube-object.ts'
+import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { copyString, type FieldLimiter, measureJson } from './field-limiter.ts'
 
 type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldLimiter) => unknown>>
 

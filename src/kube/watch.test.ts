@@ -2,15 +2,15 @@
 /** Tests the request, timeouts and event batching of a watch. The contract tests cover real API server responses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimClock } from '../../test/sim/clock.ts'
-import { getNestedString } from '../lib/unchecked.ts'
+import { SimClock } from '../../test/framework/fake/clock.ts'
+import { TimeSlicer } from '../lib/time-slicer.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import { EventBatcher } from './backlog.ts'
-import { ObjectVersionStore } from './known.ts'
+import { EventBatcher } from './event-batcher.ts'
 import { SERVICES } from './resource.ts'
-import { TimeSlicer } from './slices.ts'
-import { ObjectTrimmer } from './trim.ts'
-import { ResourceVersionTracker } from './versions.ts'
+import { ResourceVersionTracker } from './resource-versions.ts'
+import { ObjectVersionStore } from './store.ts'
+import { ObjectTrimmer } from './transform.ts'
 import { ResourceWatch } from './watch.ts'
 
 /**

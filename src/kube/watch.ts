@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject, ObjectEvent } from '../lib/object.ts'
-import { getNestedField, getNestedString } from '../lib/unchecked.ts'
-import { parseWatchErrorEvent } from './answer.ts'
+import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { TimeSlicer } from '../lib/time-slicer.ts'
+import { getNestedField, getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import type { EventBatcher } from './backlog.ts'
-import { JsonLineScanner, parseJsonItem } from './json-items.ts'
-import type { ObjectStore } from './known.ts'
+import { parseWatchErrorEvent } from './errors.ts'
+import type { EventBatcher } from './event-batcher.ts'
+import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
 import { addRequestContext } from './list.ts'
-import type { TimeSlicer } from './slices.ts'
+import type { ObjectStore } from './store.ts'
 
 /** Range of a watch's timeoutSeconds. The value is randomized so that watches do not all restart at the same time. */
 const MIN_WATCH_S = 300

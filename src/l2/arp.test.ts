@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { formatMac, fromHex, toHex } from '../lib/bytes.ts'
+import { formatMac, fromHex, toHex } from '../net/bytes.ts'
 import {
   type ArpFrame,
   BROADCAST_MAC,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { formatMac, fromHex, toHex } from '../lib/bytes.ts'
-import { formatIp } from '../lib/ip.ts'
+import { formatMac, fromHex, toHex } from '../net/bytes.ts'
+import { formatIp } from '../net/ip.ts'
 import {
   buildUnsolicitedAdvertisement,
   decodeNdpFrame,

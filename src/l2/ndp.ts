@@ -11,9 +11,9 @@
  *   +--------+--------+-----+-------+-----+----+----+-------+-------+-----+----+--------+------+-------+---------+
  *   option: type (1: source, 2: target link-layer address) · its length in units of 8 bytes · value
  */
-import { formatMac, parseMac } from '../lib/bytes.ts'
-import { formatIp, parseIp } from '../lib/ip.ts'
-import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes, mapToIpv6 } from '../lib/ip-bytes.ts'
+import { formatMac, parseMac } from '../net/bytes.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
 
 type NdpAddresses = Readonly<{
   /** MAC addresses of the Ethernet header. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { linkOf } from '../../test/sim/speaker-node-cluster.ts'
-import type { Link } from '../lib/net.ts'
+import { linkOf } from '../../test/framework/fake/speaker-cluster.ts'
+import type { Link } from '../net/links.ts'
 import { selectProbeSource } from './probe-source.ts'
 
 const NODE = '192.0.2.11'

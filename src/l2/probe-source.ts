@@ -7,10 +7,10 @@
  * - Any other request updates the receivers' entry for the sender address (RFC 826, RFC 4861 §7.2.3). If that address has
  *   just moved to another machine, the request draws its traffic to this node.
  */
-import { ADDRESS_BITS, parseIp } from '../lib/ip.ts'
-import { getNeighborProtocol } from '../lib/neighbors.ts'
-import type { Link, LinkAddress } from '../lib/net.ts'
-import { type Cidr, cidrContains, cidrToRange, parseCidr, rangesOverlap } from '../lib/prefix.ts'
+import { ADDRESS_BITS, parseIp } from '../net/ip.ts'
+import type { Link, LinkAddress } from '../net/links.ts'
+import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
+import { type Cidr, cidrContains, cidrToRange, parseCidr, rangesOverlap } from '../net/prefix.ts'
 
 /**
  * Cluster information that distinguishes this node's permanent addresses from floating ones. Addresses are in canonical

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildLink } from '../../test/sim/link-builder.ts'
-import { SimNeighborFastPath } from '../../test/sim/neighbor-reflex.ts'
-import { SimLinks } from '../../test/sim/wire.ts'
+import { buildLink } from '../../test/framework/fake/link-builder.ts'
+import { SimNeighborFastPath } from '../../test/framework/fake/neighbor-fast-path.ts'
+import { SimLinks } from '../../test/framework/fake/network-links.ts'
 import type { Clock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
-import type { Link } from '../lib/net.ts'
+import type { Link } from '../net/links.ts'
+import type { AddressClaim } from './address-table.ts'
 import { type ArpFrame, buildGratuitousArp, decodeArpFrame, encodeArpFrame } from './arp.ts'
-import type { AddressClaim } from './claims.ts'
 import {
   buildUnsolicitedAdvertisement,
   decodeNdpFrame as decodeNdp,

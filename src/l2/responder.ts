@@ -6,23 +6,23 @@
  * sends the announcements.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Log } from '../lib/log.ts'
+import { describeUnusableInterfaces, type UnusableInterface } from '../lib/unusable-interface.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import type { Link, LinkMonitor } from '../net/links.ts'
 import {
   type AddressUpdate,
   getNeighborProtocol,
   type NeighborDropCounters,
   type NeighborFastPath,
   type NeighborProtocol,
-} from '../lib/neighbors.ts'
-import type { Link, LinkMonitor } from '../lib/net.ts'
-import { describeUnusableInterfaces, type UnusableInterface } from '../lib/unusable-interface.ts'
-import { GratuitousAnnouncer } from './announcer.ts'
-import { ANNOUNCE_INTERVAL_MS, ANNOUNCE_ROUNDS } from './burst.ts'
-import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './claims.ts'
-import { AttachedInterfaceSet } from './ports.ts'
-import { NEIGHBOR_PROTOCOL_OPS } from './protocol.ts'
-import { filterExcludedLinks, findUnusableInterfaces, type InterfaceNamePattern } from './scan.ts'
+} from '../net/neighbor-fast-path.ts'
+import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './address-table.ts'
+import { ANNOUNCE_INTERVAL_MS, ANNOUNCE_ROUNDS } from './announce-schedule.ts'
+import { AttachedInterfaceSet } from './attached-interfaces.ts'
+import { GratuitousAnnouncer } from './gratuitous-announcer.ts'
+import { filterExcludedLinks, findUnusableInterfaces, type InterfaceNamePattern } from './interface-filter.ts'
+import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
 
 type AddressCounters = Readonly<{
   ip: string

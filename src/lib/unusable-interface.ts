@@ -3,7 +3,7 @@
  * Reasons why a node cannot reply to ARP or NDP on an interface. The responder determines the reason, and the layer 2
  * election uses it.
  */
-import type { NeighborProtocol } from './neighbors.ts'
+import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 
 /** The index of a reason is its wire code in the memberlist metadata, so new reasons must be appended. */
 export const UNUSABLE_INTERFACE_REASONS = [

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from './clock.ts'
-import { OperationalError } from './fault.ts'
+import { OperationalError } from './errors.ts'
 import { WorkQueue } from './workqueue.ts'
 
 function createQueue(work: (key: string) => Promise<void>, workers = 2) {

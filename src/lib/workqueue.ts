@@ -8,11 +8,11 @@
  * to hold, `work` must not loop while its key keeps changing.
  */
 
+import { runInBackground } from './background-task.ts'
 import { applyJitter, computeBackoffMs } from './backoff.ts'
 import type { Clock, Timer } from './clock.ts'
+import { OperationalError } from './errors.ts'
 import { FairQueue, getTenant } from './fair-share.ts'
-import { OperationalError } from './fault.ts'
-import { runInBackground } from './supervise.ts'
 
 /**
  * Backoff after the first failure; it doubles with each further one. Most failures are write conflicts or a busy disk.

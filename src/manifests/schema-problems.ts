@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { findClosestMatch } from '../lib/nearest.ts'
+import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { formatFieldPath } from '../lib/problem.ts'
-import type { SchemaViolation } from './mismatches.ts'
-import { describeActualValue, describeExpectedValue, suggestValueFix } from './schema-words.ts'
-import type { FieldPath, UnknownField } from './structural.ts'
+import type { FieldPath, UnknownField } from './prune-and-default.ts'
+import { describeActualValue, describeExpectedValue, suggestValueFix } from './schema-messages.ts'
+import type { SchemaViolation } from './schema-validate.ts'
 
 /**
  * Maximum number of problems listed per code for one object. A final problem gives the number of the remaining ones.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { KubeObject } from '../lib/object.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import { SCHEMA_PROBLEM_CODES, type SchemaValidationResult, validateStructure } from './schema.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }

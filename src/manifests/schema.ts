@@ -4,22 +4,22 @@
  * fields, applies defaults, and checks types, ranges and required fields. The CRDs' CEL rules are enforced by the
  * model, for objects from any source.
  */
-import { findClosestMatch } from '../lib/nearest.ts'
-import type { KubeObject, ObjectMeta } from '../lib/object.ts'
+import { findClosestMatch } from '../lib/did-you-mean.ts'
+import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { getNestedString, isRecord } from '../lib/unchecked.ts'
+import { getNestedString, isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { isMetallbCrdGroup } from './kinds.ts'
-import { findSchemaViolations, type SchemaViolation } from './mismatches.ts'
-import { OBJECT_META_SCHEMA } from './object-meta.ts'
-import { toSchemaProblems, toUnknownFieldProblems } from './schema-problems.ts'
+import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import {
   type FieldPath,
   findSchemaAtPath,
   pruneAndDefault,
   type StructuralSchema,
   type UnknownField,
-} from './structural.ts'
+} from './prune-and-default.ts'
+import { toSchemaProblems, toUnknownFieldProblems } from './schema-problems.ts'
+import { findSchemaViolations, type SchemaViolation } from './schema-validate.ts'
 
 /** Problem codes of CRD schema validation, documented in docs/errors.md. */
 export const SCHEMA_PROBLEM_CODES = ['schema', 'unknownField', 'unknownKind'] as const

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { Selector } from './label-selector.ts'
 import type { Pool } from './pool.ts'
-import type { Selector } from './selector.ts'
 
 /** An L2Advertisement whose pool and node selectors are resolved. */
 export type L2Advertisement = Readonly<{

@@ -2,10 +2,10 @@
 /**
  * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
  */
-import { findClosestMatch } from '../lib/nearest.ts'
+import { findClosestMatch } from '../lib/did-you-mean.ts'
+import { quote, suggestAlternatives } from './message-format.ts'
 import { RESERVATION_ANNOTATION } from './reservation.ts'
 import type { Service } from './service-types.ts'
-import { quote, suggestAlternatives } from './wording.ts'
 
 export const ANNOTATION_PREFIX = 'metallb.io/'
 export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'

@@ -6,8 +6,8 @@
  * It is an allowlist, so an address that the controller has not checked, or that does not fit, is not announced. Each line of
  * `data.addresses` is one approval: `namespace/name address`.
  */
-import type { KubeObject } from '../lib/object.ts'
-import { getNestedString } from '../lib/unchecked.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 
 export const APPROVED_ADDRESSES_CONFIG_MAP = 'metallb-approved-addresses'
 /**

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject } from '../lib/object.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import type { BFDProfileSpec } from './resources.generated.ts'
 
 /**

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/model/objects.ts'
-import { formatIp } from '../lib/ip.ts'
-import type { KubeObject } from '../lib/object.ts'
-import { type Endpoint, parseEndpointSlice } from './endpoint.ts'
+import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { formatIp } from '../net/ip.ts'
+import { type Endpoint, parseEndpointSlice } from './endpoint-slice.ts'
 import { ignoresExcludeLabel, type Node, parseNode } from './node.ts'
 
 const buildSlice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>

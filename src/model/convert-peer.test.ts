@@ -2,8 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { buildMetallbObject, buildPeerObject, loadTestConfig } from '../../test/model/objects.ts'
-import type { KubeObject } from '../lib/object.ts'
+import {
+  buildMetallbObject,
+  buildPeerObject,
+  loadTestConfig,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import { CRD_SCHEMAS } from '../manifests/crd-schemas.generated.ts'
 import { validateStructure } from '../manifests/schema.ts'
 import { CONVERSION_DATA_ANNOTATION, convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from './convert-peer.ts'

@@ -17,7 +17,7 @@ import {
   isRecord,
   tryParseJson,
   type UnstructuredObject,
-} from '../lib/unchecked.ts'
+} from '../lib/unstructured.ts'
 import type { BGPPeerSpec, BGPPeerV1Beta1Spec } from './resources.generated.ts'
 
 export const PEER_V1BETA1 = 'metallb.io/v1beta1'

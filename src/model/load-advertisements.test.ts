@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isWithinOneCpuSecond } from '../../test/fuzz/work.ts'
 import {
   buildBfdProfile,
   buildBgpAdvertisement,
@@ -13,8 +12,9 @@ import {
   buildPoolObject,
   loadTestConfig,
   summarizeProblem,
-} from '../../test/model/objects.ts'
-import type { KubeObject } from '../lib/object.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { isWithinOneCpuSecond } from '../../test/fuzz/cpu-budget.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 
 const matchLabel = (key: string, value: string) => ({ matchLabels: { [key]: value } })
 const selective = { serviceSelectors: [matchLabel('app', 'web')] }

@@ -12,9 +12,9 @@ import {
   loadTestConfig,
   NAMESPACE,
   summarizeProblem,
-} from '../../test/model/objects.ts'
-import type { KubeObject } from '../lib/object.ts'
-import { loadConfig } from './load.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { loadConfig } from './load-config.ts'
 
 const toBase64 = (text: string) => Buffer.from(text).toString('base64')
 const buildSecret = (sections: object) =>

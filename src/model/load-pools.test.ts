@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildNamespaceObject, buildPoolObject, loadTestConfig, summarizeProblem } from '../../test/model/objects.ts'
-import { formatIp } from '../lib/ip.ts'
-import type { KubeObject } from '../lib/object.ts'
-import { MATCH_ALL_SELECTOR } from './selector.ts'
+import {
+  buildNamespaceObject,
+  buildPoolObject,
+  loadTestConfig,
+  summarizeProblem,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { formatIp } from '../net/ip.ts'
+import { MATCH_ALL_SELECTOR } from './label-selector.ts'
 
 const lan = ['192.0.2.0/28']
 const buildSelector = (key: string, ...values: string[]) => ({ matchExpressions: [{ key, operator: 'In', values }] })

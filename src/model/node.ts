@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Ip, parseIp } from '../lib/ip.ts'
-import { type KubeObject, toObjectRef } from '../lib/object.ts'
-import { FieldErrorCollector, FieldReader } from './read.ts'
-import type { Labels } from './selector.ts'
+
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { type Ip, parseIp } from '../net/ip.ts'
+import { FieldErrorCollector, FieldReader } from './field-reader.ts'
+import type { Labels } from './label-selector.ts'
 
 /** The fields of a Kubernetes Node that affect announcements. */
 export type Node = Readonly<{

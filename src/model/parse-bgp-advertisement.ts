@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject } from '../lib/object.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import type { AttachedAdvertisement, BgpAdvertisement, BgpCommunity } from './advertisement.ts'
-import { reportDuplicates } from './duplicates.ts'
+import { reportDuplicates } from './duplicate-entries.ts'
+import { quote } from './message-format.ts'
 import {
   COMMUNITY_ERROR_HINTS,
   type CommunityAliases,
@@ -11,10 +12,9 @@ import {
 import type { AdvertisementContext } from './parse-l2-advertisement.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { Peer } from './peer.ts'
-import type { ProblemReporter } from './report.ts'
+import type { ProblemReporter } from './problem-collector.ts'
+import { expandReplacedNames, readNameList, reportUnknownNames, selectNodes, selectPools } from './resolve-selectors.ts'
 import type { BGPAdvertisementSpec } from './resources.generated.ts'
-import { expandReplacedNames, readNameList, reportUnknownNames, selectNodes, selectPools } from './select.ts'
-import { quote } from './wording.ts'
 
 /** The objects that a BGPAdvertisement may refer to. */
 export type BgpAdvertisementContext = AdvertisementContext &

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject } from '../lib/object.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import type { BgpCommunity } from './advertisement.ts'
-import type { ProblemCollector } from './report.ts'
+import { quote, suggestAlternatives } from './message-format.ts'
+import type { ProblemCollector } from './problem-collector.ts'
 import type { CommunitySpec } from './resources.generated.ts'
-import { quote, suggestAlternatives } from './wording.ts'
 
 /** BGP communities by alias name, from all Community objects. Null marks an alias that is defined but invalid. */
 export type CommunityAliases = ReadonlyMap<string, BgpCommunity | null>

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject } from '../lib/object.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import type { AttachedAdvertisement, L2Advertisement } from './advertisement.ts'
+import { matchesSelector, type Selector } from './label-selector.ts'
 import type { Node } from './node.ts'
 import { parseLabelSelector, parseLabelSelectors } from './parse-selector.ts'
 import type { Pool } from './pool.ts'
-import type { ProblemReporter } from './report.ts'
+import type { ProblemReporter } from './problem-collector.ts'
+import { selectNodes, selectPools } from './resolve-selectors.ts'
 import type { L2AdvertisementSpec } from './resources.generated.ts'
-import { selectNodes, selectPools } from './select.ts'
-import { matchesSelector, type Selector } from './selector.ts'
 
 /** The pools and Nodes against which an advertisement's selectors are resolved. */
 export type AdvertisementContext = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>

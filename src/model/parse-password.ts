@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject } from '../lib/object.ts'
-import { asRecord, getNestedField } from '../lib/unchecked.ts'
-import type { ProblemReporter } from './report.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { asRecord, getNestedField } from '../lib/unstructured.ts'
+import { formatList, quote, truncateName } from './message-format.ts'
+import type { ProblemReporter } from './problem-collector.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
-import { formatList, quote, truncateName } from './wording.ts'
 
 const PASSWORD_SECRET_TYPES: ReadonlySet<unknown> = new Set(['kubernetes.io/basic-auth', 'Opaque'])
 /** Secret key that holds the BGP password if passwordSecret.key is unset. */

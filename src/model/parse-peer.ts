@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Ip, parseIp } from '../lib/ip.ts'
-import type { KubeObject } from '../lib/object.ts'
+
+import type { KubeObject } from '../lib/kube-object.ts'
+import { type Ip, parseIp } from '../net/ip.ts'
 import type { BfdProfile } from './bfd-profile.ts'
 import { convertBgpPeer, PEER_V1BETA2 } from './convert-peer.ts'
+import { quote, suggestAlternatives, truncateName } from './message-format.ts'
 import type { Node } from './node.ts'
+import { parseBgpTimers, parseGracefulRestart } from './parse-bgp-timers.ts'
 import { parseBgpPassword } from './parse-password.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
-import { parseBgpTimers, parseGracefulRestart } from './parse-timers.ts'
 import { MAX_BGP_PASSWORD_BYTES } from './password-copy.ts'
 import type { Peer } from './peer.ts'
-import type { ProblemReporter } from './report.ts'
+import type { ProblemReporter } from './problem-collector.ts'
+import { selectNodes } from './resolve-selectors.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
-import { selectNodes } from './select.ts'
-import { quote, suggestAlternatives, truncateName } from './wording.ts'
 
 /** The objects and settings that are needed to parse a BGPPeer. */
 export type BgpPeerContext = Readonly<{

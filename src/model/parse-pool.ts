@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { formatIp, parseIp } from '../lib/ip.ts'
-import type { KubeObject } from '../lib/object.ts'
-import { cidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../lib/prefix.ts'
-import type { ConfigProblemCode } from './codes.ts'
-import { reportDuplicates } from './duplicates.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { cidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../net/prefix.ts'
+import { reportDuplicates } from './duplicate-entries.ts'
 import { parseDuration } from './duration.ts'
+import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from './label-selector.ts'
+import { quote } from './message-format.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { AddressBlock, Pool, ServiceAllocation } from './pool.ts'
-import type { ProblemReporter } from './report.ts'
+import type { ConfigProblemCode } from './problem-codes.ts'
+import type { ProblemReporter } from './problem-collector.ts'
 import type { IPAddressPoolSpec } from './resources.generated.ts'
-import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from './selector.ts'
-import { quote } from './wording.ts'
 
 /**
  * A parsed IPAddressPool. `positions[i]` is the index of `blocks[i]` in spec.addresses; the indexes can differ because

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-import { reportDuplicates } from './duplicates.ts'
-import type { ProblemReporter } from './report.ts'
+import { reportDuplicates } from './duplicate-entries.ts'
+import type { LabelRequirement, Selector } from './label-selector.ts'
+import { quote } from './message-format.ts'
+import type { ProblemReporter } from './problem-collector.ts'
 import type { LabelSelector } from './resources.generated.ts'
-import type { LabelRequirement, Selector } from './selector.ts'
-import { quote } from './wording.ts'
 
 type Expression = NonNullable<LabelSelector['matchExpressions']>[number]
 

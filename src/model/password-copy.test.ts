@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildCoreObject, buildPeerObject, loadTestConfig } from '../../test/model/objects.ts'
-import type { KubeObject } from '../lib/object.ts'
+import { buildCoreObject, buildPeerObject, loadTestConfig } from '../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
 import { buildPasswordCopy, buildPendingSecret, PASSWORDS_SECRET_NAME, parsePasswordCopy } from './password-copy.ts'
 
 const toBase64 = (text: string) => Buffer.from(text).toString('base64')

@@ -5,8 +5,14 @@
  * key of the webhook certificate authority. Loading the configuration from the copy gives the same result as from the
  * originals, including errors. Only values that are too long for a password are omitted.
  */
-import type { KubeObject, ObjectEvent } from '../lib/object.ts'
-import { asRecord, getNestedField, getNestedString, tryParseJson, type UnstructuredObject } from '../lib/unchecked.ts'
+import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import {
+  asRecord,
+  getNestedField,
+  getNestedString,
+  tryParseJson,
+  type UnstructuredObject,
+} from '../lib/unstructured.ts'
 import { DEFAULT_PASSWORD_KEY, isPasswordSecretType, trimPassword } from './parse-password.ts'
 
 /** Name of the Secret in MetalLB's namespace that holds the copied BGP passwords. */

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import { formatIp } from '../lib/ip.ts'
+import { formatIp } from '../net/ip.ts'
+import { formatList, getNames, truncateName } from './message-format.ts'
 import { haveCommonNode, type Node } from './node.ts'
 import type { Peer } from './peer.ts'
-import type { ReplacementGraph } from './replaces.ts'
-import type { ProblemCollector } from './report.ts'
-import { formatList, getNames, truncateName } from './wording.ts'
+import type { ProblemCollector } from './problem-collector.ts'
+import type { ReplacementGraph } from './replaces-annotation.ts'
 
 type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: ReplacementGraph; report: ProblemCollector }>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Ip } from '../lib/ip.ts'
+import type { Ip } from '../net/ip.ts'
 import type { BfdProfile } from './bfd-profile.ts'
 
 /**

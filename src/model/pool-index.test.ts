@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildPoolObject, loadTestConfig } from '../../test/model/objects.ts'
-import { parseIp } from '../lib/ip.ts'
+import { buildPoolObject, loadTestConfig } from '../../test/framework/builders/model/kube-objects.ts'
+import { parseIp } from '../net/ip.ts'
 
 const { model } = loadTestConfig(
   buildPoolObject('low', ['192.0.2.0/28', '192.0.2.32-192.0.2.40', '::1/128']),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Ip, IpFamily } from '../lib/ip.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
 import type { Pool } from './pool.ts'
 
 type Entry = Readonly<{ first: bigint; last: bigint; pool: Pool }>

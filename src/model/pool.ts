@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Cidr, cidrToRange, type IpRange, rangesOverlap } from '../lib/prefix.ts'
-import type { Labels, Selector } from './selector.ts'
+import { type Cidr, cidrToRange, type IpRange, rangesOverlap } from '../net/prefix.ts'
+import type { Labels, Selector } from './label-selector.ts'
 
 /**
  * One entry of a pool's spec.addresses with its address range. If `entry` is set, the block is only a part of that

@@ -4,11 +4,12 @@
  * (docs/dev/decisions/0025-addresses-that-stay.md). An object that an administrator creates has a spec and is a
  * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
-import { formatIp, parseIp } from '../lib/ip.ts'
-import { isRetentionRecord, type KubeObject, toObjectRef } from '../lib/object.ts'
+
+import { isRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unchecked.ts'
-import { quote } from './wording.ts'
+import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { quote } from './message-format.ts'
 
 /** Service annotation that names the AddressReservation to bind. */
 export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
@@ -57,7 +58,7 @@ export type RetentionRecord = Readonly<{
   /** Time at which the current state began, in milliseconds since the Unix epoch. */
   sinceMs: number
   retainMs: number
-  /** Sharing parameters of the Service (ipam/sharing.ts). All are empty if it does not share its addresses. */
+  /** Sharing parameters of the Service (ipam/ip-sharing.ts). All are empty if it does not share its addresses. */
   sharingKey: string
   backendKey: string
   ports: readonly string[]

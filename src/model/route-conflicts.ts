@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The peers and nodes against which BGPAdvertisements are validated. */
-import type { IpFamily } from '../lib/ip.ts'
-import { findWidestPrefixLength, type IpRange } from '../lib/prefix.ts'
+import type { IpFamily } from '../net/ip.ts'
+import { findWidestPrefixLength, type IpRange } from '../net/prefix.ts'
 import type { AttachedAdvertisement, BgpAdvertisement } from './advertisement.ts'
+import { formatList, quote } from './message-format.ts'
 import { haveCommonNode, type Node } from './node.ts'
 import { isIbgpPeer, type Peer } from './peer.ts'
 import type { Pool } from './pool.ts'
-import type { ProblemCollector, ProblemReporter } from './report.ts'
-import { formatList, quote } from './wording.ts'
+import type { ProblemCollector, ProblemReporter } from './problem-collector.ts'
 
 type Context = Readonly<{
   peers: readonly Peer[]

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
-import type { IpFamily } from '../lib/ip.ts'
+
 import type { LimitedField } from '../lib/object-limits.ts'
-import type { Labels } from './selector.ts'
+import type { IpFamily } from '../net/ip.ts'
+import type { Labels } from './label-selector.ts'
 
 export type ServicePort = Readonly<{ protocol: string; port: number }>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { KubeObject, ObjectMeta } from '../lib/object.ts'
+import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import { getAnnotation, hasAnnotation } from './annotations.ts'
 import { isHandledClass, parseService, type Service, trimServiceForSpeaker } from './service.ts'
 

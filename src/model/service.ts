@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../lib/ip.ts'
-import { type KubeObject, MAX_EXTERNAL_IPS, toObjectRef } from '../lib/object.ts'
+import { type KubeObject, MAX_EXTERNAL_IPS, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { asRecord, getNestedList, getNestedString } from '../lib/unchecked.ts'
+import { asRecord, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
 import { ALLOCATED_FROM_POOL_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './annotations.ts'
-import { FLEET_ANNOTATIONS } from './fleet.ts'
+import { FieldErrorCollector, FieldReader } from './field-reader.ts'
+import { FLEET_ANNOTATIONS } from './fleet-annotations.ts'
+import { quote } from './message-format.ts'
 import type { PoolIndex } from './pool-index.ts'
-import { FieldErrorCollector, FieldReader } from './read.ts'
 import type { AnnouncedService, Service } from './service-types.ts'
-import { quote } from './wording.ts'
 
 export type { AnnouncedService, Service, ServicePort } from './service-types.ts'
 

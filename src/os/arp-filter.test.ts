@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { runBpfFilter as passesFilter } from '../../test/sim/packet-filter.ts'
-import { fromHex } from '../lib/bytes.ts'
+import { runBpfFilter as passesFilter } from '../../test/framework/fake/bpf-interpreter.ts'
+import { fromHex } from '../net/bytes.ts'
 import {
   BPF_JUMP_EQUAL,
   type BpfInstruction,
   buildArpFilter,
   computePrefixCover,
   encodeBpfProgram,
-} from './neighbor-filter.ts'
+} from './bpf-filter.ts'
 
 function buildFrame(sender: number, target: number): Uint8Array {
   const bytes = new Uint8Array(42)

@@ -6,11 +6,12 @@
  * kernel saved.
  */
 import { createServer, type Server, type Socket } from 'node:net'
-import { OperationalError } from '../lib/fault.ts'
-import { ADDRESS_BITS, type IpFamily } from '../lib/ip.ts'
-import type { BgpListenOptions, BgpListenSocket, BgpPeerSecurity } from '../lib/peer-sockets.ts'
-import { formatCidr } from '../lib/prefix.ts'
-import type { SocketAddress } from '../lib/sockets.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { BgpListenOptions, BgpListenSocket, BgpPeerSecurity } from '../net/bgp-sockets.ts'
+import { ADDRESS_BITS, type IpFamily } from '../net/ip.ts'
+import { formatCidr } from '../net/prefix.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import { limitAcceptRate } from './accept-rate-limit.ts'
 import {
   collectMd5Keys,
   findPeerRule,
@@ -19,11 +20,10 @@ import {
   parsePeerRules,
   type TcpMd5Keys,
 } from './bgp-tcp-peers.ts'
-import { getSocketDescriptor } from './descriptor.ts'
-import { loadNativeAddon } from './native.ts'
-import { startListening } from './network.ts'
-import { formatSocketAddress, toNetworkError } from './network-fault.ts'
-import { limitAcceptRate } from './rush.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { formatSocketAddress, toNetworkError } from './network-errors.ts'
+import { getSocketDescriptor } from './socket-descriptor.ts'
+import { startListening } from './sockets.ts'
 import {
   bindToAddress,
   bindToDevice,

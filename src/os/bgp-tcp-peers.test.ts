@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BgpPeerSecurity } from '../lib/peer-sockets.ts'
+import type { BgpPeerSecurity } from '../net/bgp-sockets.ts'
 import { collectMd5Keys, findPeerRule, parsePeerRules } from './bgp-tcp-peers.ts'
 
 const PEERS: ReadonlyMap<string, BgpPeerSecurity> = new Map([

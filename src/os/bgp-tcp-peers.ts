@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Access rules (prefix, TCP MD5 key and minimum TTL) for the BGP peers that may connect to this speaker. */
-import { OperationalError } from '../lib/fault.ts'
-import { ADDRESS_BITS, type Ip, type IpFamily } from '../lib/ip.ts'
-import type { BgpPeerSecurity } from '../lib/peer-sockets.ts'
-import { type Cidr, formatCidr, maskIp, parseCidr } from '../lib/prefix.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { BgpPeerSecurity } from '../net/bgp-sockets.ts'
+import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
+import { type Cidr, formatCidr, maskIp, parseCidr } from '../net/prefix.ts'
 import { encodeMd5Key, parseScopedAddress, type TcpError } from './tcp-options.ts'
 
 export type PeerAccessRule = Readonly<{ cidr: Cidr; scope: string | null; key: Uint8Array | null; minTtl: number }>

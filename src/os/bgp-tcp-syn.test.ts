@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../lib/bytes.ts'
+import { fromHex } from '../net/bytes.ts'
 import { parseSyn, type SynInfo } from './bgp-tcp-listen.ts'
 
 const hex = (text: string) => fromHex(text.replaceAll(/\s/g, ''))

@@ -4,12 +4,12 @@
  * address and a bound device.
  */
 import { Socket } from 'node:net'
-import { OperationalError } from '../lib/fault.ts'
-import { ADDRESS_BITS, formatIp } from '../lib/ip.ts'
-import type { BgpDialOptions } from '../lib/peer-sockets.ts'
-import { isLinkLocal } from '../lib/prefix.ts'
-import { loadNativeAddon } from './native.ts'
-import { formatSocketAddress, toNetworkError } from './network-fault.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { BgpDialOptions } from '../net/bgp-sockets.ts'
+import { ADDRESS_BITS, formatIp } from '../net/ip.ts'
+import { isLinkLocal } from '../net/prefix.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { formatSocketAddress, toNetworkError } from './network-errors.ts'
 import {
   bindToAddress,
   bindToDevice,

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { runBpfFilter } from '../../test/sim/packet-filter.ts'
-import { buildNdpFilter, computePrefixCover, toNdpFilterKey } from './neighbor-filter.ts'
-import { parseAddressKey } from './neighbor-protocol.ts'
+import { runBpfFilter } from '../../test/framework/fake/bpf-interpreter.ts'
+import { buildNdpFilter, computePrefixCover, toNdpFilterKey } from './bpf-filter.ts'
+import { parseAddressKey } from './neighbor-table-sync.ts'
 
 const CLAIMED = parseAddressKey('2001:db8::1')
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { toHex } from '../lib/bytes.ts'
-import type { LinkSelection } from '../lib/neighbors.ts'
+import { toHex } from '../net/bytes.ts'
+import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 import { NeighborTable } from './neighbor-table.ts'
 
 const WIDTHS: [string, number][] = [

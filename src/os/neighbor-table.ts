@@ -4,7 +4,7 @@
  * by address, plus the keys for the BPF filter. A change moves memory without allocating, so it takes microseconds even
  * with thousands of addresses.
  */
-import type { LinkSelection } from '../lib/neighbors.ts'
+import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 
 /** Marks an address that is announced on all links (NEIGHBOR_EVERYWHERE in C). */
 const ALL_LINKS = 0xffff_ffff

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildLink } from '../../test/sim/link-builder.ts'
-import { fromHex, toHex } from '../lib/bytes.ts'
-import type { Link } from '../lib/net.ts'
+import { buildLink } from '../../test/framework/fake/link-builder.ts'
+import { fromHex, toHex } from '../net/bytes.ts'
+import type { Link } from '../net/links.ts'
 import { decodeLinks } from './netlink.ts'
 
 const header = (length: string, type: string) => `${length} ${type} 0200 01000000 00000000`

@@ -8,11 +8,11 @@
  *   ifaddrmsg  u8 family · u8 prefix length · u8 flags · u8 scope · u32 index of the link
  *   rtattr     u16 length · u16 type · value, padded to 4 bytes
  */
-import { formatMac } from '../lib/bytes.ts'
-import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../lib/ip.ts'
-import { ipFromBytes } from '../lib/ip-bytes.ts'
-import type { Link, LinkAddress } from '../lib/net.ts'
-import { isLinkLocal, maskIp } from '../lib/prefix.ts'
+import { formatMac } from '../net/bytes.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
+import { ipFromBytes } from '../net/ip-bytes.ts'
+import type { Link, LinkAddress } from '../net/links.ts'
+import { isLinkLocal, maskIp } from '../net/prefix.ts'
 
 const NEWLINK = 16
 const NEWADDR = 20

@@ -5,11 +5,11 @@
  *   rtmsg  u8 family · u8 destination length · u8 source length · u8 TOS · u8 table · u8 protocol · u8 scope ·
  *          u8 type · u32 flags
  */
-import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../lib/ip.ts'
-import { ipToBytes } from '../lib/ip-bytes.ts'
-import type { KernelRoute, Link, RouteQuery } from '../lib/net.ts'
-import { type Cidr, formatCidr, isLinkLocal } from '../lib/prefix.ts'
-import { loadNativeAddon } from './native.ts'
+import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../net/ip.ts'
+import { ipToBytes } from '../net/ip-bytes.ts'
+import type { KernelRoute, Link, RouteQuery } from '../net/links.ts'
+import { type Cidr, formatCidr, isLinkLocal } from '../net/prefix.ts'
+import { loadNativeAddon } from './native-addon.ts'
 import {
   ADDRESS_FAMILY_NUMBERS,
   decodeNetlinkAttributes,

@@ -11,13 +11,13 @@
  */
 import { fstatSync, readdirSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
-import { OperationalError } from '../lib/fault.ts'
-import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../lib/ip.ts'
-import { ipFromBytes, ipToBytes, unmapIpv4 } from '../lib/ip-bytes.ts'
-import type { ForeignConnection } from '../lib/peer-sockets.ts'
-import type { SocketAddress } from '../lib/sockets.ts'
-import type { OsError } from './fault.ts'
-import { loadNativeAddon } from './native.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { ForeignConnection } from '../net/bgp-sockets.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
+import { ipFromBytes, ipToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import type { OsError } from './errors.ts'
+import { loadNativeAddon } from './native-addon.ts'
 import {
   ADDRESS_FAMILY_NUMBERS,
   decodeNetlinkAttributes,

@@ -5,14 +5,14 @@
  * `action` completes the message "cannot …".
  */
 import { getSystemErrorName } from 'node:util'
-import { OperationalError } from '../lib/fault.ts'
-import { type Ip, type IpFamily, parseIp } from '../lib/ip.ts'
-import { ipToBytes, mapToIpv6 } from '../lib/ip-bytes.ts'
-import type { Cidr } from '../lib/prefix.ts'
-import type { NetworkErrorDetails, SocketAddress } from '../lib/sockets.ts'
-import { createSystemError, type OsError } from './fault.ts'
-import { loadNativeAddon } from './native.ts'
-import { toNetworkError } from './network-fault.ts'
+import { OperationalError } from '../lib/errors.ts'
+import { type Ip, type IpFamily, parseIp } from '../net/ip.ts'
+import { ipToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
+import type { Cidr } from '../net/prefix.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
+import { createSystemError, type OsError } from './errors.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { toNetworkError } from './network-errors.ts'
 
 /**
  * Error codes of TCP operations. `badPassword`: the password is not a valid TCP MD5 key. `noMd5`: the kernel does not

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
-import { formatIp } from '../lib/ip.ts'
-import type { ByteStream, SocketAddress, StreamListener } from '../lib/sockets.ts'
-import { getSocketDescriptor } from './descriptor.ts'
-import { loadNativeAddon } from './native.ts'
-import { formatSocketAddress, toNetworkError } from './network-fault.ts'
+import { formatIp } from '../net/ip.ts'
+import type { ByteStream, SocketAddress, StreamListener } from '../net/sockets.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { formatSocketAddress, toNetworkError } from './network-errors.ts'
+import { getSocketDescriptor } from './socket-descriptor.ts'
 import { parseScopedAddress } from './tcp-options.ts'
 
 /** Number of queued bytes at which `write` returns false to signal backpressure. */

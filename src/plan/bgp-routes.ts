@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the BGP routes of one Service for one peer from the Service's BGPAdvertisements. */
 import type { BgpRoute } from '../bgp/route.ts'
-import type { Ip, IpFamily } from '../lib/ip.ts'
-import { type Cidr, isSameCidr, maskIp } from '../lib/prefix.ts'
 import type { BgpAdvertisement, BgpCommunity } from '../model/advertisement.ts'
 import { isIbgpPeer, type Peer } from '../model/peer.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
+import { type Cidr, isSameCidr, maskIp } from '../net/prefix.ts'
 
 /**
  * Input for building a Service's BGP routes on one node: its conflict-free advertisements and its addresses. `rank` is

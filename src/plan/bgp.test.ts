@@ -12,14 +12,14 @@ import {
   buildReadyEndpoint,
   buildService,
   type ClusterStateSpec,
-} from '../../test/plan/sample-world.ts'
-import { parseIp } from '../lib/ip.ts'
-import { formatCidr } from '../lib/prefix.ts'
-import type { Endpoint } from '../model/endpoint.ts'
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { formatCidr } from '../net/prefix.ts'
 import { filterUsablePeers, planBgp } from './bgp.ts'
-import { buildSkippedPlan, type SkipReason } from './silence.ts'
-import type { ClusterState } from './world.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { buildSkippedPlan, type SkipReason } from './skip-reason.ts'
 
 const N1 = ['n1']
 const BOTH = ['n1', 'n2']

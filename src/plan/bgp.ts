@@ -3,26 +3,26 @@
  * Plans the BGP routes of one node for one Service. Every node that can forward the traffic announces, and the routers
  * balance across them (ECMP).
  */
-import type { PeerRoute } from '../bgp/rib-offers.ts'
-import { isSameIp } from '../lib/ip.ts'
+import type { PeerRoute } from '../bgp/originated-routes.ts'
 import type { BgpAdvertisement } from '../model/advertisement.ts'
-import type { Endpoint } from '../model/endpoint.ts'
-import { hasLocalPrefConflict } from '../model/local-pref.ts'
-import type { ConfigModel } from '../model/model.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { matchesAnySelector } from '../model/label-selector.ts'
+import { hasLocalPrefConflict } from '../model/local-pref-conflicts.ts'
+import { formatList, joinClauses } from '../model/message-format.ts'
 import type { Peer } from '../model/peer.ts'
-import { matchesAnySelector } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { formatList, joinClauses } from '../model/wording.ts'
+import { isSameIp } from '../net/ip.ts'
 import { buildPeerRoutes, targetsPeer } from './bgp-routes.ts'
-import { buildClusterWithdrawnResult, resolveFleetRoute } from './clusters.ts'
+import type { ClusterState, PlanContext } from './cluster-state.ts'
+import { DEPENDS_ON_ALL_NODES } from './dependencies.ts'
 import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } from './eligibility.ts'
-import { parseServiceHealthCheck } from './gate.ts'
-import { DEPENDS_ON_ALL_NODES } from './grounds.ts'
-import { buildSkippedPlan, type SkippedPlan } from './silence.ts'
-import { findTerminatingNodes } from './terminating.ts'
-import type { ClusterState, PlanContext } from './world.ts'
+import { buildClusterWithdrawnResult, resolveFleetRoute } from './fleet-routes.ts'
+import { parseServiceHealthCheck } from './health-check.ts'
+import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
+import { findTerminatingNodes } from './terminating-endpoints.ts'
 
-export type { PeerRoute } from '../bgp/rib-offers.ts'
+export type { PeerRoute } from '../bgp/originated-routes.ts'
 
 /**
  * A node's BGP routes for a Service, or the reason why it announces none. There is at most one route per peer and

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { buildL2Advertisement } from '../../test/plan/sample-world.ts'
+import { buildL2Advertisement } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { electWinner, rankCandidates } from './election.ts'
 
 // Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.

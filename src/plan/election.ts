@@ -14,7 +14,7 @@
  */
 import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement.ts'
-import type { ClusterState } from './world.ts'
+import type { ClusterState } from './cluster-state.ts'
 
 /**
  * Input of the Layer 2 election: the candidate nodes, the advertisements, and the Service's first address in canonical

@@ -4,23 +4,23 @@
  * Layer 2.
  */
 
-import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
-import { getNeighborProtocol, type NeighborProtocol } from '../lib/neighbors.ts'
 import { describeLimit, findTruncatedField, type LimitedField } from '../lib/object-limits.ts'
 import { describeUnusableInterfaces } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
-import type { Endpoint } from '../model/endpoint.ts'
-import type { ConfigModel } from '../model/model.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { formatList, quote } from '../model/message-format.ts'
 import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { formatList, quote } from '../model/wording.ts'
-import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './gate.ts'
+import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from './interfaces.ts'
-import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './silence.ts'
-import { findTerminatingNodes } from './terminating.ts'
-import type { ClusterState } from './world.ts'
+import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
+import { findTerminatingNodes } from './terminating-endpoints.ts'
 
 /**
  * The addresses of a Service, all from one pool, keyed by canonical text in the order of its status. `ip` is the first

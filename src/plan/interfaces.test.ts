@@ -7,7 +7,7 @@ import {
   buildNode,
   buildReadyEndpoint,
   buildService,
-} from '../../test/plan/sample-world.ts'
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import { electL2, planL2 } from './l2.ts'
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Determines from a speaker's reported interfaces whether its node can answer ARP/NDP for an L2Advertisement. */
-import type { NeighborProtocol } from '../lib/neighbors.ts'
+
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { Pool } from '../model/pool.ts'
+import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 
 /** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */
 export function listPoolNeighborProtocols({ blocks }: Pool): readonly NeighborProtocol[] {

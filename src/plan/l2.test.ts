@@ -10,15 +10,15 @@ import {
   buildReadyEndpoint,
   buildService,
   type ClusterStateSpec,
-} from '../../test/plan/sample-world.ts'
-import { parseCidr } from '../lib/prefix.ts'
-import type { Endpoint } from '../model/endpoint.ts'
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
-import type { HealthCheckKey } from './gate.ts'
+import { parseCidr } from '../net/prefix.ts'
+import type { ClusterState } from './cluster-state.ts'
+import type { HealthCheckKey } from './health-check.ts'
 import { electL2, planL2 } from './l2.ts'
-import { NodeSubnetIndex } from './networks.ts'
-import type { SkipReason } from './silence.ts'
-import type { ClusterState } from './world.ts'
+import { NodeSubnetIndex } from './node-subnet-index.ts'
+import type { SkipReason } from './skip-reason.ts'
 
 // The hash of 10.0.0.1 ranks node-b first, then node-a, then node-c.
 const NODES = ['node-a', 'node-b', 'node-c']

@@ -3,16 +3,17 @@
  * Plans the Layer 2 announcements of one node for one Service. At most one node answers ARP and NDP for a Service's
  * addresses.
  */
-import type { AddressClaim } from '../l2/claims.ts'
+import type { AddressClaim } from '../l2/address-table.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
-import type { Endpoint } from '../model/endpoint.ts'
-import { matchesAnySelector } from '../model/selector.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { matchesAnySelector } from '../model/label-selector.ts'
+import { formatList } from '../model/message-format.ts'
 import type { AnnouncedService } from '../model/service.ts'
-import { formatList } from '../model/wording.ts'
-import { findHigherRankedNode } from './ahead.ts'
-import { checkL2AllowedByFleet } from './clusters.ts'
+import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './cluster-state.ts'
+import { DEPENDS_ON_ALL_NODES, MAX_FULL_ELECTION_SPEAKERS } from './dependencies.ts'
 import { type ElectionInput, electWinner, rankCandidates } from './election.ts'
+import { findHigherRankedNode } from './election-shortcut.ts'
 import {
   buildEligibilityInput,
   type EligibilityInput,
@@ -25,9 +26,8 @@ import {
   type SkippedService,
   skipService,
 } from './eligibility.ts'
-import { DEPENDS_ON_ALL_NODES, MAX_FULL_ELECTION_SPEAKERS } from './grounds.ts'
-import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './silence.ts'
-import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './world.ts'
+import { checkL2AllowedByFleet } from './fleet-routes.ts'
+import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 
 /**
  * A node's Layer 2 claims for a Service, or the reason why it announces none. If it lost the election, `outrankedBy` is

@@ -9,11 +9,11 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService as service,
-} from '../../test/plan/sample-world.ts'
-import { parseCidr } from '../lib/prefix.ts'
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Node } from '../model/node.ts'
+import { parseCidr } from '../net/prefix.ts'
+import type { LinkOutage, PlanContext } from './cluster-state.ts'
 import { planBgpDuringOutage, planL2DuringOutage } from './link-outage.ts'
-import type { LinkOutage, PlanContext } from './world.ts'
 
 const NAMES = ['a', 'b']
 const OUTAGE: LinkOutage = {

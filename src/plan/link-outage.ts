@@ -3,14 +3,15 @@
  * Restricts what a node announces from the moment its memberlist link goes down until it has rejoined. The restrictions
  * cannot be gossiped and need not be: the peers have either marked the node dead or lost their links as well.
  */
-import { parseIp } from '../lib/ip.ts'
-import { cidrContains } from '../lib/prefix.ts'
-import type { Endpoint } from '../model/endpoint.ts'
+
+import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { AnnouncedService } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { cidrContains } from '../net/prefix.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'
+import type { ClusterState, LinkOutage, PlanContext } from './cluster-state.ts'
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
-import { buildSkippedPlan } from './silence.ts'
-import type { ClusterState, LinkOutage, PlanContext } from './world.ts'
+import { buildSkippedPlan } from './skip-reason.ts'
 
 /**
  * Returns the cluster state with this node's drain and failback state reset to what it last published. While all nodes

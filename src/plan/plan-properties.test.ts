@@ -12,17 +12,17 @@ import {
   buildNode,
   buildPeer,
   buildService,
-} from '../../test/plan/sample-world.ts'
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { mergeRoutes } from '../bgp/route.ts'
-import { formatCidr } from '../lib/prefix.ts'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
-import type { Endpoint } from '../model/endpoint.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
-import { groupEquivalentBgpNodes } from './alike.ts'
+import { formatCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { groupEquivalentBgpNodes } from './equivalent-nodes.ts'
 import { electL2, planL2, planL2ForAllNodes } from './l2.ts'
-import type { ClusterState } from './world.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 const PEERS = ['p1', 'p2', 'p3']

@@ -9,9 +9,9 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { buildUnshareCommand } from '../lab/wire-namespace.ts'
-import type { ArpBenchResult } from './arp-scene.ts'
-import type { Measurement } from './figure.ts'
+import { buildUnshareCommand } from '../framework/netns/network-namespace.ts'
+import type { ArpBenchResult } from './arp-worker.ts'
+import type { Measurement } from './measurement.ts'
 
 const formatMicroseconds = (ns: number) => `${(ns / 1000).toFixed(1)} µs`
 
@@ -22,7 +22,7 @@ const formatRoundTripNote = (a: number, b: number) =>
   `${formatVersusKernel(a, b)}, from the request until the blocked client has the reply`
 
 export async function bench(): Promise<Measurement[]> {
-  const [executable, args] = buildUnshareCommand([process.execPath, join(import.meta.dirname, 'arp-scene.ts')])
+  const [executable, args] = buildUnshareCommand([process.execPath, join(import.meta.dirname, 'arp-worker.ts')])
   const { stdout } = await promisify(execFile)(executable, args, { timeout: 180_000 })
   const result: ArpBenchResult = JSON.parse(stdout)
   const { sameCpu, otherCpu, unpinned, whileBusy } = result

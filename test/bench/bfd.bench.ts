@@ -4,15 +4,15 @@
  * cost of many sessions. The routers get real-time priority, as if they ran on separate machines.
  */
 import { join } from 'node:path'
-import { ResourceCgroup } from '../../lab/cluster/quota.ts'
-import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
-import type { BfdFlapCounts, BfdStabilityOptions } from './bfd-calm.ts'
-import type { BfdScaleOptions, BfdScaleResult } from './bfd-crowd.ts'
-import type { BfdDetectionOptions, BfdDetectionResult } from './bfd-down.ts'
-import type { BfdRerouteOptions } from './bfd-reroute.ts'
-import { selectByScale } from './extent.ts'
-import { buildTemporaryBundle, formatRunTimes } from './failover-run.ts'
-import type { Measurement } from './figure.ts'
+import { ResourceCgroup } from '../framework/apiserver/cgroup-limits.ts'
+import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import { selectByScale } from './bench-scale.ts'
+import type { BfdDetectionOptions, BfdDetectionResult } from './bfd-detection-worker.ts'
+import type { BfdRerouteOptions } from './bfd-reroute-worker.ts'
+import type { BfdScaleOptions, BfdScaleResult } from './bfd-scale-worker.ts'
+import type { BfdFlapCounts, BfdStabilityOptions } from './bfd-stability-worker.ts'
+import { buildTemporaryBundle, formatRunTimes } from './failover-runner.ts'
+import type { Measurement } from './measurement.ts'
 
 const WORKER_TIMEOUT_MS = 300_000
 const SMALL_POD_LIMITS = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
@@ -39,7 +39,7 @@ export async function bench(): Promise<readonly Measurement[]> {
 
 async function measureDetection(launcher: string): Promise<readonly Measurement[]> {
   const options: BfdDetectionOptions = { launcher, rounds: DETECTION_ROUNDS, intervalMs: 50 }
-  const { link, silence }: BfdDetectionResult = JSON.parse(await runBenchWorker('bfd-down.ts', options))
+  const { link, silence }: BfdDetectionResult = JSON.parse(await runBenchWorker('bfd-detection-worker.ts', options))
   const name = 'BFD at 50 ms × 3'
   return [
     buildDetectionMeasurement(`${name}, a router's link goes down: session closed, worst`, link.speaker),
@@ -58,14 +58,14 @@ function buildDetectionMeasurement(name: string, times: readonly number[]): Meas
 
 async function measureReroute(launcher: string): Promise<readonly Measurement[]> {
   const options: BfdRerouteOptions = { launcher, rounds: REROUTE_ROUNDS, intervalMs: 300 }
-  const times: readonly number[] = JSON.parse(await runBenchWorker('bfd-reroute.ts', options))
+  const times: readonly number[] = JSON.parse(await runBenchWorker('bfd-reroute-worker.ts', options))
   const name = 'BFD at 300 ms × 3 (FRR), a node dies: last request that a client loses, worst'
   return [{ name, value: Math.max(...times), unit: 'ms', threshold: 1000, note: formatRunTimes(times) }]
 }
 
 async function measureScale(launcher: string): Promise<readonly Measurement[]> {
   const options: BfdScaleOptions = { launcher, sessions: 100, intervalMs: 100, seconds: SCALE_SECONDS }
-  const { cores, intervals, downs }: BfdScaleResult = JSON.parse(await runBenchWorker('bfd-crowd.ts', options))
+  const { cores, intervals, downs }: BfdScaleResult = JSON.parse(await runBenchWorker('bfd-scale-worker.ts', options))
   const { count, shortest, mean, longest, outOfRange } = intervals
   const spread = `${shortest.toFixed(1)} to ${longest.toFixed(1)} ms, mean ${mean.toFixed(1)} ms, of ${count}`
   const name = 'BFD, 100 sessions at 100 ms (FRR)'
@@ -85,7 +85,7 @@ async function measureScale(launcher: string): Promise<readonly Measurement[]> {
 async function measureStability(launcher: string): Promise<readonly Measurement[]> {
   const { wrapperCommand } = new ResourceCgroup(SMALL_POD_LIMITS)
   const options: BfdStabilityOptions = { launcher, seconds: STABILITY_SECONDS, wrapperCommand }
-  const { fifo, plain, quota }: BfdFlapCounts = JSON.parse(await runBenchWorker('bfd-calm.ts', options))
+  const { fifo, plain, quota }: BfdFlapCounts = JSON.parse(await runBenchWorker('bfd-stability-worker.ts', options))
   const name = `BFD, main thread and all processors busy, sessions that ended in ${STABILITY_SECONDS} s`
   return [
     { name: `${name}: SCHED_FIFO, 50 ms × 3`, value: fifo, unit: '', threshold: 0 },

@@ -2,10 +2,10 @@
 /** Measures the BGP RIB: memory per Service, and the time to update one Service in a small and in a large table. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import type { PeerRoute } from '../../src/bgp/originated-routes.ts'
 import { Rib } from '../../src/bgp/rib.ts'
-import type { PeerRoute } from '../../src/bgp/rib-offers.ts'
-import { buildRoute, EGRESS } from '../bgp/rib-sample.ts'
-import { type Measurement, median } from './figure.ts'
+import { buildRoute, EGRESS } from '../framework/builders/bgp/rib-fixture.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const PEERS = ['tor-1', 'tor-2', 'tor-3', 'tor-4']
 const MEMORY_SERVICE_COUNT = 2000

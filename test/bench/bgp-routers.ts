@@ -2,12 +2,12 @@
 /** Configures and starts the third-party routers (BIRD and gobgpd) of the BGP benchmarks. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { HostConfig, NetnsHost } from '../../lab/host.ts'
-import { LoggedProcess } from '../../lab/program.ts'
-import { pollUntil } from '../../lab/wait.ts'
+import { LoggedProcess } from '../framework/netns/logged-process.ts'
+import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
 import type { BgpSenderPeer } from './bgp-sender.ts'
 import { encodeMrtDump, formatBirdStaticRoutes, PREFIX_COUNT } from './bgp-table.ts'
-import { BirdControlClient } from './bird-control.ts'
+import { BirdControlClient } from './bird-control-client.ts'
 
 const ROUTER_AS = 64_512
 const ROUTER = '10.66.0.1'

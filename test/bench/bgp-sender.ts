@@ -3,14 +3,15 @@
  * Runs the BGP speaker under test in a separate process that the BGP benchmarks control by IPC. Each response carries
  * the `id` of its request.
  */
-import type { BgpPeerConfig } from '../../src/bgp/peer-setup.ts'
-import type { PeerRoute } from '../../src/bgp/rib-offers.ts'
+
+import type { PeerRoute } from '../../src/bgp/originated-routes.ts'
+import type { BgpPeerConfig } from '../../src/bgp/peer-config.ts'
 import type { BgpRoute } from '../../src/bgp/route.ts'
-import { BgpServer } from '../../src/bgp/speaker.ts'
+import { BgpServer } from '../../src/bgp/server.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { parseIp } from '../../src/lib/ip.ts'
-import type { SocketAddress } from '../../src/lib/sockets.ts'
-import { createBgpSocketFactory } from '../../src/os/peer-sockets.ts'
+import { parseIp } from '../../src/net/ip.ts'
+import type { SocketAddress } from '../../src/net/sockets.ts'
+import { createBgpSocketFactory } from '../../src/os/bgp-sockets.ts'
 import { buildTableRoutes } from './bgp-table.ts'
 
 export type BgpSenderPeer = Readonly<{

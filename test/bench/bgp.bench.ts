@@ -5,17 +5,17 @@
  * comes up. So does the speaker under test in the first measurement, whereas in the second its session comes up first.
  */
 import { join } from 'node:path'
-import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
-import type { BgpBenchResult } from './bgp-scene.ts'
-import { selectByScale } from './extent.ts'
-import { type Measurement, median } from './figure.ts'
+import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import { selectByScale } from './bench-scale.ts'
+import type { BgpBenchResult } from './bgp-worker.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const ROUNDS = selectByScale({ test: 3, bench: 3, record: 9 })
 const TABLE = 'BGP: 100,000 prefixes with 10 sets of attributes to BIRD'
 const CHURN = 'BGP: 1,000 Services created and deleted, 4 peers'
 
 export async function bench(): Promise<readonly Measurement[]> {
-  const output = await runScriptInSandbox([join(import.meta.dirname, 'bgp-scene.ts'), String(ROUNDS)])
+  const output = await runScriptInSandbox([join(import.meta.dirname, 'bgp-worker.ts'), String(ROUNDS)])
   const { fullMs, bytes, setMs, resets, redundantPrefixes }: BgpBenchResult = JSON.parse(output)
   const gobgpMs = median(fullMs.gobgp)
   const formatVersusGobgp = (ms: number): string => `${ms.toFixed(0)} ms against gobgpd's ${gobgpMs.toFixed(0)} ms`

@@ -8,9 +8,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buildBundle } from '../../tools/bundle.ts'
-import { LAUNCHER_PATH } from '../build/daemon.ts'
-import { selectByScale } from './extent.ts'
-import { type Measurement, median } from './figure.ts'
+import { LAUNCHER_PATH } from '../packaging/daemon-process.ts'
+import { selectByScale } from './bench-scale.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const DOCUMENTS = 10_000
 const ROUNDS = selectByScale({ test: 3, bench: 5, record: 5 })

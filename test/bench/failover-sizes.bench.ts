@@ -4,11 +4,11 @@
  * neighbors have BFD sessions.
  */
 import { join } from 'node:path'
-import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
-import { selectByScale } from './extent.ts'
-import { buildTemporaryBundle, formatRunTimes } from './failover-run.ts'
-import type { FailoverSizesOptions, FailoverSizesResult } from './failover-sizes-scene.ts'
-import { type Measurement, median } from './figure.ts'
+import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import { selectByScale } from './bench-scale.ts'
+import { buildTemporaryBundle, formatRunTimes } from './failover-runner.ts'
+import type { FailoverSizesOptions, FailoverSizesResult } from './failover-sizes-worker.ts'
+import { type Measurement, median } from './measurement.ts'
 
 /** While growing to 34, the cluster passes through 32 speakers with a full BFD mesh, which need most of a core. */
 const SIZES = selectByScale({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
@@ -17,7 +17,7 @@ export async function bench(): Promise<readonly Measurement[]> {
   const crashes = selectByScale({ test: 1, bench: 3, record: 9 })
   const options: FailoverSizesOptions = { launcher: await buildTemporaryBundle(), sizes: SIZES, crashes }
   const output = await runScriptInSandbox([
-    join(import.meta.dirname, 'failover-sizes-scene.ts'),
+    join(import.meta.dirname, 'failover-sizes-worker.ts'),
     JSON.stringify(options),
   ])
   const result: FailoverSizesResult = JSON.parse(output)

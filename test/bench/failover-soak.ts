@@ -3,7 +3,7 @@
  * Failover soak test, part of `make soak`. Runs speakers next to two busy processes per CPU for ten minutes
  * (SOAK_BUSY_SECONDS). Exits with status 1 if any node took over an address whose owner was still replying.
  */
-import { buildTemporaryBundle, runFailoverRounds } from './failover-run.ts'
+import { buildTemporaryBundle, runFailoverRounds } from './failover-runner.ts'
 
 const seconds = Number(process.env['SOAK_BUSY_SECONDS'] ?? 600)
 

@@ -4,10 +4,10 @@
  * processes per CPU. A slow speaker must not be declared dead, so no node may take over an address whose owner still
  * replies.
  */
-import { ResourceCgroup } from '../../lab/cluster/quota.ts'
-import { selectByScale } from './extent.ts'
-import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-run.ts'
-import type { Measurement } from './figure.ts'
+import { ResourceCgroup } from '../framework/apiserver/cgroup-limits.ts'
+import { selectByScale } from './bench-scale.ts'
+import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-runner.ts'
+import type { Measurement } from './measurement.ts'
 
 const WORKER_TIMEOUT_MS = 300_000
 const SMALL_POD_LIMITS = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }

@@ -6,9 +6,9 @@
  * value is the maximum of those.
  */
 
-import { selectByScale } from './extent.ts'
-import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-run.ts'
-import { type Measurement, median } from './figure.ts'
+import { selectByScale } from './bench-scale.ts'
+import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-runner.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const WORKER_TIMEOUT_MS = 600_000
 /** Number of rounds per failure kind. Each round takes about four seconds. */

@@ -10,9 +10,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { build } from 'esbuild'
-import { selectByScale } from './extent.ts'
-import type { Measurement } from './figure.ts'
-import type { ProberUsage } from './fleet-prober.ts'
+import { selectByScale } from './bench-scale.ts'
+import type { ProberUsage } from './fleet-prober-worker.ts'
+import type { Measurement } from './measurement.ts'
 
 const SERVICES = 200
 const CLUSTERS = 10
@@ -27,7 +27,7 @@ const MEASURED_MS = selectByScale({ test: 5000, bench: 10_000, record: 30_000 })
  */
 export async function bench(): Promise<readonly Measurement[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-fleet-'))
-  const servers = fork(join(import.meta.dirname, 'fleet-servers.ts'))
+  const servers = fork(join(import.meta.dirname, 'health-check-servers.ts'))
   try {
     const [port] = await once(servers, 'message')
     const prober = await startProber(directory, Number(port))
@@ -64,7 +64,7 @@ export async function bench(): Promise<readonly Measurement[]> {
  */
 async function startProber(directory: string, port: number): Promise<ChildProcess> {
   const outfile = join(directory, 'prober.cjs')
-  const entryPoints = [join(import.meta.dirname, 'fleet-prober.ts')]
+  const entryPoints = [join(import.meta.dirname, 'fleet-prober-worker.ts')]
   const define = { 'import.meta.dirname': '__dirname' }
   await build({ entryPoints, outfile, define, bundle: true, platform: 'node', format: 'cjs', logLevel: 'warning' })
   copyFileSync(join(import.meta.dirname, '../../build/native/metallb.node'), join(directory, 'metallb.node'))

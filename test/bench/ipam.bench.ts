@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
+import { AllocationTable } from '../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../src/ipam/converge.ts'
 import { convergeAll } from '../../src/ipam/converge-all.ts'
-import { AllocationTable } from '../../src/ipam/ledger.ts'
 import type { Service } from '../../src/model/service.ts'
 import {
   applyAllocationToService,
@@ -16,8 +16,8 @@ import {
   PREFER_DUAL_STACK,
   withMetallbAnnotations,
   withPorts,
-} from '../ipam/objects.ts'
-import { type Measurement, median } from './figure.ts'
+} from '../framework/builders/ipam/parsed-objects.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const SERVICE_COUNT = 10_000
 const RUNS = 5

@@ -9,15 +9,15 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { AnnouncementIndex } from '../../src/controller/status/announcement-index.ts'
 import { createKubeClient } from '../../src/kube/client.ts'
+import { createInformerSet } from '../../src/kube/informer-set.ts'
 import { ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
-import { createInformerSet } from '../../src/kube/source.ts'
-import { ResourceVersionTracker } from '../../src/kube/versions.ts'
+import { ResourceVersionTracker } from '../../src/kube/resource-versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
+import type { ObjectEvent } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { ObjectEvent } from '../../src/lib/object.ts'
-import { AnnouncementIndex } from '../../src/programs/controller/announcers.ts'
-import { type Measurement, median } from './figure.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const COUNT = 10_000
 const ROUNDS = 5
@@ -30,7 +30,7 @@ const NODES = 100
  * other processes do not affect.
  */
 export async function bench(): Promise<readonly Measurement[]> {
-  const server = fork(join(import.meta.dirname, 'kube-child.ts'), [String(COUNT)])
+  const server = fork(join(import.meta.dirname, 'kube-list-server.ts'), [String(COUNT)])
   const [url] = await once(server, 'message')
   const rounds: { readMs: number; longestIterationMs: number }[] = []
   for (let round = 0; round < ROUNDS; round++) rounds.push(await measureInitialSync(String(url)))

@@ -5,12 +5,12 @@
  * agents.
  */
 import { join } from 'node:path'
-import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
-import { selectByScale } from './extent.ts'
-import { formatRunTimes } from './failover-run.ts'
-import { type Measurement, median } from './figure.ts'
+import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import { selectByScale } from './bench-scale.ts'
+import { formatRunTimes } from './failover-runner.ts'
+import { type Measurement, median } from './measurement.ts'
 
-const SCRIPT = join(import.meta.dirname, 'memberlist-scene.ts')
+const SCRIPT = join(import.meta.dirname, 'memberlist-worker.ts')
 const WORKER_TIMEOUT_MS = 120_000
 /** Each round takes about eight seconds. */
 const ROUNDS = selectByScale({ test: 1, bench: 3, record: 20 })

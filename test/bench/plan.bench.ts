@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measures one planning pass of the speaker: L2 and BGP for one node, for all Services or for a single one. */
 import { performance } from 'node:perf_hooks'
-import type { Endpoint } from '../../src/model/endpoint.ts'
+import type { Endpoint } from '../../src/model/endpoint-slice.ts'
 import type { Service } from '../../src/model/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
+import type { PlanContext } from '../../src/plan/cluster-state.ts'
 import { planL2 } from '../../src/plan/l2.ts'
-import type { PlanContext } from '../../src/plan/world.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,
@@ -15,8 +15,8 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
-} from '../plan/sample-world.ts'
-import { type Measurement, median } from './figure.ts'
+} from '../framework/builders/plan/cluster-state-fixture.ts'
+import { type Measurement, median } from './measurement.ts'
 
 type PlanInput = Readonly<{ service: Service; endpoints: readonly Endpoint[] }>
 

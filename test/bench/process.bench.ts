@@ -7,15 +7,15 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { estimateWorkingSetMb } from '../../lab/working-set.ts'
 import { buildBundle } from '../../tools/bundle.ts'
-import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from '../build/daemon.ts'
-import { selectByScale } from './extent.ts'
-import { type Measurement, median } from './figure.ts'
+import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
+import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from '../packaging/daemon-process.ts'
+import { selectByScale } from './bench-scale.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const SERVICES = 10_000
 const ROUNDS = selectByScale({ test: 3, bench: 5, record: 5 })
-/** Long enough for the daemon to release its startup memory (src/programs/daemon/daemon.ts). */
+/** Long enough for the daemon to release its startup memory (src/daemon/lifecycle.ts). */
 const WARM_UP_MS = 6000
 
 /** Measures an idle speaker and a controller with 10,000 Services. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Measurement, median } from './figure.ts'
+import { type Measurement, median } from './measurement.ts'
 import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
 const buildMeasurement = (value: number, threshold: number | null): Measurement => ({
@@ -25,7 +25,7 @@ for (const [name, value, threshold, tolerance, expected] of CASES) {
     assert.equal(exceedsThreshold(buildMeasurement(value, threshold), tolerance), expected))
 }
 
-test('formatReport marks failed measurements and ends with the summary line that tools/test.ts parses', () => {
+test('formatReport marks failed measurements and ends with the summary line that tools/run-tests.ts parses', () => {
   const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)], 1).split(
     '\n',
   )

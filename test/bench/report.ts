@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats benchmark measurements for the terminal and for docs/dev/benchmarks.md. */
-import type { Measurement } from './figure.ts'
+import type { Measurement } from './measurement.ts'
 
 /**
  * The measurements of one benchmark run with its date and commit. `machine` describes the hardware and never contains a
@@ -65,7 +65,7 @@ function selectWorse(one: Measurement, other: Measurement): Measurement {
   return one.value >= other.value || Number.isNaN(one.value) ? one : other
 }
 
-/** Formats the measurements as a terminal table, followed by the summary line that tools/test.ts parses. */
+/** Formats the measurements as a terminal table, followed by the summary line that tools/run-tests.ts parses. */
 export function formatReport(measurements: readonly Measurement[], tolerance: number): string {
   const width = Math.max(0, ...measurements.map(({ name }) => name.length))
   const lines = measurements.map((measurement) => {

@@ -10,8 +10,8 @@ import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { cpus, loadavg, release } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { buildBenchEnv } from './extent.ts'
-import type { Measurement } from './figure.ts'
+import { buildBenchEnv } from './bench-scale.ts'
+import type { Measurement } from './measurement.ts'
 import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -32,7 +32,7 @@ const FOLDER = join(ROOT, 'test', flags.folder)
 
 async function measure(file: string): Promise<readonly Measurement[]> {
   const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench')
-  const child = fork(join(import.meta.dirname, 'child.ts'), [join(FOLDER, file)], { env })
+  const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], { env })
   return await new Promise((resolve, reject) => {
     let measurements: readonly Measurement[] | undefined
     child.on('message', (message: readonly Measurement[]) => (measurements = message))

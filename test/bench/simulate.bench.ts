@@ -7,8 +7,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buildBundle } from '../../tools/bundle.ts'
-import { LAUNCHER_PATH } from '../build/daemon.ts'
-import { type Measurement, median } from './figure.ts'
+import { LAUNCHER_PATH } from '../packaging/daemon-process.ts'
+import { type Measurement, median } from './measurement.ts'
 
 const SERVICES = 10_000
 const NODES = 100

@@ -8,11 +8,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { Agent, request } from 'node:https'
 import { after, test } from 'node:test'
-import { WebhookServer } from '../../src/kube/admission.ts'
+import { createWebhookRoute } from '../../src/controller/webhooks/routes.ts'
 import type { KubeApi } from '../../src/kube/api.ts'
-import { createSelfSignedCertificate } from '../../src/lib/certificate.ts'
+import { WebhookServer } from '../../src/kube/webhook-server.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { createWebhookRoute } from '../../src/programs/controller/webhooks/routes.ts'
+import { createSelfSignedCertificate } from '../../src/lib/x509.ts'
 import {
   buildBfdProfile,
   buildBgpAdvertisement,
@@ -23,9 +23,9 @@ import {
   buildPeerObject,
   buildPoolObject,
   NAMESPACE,
-} from '../model/objects.ts'
-import { createSeededRandom, generateMutatedManifest } from './mutations.ts'
-import { readThreadCpuMs } from './work.ts'
+} from '../framework/builders/model/kube-objects.ts'
+import { readThreadCpuMs } from './cpu-budget.ts'
+import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 5)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the C parser for ARP with libFuzzer and AddressSanitizer, starting from named seeds. */
-import { defineParserFuzzTests } from './parser.ts'
+import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 /** An address table with 198.51.100.1 on all interfaces, followed by the flag that marks a frame for another host. */
 const TABLE = '01 01 08 00'

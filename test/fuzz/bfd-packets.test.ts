@@ -8,7 +8,7 @@ import {
   encodeControlPacket,
   MALFORMED_PACKET_REASONS,
 } from '../../src/bfd/codec.ts'
-import { BfdMeshSessions } from '../../src/bfd/watches.ts'
+import { BfdMeshSessions } from '../../src/bfd/mesh-sessions.ts'
 import { createLog } from '../../src/lib/log.ts'
 import {
   assertValidSessionConfig,
@@ -16,8 +16,8 @@ import {
   FUZZ_RUNS,
   mutateBfdPacket,
   RecordingBfdFastPath,
-} from './bfd-work.ts'
-import { createSeededRandom } from './mutations.ts'
+} from './bfd-fixture.ts'
+import { createSeededRandom } from './manifest-mutator.ts'
 
 test(`the BFD decoder returns a packet that round-trips or a named error for each of ${FUZZ_RUNS} mutated packets`, () => {
   const random = createSeededRandom(5880)

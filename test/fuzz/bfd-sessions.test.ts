@@ -6,17 +6,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONTROL_PACKET_BYTES, encodeControlPacket } from '../../src/bfd/codec.ts'
-import { type BfdProfileTimers, type BfdSessionConfig, BfdSessionManager } from '../../src/bfd/sessions.ts'
+import { type BfdProfileTimers, type BfdSessionConfig, BfdSessionManager } from '../../src/bfd/session-manager.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { SimClock } from '../sim/clock.ts'
+import { SimClock } from '../framework/fake/clock.ts'
 import {
   assertValidSessionConfig,
   buildBfdCorpus,
   FUZZ_RUNS,
   mutateBfdPacket,
   RecordingBfdFastPath,
-} from './bfd-work.ts'
-import { createSeededRandom } from './mutations.ts'
+} from './bfd-fixture.ts'
+import { createSeededRandom } from './manifest-mutator.ts'
 
 const PROFILE = { transmitMs: 100, receiveMs: 100, detectMult: 4, echoMs: null, passive: false, minTtl: 1 }
 const PROFILES: readonly BfdProfileTimers[] = [

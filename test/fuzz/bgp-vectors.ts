@@ -5,7 +5,7 @@
  * from 64502 upwards.
  */
 import { type AddressFamily, type CodecOptions, INITIAL_CODEC_OPTIONS } from '../../src/bgp/codec/message.ts'
-import { fromHex } from '../../src/lib/bytes.ts'
+import { fromHex } from '../../src/net/bytes.ts'
 
 const BOTH_FAMILIES: ReadonlySet<AddressFamily> = new Set(['ipv4', 'ipv6'])
 /**

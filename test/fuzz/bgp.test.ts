@@ -12,11 +12,11 @@ import { MAX_PATH_ASNS } from '../../src/bgp/codec/as-path.ts'
 import { decodeBgpMessage, encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import { BgpMessageFramer } from '../../src/bgp/codec/framer.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage, UpdateMessage } from '../../src/bgp/codec/message.ts'
-import { formatNotification } from '../../src/bgp/codec/notification-words.ts'
+import { formatNotification } from '../../src/bgp/codec/notification-names.ts'
 import { packAnnouncements } from '../../src/bgp/codec/update-encode.ts'
-import { fromHex, toHex } from '../../src/lib/bytes.ts'
-import { ADDRESS_BITS, parseIp } from '../../src/lib/ip.ts'
-import { type Cidr, maskIp } from '../../src/lib/prefix.ts'
+import { fromHex, toHex } from '../../src/net/bytes.ts'
+import { ADDRESS_BITS, parseIp } from '../../src/net/ip.ts'
+import { type Cidr, maskIp } from '../../src/net/prefix.ts'
 import {
   BGP_TEST_VECTORS,
   FOUR_OCTET_AS_OPTIONS,
@@ -25,8 +25,8 @@ import {
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
 } from './bgp-vectors.ts'
-import { createSeededRandom } from './mutations.ts'
-import { readThreadCpuMs } from './work.ts'
+import { readThreadCpuMs } from './cpu-budget.ts'
+import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

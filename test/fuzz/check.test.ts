@@ -9,11 +9,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { runCheck } from '../../src/programs/cli/check/main.ts'
-import { snapshotProcessEnv } from '../../src/programs/cli/exit.ts'
-import { WORST_CASE_YAML } from './dense.ts'
-import { createSeededRandom, generateMutatedManifest } from './mutations.ts'
-import { measureCostInYamlMb, readThreadCpuMs } from './work.ts'
+import { runCheck } from '../../src/cli/check/main.ts'
+import { snapshotProcessEnv } from '../../src/cli/exit.ts'
+import { measureCostInYamlMb, readThreadCpuMs } from './cpu-budget.ts'
+import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
+import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

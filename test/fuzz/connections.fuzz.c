@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Records of a stolen speaker, for src/connections/native/list.c; and the same bytes as attributes of netlink. */
+/* Records of a stolen speaker, for src/conn-forwarding/native/list.c; and the same bytes as attributes of netlink. */
 #include <assert.h>
 #include <string.h>
 
-#include "../../src/connections/native/conntrack.h"
-#include "../../src/connections/native/list.h"
-#include "../../src/connections/native/nftables.h"
+#include "../../src/conn-forwarding/native/conntrack.h"
+#include "../../src/conn-forwarding/native/list.h"
+#include "../../src/conn-forwarding/native/nftables.h"
 
 /* As table.c does after a commit. */
 static void settle(struct list *list, size_t address_bytes) {

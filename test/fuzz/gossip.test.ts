@@ -19,7 +19,8 @@ import {
   wrapCompressed,
 } from '../../src/gossip/packet.ts'
 import { encodeGossipStream, GossipStreamReader } from '../../src/gossip/stream.ts'
-import { fromHex } from '../../src/lib/bytes.ts'
+import { fromHex } from '../../src/net/bytes.ts'
+import { readThreadCpuMs } from './cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
   ENCRYPTED_PACKETS,
@@ -30,8 +31,7 @@ import {
   SERF_KEY,
   STREAMS,
 } from './gossip-vectors.ts'
-import { createSeededRandom } from './mutations.ts'
-import { readThreadCpuMs } from './work.ts'
+import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

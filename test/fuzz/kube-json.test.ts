@@ -8,12 +8,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/json-items.ts'
+import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/json-stream.ts'
 import { ENDPOINT_SLICES, NODES, SECRETS, SERVICES } from '../../src/kube/resource.ts'
-import { ObjectTrimmer } from '../../src/kube/trim.ts'
-import { OperationalError } from '../../src/lib/fault.ts'
-import { createSeededRandom } from './mutations.ts'
-import { readThreadCpuMs } from './work.ts'
+import { ObjectTrimmer } from '../../src/kube/transform.ts'
+import { OperationalError } from '../../src/lib/errors.ts'
+import { readThreadCpuMs } from './cpu-budget.ts'
+import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

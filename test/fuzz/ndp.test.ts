@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the C parser for neighbor discovery (NDP) with libFuzzer and AddressSanitizer, starting from named seeds. */
-import { defineParserFuzzTests } from './parser.ts'
+import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 /**
  * An address table with 2001:db8::1 on all interfaces, followed by flags: 1 marks a frame for another host, and 2 makes

@@ -8,12 +8,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { snapshotProcessEnv } from '../../src/programs/cli/exit.ts'
-import { runSimulate } from '../../src/programs/cli/simulate/main.ts'
-import { parseSimulateArgs } from '../worlds/simulate.ts'
-import { WORST_CASE_YAML } from './dense.ts'
-import { createSeededRandom, generateMutatedManifest } from './mutations.ts'
-import { measureCostInYamlMb, readThreadCpuMs } from './work.ts'
+import { snapshotProcessEnv } from '../../src/cli/exit.ts'
+import { runSimulate } from '../../src/cli/simulate/main.ts'
+import { parseSimulateArgs } from '../golden/run-simulate.ts'
+import { measureCostInYamlMb, readThreadCpuMs } from './cpu-budget.ts'
+import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
+import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ManifestFile, parseManifestFile } from '../../src/manifests/read.ts'
-import { readThreadCpuMs } from './work.ts'
+import { type ManifestFile, parseManifestFile } from '../../src/manifests/parse-manifest.ts'
+import { readThreadCpuMs } from './cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

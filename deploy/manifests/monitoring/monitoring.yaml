@@ -161,7 +161,7 @@ spec:
           annotations:
             description: 'Two nodes may answer for the same address, so that connections of
               clients break. Run: kubectl metallb doctor -n metallb-system'
-            runbook_url: docs/runbooks/MetalLBSpeakerNotInRing.md
+            runbook_url: docs/runbooks/MetalLBSpeakerNotInMemberlist.md
             summary: A speaker runs, but others do not reach it
           expr: |
             max by (cluster, namespace) (metallb_speaker_ring_missing) > 0

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../lib/bytes.ts'
+import { toHex } from '../../net/bytes.ts'
 import { decodeAsPath, encodeAsPath } from './as-path.ts'
-import { encodePathAttributes } from './attribute-write.ts'
+import { encodePathAttributes } from './attribute-encode.ts'
 import { decodeBgpMessage } from './codec.ts'
 import type { AsPathSegment, PathAttributes } from './message.ts'
 

@@ -8,7 +8,7 @@
  * Decoding takes linear time for any input.
  */
 import { AS_TRANS, mergeAs4Path, removeConfederationSegments } from './as-path.ts'
-import { decodeAttributeValue, isValidNextHop, type PartialAttributes } from './attribute-read.ts'
+import { decodeAttributeValue, isValidNextHop, type PartialAttributes } from './attribute-decode.ts'
 import {
   ATTRIBUTE_CATEGORY_MASK,
   ATTRIBUTE_FLAGS,
@@ -18,9 +18,9 @@ import {
   UPDATE_ERROR_SUBCODES,
   type UpdateErrorTreatment,
 } from './attribute-table.ts'
-import { buildDiscardError, type UpdateError, type UpdateErrorCollector } from './flaws.ts'
 import type { CodecOptions, PathAttributes } from './message.ts'
 import { decodeMpReachNlri, decodeMpUnreachNlri, type UndecodedNlri } from './multiprotocol.ts'
+import { buildDiscardError, type UpdateError, type UpdateErrorCollector } from './update-errors.ts'
 
 type RawAttribute = Readonly<{ flags: number; code: number; value: Uint8Array; whole: Uint8Array }>
 type Unknown = NonNullable<PathAttributes['unknown']>[number]

@@ -4,9 +4,9 @@
  * violates its RFC is kept as `unknown` and has no effect. A wrong length of `multiprotocol` or `fourOctetAs` is an
  * error, because these two determine how later messages are decoded.
  */
-import { SAFI_UNICAST, toAddressFamily, toAfi } from './family.ts'
+import { SAFI_UNICAST, toAddressFamily, toAfi } from './address-family.ts'
 import type { BgpCapability, GracefulRestartCapability } from './message.ts'
-import { decodeSanitizedText, encodeLengthPrefixedText } from './text.ts'
+import { decodeSanitizedText, encodeLengthPrefixedText } from './peer-text.ts'
 
 const CAPABILITY_CODES = {
   multiprotocol: 1,

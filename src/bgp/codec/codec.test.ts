@@ -9,9 +9,9 @@ import {
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../lib/bytes.ts'
-import { type Ip, parseIp } from '../../lib/ip.ts'
-import { type Cidr, parseCidr } from '../../lib/prefix.ts'
+import { fromHex, toHex } from '../../net/bytes.ts'
+import { type Ip, parseIp } from '../../net/ip.ts'
+import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type {
   AddressFamily,

@@ -22,7 +22,7 @@ import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, buildBadLengthError, checkHeader, 
 import type { BgpMessage, CodecOptions, MalformedMessage } from './message.ts'
 import { decodeNotification, encodeNotification } from './notification.ts'
 import { decodeOpen, encodeOpen } from './open.ts'
-import { decodeRouteRefresh, encodeRouteRefresh } from './refresh.ts'
+import { decodeRouteRefresh, encodeRouteRefresh } from './route-refresh.ts'
 import { decodeUpdate } from './update-decode.ts'
 import { encodeUpdate } from './update-encode.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BGP_TEST_VECTORS, frameBgpMessage, prependBgpMarker } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../lib/bytes.ts'
+import { toHex } from '../../net/bytes.ts'
 import { BgpMessageFramer } from './framer.ts'
 import type { MalformedMessage } from './message.ts'
 

@@ -3,8 +3,8 @@
  * Defines the types of decoded BGP messages (RFC 4271 §4). The state machine decides what a message means for the
  * session.
  */
-import type { Ip } from '../../lib/ip.ts'
-import type { Cidr } from '../../lib/prefix.ts'
+import type { Ip } from '../../net/ip.ts'
+import type { Cidr } from '../../net/prefix.ts'
 
 /** Supported BGP address families: AFI 1 and 2 with SAFI 1 (unicast). */
 export type AddressFamily = 'ipv4' | 'ipv6'

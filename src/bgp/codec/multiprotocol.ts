@@ -6,9 +6,9 @@
  *     AFI 2 | SAFI 1 | length 1 | next hop, or global and link-local next hops | reserved 1 | prefixes
  *     AFI 2 | SAFI 1 | prefixes
  */
-import type { Ip } from '../../lib/ip.ts'
-import { ipFromBytes, ipToBytes, mapToIpv6 } from '../../lib/ip-bytes.ts'
-import { SAFI_UNICAST, toAddressFamily, toAfi } from './family.ts'
+import type { Ip } from '../../net/ip.ts'
+import { ipFromBytes, ipToBytes, mapToIpv6 } from '../../net/ip-bytes.ts'
+import { SAFI_UNICAST, toAddressFamily, toAfi } from './address-family.ts'
 import type { AddressFamily, CodecOptions, ReachableNlri, WithdrawnNlri } from './message.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
 

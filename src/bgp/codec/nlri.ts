@@ -3,9 +3,9 @@
  * Encodes and decodes NLRI prefixes (RFC 4271 §4.3): one byte with the length in bits, followed by as many bytes as
  * those bits need.
  */
-import { ADDRESS_BITS } from '../../lib/ip.ts'
-import { ipFromBytes } from '../../lib/ip-bytes.ts'
-import type { Cidr } from '../../lib/prefix.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
+import { ipFromBytes } from '../../net/ip-bytes.ts'
+import type { Cidr } from '../../net/prefix.ts'
 import type { AddressFamily } from './message.ts'
 
 /** Returns the size in bytes of a prefix in NLRI encoding. */

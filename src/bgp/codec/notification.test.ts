@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../lib/bytes.ts'
+import { toHex } from '../../net/bytes.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
-import { formatNotification } from './notification-words.ts'
+import { formatNotification } from './notification-names.ts'
 
 const hex = (text: string): string => toHex(new TextEncoder().encode(text))
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../lib/bytes.ts'
+import { fromHex, toHex } from '../../net/bytes.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type { BgpCapability, OpenMessage } from './message.ts'
 

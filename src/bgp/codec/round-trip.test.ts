@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { ADDRESS_BITS } from '../../lib/ip.ts'
-import { type Cidr, maskIp } from '../../lib/prefix.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
+import { type Cidr, maskIp } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type {
   AddressFamily,

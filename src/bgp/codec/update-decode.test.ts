@@ -12,9 +12,9 @@ import {
   IBGP_OPTIONS,
   TWO_OCTET_AS_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../lib/bytes.ts'
-import { formatIp } from '../../lib/ip.ts'
-import { formatCidr } from '../../lib/prefix.ts'
+import { fromHex, toHex } from '../../net/bytes.ts'
+import { formatIp } from '../../net/ip.ts'
+import { formatCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage } from './codec.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage, PathAttributes, UpdateMessage } from './message.ts'
 

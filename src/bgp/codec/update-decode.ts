@@ -5,11 +5,10 @@
  *
  *     length 2 | withdrawn IPv4 prefixes | length 2 | path attributes | IPv4 prefixes up to the end
  */
-import type { Ip } from '../../lib/ip.ts'
-import type { Cidr } from '../../lib/prefix.ts'
+import type { Ip } from '../../net/ip.ts'
+import type { Cidr } from '../../net/prefix.ts'
 import { ATTRIBUTE_TYPE_CODES, UPDATE_ERROR_SUBCODES } from './attribute-table.ts'
 import { type DecodedAttributes, decodePathAttributes } from './attributes.ts'
-import { buildDiscardError, toSessionResetError, type UpdateError, UpdateErrorCollector } from './flaws.ts'
 import { BGP_HEADER_BYTES, buildMalformedResult, NOTIFICATION_ERROR_CODES } from './header.ts'
 import type {
   AddressFamily,
@@ -20,6 +19,7 @@ import type {
   WithdrawnNlri,
 } from './message.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
+import { buildDiscardError, toSessionResetError, type UpdateError, UpdateErrorCollector } from './update-errors.ts'
 
 const LENGTHS_BYTES = 4
 const EMPTY_UPDATE: Omit<UpdateMessage, 'endOfRib'> = {

@@ -5,9 +5,9 @@
  * limit.
  */
 import assert from 'node:assert/strict'
-import type { Cidr } from '../../lib/prefix.ts'
+import type { Cidr } from '../../net/prefix.ts'
+import { encodeAttributeHeader, encodePathAttributes, MAX_SHORT_ATTRIBUTE_BYTES } from './attribute-encode.ts'
 import { ATTRIBUTE_TYPE_CODES, getAttributeFlags } from './attribute-table.ts'
-import { encodeAttributeHeader, encodePathAttributes, MAX_SHORT_ATTRIBUTE_BYTES } from './attribute-write.ts'
 import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, prependBgpHeader } from './header.ts'
 import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage, WithdrawnNlri } from './message.ts'
 import { encodeMpReachHeader, encodeMpUnreachHeader } from './multiprotocol.ts'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <string.h>
 
-#include "addon-reflex.h"
-#include "bfd-reflex.h"
+#include "addon-fast-path.h"
+#include "bfd-fast-path.h"
 
 #define ADDRESS_BYTES 18 /* struct bfd_address in JavaScript: the IP address, the port in network order */
 

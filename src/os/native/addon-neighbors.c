@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <string.h>
 
-#include "addon-reflex.h"
-#include "neighbor-reflex.h"
+#include "addon-fast-path.h"
+#include "neighbor-fast-path.h"
 
 #define EVENTS_QUEUED 64 /* if JavaScript is busy, further events are dropped */
 
@@ -50,7 +50,7 @@ static napi_value neighbor_open(napi_env env, napi_callback_info info) {
   return addon_reflex_open(env, info, &KIND);
 }
 
-/* Numbers as in src/os/neighbor-protocol.ts. Returns false, with an error pending, for any other. */
+/* Numbers as in src/os/neighbor-table-sync.ts. Returns false, with an error pending, for any other. */
 static bool protocol_of(napi_env env, napi_value value, enum reflex_protocol *protocol) {
   int32_t number = addon_int32(env, value);
   *protocol = (enum reflex_protocol)number;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
  * The interface to JavaScript. Functions return a number (0, or -errno of the failed call) or the requested value.
- * src/os/native.ts has the signatures and is their only caller.
+ * src/os/native-addon.ts has the signatures and is their only caller.
  */
 #ifndef METALLB_ADDON_H
 #define METALLB_ADDON_H

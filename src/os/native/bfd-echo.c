@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "bfd-echo-frame.h"
-#include "bfd-reflex-state.h"
+#include "bfd-fast-path-state.h"
 #include "packet-socket.h"
 
 #define MOST_FRAME 320 /* headers with options, and BFD_MAX_BYTES */

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "bfd-reflex-state.h"
+#include "bfd-fast-path-state.h"
 
 #define NETWORK_CONTROL 0xc0 /* DSCP CS6: network control has priority */
 #define FIRST_PORT 49152     /* RFC 5881 §4: range of source ports */

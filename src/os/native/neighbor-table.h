@@ -12,7 +12,7 @@
 
 #define NEIGHBOR_EVERYWHERE UINT32_MAX
 
-/* src/os/neighbor-reflex.ts has their names in this order. Zero is unused: drops are returned as negatives. */
+/* src/os/neighbor-fast-path.ts has their names in this order. Zero is unused: drops are returned as negatives. */
 enum neighbor_drop {
   DROP_OPERATION = 1,    /* not a request */
   DROP_DESTINATION,      /* to another MAC address, or another group than that of the requested address */

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the troubleshooting hints for a failed demo step: which component to check, and its current state. */
+
+import { type DemoFixture, findNodeByMac } from '../test/framework/netns/demo-fixture.ts'
+import { KUBE_PROXY_TABLE } from '../test/framework/netns/fake-kube-proxy.ts'
+import { readServices } from '../test/framework/netns/manifest-directory.ts'
+import type { NetnsHost } from '../test/framework/netns/netns-host.ts'
+
+export function diagnoseController({ controller }: DemoFixture): string {
+  return `Look at the controller: ${controller.describe()}`
+}
+
+export function diagnoseResponder({ speakers }: DemoFixture): string {
+  return ['Look at the responder in the speakers:', ...speakers.map((speaker) => speaker.describe())].join('\n    ')
+}
+
+/**
+ * Checks each hop of a request (ARP reply, kube-proxy rules on that node, Pod) and describes the first one that fails.
+ */
+export async function diagnoseRequestPath(fixture: DemoFixture, endpoint: string): Promise<string> {
+  const [ip = ''] = endpoint.split(':')
+  const reply = await fixture.neighbors.resolve(ip)
+  if (!reply) return diagnoseResponder(fixture)
+  const name = findNodeByMac(fixture, reply.mac)
+  const node = fixture.nodes.find((host) => host.name === name)
+  if (!node) return `The address is answered by ${reply.mac}, which is no node of the lab.`
+  const unresponsive = await findUnresponsivePods(fixture, node, Number(endpoint.slice(ip.length + 1)))
+  if (unresponsive.length > 0) return `Look at the Pods: from ${name} there is no answer of ${unresponsive.join(', ')}.`
+  return `${name} answers ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`
+}
+
+export async function diagnoseKubeProxy(node: NetnsHost): Promise<string> {
+  const rules = await node.run(['nft', 'list', 'table', 'ip', KUBE_PROXY_TABLE]).catch(() => '')
+  const count = rules.split('\n').filter((line) => line.includes('dnat ip')).length
+  const tableState = rules === '' ? 'is not loaded' : `has ${count} rules that lead to Pods`
+  return `Look at forwarding (the lab's stand-in for kube-proxy): on ${node.name} its nftables table '${KUBE_PROXY_TABLE}' ${tableState}.`
+}
+
+async function findUnresponsivePods({ manifests }: DemoFixture, node: NetnsHost, port: number): Promise<string[]> {
+  const ports = readServices(manifests).flatMap((service) => service.ports)
+  const backends = ports.filter((candidate) => candidate.port === port).flatMap((candidate) => candidate.backends)
+  const responses = await Promise.all(backends.map((backend) => node.fetch(`http://${backend.ip}:${backend.port}/`)))
+  return backends.filter((_, index) => !responses[index]?.ok).map(({ pod }) => pod)
+}

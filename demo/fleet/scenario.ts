@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Steps of `make fleet-demo`: three clusters share one address, which a client requests 100 times per second. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
+import { waitForObject } from '../../test/framework/apiserver/wait-for-objects.ts'
+import type { FleetCluster } from '../../test/framework/fleet/fleet-cluster.ts'
+import { type FleetFixture, healPartitions, partitionClusters } from '../../test/framework/fleet/fleet-fixture.ts'
+import {
+  ANYCAST_ADDRESS,
+  buildAnycastGlobalService,
+  buildDemoObjects,
+  getSiteAddress,
+  MAX_FAILURE_DETECTION_MS,
+  SITE_SERVICE,
+} from '../../test/framework/fleet/fleet-manifests.ts'
+import {
+  ANYCAST_URL,
+  applyToAllClusters,
+  BALANCER_URL,
+  formatClusterMarker,
+  GLOBAL_SERVICES_PATH,
+  HOSTNAME_URL,
+  startFleetTraffic,
+  waitForServingCluster,
+} from '../../test/framework/fleet/fleet-traffic.ts'
+import { waitForDnsTargets } from '../../test/framework/fleet/traffic-paths.ts'
+import { createExpectationError, pollUntil } from '../../test/framework/netns/poll.ts'
+import {
+  assertNoRequestsLost,
+  formatTrafficStats,
+  type TrafficStats,
+} from '../../test/framework/netns/traffic-generator.ts'
+import type { DemoLogger, DemoStep } from '../run-steps.ts'
+import { checkWeightedPolicy, deployBalancer, publishHostname, scrapeMetrics } from './scenario-dns.ts'
+import { runFleetCommand, switchOverAndBack } from './scenario-switchover.ts'
+
+/** Fleet fixture plus `tolerance`, the factor by which all time limits are multiplied. */
+type FleetDemoContext = FleetFixture & Readonly<{ tolerance: number }>
+
+export const FLEET_DEMO_STEPS: readonly DemoStep<FleetDemoContext>[] = [
+  { name: 'three clusters share an address', run: shareAddress },
+  { name: 'they have one name, too', run: publishHostname },
+  { name: 'and one balancer', run: deployBalancer },
+  { name: 'traffic is switched, and back', run: switchOverAndBack },
+  { name: 'a cluster is lost', run: loseCluster },
+  { name: 'it comes back', run: restoreCluster },
+  { name: 'it is drained', run: drain },
+  { name: 'the others are lost meanwhile', run: loseOtherClusters },
+  { name: 'its drain ends', run: undrain },
+  { name: 'its application fails', run: failApplication },
+  { name: 'the application works again', run: recoverApplication },
+  { name: 'a link between clusters is cut', run: partitionTwoClusters },
+  { name: 'the clusters share traffic by weight', run: checkWeightedPolicy },
+  { name: 'all clusters have metrics', run: scrapeMetrics },
+]
+
+/** Documented failover limit for a cluster whose nodes have BFD sessions with the routers. */
+const MAX_ANYCAST_FAILOVER_MS = 1000
+/** Long enough for the other clusters to respond to health probes, even on a busy machine. */
+const TIMEOUT_MS = 30_000
+/**
+ * The failover limit for a hostname, `MAX_FAILURE_DETECTION_MS`, applies to the DNS servers. A client also waits for its resolver,
+ * which caches the old record for the TTL and retries the lost servers with exponential backoff. Unbound needs a random
+ * 0 to 5 s for that (docs/dev/demo.md), so the client's limit is the sum of both.
+ */
+const RESOLVER_LIMIT_MS = MAX_FAILURE_DETECTION_MS + 5000
+/** Covers several evaluations by each fleet controller. */
+const STABILITY_WINDOW_MS = 3000
+const DEMO_APP = { path: GLOBAL_SERVICES_PATH, name: 'demo-app' }
+
+async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const { clusters, routers } = fixture
+  await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
+  log('a fleet controller in each cluster')
+  await runFleetCommand(fixture, log, 'join b --context b --with a')
+  await runFleetCommand(fixture, log, 'join c --context c --with a,b')
+  const configs = clusters.map(({ config }) => config)
+  await Promise.all(
+    clusters.map(async (cluster) => await cluster.installServiceRules(ANYCAST_ADDRESS, getSiteAddress(cluster.config))),
+  )
+  await applyToAllClusters(clusters, (config) => [...buildDemoObjects(config), buildAnycastGlobalService(configs)])
+  log(
+    `applied to each: the Service demo-app and a GlobalService with the address ${ANYCAST_ADDRESS}: a first, then b, then c`,
+  )
+  await waitForServingCluster(clusters, 'a')
+  for (const { name, router } of routers) {
+    const paths = await pollUntil(
+      async () => {
+        const found = (await router.listRoutes()).filter(({ prefix }) => prefix === `${ANYCAST_ADDRESS}/32`)
+        return found.length === configs.flatMap(({ nodes }) => nodes).length ? found : undefined
+      },
+      () => `${name} should have a path by each node. ${router.describe()}`,
+      TIMEOUT_MS,
+    )
+    const texts = new Set(paths.map(({ asPath }) => asPath.join(' ')))
+    const shortestFirst = [...texts].toSorted((one, other) => one.length - other.length)
+    log(`${name}: ${ANYCAST_ADDRESS}/32 by ${paths.length} nodes, with the AS paths ${shortestFirst.join(', ')}`)
+  }
+  const traffic = await startFleetTraffic(fixture)
+  const ms = await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
+  await traffic.stop()
+  log(`client: GET ${ANYCAST_URL} is answered by cluster a`)
+  return `a answers, after ${Math.round(ms)} ms`
+}
+
+async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
+  const [a, b] = getFirstTwoClusters(fixture)
+  const routes = [
+    { name: 'one address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
+    { name: 'one name', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
+    { name: 'the balancer', url: BALANCER_URL, limitMs: MAX_FAILURE_DETECTION_MS },
+  ]
+  const all = await Promise.all(
+    routes.map(async (route) => ({ ...route, traffic: await startFleetTraffic(fixture, route.url) })),
+  )
+  const lostMs = performance.now()
+  const poweringOff = a.powerOff()
+  log('lost: cluster a, all links and then all processes at once')
+  const [dnsMs, ...times] = await Promise.all([
+    measureDnsFailover(fixture, { target: b, servers: fixture.clusters.slice(1), lostMs }, log),
+    ...all.map(async ({ name, traffic, limitMs }) => {
+      const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('b'), lostMs, TIMEOUT_MS))
+      log(`client: by ${name}, cluster b answers after ${ms} ms`)
+      return { name, ms, limitMs }
+    }),
+  ])
+  await poweringOff
+  const movedMs = performance.now()
+  await sleep(STABILITY_WINDOW_MS)
+  const results = await Promise.all(all.map(async ({ traffic }) => await traffic.stop()))
+  const misrouted = all.reduce(
+    (sum, { traffic }) => sum + traffic.countResponsesWithout(formatClusterMarker('b'), movedMs),
+    0,
+  )
+  if (misrouted > 0) throw createExpectationError(`${misrouted} requests were answered by another cluster after that.`)
+  const [byAddress] = results
+  if (byAddress) log(`client, by one address: ${formatTrafficStats(byAddress)}`)
+  for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
+  assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
+  return `b answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
+}
+
+async function restoreCluster(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const [a] = getFirstTwoClusters(fixture)
+  log('cluster a starts again, with what its disks have')
+  return await assertLosslessMove(fixture, 'a', log, async () => await a.powerOn())
+}
+
+async function drain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const [a] = getFirstTwoClusters(fixture)
+  return await assertLosslessMove(
+    fixture,
+    'b',
+    log,
+    async () => await runKubectl(a, log, 'metallb', 'fleet', 'drain', 'a'),
+  )
+}
+
+/** Verifies that a drained cluster still serves when all others fail, even while its API server is down. */
+async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
+  const [a, ...others] = fixture.clusters
+  if (!a) throw new Error('there are three clusters')
+  await a.server.stop()
+  log('the API server of cluster a stops, to be upgraded')
+  const routes = [
+    { name: 'one address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
+    { name: 'one name', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
+  ]
+  const all = await Promise.all(
+    routes.map(async (route) => ({ ...route, traffic: await startFleetTraffic(fixture, route.url) })),
+  )
+  await sleep(STABILITY_WINDOW_MS)
+  await waitForDnsTargets(fixture, others.slice(0, 1), [a])
+  const lostMs = performance.now()
+  await Promise.all(others.map(async (cluster) => await cluster.setLinks('down')))
+  log('lost: all links of b and c')
+  const [dnsMs, ...times] = await Promise.all([
+    measureDnsFailover(fixture, { target: a, servers: [a], lostMs }, log),
+    ...all.map(async ({ name, traffic, limitMs }) => {
+      const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('a'), lostMs, TIMEOUT_MS))
+      log(`client: by ${name}, cluster a answers after ${ms} ms, though it is drained`)
+      await traffic.stop()
+      return { name, ms, limitMs }
+    }),
+  ])
+  await Promise.all([a.server.start(), ...others.map(async (cluster) => await cluster.setLinks('up'))])
+  await waitForServingCluster(fixture.clusters, 'b')
+  for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
+  assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
+  return `a answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
+}
+
+async function undrain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const [a] = getFirstTwoClusters(fixture)
+  return await assertLosslessMove(
+    fixture,
+    'a',
+    log,
+    async () => await runKubectl(a, log, 'metallb', 'fleet', 'undrain', 'a'),
+  )
+}
+
+async function failApplication(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
+  const [a] = getFirstTwoClusters(fixture)
+  const traffic = await startFleetTraffic(fixture)
+  const failedMs = performance.now()
+  a.toggleFailure()
+  log('the application of cluster a answers with status 500')
+  const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('b'), failedMs, TIMEOUT_MS))
+  await traffic.stop()
+  log(`client: cluster b answers after ${ms} ms`)
+  assertWithin(ms, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
+  return `b answers after ${ms} ms`
+}
+
+async function recoverApplication(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const [a] = getFirstTwoClusters(fixture)
+  log('the application of cluster a works again')
+  const result = await assertLosslessMove(fixture, 'a', log, () => a.toggleFailure())
+  // Cluster a has failed several times by now, so the other clusters require more successful probes before DNS and
+  // balancers fail back to it. Wait for that, so that it does not overlap with the next step.
+  await waitForServingCluster(fixture.clusters, 'a', SITE_SERVICE)
+  log('the DNS servers and balancers of all clusters lead to cluster a again')
+  return result
+}
+
+async function partitionTwoClusters(fixture: FleetFixture, log: DemoLogger): Promise<string> {
+  const [a, b] = getFirstTwoClusters(fixture)
+  const traffic = await startFleetTraffic(fixture)
+  const cutMs = performance.now()
+  await partitionClusters(a, b)
+  log('cut: the link between a and b; both reach c, and the routers reach all')
+  await Promise.all([waitForUnknownHealth(a, 'b'), waitForUnknownHealth(b, 'a')])
+  log('a and b do not know any more whether the other one serves; c sees both up')
+  await sleep(STABILITY_WINDOW_MS)
+  const misrouted = traffic.countResponsesWithout(formatClusterMarker('a'), cutMs)
+  await healPartitions()
+  const result = await traffic.stop()
+  log(`client: ${formatTrafficStats(result)}, all answered by cluster a`)
+  assertNoRequestsLost(result, 'while the link was cut')
+  if (misrouted > 0) throw createExpectationError(`${misrouted} requests were answered by another cluster.`)
+  return `nothing moves; ${formatTrafficStats(result)}`
+}
+
+/**
+ * Returns the milliseconds from `lostMs` until the DNS servers of `servers`, queried directly, all return the address
+ * of `target`.
+ */
+async function measureDnsFailover(
+  fixture: FleetFixture,
+  { target, servers, lostMs }: Readonly<{ target: FleetCluster; servers: readonly FleetCluster[]; lostMs: number }>,
+  log: DemoLogger,
+): Promise<number> {
+  await waitForDnsTargets(fixture, [target], servers)
+  const ms = Math.round(performance.now() - lostMs)
+  log(`the remaining DNS servers answer with the address of cluster ${target.name} after ${ms} ms`)
+  return ms
+}
+
+function assertWithin(ms: number, boundMs: number): void {
+  if (ms > boundMs) throw createExpectationError(`It took ${ms} ms, and the limit is ${boundMs} ms.`)
+}
+
+/** Runs an action that moves traffic to the cluster `name`, and verifies that no request is lost. */
+async function assertLosslessMove(
+  fixture: FleetFixture,
+  name: string,
+  log: DemoLogger,
+  move: () => unknown,
+): Promise<string> {
+  const traffic = await startFleetTraffic(fixture)
+  const startMs = performance.now()
+  await move()
+  const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker(name), startMs, TIMEOUT_MS))
+  await waitForServingCluster(fixture.clusters, name)
+  await traffic.waitForResponseContaining(formatClusterMarker(name), performance.now())
+  const result: TrafficStats = await traffic.stop()
+  log(`client: cluster ${name} answers after ${ms} ms; ${formatTrafficStats(result)}`)
+  assertNoRequestsLost(result, `on the way to cluster ${name}`)
+  return `${name} answers; ${formatTrafficStats(result)}`
+}
+
+async function runKubectl(cluster: FleetCluster, log: DemoLogger, ...args: readonly string[]): Promise<void> {
+  log(`$ kubectl ${args.join(' ')}`)
+  for (const line of (await cluster.kubectl(args)).trimEnd().split('\n')) log(`  ${line}`)
+}
+
+/** Waits until a cluster reports another member's health as Unknown, because its probes get no response. */
+async function waitForUnknownHealth({ server, name }: FleetCluster, member: string): Promise<void> {
+  const isUnknown = (object: unknown) =>
+    getNestedList(object, 'status', 'members').some(
+      (one) => getNestedField(one, 'cluster') === member && getNestedField(one, 'health') === 'Unknown',
+    )
+  await waitForObject(server.client, DEMO_APP, isUnknown, `cluster ${name} does not see ${member}`)
+}
+
+function getFirstTwoClusters({ clusters }: FleetFixture): readonly [a: FleetCluster, b: FleetCluster] {
+  const [a, b] = clusters
+  if (!a || !b) throw new Error('there are three clusters')
+  return [a, b]
+}

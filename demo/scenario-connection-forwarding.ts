@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connection forwarding steps of the demo: a download continues after its address moves to another node. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { BASICS_EXAMPLE_DIR, type DemoFixture, findNodeByMac } from '../test/framework/netns/demo-fixture.ts'
+import { applyManifestFile } from '../test/framework/netns/manifest-directory.ts'
+import { createExpectationError } from '../test/framework/netns/poll.ts'
+import { waitForArpReply, waitForGratuitousArp } from '../test/framework/netns/wait-for-service.ts'
+import type { DemoLogger } from './run-steps.ts'
+
+/**
+ * Exceeds what a server sends without an acknowledgement, so receiving this much proves that the connection is alive.
+ */
+const PROGRESS_BYTES = 400_000
+
+/** Starts or continues the download `name` from the address, and returns its formatted size so far. */
+export async function continueDownload({ client }: DemoFixture, address: string, name: string): Promise<string> {
+  const response = await client.download(`http://${address}/download/${name}`, PROGRESS_BYTES)
+  if (response.ok) return `${(Number(response.body) / 1e6).toFixed(1)} MB`
+  throw createExpectationError(
+    `The download from ${address} broke: ${response.reason}. Look at the logs connections-node-*.log.`,
+  )
+}
+
+/** Drains the announcing node during a download, verifies that the download continues, and then undoes the drain. */
+export async function drainDuringDownload(fixture: DemoFixture, address: string, log: DemoLogger): Promise<string> {
+  const before = await waitForArpReply(fixture, address)
+  const owner = findNodeByMac(fixture, before)
+  log(`client: has ${await continueDownload(fixture, address, 'second')} of a second download, which began at ${owner}`)
+  const machines = join(BASICS_EXAMPLE_DIR, 'machines.yaml')
+  const drained = join(fixture.directory, 'machines.yaml')
+  writeFileSync(
+    drained,
+    readFileSync(machines, 'utf8').replace(`name: ${owner}\n`, '$&  annotations: { metallb.io/drain: demo }\n'),
+  )
+  applyManifestFile(drained, fixture.manifests)
+  log(`applied: the annotation metallb.io/drain on ${owner}`)
+  let mac = before
+  while (mac === before) mac = await waitForGratuitousArp(fixture, address, fixture.neighbors.mark())
+  const successor = findNodeByMac(fixture, mac)
+  log(
+    `client: sends to ${successor} now, and the download goes on: ${await continueDownload(fixture, address, 'second')}`,
+  )
+  applyManifestFile(machines, fixture.manifests)
+  return `${owner} is drained; ${successor} passes its packets on`
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warns about what running Services would lose through a change to a pool or an advertisement. The change is still
+ * admitted.
+ */
+
+import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
+import { getAnnotation } from '../model/annotations.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { matchesAnySelector } from '../model/label-selector.ts'
+import { loadConfig } from '../model/load-config.ts'
+import { formatList } from '../model/message-format.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+
+/** The configuration objects and running Services against which the impact of a change is evaluated. */
+export type RunningCluster = Readonly<{
+  objects: readonly KubeObject[]
+  namespace: string
+  services: Iterable<Service>
+}>
+
+/** A change to a configuration object: `old` is replaced by `updated`, or deleted if that is null. */
+export type ConfigObjectChange = Readonly<{ old: KubeObject; updated: KubeObject | null }>
+
+const ADVERTISEMENTS = new Set(['L2Advertisement', 'BGPAdvertisement'])
+
+/**
+ * Returns admission warnings that list the Services that would lose their address or their last advertisement through a
+ * change.
+ */
+export function buildImpactWarnings(
+  { old, updated }: ConfigObjectChange,
+  { objects, namespace, services }: RunningCluster,
+): string[] {
+  const { kind, metadata } = old
+  const isPool = kind === 'IPAddressPool'
+  if (metadata.namespace !== namespace || !(isPool || ADVERTISEMENTS.has(kind))) return []
+  const others = objects.filter((object) => getObjectKey(object) !== getObjectKey(old))
+  const before = loadConfig([...others, old], { namespace }).model
+  const after = loadConfig(updated ? [...others, updated] : others, { namespace }).model
+  const isDropped = (service: Service) => {
+    const requestsDeletedPool = updated === null && getAnnotation(service, 'address-pool') === metadata.name
+    return (
+      isPool &&
+      findServicePool(service, before) !== undefined &&
+      (requestsDeletedPool || findServicePool(service, after) === undefined)
+    )
+  }
+  const all = [...services]
+  const dropped = all.filter(isDropped)
+  const unadvertised = all.filter((one) => isAdvertised(one, before) && !isAdvertised(one, after) && !isDropped(one))
+  const successorPools = new Set(unadvertised.flatMap((service) => findServicePool(service, after)?.name ?? []))
+  const advertise = isPool
+    ? `name pool ${formatList([...successorPools])} in an advertisement`
+    : 'create another one for the pool'
+  const cause = `with ${updated ? 'this change of ' : ''}${kind} ${metadata.name}`
+  const addresses = dropped.length === 1 ? 'address' : 'addresses'
+  return [
+    ...formatWarning(dropped, `${addresses} ${cause}`, updated ? '; keep the addresses in use in a pool' : ''),
+    ...formatWarning(unadvertised, `last advertisement ${cause}`, `; ${advertise}`),
+  ]
+}
+
+function formatWarning(affected: readonly Service[], what: string, hint: string): string[] {
+  const keys = affected.map(({ key }) => key).toSorted()
+  const subject = keys.length === 1 ? '1 Service loses its' : `${keys.length} Services lose their`
+  return keys.length === 0 ? [] : [`${subject} ${what}: ${formatList(keys)}${hint}`]
+}
+
+function findServicePool({ ingress }: Service, { poolIndex }: ConfigModel): Pool | undefined {
+  return ingress.length === 0 ? undefined : poolIndex.findAll(ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
+}
+
+function isAdvertised(service: Service, model: ConfigModel): boolean {
+  const pool = findServicePool(service, model)?.name ?? ''
+  return [...(model.l2ByPool.get(pool) ?? []), ...(model.bgpByPool.get(pool) ?? [])].some(
+    ({ nodes, serviceSelectors }) => nodes.size > 0 && matchesAnySelector(serviceSelectors, service.labels),
+  )
+}

@@ -1,0 +1,318 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { isDeepStrictEqual } from 'node:util'
+import { listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
+import type { AdmissionDecision, AdmissionDenial, AdmissionRequest } from '../kube/admission-review.ts'
+import { type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
+import { iterateListPages } from '../kube/list.ts'
+import {
+  type ApiResource,
+  BFD_PROFILES,
+  BGP_PEERS,
+  buildResourcePath,
+  COMMUNITIES,
+  NODES,
+  PODS,
+  SECRETS,
+} from '../kube/resource.ts'
+import { ObjectTrimmer } from '../kube/transform.ts'
+import type { ScheduleWork } from '../lib/fair-scheduler.ts'
+import { getObjectKey, getRefKey, type KubeObject, REPLACES_ANNOTATION } from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { formatProblem } from '../lib/problem.ts'
+import { validateStructure } from '../manifests/schema.ts'
+import { type LoadConfigOptions, loadConfig } from '../model/load-config.ts'
+import { formatList } from '../model/message-format.ts'
+import { parseReplacedNames } from '../model/replaces-annotation.ts'
+import type { BGPPeerSpec } from '../model/resources.generated.ts'
+import type { AdmissionRule } from './rules.ts'
+
+type AdmissionDeps = Readonly<{
+  /**
+   * The API client, or null for an unauthenticated caller, who must learn nothing about other objects, not even from
+   * response timing.
+   */
+  api: KubeApi | null
+  namespace: string
+  compute: ScheduleWork
+}>
+
+/**
+ * Maximum number of causes and of warnings in a response. Users read them, and the API server rejects long responses.
+ */
+const MAX_LISTED_PROBLEMS = 20
+
+const VALID: ObjectValidation = { errors: [], warnings: [], missing: [] }
+const DISABLE_MP_WARNING = "disable mp is deprecated and has no effect since it's the default behavior now"
+
+/**
+ * Validates an admission request according to the rule for its kind. Throws KubeError if the related objects cannot be
+ * listed.
+ */
+export async function reviewAdmissionRequest(
+  rule: AdmissionRule,
+  request: AdmissionRequest,
+  context: AdmissionDeps,
+): Promise<AdmissionDecision> {
+  const { operation, object, oldObject } = request
+  if (operation === 'DELETE')
+    return toAdmissionDecision(oldObject ? await validateDeletion(rule, oldObject, context) : VALID, [])
+  if (object === null || operation === 'CONNECT') return toAdmissionDecision(VALID, [])
+  if (await context.compute(() => isExemptUpdate(object, oldObject))) return toAdmissionDecision(VALID, [])
+  // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
+  if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return toAdmissionDecision(VALID, [])
+  return toAdmissionDecision(
+    await validateWithLiveObjects(rule, object, context),
+    disablesMp(object) ? [DISABLE_MP_WARNING] : [],
+  )
+}
+
+/**
+ * Returns whether an update is admitted even if the object is invalid: it changes only labels or finalizers, or the
+ * object is being deleted.
+ */
+function isExemptUpdate({ metadata, spec }: KubeObject, oldObject: KubeObject | null): boolean {
+  if (oldObject === null) return false
+  const isReplacing = metadata.annotations[REPLACES_ANNOTATION] !== oldObject.metadata.annotations[REPLACES_ANNOTATION]
+  return 'deletionTimestamp' in metadata || (!isReplacing && isDeepStrictEqual(spec, oldObject.spec))
+}
+
+/**
+ * Validates an object against the related objects in the API server. Nodes are numerous and large, so validation first
+ * assumes that any two objects share all nodes, and lists Nodes only if that leads to a denial.
+ */
+async function validateWithLiveObjects(
+  rule: AdmissionRule,
+  object: KubeObject,
+  { api, namespace, compute }: AdmissionDeps,
+): Promise<ObjectValidation> {
+  if (api === null)
+    return { ...VALID, errors: (await compute(() => validateCandidate(object, [], { namespace }))).errors }
+  const reader = createLiveReader(api)
+  const lists = await Promise.all(
+    [rule.resource, ...(rule.related ?? [])].map((each) => listUncached(reader, each, namespace)),
+  )
+  const existing = lists.flat()
+  const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
+  const metallbNodes = isPaired ? listUpstreamSpeakerNodes(await listUncached(reader, PODS, namespace)) : []
+  const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
+  const result = await compute(() => validateCandidate(object, existing, scope))
+  if (result.missing.length > 0 && result.errors.length === 0) {
+    const missing = await checkReferences(result.missing, reader, { object, existing, scope, compute })
+    return { ...result, missing }
+  }
+  if (!result.errors.some(({ code }) => rule.perNodeCodes?.includes(code))) return result
+  const nodes = await listUncached(reader, NODES, '')
+  return await compute(() => validateCandidate(object, [...existing, ...nodes], scope))
+}
+
+/**
+ * Returns whether the object replaces or is replaced by another one. Only then must all speakers support the annotation
+ * metallb.io/replaces.
+ */
+function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[]): boolean {
+  const { kind, metadata } = object
+  const names = parseReplacedNames(object)
+  return existing.some((other) => {
+    return (
+      other.kind === kind && (names.includes(other.metadata.name) || parseReplacedNames(other).includes(metadata.name))
+    )
+  })
+}
+
+/** The resources that an object may reference before they exist, keyed by problem code. */
+const REFERENCED_RESOURCES: ReadonlyMap<string, ApiResource> = new Map([
+  ['unknownBfdProfile', BFD_PROFILES],
+  ['unknownSecret', SECRETS],
+  ['unknownCommunity', COMMUNITIES],
+])
+
+type ValidationInput = Readonly<{
+  object: KubeObject
+  existing: readonly KubeObject[]
+  scope: LoadConfigOptions
+  compute: ScheduleWork
+}>
+
+/**
+ * Lists the kinds that the object references and returns the problems with its references. Returns none if listing
+ * fails, because a warning is no reason to deny the object.
+ */
+async function checkReferences(
+  unknown: readonly Problem[],
+  reader: LiveReader,
+  { object, existing, scope, compute }: ValidationInput,
+): Promise<readonly Problem[]> {
+  const kinds = new Set(unknown.flatMap(({ code }) => REFERENCED_RESOURCES.get(code) ?? []))
+  try {
+    const referenced = await Promise.all(Array.from(kinds, (kind) => listUncached(reader, kind, scope.namespace)))
+    const { errors, missing } = await compute(() =>
+      validateCandidate(object, [...existing, ...referenced.flat()], scope),
+    )
+    return [...errors, ...missing]
+  } catch (error) {
+    if (error instanceof KubeError) return []
+    throw error
+  }
+}
+
+/**
+ * Denies the deletion of a BFDProfile that a BGPPeer uses, because its sessions would lose BFD. Pools, advertisements
+ * and peers may be deleted while in use.
+ */
+async function validateDeletion(
+  rule: AdmissionRule,
+  object: KubeObject,
+  { api, namespace }: AdmissionDeps,
+): Promise<ObjectValidation> {
+  const { kind, metadata } = object
+  if (api === null || rule.resource.kind !== 'BFDProfile' || metadata.namespace !== namespace) return VALID
+  const peers = await listUncached(createLiveReader(api), BGP_PEERS, namespace)
+  const users = peers.filter(({ spec }) => ((spec ?? {}) as Partial<BGPPeerSpec>).bfdProfile === metadata.name)
+  if (users.length === 0) return VALID
+  const names = formatList(users.map((peer) => peer.metadata.name).toSorted())
+  const message = `it cannot be deleted while BGPPeer ${names} uses it (spec.bfdProfile); change that first`
+  const ref = { kind, namespace: metadata.namespace, name: metadata.name }
+  const common = { severity: 'error', object: ref, transient: false } as const
+  return { ...VALID, errors: [{ ...common, field: 'metadata.name', code: 'bfdProfileInUse', message }] }
+}
+
+function disablesMp({ kind, spec }: KubeObject): boolean {
+  return kind === 'BGPPeer' && ((spec ?? {}) as Partial<BGPPeerSpec>).disableMP === true
+}
+
+function toAdmissionDecision(
+  { errors, warnings, missing }: ObjectValidation,
+  extraWarnings: readonly string[],
+): AdmissionDecision {
+  const referenceWarnings = missing.map(
+    (problem) => `${formatAdmissionProblem(problem)}; until then BGP stays as it was on the nodes it is for`,
+  )
+  return {
+    denial: buildDenial(errors),
+    warnings: [...extraWarnings, ...referenceWarnings, ...warnings.map(formatAdmissionProblem)].slice(
+      0,
+      MAX_LISTED_PROBLEMS,
+    ),
+  }
+}
+
+/**
+ * Builds an admission denial, or returns null if there are no problems. The message describes the first problem and
+ * counts the rest; `causes` lists them.
+ */
+export function buildDenial(problems: readonly Problem[]): AdmissionDenial | null {
+  const [first, ...others] = problems
+  if (!first) return null
+  const codes = [...new Set(others.map(({ code }) => code))].join(', ')
+  const rest = others.length === 0 ? '' : `; ${others.length} more of the kind ${codes}`
+  const causes = problems
+    .slice(0, MAX_LISTED_PROBLEMS)
+    .map(({ code, field, message }) => ({ reason: code, field, message }))
+  return { message: formatAdmissionProblem(first) + rest, causes }
+}
+
+/** Formats a problem, with its code, as kubectl shows it in a denial or warning. */
+export function formatAdmissionProblem(problem: Problem): string {
+  return `${formatProblem(problem)} (${problem.code})`
+}
+
+/** Page size for lists. It keeps responses small, even for Nodes with hundreds of images each. */
+const LIST_PAGE_SIZE = 100
+/** Timeout for one API request. */
+const REQUEST_TIMEOUT_MS = 4_000
+/**
+ * Timeout for all API requests of one admission review. The API server waits 10 s, and a timely error is better than no
+ * response.
+ */
+const REVIEW_TIMEOUT_MS = 8_000
+
+/** An API client with the deadline of one admission review, on the monotonic clock. */
+type LiveReader = Readonly<{ api: KubeApi; deadlineMs: number }>
+
+/** Creates a reader whose deadline for one admission review starts now. */
+export function createLiveReader(api: KubeApi): LiveReader {
+  return { api, deadlineMs: performance.now() + REVIEW_TIMEOUT_MS }
+}
+
+/**
+ * Lists all objects of a resource directly from the API server; `namespace` '' selects all namespaces. An informer
+ * cache would be cheaper but can lag, and an object must be compared with one that was applied just before it. Throws
+ * KubeError.
+ */
+export async function listUncached(
+  { api, deadlineMs }: LiveReader,
+  resource: ApiResource,
+  namespace: string,
+): Promise<KubeObject[]> {
+  const trimmer = new ObjectTrimmer(resource)
+  const path = buildResourcePath(resource, namespace === '' ? {} : { namespace })
+  // Skip Helm releases, which are Secrets of about 100 kB each.
+  const selector = resource === SECRETS ? { fieldSelector: 'type!=helm.sh/release.v1' } : {}
+  const request = (): KubeRequest => {
+    const timeoutMs = Math.max(1, Math.min(REQUEST_TIMEOUT_MS, deadlineMs - performance.now()))
+    return { method: 'GET', path, query: { limit: String(LIST_PAGE_SIZE), ...selector }, timeoutMs }
+  }
+  const objects: KubeObject[] = []
+  for await (const page of iterateListPages(api, request))
+    objects.push(...page.flatMap((item) => trimmer.trim(item) ?? []))
+  return objects
+}
+
+type ObjectValidation = Readonly<{
+  /** Errors for which the object is denied; it is admitted if there are none. */
+  errors: readonly Problem[]
+  /** Warnings about the validated object. */
+  warnings: readonly Problem[]
+  /** Problems about references to objects that are not among the existing ones. */
+  missing: readonly Problem[]
+}>
+
+/**
+ * Validates an object together with the existing ones, using the same configuration model as the controller and the
+ * speakers.
+ *
+ * `existing` holds the objects of the namespace, including the candidate's previous version, if any. The candidate is
+ * denied for errors in itself and for errors that it causes in other objects, because the model reports a conflict on
+ * the object whose name sorts later, whichever is new. Pre-existing errors are ignored, so that an invalid
+ * configuration can be repaired one object at a time. References to missing objects are admitted, because those may be
+ * created later.
+ */
+export function validateCandidate(
+  candidate: KubeObject,
+  existing: readonly KubeObject[],
+  scope: LoadConfigOptions,
+): ObjectValidation {
+  const structure = validateStructure(candidate)
+  if (!structure.ok) return { errors: structure.problems.filter(isError), warnings: [], missing: [] }
+  const readable = existing.flatMap(normalizeStoredObject)
+  const key = getObjectKey(candidate)
+  const others = readable.filter((object) => getObjectKey(object) !== key)
+  const after = loadConfig([...others, structure.object], scope).problems
+  const isAboutCandidate = ({ object }: Problem) => getRefKey(object) === key
+  const errors = after.filter(isError)
+  const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
+  const before = new Set(previousProblems.map(formatProblemKey))
+  return {
+    errors: errors.filter((problem) => isAboutCandidate(problem) || !before.has(formatProblemKey(problem))),
+    warnings: after.filter((problem) => problem.severity === 'warning' && isAboutCandidate(problem)),
+    missing: after.filter((problem) => problem.severity === 'error' && problem.transient && isAboutCandidate(problem)),
+  }
+}
+
+/**
+ * Returns the object as the API server would store it today, or nothing if it is invalid. An older API server may have
+ * accepted invalid fields.
+ */
+function normalizeStoredObject(object: KubeObject): readonly KubeObject[] {
+  const structure = validateStructure(object)
+  return structure.ok ? [structure.object] : []
+}
+
+function isError({ severity, transient }: Problem): boolean {
+  return severity === 'error' && !transient
+}
+
+function formatProblemKey({ object, field, code, message }: Problem): string {
+  return `${getRefKey(object)} ${field} ${code} ${message}`
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the Adj-RIB-Out of one established BGP session (RFC 4271 §3.2): the advertised routes, and the prefixes
+ * that still need to be re-evaluated. A route is recorded as advertised as soon as its change is returned, because
+ * changes are either sent in order or the session ends.
+ */
+
+import type { AddressFamily } from './codec/message.ts'
+import { RefCountedInterner } from './interner.ts'
+import type { OriginatedPrefix } from './originated-routes.ts'
+import {
+  buildOutboundAttributes,
+  type EgressContext,
+  type OutboundAttributes,
+  type RouteSuppressionReason,
+} from './outbound-attributes.ts'
+import type { BgpPath } from './route.ts'
+
+/**
+ * Prefixes to evaluate in one round of UPDATEs: all of them, or only the `dirty` ones. Prefixes of `refreshed` families
+ * are sent even if unchanged.
+ */
+export type UpdateRound = Readonly<{
+  all: boolean
+  dirty: ReadonlySet<OriginatedPrefix>
+  refreshed: ReadonlySet<AddressFamily>
+}>
+
+export class AdjRibOut {
+  #egress: EgressContext
+  /** Cache of the outbound attributes for each path. An entry lasts as long as its path. */
+  #attributeCache = newCache()
+  readonly #sent = new Map<OriginatedPrefix, OutboundAttributes>()
+  readonly #interner = new RefCountedInterner<OutboundAttributes>()
+  #isAllDirty = true
+  #dirty = new Set<OriginatedPrefix>()
+  #refreshed = new Set<AddressFamily>()
+  readonly #pendingEndOfRib: Set<AddressFamily>
+
+  constructor(egress: EgressContext) {
+    this.#egress = egress
+    this.#pendingEndOfRib = new Set(egress.codecOptions.families)
+  }
+
+  get egress(): EgressContext {
+    return this.#egress
+  }
+
+  /** Replaces the egress context after a change of next hops or drain state, and marks all prefixes dirty. */
+  updateEgress(egress: EgressContext): void {
+    this.#egress = egress
+    this.#attributeCache = newCache()
+    this.#isAllDirty = true
+  }
+
+  /** Schedules all routes of a family to be advertised again after a ROUTE-REFRESH (RFC 2918 §4). */
+  refresh(family: AddressFamily): void {
+    if (!this.#egress.codecOptions.families.has(family)) return
+    this.#refreshed.add(family)
+    this.#isAllDirty = true
+  }
+
+  /** Marks a prefix for re-evaluation because its originated paths have changed. */
+  markDirty(entry: OriginatedPrefix): void {
+    this.#dirty.add(entry)
+  }
+
+  get isAllDirty(): boolean {
+    return this.#isAllDirty
+  }
+
+  get dirtyCount(): number {
+    return this.#dirty.size
+  }
+
+  get hasPendingEndOfRib(): boolean {
+    return this.#pendingEndOfRib.size > 0
+  }
+
+  /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
+  beginRound(): UpdateRound {
+    const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
+    this.#isAllDirty = false
+    this.#dirty = new Set()
+    this.#refreshed = new Set()
+    return round
+  }
+
+  /** Returns the families whose End-of-RIB marker is pending, and records it as sent. */
+  takeEndOfRib(): AddressFamily[] {
+    const pending = [...this.#pendingEndOfRib]
+    this.#pendingEndOfRib.clear()
+    return pending
+  }
+
+  /** Returns the attributes to advertise for a path, or the reason why it is suppressed. The result is cached. */
+  getOutboundAttributes(path: BgpPath, family: AddressFamily): OutboundAttributes | RouteSuppressionReason {
+    const cached = this.#attributeCache[family].get(path)
+    if (cached !== undefined) return cached
+    const outgoing = buildOutboundAttributes(path, family, this.#egress)
+    this.#attributeCache[family].set(path, outgoing)
+    return outgoing
+  }
+
+  /**
+   * Updates the Adj-RIB-Out entry for a prefix. Returns the attributes to announce, `withdraw`, or null if the peer is
+   * already up to date.
+   */
+  updatePrefix(
+    entry: OriginatedPrefix,
+    path: BgpPath | null,
+    refreshed: ReadonlySet<AddressFamily>,
+  ): OutboundAttributes | 'withdraw' | null {
+    const { family } = entry.prefix
+    const before = this.#sent.get(entry)
+    const desired = path && this.getOutboundAttributes(path, family)
+    const after = typeof desired === 'string' ? null : desired
+    if (before && before.key === after?.key) return refreshed.has(family) ? before : null
+    if (before) this.#interner.release(before)
+    if (after) {
+      const outgoing = this.#interner.intern(after)
+      this.#sent.set(entry, outgoing)
+      return outgoing
+    }
+    return this.#sent.delete(entry) ? 'withdraw' : null
+  }
+
+  get attributeSets(): number {
+    return this.#interner.size
+  }
+
+  /** Routes currently advertised to the peer, by prefix. */
+  get sent(): ReadonlyMap<OriginatedPrefix, OutboundAttributes> {
+    return this.#sent
+  }
+}
+
+function newCache(): Readonly<Record<AddressFamily, WeakMap<BgpPath, OutboundAttributes | RouteSuppressionReason>>> {
+  return { ipv4: new WeakMap(), ipv6: new WeakMap() }
+}

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements BGP capability fallback: decides which capabilities the local OPEN omits for a peer that rejects it. RFC
+ * 5492 §3 requires peers to ignore unknown capabilities, but some respond with a NOTIFICATION, and others close the
+ * connection just as a restarting peer does.
+ */
+import { parseUnsupportedCapabilities } from './codec/capabilities.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { BgpCapability, NotificationMessage } from './codec/message.ts'
+import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
+import { MAX_CONNECT_RETRY_MS } from './timers.ts'
+
+const CAPABILITY_NAMES = {
+  hostname: 'hostname',
+  extendedMessage: 'extended message',
+  gracefulRestart: 'graceful restart',
+  routeRefresh: 'route refresh',
+  extendedNextHop: 'extended next hop',
+  fourOctetAs: '4-octet AS',
+  ipv4: 'IPv4',
+  ipv6: 'IPv6',
+} as const
+/** Human-readable name of a capability in the local OPEN. */
+export type CapabilityName = (typeof CAPABILITY_NAMES)[keyof typeof CAPABILITY_NAMES]
+
+const NONESSENTIAL_CAPABILITIES: readonly CapabilityName[] = ['hostname', 'extended message', 'graceful restart']
+/** Capabilities omitted at each fallback step. */
+const FALLBACK_STEPS = [
+  [],
+  NONESSENTIAL_CAPABILITIES,
+  [...NONESSENTIAL_CAPABILITIES, 'route refresh', 'extended next hop'],
+  Object.values(CAPABILITY_NAMES),
+] as const
+const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
+
+/**
+ * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
+ */
+export const LAST_FALLBACK_DELAY_MS = 60_000
+/** Time for which a reduced OPEN that the peer accepted is reused for new sessions. */
+export const CAPABILITY_FALLBACK_TTL_MS = 86_400_000
+/** Maximum backoff before sending an OPEN that differs from the rejected one. */
+const MAX_CHANGED_OPEN_DELAY_MS = 2000
+/**
+ * Maximum number of consecutive unrelated failures within a series of OPEN rejections. More than that mean that the
+ * peer was unavailable, and end the series.
+ */
+const MAX_UNRELATED_FAILURES = 2
+
+/** A series of consecutive OPEN rejections by one peer. Times are monotonic, in milliseconds. */
+type RejectionSeries = Readonly<{
+  sinceMs: number
+  /** The session's count of failed attempts at the most recent rejection. */
+  attempts: number
+  /**
+   * True if closed connections appear unrelated to our OPEN. They then do not advance the fallback until
+   * LAST_FALLBACK_DELAY_MS has elapsed.
+   */
+  ignoresCloses: boolean
+  /** True if the most recent rejection changed the set of omitted capabilities. */
+  changedOpen: boolean
+}>
+
+/** Per-peer state that determines which capabilities the local OPEN omits after rejections. */
+export type CapabilityFallback = Readonly<{
+  /** Current index into FALLBACK_STEPS. */
+  step: number
+  /** Capabilities that the peer rejected explicitly in a NOTIFICATION. */
+  rejectedByPeer: readonly CapabilityName[]
+  /** Capabilities that the BGPPeer requests and the peer's OPEN advertises. Only the last fallback step omits them. */
+  advertisedByPeer: readonly CapabilityName[]
+  /**
+   * True if the peer has accepted an OPEN containing `advertisedByPeer`, so those are not the cause of its rejections.
+   */
+  isAdvertisedAccepted: boolean
+  /** Monotonic time at which this set of capabilities first led to a session, or null if it has not. */
+  firstSuccessMs: number | null
+  series: RejectionSeries | null
+}>
+
+/** Initial capability fallback state, in which the OPEN omits nothing. */
+export const NO_CAPABILITY_FALLBACK: CapabilityFallback = {
+  step: 0,
+  rejectedByPeer: [],
+  advertisedByPeer: [],
+  isAdvertisedAccepted: false,
+  firstSuccessMs: null,
+  series: null,
+}
+
+/** Returns the human-readable names of the given BGP capabilities, in order. */
+export function toCapabilityNames(capabilities: readonly BgpCapability[]): CapabilityName[] {
+  const names: Partial<Record<string, CapabilityName>> = CAPABILITY_NAMES
+  return capabilities.flatMap((one) => names[one.type === 'multiprotocol' ? one.family : one.type] ?? [])
+}
+
+/** Returns the identifiers that `BGPSessionState.status.omittedCapabilities` uses for these features. */
+export function toCapabilityIds(features: readonly CapabilityName[]): readonly string[] {
+  return Object.entries(CAPABILITY_NAMES).flatMap(([id, feature]) => (features.includes(feature) ? id : []))
+}
+
+/** Reports whether an OPEN that omits the capabilities with these identifiers is the last fallback, which has none at all. */
+export function omitsAllCapabilities(omittedIds: readonly unknown[]): boolean {
+  const omittedLast: readonly (keyof typeof CAPABILITY_NAMES)[] = ['ipv4', 'fourOctetAs']
+  return omittedLast.every((id) => omittedIds.includes(id))
+}
+
+/** Returns the local capabilities that the OPEN omits in the given fallback state. */
+export function selectOmittedCapabilities(
+  { step, rejectedByPeer, advertisedByPeer }: CapabilityFallback,
+  localCapabilities: readonly CapabilityName[],
+): CapabilityName[] {
+  // An OPEN without families implies IPv4 (RFC 4760 §8), which is useless for an IPv6-only session.
+  const hasIpv4 = localCapabilities.includes('IPv4')
+  const guessed: readonly CapabilityName[] = FALLBACK_STEPS[hasIpv4 ? step : Math.min(step, BASIC_STEP)] ?? []
+  const isGuessed = (one: CapabilityName) =>
+    guessed.includes(one) && (step === NO_CAPABILITIES_STEP || !advertisedByPeer.includes(one))
+  return localCapabilities.filter(
+    (one) => isGuessed(one) || (rejectedByPeer.includes(one) && (hasIpv4 || one !== 'IPv6')),
+  )
+}
+
+/**
+ * Returns whether a NOTIFICATION may have been caused by our capabilities: OPEN Message Error with subcode 0, 4 or 7.
+ */
+export function mayBeCapabilityRejection({ code, subcode }: NotificationMessage): boolean {
+  const { unspecific, parameter, capability } = OPEN_ERROR_SUBCODES
+  return (
+    code === NOTIFICATION_ERROR_CODES.open &&
+    (subcode === unspecific || subcode === parameter || subcode === capability)
+  )
+}
+
+export type RejectedOpen = Readonly<{
+  /** All capabilities of the local OPEN when nothing is omitted. */
+  localCapabilities: readonly CapabilityName[]
+  /** The peer's NOTIFICATION, or null if it closed the connection before sending its OPEN. */
+  response: NotificationMessage | null
+  /** Number of consecutive failed attempts, including this one. */
+  attempts: number
+  nowMs: number
+}>
+
+/** Returns the next capability fallback state after the peer rejected our OPEN. */
+export function advanceFallbackOnRejection(fallback: CapabilityFallback, attempt: RejectedOpen): CapabilityFallback {
+  const { localCapabilities, attempts, nowMs } = attempt
+  const unrelatedFailures = attempts - 1 - (fallback.series?.attempts ?? attempts)
+  const continuesSeries = unrelatedFailures >= 0 && unrelatedFailures <= MAX_UNRELATED_FAILURES
+  const series = (continuesSeries && fallback.series) || {
+    sinceMs: nowMs,
+    ignoresCloses: fallback.firstSuccessMs !== null,
+    attempts,
+    changedOpen: false,
+  }
+  const next = computeNextFallback(fallback, series, attempt)
+  const changedOpen =
+    selectOmittedCapabilities(next, localCapabilities).join() !==
+    selectOmittedCapabilities(fallback, localCapabilities).join()
+  return {
+    ...next,
+    firstSuccessMs: changedOpen ? null : fallback.firstSuccessMs,
+    series: { ...next.series, attempts, changedOpen },
+  }
+}
+
+function computeNextFallback(
+  fallback: CapabilityFallback,
+  series: RejectionSeries,
+  { localCapabilities, response, nowMs }: RejectedOpen,
+): CapabilityFallback & { series: RejectionSeries } {
+  const unchanged = { ...fallback, series }
+  const listed = response?.subcode === OPEN_ERROR_SUBCODES.capability ? parseRejectedCapabilities(response.data) : []
+  const without = { ...unchanged, rejectedByPeer: [...new Set([...fallback.rejectedByPeer, ...listed])] }
+  if (
+    selectOmittedCapabilities(without, localCapabilities).length >
+    selectOmittedCapabilities(fallback, localCapabilities).length
+  )
+    return without
+  const [isClosed, isLate] = [response === null, nowMs - series.sinceMs >= LAST_FALLBACK_DELAY_MS]
+  if (isClosed && series.ignoresCloses && !isLate) return unchanged
+  if (fallback.step < BASIC_STEP) return { ...unchanged, step: fallback.step + 1 }
+  // Omitting capabilities has not helped. If the peer only closes the connection, it may be restarting or not
+  // configured for this node yet, and should get the full OPEN afterwards.
+  if (fallback.step === BASIC_STEP && !isLate)
+    return isClosed ? { ...fallback, step: 0, series: { ...series, ignoresCloses: true } } : unchanged
+  if (fallback.step === BASIC_STEP && localCapabilities.includes('IPv4'))
+    return { ...unchanged, step: NO_CAPABILITIES_STEP }
+  return { ...fallback, step: 0, rejectedByPeer: [], series: { ...series, sinceMs: nowMs, ignoresCloses: true } }
+}
+
+function parseRejectedCapabilities(data: Uint8Array): CapabilityName[] {
+  const names: Partial<Record<string, CapabilityName>> = CAPABILITY_NAMES
+  return parseUnsupportedCapabilities(data).flatMap((name) => names[name] ?? [])
+}
+
+/**
+ * Returns a fallback state that restores capabilities which were omitted speculatively, although the BGPPeer requests
+ * them and the peer's OPEN advertises them. Returns null if there are none, or if restoring them has already failed.
+ */
+export function restorePeerCapabilities(
+  fallback: CapabilityFallback,
+  missed: readonly CapabilityName[],
+): CapabilityFallback | null {
+  const { rejectedByPeer, advertisedByPeer, isAdvertisedAccepted } = fallback
+  const restorable = missed.filter(
+    (one) => !rejectedByPeer.includes(one) && (isAdvertisedAccepted || !advertisedByPeer.includes(one)),
+  )
+  return restorable.length === 0
+    ? null
+    : {
+        ...NO_CAPABILITY_FALLBACK,
+        rejectedByPeer,
+        advertisedByPeer: [...new Set([...advertisedByPeer, ...restorable])],
+      }
+}
+
+/**
+ * Returns a fallback state that skips the wait before an OPEN without capabilities. Used when another speaker has
+ * already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
+ */
+export function skipLastFallbackDelay(fallback: CapabilityFallback): CapabilityFallback {
+  return { ...fallback, series: fallback.series && { ...fallback.series, sinceMs: Number.NEGATIVE_INFINITY } }
+}
+
+/** Returns the capability fallback state after its OPEN led to an established session. */
+export function recordFallbackSuccess(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
+  return {
+    ...fallback,
+    isAdvertisedAccepted: fallback.step < NO_CAPABILITIES_STEP,
+    firstSuccessMs: fallback.firstSuccessMs ?? nowMs,
+    series: null,
+  }
+}
+
+/**
+ * Returns the capability fallback state for a new connection, reset to the full OPEN if a reduced one has been in use
+ * for a day.
+ */
+export function expireCapabilityFallback(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
+  const isReduced = fallback.step > 0 || fallback.rejectedByPeer.length > 0
+  return isReduced && fallback.firstSuccessMs !== null && nowMs - fallback.firstSuccessMs >= CAPABILITY_FALLBACK_TTL_MS
+    ? NO_CAPABILITY_FALLBACK
+    : fallback
+}
+
+/**
+ * Returns the upper limit in milliseconds for the backoff after `attempts` failures. The limit is infinite unless the
+ * last attempt was an OPEN rejection.
+ */
+export function getMaxFallbackDelayMs({ series }: CapabilityFallback, attempts: number): number {
+  if (series?.attempts !== attempts) return Number.POSITIVE_INFINITY
+  return series.changedOpen ? MAX_CHANGED_OPEN_DELAY_MS : MAX_CONNECT_RETRY_MS
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Encodes BGP path attributes for one peer's negotiated codec options, in ascending order of type code (RFC 4271 §5).
+ */
+import type { Ip } from '../../net/ip.ts'
+import { ipToBytes } from '../../net/ip-bytes.ts'
+import { AS_TRANS, buildAs4Path, encodeAsPath } from './as-path.ts'
+import { ATTRIBUTE_FLAGS, ATTRIBUTE_TYPE_CODES, getAttributeFlags, type PathAttributeName } from './attribute-table.ts'
+import type { CodecOptions, PathAttributes } from './message.ts'
+
+const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
+/** Maximum size in bytes of an attribute value whose length fits in one byte, without the Extended Length flag. */
+export const MAX_SHORT_ATTRIBUTE_BYTES = 255
+
+type EncodedAttribute = Readonly<{ code: number; bytes: Uint8Array }>
+
+/**
+ * Encodes all path attributes except MP_REACH_NLRI and MP_UNREACH_NLRI. `nextHop` is the NEXT_HOP for prefixes in the
+ * IPv4 NLRI field, or null if there are none. Unset attributes are omitted, so the caller must set the mandatory ones.
+ */
+export function encodePathAttributes(
+  attributes: PathAttributes,
+  nextHop: Ip | null,
+  codecOptions: CodecOptions,
+): Uint8Array {
+  const known = encodeKnownValues(attributes, nextHop, codecOptions)
+  const pieces: EncodedAttribute[] = []
+  for (const [name, value] of known) {
+    if (value !== null)
+      pieces.push({
+        code: ATTRIBUTE_TYPE_CODES[name],
+        bytes: encodeAttribute(ATTRIBUTE_TYPE_CODES[name], getAttributeFlags(name), value),
+      })
+  }
+  for (const { flags, code, value } of attributes.unknown ?? [])
+    pieces.push({ code, bytes: encodeAttribute(code, flags, value) })
+  return Buffer.concat(pieces.toSorted((one, other) => one.code - other.code).map(({ bytes }) => bytes))
+}
+
+type Value = readonly [PathAttributeName, Uint8Array | null]
+
+function encodeKnownValues(
+  attributes: PathAttributes,
+  nextHop: Ip | null,
+  codecOptions: CodecOptions,
+): readonly Value[] {
+  const { origin, med, localPref, originatorId, communities, clusterList, largeCommunities } = attributes
+  return [
+    ['origin', origin === undefined ? null : Uint8Array.of(ORIGINS[origin])],
+    ...encodeAsPathValues(attributes.asPath, codecOptions),
+    ['nextHop', nextHop && ipToBytes(nextHop)],
+    ['med', med === undefined ? null : encodeUint32List([med])],
+    ['localPref', localPref === undefined ? null : encodeUint32List([localPref])],
+    ['atomicAggregate', attributes.atomicAggregate ? new Uint8Array(0) : null],
+    ...encodeAggregatorValues(attributes.aggregator, codecOptions),
+    ['communities', communities?.length ? encodeUint32List(communities) : null],
+    ['originatorId', originatorId === undefined ? null : encodeUint32List([originatorId])],
+    ['clusterList', clusterList?.length ? encodeUint32List(clusterList) : null],
+    [
+      'largeCommunities',
+      largeCommunities?.length ? encodeUint32List(largeCommunities.flatMap(splitLargeCommunity)) : null,
+    ],
+  ]
+}
+
+/**
+ * Encodes the AS path. A 2-octet AS speaker receives AS_TRANS in AS_PATH, plus AS4_PATH for the speakers behind it (RFC
+ * 6793 §4.2.2).
+ */
+function encodeAsPathValues(asPath: PathAttributes['asPath'], { fourOctetAs }: CodecOptions): readonly Value[] {
+  if (asPath === undefined) return []
+  if (fourOctetAs) return [['asPath', encodeAsPath(asPath, 4)]]
+  const as4Path = buildAs4Path(asPath)
+  return [
+    ['asPath', encodeAsPath(asPath, 2)],
+    ['as4Path', as4Path && encodeAsPath(as4Path, 4)],
+  ]
+}
+
+function encodeAggregatorValues(
+  aggregator: PathAttributes['aggregator'],
+  { fourOctetAs }: CodecOptions,
+): readonly Value[] {
+  if (aggregator === undefined) return []
+  const { asn, address } = aggregator
+  const long = encodeUint32List([asn, address])
+  if (fourOctetAs) return [['aggregator', long]]
+  const twoOctetAsn = asn > 0xffff ? AS_TRANS : asn
+  return [
+    ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...long.subarray(4))],
+    ['as4Aggregator', asn > 0xffff ? long : null],
+  ]
+}
+
+function splitLargeCommunity(community: string): number[] {
+  return community.split(':').map(Number)
+}
+
+function encodeUint32List(words: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(4 * words.length)
+  const view = new DataView(bytes.buffer)
+  for (const [index, word] of words.entries()) view.setUint32(4 * index, word)
+  return bytes
+}
+
+/** Encodes a path attribute with its header. Uses the extended length only if one byte is not enough. */
+function encodeAttribute(code: number, flags: number, value: Uint8Array): Uint8Array {
+  return Buffer.concat([encodeAttributeHeader(code, flags, value.length), value])
+}
+
+/** Encodes the flags, type code and length of a path attribute whose value has `length` bytes. */
+export function encodeAttributeHeader(code: number, flags: number, length: number): Uint8Array {
+  const kind = flags & ~ATTRIBUTE_FLAGS.extendedLength
+  if (length <= MAX_SHORT_ATTRIBUTE_BYTES) return Uint8Array.of(kind, code, length)
+  return Uint8Array.of(kind | ATTRIBUTE_FLAGS.extendedLength, code, length >> 8, length & 0xff)
+}

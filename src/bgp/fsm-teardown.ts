@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements teardown in the BGP state machine: closing a session, or one connection of a session that is still being
+ * opened.
+ */
+
+import { advanceFallbackOnRejection, getMaxFallbackDelayMs, mayBeCapabilityRejection } from './capability-fallback.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { NotificationMessage } from './codec/message.ts'
+import { CEASE } from './codec/notification.ts'
+import { formatNotification } from './codec/notification-names.ts'
+import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
+import {
+  BGP_MESSAGE_NAMES,
+  buildAddressLostNotification,
+  buildBfdDownNotification,
+  buildFsmErrorNotification,
+  buildStopNotification,
+  HOLD_TIMER_EXPIRED_CODE,
+  isHardReset,
+} from './fsm-notification.ts'
+import {
+  armConnectRetry,
+  armTimer,
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmSession,
+  type BgpFsmStep,
+  type BgpStopReason,
+  buildNotification,
+  closeConnection,
+  disarmTimers,
+  sendMessage,
+  startConnecting,
+} from './fsm-state.ts'
+import { listLocalFeatures } from './negotiate.ts'
+import {
+  BFD_RECOVERY_TIMEOUT_MS,
+  BGP_TIMER_NAMES,
+  computeConnectRetryMs,
+  computeIdleHoldMs,
+  OPEN_TIMEOUT_MS,
+} from './timers.ts'
+
+/** Timers that stop when the connections close. The `stale` timer keeps running. */
+const CONNECTION_TIMERS = BGP_TIMER_NAMES.filter((timer) => timer !== 'stale')
+
+/** Describes why and how a BGP session is closed. */
+export type CloseReason = Readonly<{
+  why: string
+  /** NOTIFICATION to send before closing, or null to send none. */
+  notification: NotificationMessage | null
+  /** If true, unsent data is discarded. */
+  abort?: boolean
+  /** If true, the peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
+  keepsRoutes?: boolean
+  /** If true, the session is not expected to be re-established. */
+  isFinal?: boolean
+}>
+
+/**
+ * Closes all connections and moves the BGP session to Idle. The idle hold time backs off with each consecutive failure.
+ */
+export function transitionToIdle(session: BgpFsmSession, closeReason: CloseReason): BgpFsmStep {
+  const wasUp = session.state === 'Established'
+  const attempts = wasUp ? 0 : session.attempts + 1
+  const flaps = wasUp ? session.flaps + 1 : session.flaps
+  const [ended, actions] = closeAllConnections(session, closeReason)
+  const backoffMs = Math.min(computeIdleHoldMs(attempts + flaps), getMaxFallbackDelayMs(session.fallback, attempts))
+  return [{ ...ended, attempts, flaps }, [...actions, armTimer('idleHold', backoffMs)]]
+}
+
+/** Closes the BGP session and keeps it in Idle until it is started again. */
+export function onStop(session: BgpFsmSession, reason: BgpStopReason): BgpFsmStep {
+  const outgoing = session.primary === null ? null : buildStopNotification(session, reason)
+  const why = reason.text === '' ? STOP_MESSAGES[reason.kind] : `${STOP_MESSAGES[reason.kind]}: ${reason.text}`
+  const [ended, actions] = closeAllConnections(session, { why, notification: outgoing, isFinal: true })
+  return [{ ...ended, enabled: false, attempts: 0, flaps: 0 }, actions]
+}
+
+const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
+  drain: 'drained by us',
+  removed: 'the peer was removed from our configuration',
+  reconfigured: 'our configuration of the peer has changed',
+  handover: 'this speaker restarts',
+}
+
+/**
+ * Handles a BFD down event by closing the BGP session, if it has a connection (RFC 9384). During a graceful restart of
+ * the peer, the restart itself may have taken BFD down, so the restart continues (RFC 5882 §4.3). It is aborted if BFD
+ * is control plane independent or has been Up again since the restart began.
+ */
+export function onPeerDown(
+  session: BgpFsmSession,
+  { why, independent }: Readonly<{ why: string; independent: boolean }>,
+): BgpFsmStep {
+  if (session.stale.length === 0) return closeOnBfdDown(session, why)
+  const hasBfdRecovered = session.state === 'Established' && session.bfd === 'back'
+  if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, why)
+  const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, why)
+  return [lost, [disarmTimers('stale'), ...actions]]
+}
+
+/**
+ * Closes the BGP session because this node lost the connection's local address. The next connection attempt uses
+ * whichever address the node has by then.
+ */
+export function onAddressLost(session: BgpFsmSession, address: string): BgpFsmStep {
+  return transitionToIdle(session, {
+    why: `this node no longer has the address ${address}`,
+    notification: buildAddressLostNotification(session),
+  })
+}
+
+function closeOnBfdDown(session: BgpFsmSession, why: string): BgpFsmStep {
+  return session.primary === null
+    ? [session, []]
+    : transitionToIdle(session, { why, notification: buildBfdDownNotification(session) })
+}
+
+/**
+ * Handles BFD going down during the peer's graceful restart, which must not abort the restart (RFC 5882 §4.3.2). Once
+ * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
+ * it, as usual.
+ */
+function onBfdDownDuringRestart(session: BgpFsmSession, why: string): BgpFsmStep {
+  if (session.state !== 'Established' || session.bfd !== 'unheard') return [session, []]
+  return [{ ...session, bfd: { silent: why } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
+}
+
+/**
+ * Ends the peer's graceful restart after its End-of-RIB or when the stale timer expires. Closes the session if BFD is
+ * still down.
+ */
+export function finishPeerRestart(session: BgpFsmSession): BgpFsmStep {
+  const finished: BgpFsmSession = { ...session, stale: [], bfd: 'unheard' }
+  return typeof session.bfd === 'object' ? closeOnBfdDown(finished, session.bfd.silent) : [finished, []]
+}
+
+function closeAllConnections(
+  session: BgpFsmSession,
+  { why, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
+): BgpFsmStep {
+  const { primary: connection, colliding, dialling } = session
+  const wasUp = session.state === 'Established'
+  const stale = isFinal ? [] : wasUp ? (keepsRoutes ? getRestartFamilies(session) : []) : session.stale
+  const isNewlyStale = wasUp && stale.length > 0
+  const actions: BgpFsmAction[] = [
+    ...(connection === null || outgoing === null ? [] : [sendMessage(connection, outgoing)]),
+    ...(connection === null ? [] : [closeConnection(connection.id, abort)]),
+    ...(colliding === null ? [] : [closeConnection(colliding.id)]),
+    ...(dialling === null ? [] : [closeConnection(dialling)]),
+    disarmTimers(...CONNECTION_TIMERS),
+    ...(isNewlyStale ? [armTimer('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))] : []),
+    ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
+    ...(wasUp ? [{ type: 'down', why } as const] : isFinal ? [] : [{ type: 'failed', why } as const]),
+  ]
+  const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
+  // Reset the BFD state, because BFD has reported nothing about the next restart yet.
+  const bfd = wasUp ? 'unheard' : session.bfd
+  return [{ ...session, ...cleared, state: 'Idle', stale, bfd }, actions]
+}
+
+/**
+ * Returns the address families for which the peer supports graceful restart, whose routes become stale (RFC 4724 §4.2).
+ */
+function getRestartFamilies({ negotiated }: BgpFsmSession): BgpFsmSession['stale'] {
+  const restart = negotiated?.peerRestart
+  return restart && restart.restartSeconds > 0 ? restart.families.map(({ family }) => family) : []
+}
+
+/** Handles a BGP connection that closed without a NOTIFICATION. */
+export function onClosed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
+  const { primary: connection, colliding, state } = session
+  if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('rivalHold')]]
+  if (id !== connection?.id) return [session, []]
+  // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
+  // our OPEN (RFC 4271 §6.8).
+  if (state === 'OpenSent' && colliding === null)
+    return onPrimaryConnectionLost(recordOpenRejection(session, null), why)
+  if (state !== 'Established') return onPrimaryConnectionLost(session, why)
+  return colliding === null
+    ? transitionToIdle(session, { why, notification: null, keepsRoutes: true })
+    : replaceConnection(session, colliding, why)
+}
+
+/**
+ * Replaces the established connection with a new one from a peer that has restarted (RFC 4724 §4.2). Nothing is sent on
+ * the old connection.
+ */
+export function replaceConnection(session: BgpFsmSession, replacement: BgpConnectionRef, why: string): BgpFsmStep {
+  const [idle, actions] = transitionToIdle(
+    { ...session, colliding: null },
+    { why, notification: null, keepsRoutes: true },
+  )
+  const next: BgpFsmSession = { ...idle, state: 'OpenSent', primary: replacement }
+  return [next, [...actions, disarmTimers('idleHold'), armTimer('hold', OPEN_TIMEOUT_MS)]]
+}
+
+/**
+ * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
+ * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
+ * which may end at any moment.
+ */
+export function onPrimaryConnectionLost(session: BgpFsmSession, why: string, hasOtherSession = false): BgpFsmStep {
+  const { primary: connection, colliding, state } = session
+  const teardown = [
+    ...(connection === null ? [] : [closeConnection(connection.id)]),
+    disarmTimers('hold', 'keepalive', 'rivalHold'),
+  ]
+  const failed = { type: 'failed', why } as const
+  const disconnected: BgpFsmSession = { ...session, negotiated: null, primary: null, colliding: null }
+  if (colliding !== null) {
+    return [
+      { ...disconnected, state: 'OpenSent', primary: colliding },
+      [...teardown, armTimer('hold', OPEN_TIMEOUT_MS)],
+    ]
+  }
+  if (session.dialling !== null)
+    return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, armConnectRetry(session)]]
+  // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
+  if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { why, notification: null })
+  const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
+  return [waiting, [...teardown, failed, ...actions]]
+}
+
+/** Moves the BGP session to Active, where it waits for the connect retry timer or an inbound connection. */
+export function transitionToActive(session: BgpFsmSession): BgpFsmStep {
+  const { attempts, fallback } = session
+  const { passive, connectMs } = session.config
+  if (passive) return startConnecting(session)
+  const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts, null), getMaxFallbackDelayMs(fallback, attempts))
+  return [{ ...session, state: 'Active', dialling: null }, [armTimer('connectRetry', waitMs)]]
+}
+
+/** Closes the colliding connection, optionally after sending a NOTIFICATION. The primary connection is unaffected. */
+export function closeCollidingConnection(session: BgpFsmSession, outgoing: NotificationMessage | null): BgpFsmStep {
+  const { colliding } = session
+  if (colliding === null) return [session, []]
+  const sendActions = outgoing === null ? [] : [sendMessage(colliding, outgoing)]
+  return [{ ...session, colliding: null }, [...sendActions, closeConnection(colliding.id), disarmTimers('rivalHold')]]
+}
+
+/** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */
+export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
+  const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
+  if (session.state === 'OpenSent')
+    return transitionToIdle(session, { why: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
+  const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
+  if (holdMs === 0)
+    return transitionToIdle(session, { why: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
+  const why = `hold time expired: nothing was heard from the peer for ${holdMs / 1000} s`
+  return transitionToIdle(session, { why, notification: outgoing, keepsRoutes: notificationRestart })
+}
+
+/**
+ * Closes the BGP session with an FSM error because the received message is not allowed in the current state (RFC 6608).
+ */
+export function onUnexpected(
+  session: BgpFsmSession,
+  type: Parameters<typeof buildFsmErrorNotification>[1],
+): BgpFsmStep {
+  const why = `the peer sent ${BGP_MESSAGE_NAMES[type]} in state ${session.state}`
+  return transitionToIdle(session, { why, notification: buildFsmErrorNotification(session.state, type) })
+}
+
+/**
+ * Handles a NOTIFICATION received on the primary connection. It is never answered with another NOTIFICATION (RFC 4271
+ * §6.4).
+ */
+export function onNotification(session: BgpFsmSession, message: NotificationMessage): BgpFsmStep {
+  const { code, subcode } = message
+  const isBadPeerAs = code === NOTIFICATION_ERROR_CODES.open && subcode === OPEN_ERROR_SUBCODES.peerAs
+  const localAsHint = isBadPeerAs
+    ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
+    : ''
+  const why = `the peer says: ${formatNotification(message)}${localAsHint}`
+  const isOpening = session.state !== 'Established'
+  if (isOpening && code === CEASE.code && subcode === CEASE.collision)
+    return onPrimaryConnectionLost(session, why, true)
+  // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
+  // connect.
+  if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
+    return onPrimaryConnectionLost(session, why)
+  if (isOpening && mayBeCapabilityRejection(message))
+    return transitionToIdle(recordOpenRejection(session, message), { why, notification: null })
+  const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
+  return transitionToIdle(session, { why, notification: null, keepsRoutes })
+}
+
+/**
+ * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
+ * null.
+ */
+function recordOpenRejection(session: BgpFsmSession, response: NotificationMessage | null): BgpFsmSession {
+  const { config, fallback, attempts, nowMs } = session
+  const attempt = { localCapabilities: listLocalFeatures(config), response, attempts: attempts + 1, nowMs }
+  return { ...session, fallback: advanceFallbackOnRejection(fallback, attempt) }
+}

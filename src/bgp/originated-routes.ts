@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Stores the BGP routes that Services originate, by prefix. Most Services advertise the same path to the same peers, so
+ * paths are interned and each prefix costs one small object.
+ */
+import type { Cidr } from '../net/prefix.ts'
+import { RefCountedInterner } from './interner.ts'
+import { areRoutesEqual, type BgpPath, type BgpRoute, formatPathKey, mergePaths } from './route.ts'
+
+/** A BGP route and the name of the peer to which it is advertised. */
+export type PeerRoute = Readonly<{ peer: string; route: BgpRoute }>
+
+/** A set of path attributes and the peers to which it is advertised. */
+type PathGroup = Readonly<{ key: string; peers: ReadonlySet<string>; path: BgpPath }>
+
+/**
+ * A locally originated prefix with its reference-counted paths. It is kept while a Service originates it or it is
+ * advertised to a peer.
+ */
+export type OriginatedPrefix = Readonly<{
+  key: string
+  prefix: Cidr
+  pathGroups: { readonly pathGroup: PathGroup; refCount: number }[]
+}>
+
+/** The path that one Service contributes to one prefix. */
+export type RouteContribution = Readonly<{ entry: OriginatedPrefix; pathGroup: PathGroup }>
+
+export class OriginatedRouteTable {
+  readonly #services = new Map<string, readonly RouteContribution[]>()
+  readonly #entries = new Map<string, OriginatedPrefix>()
+  readonly #pathGroups = new RefCountedInterner<PathGroup>()
+
+  /**
+   * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
+   * changed.
+   */
+  set(service: string, routes: readonly PeerRoute[]): readonly RouteContribution[] {
+    const before = this.#services.get(service) ?? []
+    const after = this.#buildContributions(routes)
+    for (const contribution of after) adjustRefCount(contribution, 1)
+    for (const contribution of before) {
+      adjustRefCount(contribution, -1)
+      this.#pathGroups.release(contribution.pathGroup)
+    }
+    if (after.length > 0) this.#services.set(service, after)
+    else this.#services.delete(service)
+    return areContributionsEqual(before, after) ? [] : [...before, ...after]
+  }
+
+  /** Returns all originated prefixes. The iterator may include prefixes that are added during iteration. */
+  entries(): Iterable<OriginatedPrefix> {
+    return this.#entries.values()
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** True if any Service originates a route. */
+  get hasRoutes(): boolean {
+    return this.#services.size > 0
+  }
+
+  /** Removes a prefix that no Service originates and that is not advertised to any peer. */
+  removePrefix(entry: OriginatedPrefix): void {
+    // A new entry may have replaced this one.
+    if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
+  }
+
+  #buildContributions(routes: readonly PeerRoute[]): readonly RouteContribution[] {
+    return groupEqualRoutes(routes).map(({ route, prefix, path, peers }) => {
+      const pathGroup = this.#pathGroups.internByKey(`${peers.join()}|${path}`, (key) =>
+        createPathGroup(key, peers, route),
+      )
+      return { entry: this.#getOrCreateEntry(prefix, route.prefix), pathGroup }
+    })
+  }
+
+  #getOrCreateEntry(key: string, prefix: Cidr): OriginatedPrefix {
+    const existing = this.#entries.get(key)
+    if (existing) return existing
+    const entry: OriginatedPrefix = { key, prefix, pathGroups: [] }
+    this.#entries.set(key, entry)
+    return entry
+  }
+}
+
+/** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
+type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefix: string; path: string; peers: string[] }>
+
+/**
+ * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
+ * group after the previous match is tried first, which avoids building keys.
+ */
+function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
+  const groups: RouteGroup[] = []
+  const byKey = new Map<string, RouteGroup>()
+  let next = 0
+  for (const { peer, route } of routes) {
+    let group = groups[next]
+    if (group === undefined || !areRoutesEqual(group.route, route)) {
+      const [prefix, path] = [formatPrefixKey(route.prefix), formatPathKey(route)]
+      const key = `${prefix}|${path}`
+      group = byKey.get(key) ?? { index: groups.length, route, prefix, path, peers: [] }
+      if (group.index === groups.length) {
+        groups.push(group)
+        byKey.set(key, group)
+      }
+    }
+    group.peers.push(peer)
+    next = (group.index + 1) % groups.length
+  }
+  return groups
+}
+
+/** Returns the path to advertise to a peer for a prefix, merged from all Services, or null if there is none. */
+export function getMergedPath({ pathGroups }: OriginatedPrefix, peer: string): BgpPath | null {
+  const [first, second] = pathGroups
+  if (first && !second) return first.pathGroup.peers.has(peer) ? first.pathGroup.path : null
+  const paths = pathGroups.filter(({ pathGroup }) => pathGroup.peers.has(peer)).map(({ pathGroup }) => pathGroup.path)
+  if (paths.length < 2) return paths[0] ?? null
+  return mergePaths(paths)
+}
+
+function createPathGroup(key: string, peers: readonly string[], route: BgpRoute): PathGroup {
+  const { localPref, communities, largeCommunities, med, prepend } = route
+  return { key, peers: new Set(peers), path: { localPref, communities, largeCommunities, med, prepend } }
+}
+
+/**
+ * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
+ * distinct advertisement rather than per Service.
+ */
+function adjustRefCount({ entry: { pathGroups }, pathGroup }: RouteContribution, delta: 1 | -1): void {
+  const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)
+  const existing = pathGroups[at]
+  if (!existing) pathGroups.push({ pathGroup, refCount: 1 })
+  else {
+    existing.refCount += delta
+    if (existing.refCount === 0) pathGroups.splice(at, 1)
+  }
+}
+
+function areContributionsEqual(a: readonly RouteContribution[], b: readonly RouteContribution[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every(({ entry, pathGroup }, at) => entry === b[at]?.entry && pathGroup === b[at]?.pathGroup)
+  )
+}
+
+function formatPrefixKey({ family, first, prefixBits }: Cidr): string {
+  return `${family === 'ipv4' ? 4 : 6}/${first.toString(16)}/${prefixBits}`
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseIp } from '../net/ip.ts'
+import { type AddressFamily, INITIAL_CODEC_OPTIONS, type PathAttributes } from './codec/message.ts'
+import {
+  buildOutboundAttributes,
+  type EgressContext,
+  type OutboundAttributes,
+  type RouteSuppressionReason,
+} from './outbound-attributes.ts'
+import type { BgpPath } from './route.ts'
+
+const ip = (text: string) => parseIp(text) ?? assert.fail(text)
+const IPV4 = ip('192.0.2.1')
+const IPV6 = ip('2001:db8::1')
+const LINK = ip('fe80::1')
+
+const PATH: BgpPath = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
+const CODEC_OPTIONS: EgressContext['codecOptions'] = {
+  ...INITIAL_CODEC_OPTIONS,
+  fourOctetAs: true,
+  families: new Set<AddressFamily>(['ipv4', 'ipv6']),
+}
+const EBGP: EgressContext = {
+  asn: 64_500,
+  transport: 'ipv4',
+  localAddresses: { ipv4: IPV4, ipv6: IPV6, linkLocal: null },
+  codecOptions: CODEC_OPTIONS,
+  draining: false,
+}
+const IBGP: EgressContext = { ...EBGP, codecOptions: { ...CODEC_OPTIONS, internal: true } }
+const makeEbgpAttributes = (asns: readonly number[]) =>
+  ({ origin: 'igp', asPath: [{ type: 'sequence', asns }] }) as const
+const EBGP_DEFAULTS = makeEbgpAttributes([64_500])
+const IBGP_DEFAULTS = { origin: 'igp', asPath: [], localPref: 100 } as const
+const SHUTDOWN = 0xffff_0000
+
+const ATTRIBUTES: [string, EgressContext, Partial<BgpPath>, PathAttributes][] = [
+  ['sends the local AS as the AS_PATH on eBGP', EBGP, {}, EBGP_DEFAULTS],
+  [
+    'sends only localASN on eBGP if it is set',
+    { ...EBGP, asn: 4_200_000_000 },
+    {},
+    makeEbgpAttributes([4_200_000_000]),
+  ],
+  [
+    'puts prepends after the local AS on eBGP',
+    EBGP,
+    { prepend: [64_501, 64_501] },
+    makeEbgpAttributes([64_500, 64_501, 64_501]),
+  ],
+  ['omits LOCAL_PREF on eBGP', EBGP, { localPref: 200 }, EBGP_DEFAULTS],
+  ['sends MED on eBGP', EBGP, { med: 20 }, { ...EBGP_DEFAULTS, med: 20 }],
+  ['sends a MED of 0 on eBGP', EBGP, { med: 0 }, { ...EBGP_DEFAULTS, med: 0 }],
+  ['sends an empty AS_PATH and the default LOCAL_PREF on iBGP', IBGP, {}, IBGP_DEFAULTS],
+  ['omits prepends on iBGP', IBGP, { prepend: [64_501] }, IBGP_DEFAULTS],
+  ['sends the configured LOCAL_PREF on iBGP', IBGP, { localPref: 200 }, { ...IBGP_DEFAULTS, localPref: 200 }],
+  ['sends a LOCAL_PREF of 0 on iBGP', IBGP, { localPref: 0 }, { ...IBGP_DEFAULTS, localPref: 0 }],
+  ['sends MED on iBGP', IBGP, { med: 20 }, { ...IBGP_DEFAULTS, med: 20 }],
+  ['communities', EBGP, { communities: [1, 2] }, { ...EBGP_DEFAULTS, communities: [1, 2] }],
+  ['sends large communities', IBGP, { largeCommunities: ['1:2:3'] }, { ...IBGP_DEFAULTS, largeCommunities: ['1:2:3'] }],
+  [
+    'adds GRACEFUL_SHUTDOWN on eBGP while draining',
+    { ...EBGP, draining: true },
+    {},
+    { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
+  ],
+  [
+    'inserts GRACEFUL_SHUTDOWN in ascending community order',
+    { ...EBGP, draining: true },
+    { communities: [1, 0xffff_ff01] },
+    { ...EBGP_DEFAULTS, communities: [1, SHUTDOWN, 0xffff_ff01] },
+  ],
+  [
+    'does not duplicate GRACEFUL_SHUTDOWN',
+    { ...EBGP, draining: true },
+    { communities: [SHUTDOWN] },
+    { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
+  ],
+  [
+    'sets LOCAL_PREF to 0 on iBGP while draining',
+    { ...IBGP, draining: true },
+    { localPref: 200 },
+    { ...IBGP_DEFAULTS, localPref: 0, communities: [SHUTDOWN] },
+  ],
+]
+for (const [name, egress, path, attributes] of ATTRIBUTES) {
+  test(`outbound BGP attributes: ${name}`, () => {
+    assert.deepEqual(mustBuildAttributes({ ...PATH, ...path }, 'ipv4', egress).attributes, attributes)
+  })
+}
+
+function mustBuildAttributes(path: BgpPath, family: AddressFamily, egress: EgressContext): OutboundAttributes {
+  const outgoing = buildOutboundAttributes(path, family, egress)
+  return typeof outgoing === 'string' ? assert.fail(outgoing) : outgoing
+}
+
+const extended: EgressContext['codecOptions'] = { ...CODEC_OPTIONS, extendedNextHop: new Set<AddressFamily>(['ipv4']) }
+const overIpv6: EgressContext = { ...EBGP, transport: 'ipv6' }
+const NO_ADDRESSES: EgressContext['localAddresses'] = { ipv4: null, ipv6: null, linkLocal: null }
+const NEXT_HOPS: [string, AddressFamily, EgressContext, OutboundAttributes['nextHops'] | RouteSuppressionReason][] = [
+  ['IPv4', 'ipv4', EBGP, [IPV4]],
+  [
+    'an IPv4 route on an IPv4 session uses IPv4 despite extended next hop',
+    'ipv4',
+    { ...EBGP, codecOptions: extended },
+    [IPV4],
+  ],
+  ['an IPv4 route on an IPv6 session uses the local IPv4 address', 'ipv4', overIpv6, [IPV4]],
+  [
+    'an IPv4 route on an IPv6 session uses IPv6 with extended next hop',
+    'ipv4',
+    { ...overIpv6, codecOptions: extended },
+    [IPV6],
+  ],
+  [
+    'an IPv4 route on a link-local session uses the link-local address with extended next hop',
+    'ipv4',
+    { ...overIpv6, codecOptions: extended, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
+    [LINK],
+  ],
+  [
+    'an IPv4 route on an IPv6 session is suppressed without a local IPv4 address',
+    'ipv4',
+    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6 } },
+    'noNextHop',
+  ],
+  ['IPv6', 'ipv6', overIpv6, [IPV6]],
+  [
+    'an IPv6 route to an on-link peer has global and link-local next hops',
+    'ipv6',
+    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6, linkLocal: LINK } },
+    [IPV6, LINK],
+  ],
+  [
+    'an IPv6 route to an on-link peer uses only link-local without a global address',
+    'ipv6',
+    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
+    [LINK],
+  ],
+  ['an IPv6 route on an IPv4 session uses the local IPv6 address', 'ipv6', EBGP, [IPV6]],
+  [
+    'an IPv6 route on an IPv4 session is suppressed without a local IPv6 address',
+    'ipv6',
+    { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: IPV4 } },
+    'noNextHop',
+  ],
+  [
+    'a route is suppressed if its family was not negotiated',
+    'ipv6',
+    { ...EBGP, codecOptions: INITIAL_CODEC_OPTIONS },
+    'familyNotNegotiated',
+  ],
+]
+for (const [name, family, egress, expected] of NEXT_HOPS) {
+  test(`BGP next hop selection: ${name}`, () => {
+    const outgoing = buildOutboundAttributes(PATH, family, egress)
+    assert.deepEqual(typeof outgoing === 'string' ? outgoing : outgoing.nextHops, expected)
+  })
+}
+
+/** Enough large communities, at 12 octets each, to overflow a 4,096-octet message. */
+const TOO_MANY = Array.from({ length: 342 }, (_, at) => `1:1:${at}`)
+
+test('buildOutboundAttributes suppresses attributes that exceed the message size unless extended messages are negotiated', () => {
+  const path = { ...PATH, largeCommunities: TOO_MANY }
+  assert.equal(buildOutboundAttributes(path, 'ipv4', EBGP), 'attributesTooLong')
+  const longer = { ...EBGP, codecOptions: { ...CODEC_OPTIONS, maxBytes: 65_535 } }
+  assert.equal(mustBuildAttributes(path, 'ipv4', longer).attributes.largeCommunities?.length, 342)
+})
+
+const DIFFERENT: [string, Partial<BgpPath>][] = [
+  ['MED', { med: 1 }],
+  ['communities', { communities: [1] }],
+  ['other communities', { communities: [1, 2] }],
+  ['large communities', { largeCommunities: ['1:2:3'] }],
+  ['prepends', { prepend: [1] }],
+]
+test('outbound attribute keys differ exactly when the advertised attributes differ', () => {
+  const keys = DIFFERENT.map(([, path]) => mustBuildAttributes({ ...PATH, ...path }, 'ipv4', EBGP).key)
+  const sessions: EgressContext[] = [
+    EBGP,
+    IBGP,
+    { ...EBGP, asn: 1 },
+    { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: ip('192.0.2.2') } },
+  ]
+  keys.push(...sessions.map((egress) => mustBuildAttributes(PATH, 'ipv4', egress).key))
+  keys.push(
+    mustBuildAttributes(PATH, 'ipv6', EBGP).key,
+    mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended }).key,
+  )
+  const sameBits: EgressContext['localAddresses'] = { ...NO_ADDRESSES, ipv6: ip('::c000:201') } // Numerically equal to 192.0.2.1.
+  keys.push(mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended, localAddresses: sameBits }).key)
+  assert.equal(new Set(keys).size, keys.length)
+  assert.equal(
+    mustBuildAttributes({ ...PATH, localPref: 7 }, 'ipv4', EBGP).key,
+    mustBuildAttributes(PATH, 'ipv4', EBGP).key,
+  )
+})

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the configuration, status and events of one BGP peer of this node. */
+import type { BgpDialOptions as PeerDial } from '../net/bgp-sockets.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import type { BgpSessionConfig } from './negotiate.ts'
+import type { NextHopAddresses } from './outbound-attributes.ts'
+import type { PeerRouteCounts } from './rib.ts'
+import type { BgpSessionStatus } from './session-status.ts'
+
+/** Reason why a BGP peer is not being dialed: an error code from docs/errors.md and a message. */
+export type BgpDialBlocker = Readonly<{
+  reason:
+    | 'notListening'
+    | 'sourceAddressMissing'
+    | 'noNeighbour'
+    | 'interfaceMissing'
+    | 'waitsForBfd'
+    | 'nodeLeaving'
+    | 'bgpSessionConflict'
+  message: string
+}>
+
+/** Dial blockers that persist until an administrator changes the node. The others may clear at any moment. */
+const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
+  'notListening',
+  'sourceAddressMissing',
+  'interfaceMissing',
+])
+
+/**
+ * Returns why this node cannot establish a session with the BGP peer until an administrator changes the node, or null
+ * if nothing of that kind blocks it.
+ */
+export function findSessionBlocker({ withheld, session }: Pick<BgpPeerStatus, 'withheld' | 'session'>): string | null {
+  return withheld && PERSISTENT_BLOCKERS.has(withheld.reason) && session.state !== 'Established'
+    ? withheld.message
+    : null
+}
+
+export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>
+
+/** Address and socket options for dialing a BGP peer, or the reason why it cannot be dialed. */
+export type BgpPeerTransport =
+  | Readonly<{ dial: BgpDialOptions; withheld: null }>
+  | Readonly<{ dial: null; withheld: BgpDialBlocker }>
+
+/** Desired configuration of one BGP peer: its name, session parameters and transport. */
+export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>
+
+/** Status of a BGP peer. `withheld` is null if the peer is being dialed or may connect to us. */
+export type BgpPeerStatus = Readonly<{
+  name: string
+  /** Socket address of the peer, or null if unknown. */
+  to: SocketAddress | null
+  withheld: BgpDialBlocker | null
+  session: BgpSessionStatus
+  routes: PeerRouteCounts
+  /** Number of prefixes in UPDATEs received since the session came up. Received routes are never used. */
+  received: Readonly<{ announced: number; withdrawn: number }>
+}>
+
+export type BgpPeerEvent =
+  /** The session is Established. `warning` is set if it lacks a capability that the configuration requests. */
+  | Readonly<{ type: 'up'; peer: string; local: SocketAddress | null; warning?: string }>
+  /** An Established session has ended. */
+  | Readonly<{ type: 'down'; peer: string; why: string }>
+  /** A connection attempt has failed before reaching Established, and will be retried. */
+  | Readonly<{ type: 'failed'; peer: string; why: string }>
+
+/** Returns the local next hop addresses for a BGP peer. `local` is the local end of the connection. */
+export type NextHopResolver = (peer: string, local: SocketAddress) => NextHopAddresses

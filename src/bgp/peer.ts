@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Manages one BGP peer of the speaker: its session, its advertised routes and its current configuration. */
+import { isDeepStrictEqual } from 'node:util'
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { BgpSockets, BgpStream } from '../net/bgp-sockets.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import type { CapabilityFallback } from './capability-fallback.ts'
+import type { UpdateMessage } from './codec/message.ts'
+import type { BgpStopReason } from './fsm.ts'
+import type { BgpSessionConfig, NegotiatedSession } from './negotiate.ts'
+import type { NextHopAddresses } from './outbound-attributes.ts'
+import type { BgpDialOptions, BgpPeerConfig, BgpPeerEvent, BgpPeerStatus, NextHopResolver } from './peer-config.ts'
+import type { Rib } from './rib.ts'
+import { BgpSession, type SendMessageFn } from './session.ts'
+import type { BgpMessageObserver } from './session-counters.ts'
+import { buildCapabilityWarning } from './session-status.ts'
+import { DIAL_TIMEOUT_MS } from './timers.ts'
+import { UpdateSender } from './update-sender.ts'
+
+/** Dependencies shared by all BGP peers of a speaker. */
+export type BgpPeerDeps = Readonly<{
+  sockets: BgpSockets
+  clock: Clock
+  random: () => number
+  rib: Rib
+  resolveNextHops: NextHopResolver
+  onEvent(event: BgpPeerEvent): void
+  /** Schedules sending because a session has pending UPDATEs. */
+  triggerSend(): void
+  isDraining(): boolean
+  /**
+   * Returns whether a session opened now with the given restart time may resume a session of the previous process
+   * (graceful restart).
+   */
+  isRestarting(restartSeconds: number): boolean
+  /** Resolves to whether the peer has a session with another speaker whose OPEN had no capabilities. Never rejects. */
+  acceptedOpenWithoutCapabilities?: ((peer: string) => Promise<boolean>) | undefined
+  /** Optional observer that is called with every message of every peer. */
+  onMessage?: (peer: string, ...message: Parameters<BgpMessageObserver>) => void
+}>
+
+const NO_ADDRESSES: NextHopAddresses = { ipv4: null, ipv6: null, linkLocal: null }
+const RECONFIGURED: BgpStopReason = { kind: 'reconfigured', text: '' }
+
+type EstablishedState = Readonly<{ updateSender: UpdateSender; local: SocketAddress | null }> & {
+  localAddresses: NextHopAddresses
+}
+
+/** Runs the BGP session with one peer, applies configuration changes to it and connects it to the RIB. */
+export class BgpPeerRunner {
+  /** Key of this peer in the RIB. It does not change when the peer is renamed. */
+  readonly key: string
+  readonly #deps: BgpPeerDeps
+  #peerConfig: BgpPeerConfig
+  /** Last known dial options. A session that uses them continues even if the peer can no longer be dialed. */
+  #dial: BgpDialOptions | null
+  #session: BgpSession
+  #established: EstablishedState | null = null
+  #wasUp = false
+  /** True if the last connection ended because this node lost its address, and no session has come up since. */
+  #needsAddress = false
+  #received = { announced: 0, withdrawn: 0 }
+  /** True once the previous session has closed. The peer must never see two sessions from this node. */
+  #isReady = false
+  /** Resolves when all previous sessions with the peer have closed. */
+  #previousSessionsClosed: Promise<unknown> | null = null
+  #isStopped = false
+  #hasQueriedSpeakers = false
+
+  constructor(
+    peerConfig: BgpPeerConfig,
+    deps: BgpPeerDeps,
+    { key, before }: Readonly<{ key: string; before: Promise<void> | null }>,
+  ) {
+    this.key = key
+    this.#deps = deps
+    this.#peerConfig = peerConfig
+    this.#dial = peerConfig.transport.dial
+    this.#session = this.#createSession()
+    this.#startAfter(before)
+  }
+
+  get name(): string {
+    return this.#peerConfig.name
+  }
+
+  rename(name: string): void {
+    this.#peerConfig = { ...this.#peerConfig, name }
+  }
+
+  get peerConfig(): BgpPeerConfig {
+    return this.#peerConfig
+  }
+
+  get isUp(): boolean {
+    return this.#established !== null
+  }
+
+  get updateSender(): UpdateSender | null {
+    return this.#established?.updateSender ?? null
+  }
+
+  /** Applies a new peer configuration. The BGP session is reset only if the change requires it. */
+  configure(peerConfig: BgpPeerConfig): void {
+    const before = this.#peerConfig
+    const { dial } = peerConfig.transport
+    this.#peerConfig = peerConfig
+    const hasDialChanged = dial !== null && this.#dial !== null && !isSameDial(this.#dial, dial)
+    const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
+    this.#dial = dial ?? this.#dial
+    if (hasDialChanged || needsNewSession(before.config, peerConfig.config)) return this.#replaceSession(isSameRouter)
+    const { keepaliveMs, connectMs, passive } = peerConfig.config
+    if (!isDeepStrictEqual(peerConfig.config, before.config))
+      this.#session.configure({ keepaliveMs, connectMs, passive })
+    this.#syncDialing()
+  }
+
+  accept(stream: BgpStream): void {
+    this.#session.accept(stream)
+  }
+
+  peerDown(why: string, independent: boolean): void {
+    this.#session.peerDown(why, independent)
+  }
+
+  probe(onUnanswered: () => void): void {
+    this.#session.probe(onUnanswered)
+  }
+
+  peerUp(): void {
+    this.#session.peerUp()
+  }
+
+  /**
+   * Handles a change of this node's addresses. Closes a connection that uses one of the `lost` addresses, and otherwise
+   * re-advertises the routes if the next hops have changed.
+   */
+  onAddressesChanged(lost: ReadonlySet<string>): void {
+    if (this.#session.onAddressesLost(lost)) this.#needsAddress = true
+    if (this.#needsAddress) this.#session.retry()
+    const established = this.#established
+    if (!established) return
+    const localAddresses = this.#resolveNextHops(established.local)
+    if (isDeepStrictEqual(localAddresses, established.localAddresses)) return
+    established.localAddresses = localAddresses
+    this.#deps.rib.updateEgress(this.key, { localAddresses })
+    this.#deps.triggerSend()
+  }
+
+  /** Stops the BGP session permanently. Resolves when its connections are closed. */
+  async stop(reason: BgpStopReason): Promise<void> {
+    this.#isStopped = true
+    this.#session.stop(reason)
+    await Promise.all([this.#previousSessionsClosed, this.#session.waitForClose()])
+  }
+
+  getStatus(): BgpPeerStatus {
+    const { name } = this
+    return {
+      name,
+      to: this.#dial?.to ?? null,
+      withheld: this.#peerConfig.transport.withheld,
+      session: this.#session.getStatus(),
+      routes: this.#deps.rib.getCounts(this.key),
+      received: { ...this.#received },
+    }
+  }
+
+  #createSession(fallback?: CapabilityFallback): BgpSession {
+    const { clock, random, onMessage } = this.#deps
+    const { config } = this.#peerConfig
+    const restartSeconds = config.gracefulRestart?.restartSeconds ?? 0
+    return new BgpSession({
+      config,
+      fallback,
+      restarting: !this.#wasUp && this.#deps.isRestarting(restartSeconds),
+      clock,
+      random,
+      connect: () => this.#connect(),
+      onEstablished: (negotiated, send, local) => this.#onUp(negotiated, send, local),
+      onDown: (why) => this.#onDown(why),
+      onFailed: (why) => this.#onFailed(why),
+      onUpdate: (update) => this.#countReceived(update),
+      onRefresh: (family) => {
+        this.#deps.rib.refresh(this.key, family)
+        this.#deps.triggerSend()
+      },
+      ...(onMessage && { onMessage: (...message) => onMessage(this.name, ...message) }),
+    })
+  }
+
+  #startAfter(before: Promise<unknown> | null): void {
+    this.#previousSessionsClosed = before
+    const session = this.#session
+    const begin = (): void => {
+      if (this.#session !== session) return
+      this.#previousSessionsClosed = null
+      this.#isReady = true
+      this.#syncDialing()
+    }
+    this.#isReady = false
+    if (before === null) begin()
+    else runInBackground('ending a BGP session', before.then(begin))
+  }
+
+  /** Replaces the BGP session with a new one, which starts only after the old connection has closed. */
+  #replaceSession(isSameRouter: boolean): void {
+    const old = this.#session
+    this.#isReady = false // Otherwise the old session's down event would restart it.
+    old.stop(RECONFIGURED)
+    this.#session = this.#createSession(isSameRouter ? old.fallback : undefined)
+    this.#startAfter(Promise.all([this.#previousSessionsClosed, old.waitForClose()]))
+  }
+
+  /** Starts or stops dialing according to the peer configuration. An established session is kept. */
+  #syncDialing(): void {
+    if (!this.#isReady || this.#isStopped) return
+    if (this.#peerConfig.transport.dial !== null) return this.#session.start()
+    const { state } = this.#session.getStatus()
+    if (state === 'Idle' || state === 'Connect' || state === 'Active') this.#session.stop(RECONFIGURED)
+  }
+
+  async #connect(): Promise<BgpStream> {
+    const { dial, withheld } = this.#peerConfig.transport
+    if (dial === null) throw new OperationalError({ code: withheld.reason }, withheld.message)
+    return this.#deps.sockets.dial({ ...dial, timeoutMs: DIAL_TIMEOUT_MS })
+  }
+
+  #onUp(negotiated: NegotiatedSession, send: SendMessageFn, local: SocketAddress | null): void {
+    const { rib, clock, triggerSend, isDraining, onEvent } = this.#deps
+    const session = this.#session
+    const localAddresses = this.#resolveNextHops(local)
+    this.#wasUp = true
+    this.#needsAddress = false
+    this.#received = { announced: 0, withdrawn: 0 }
+    rib.establish(this.key, {
+      asn: this.#peerConfig.config.localAsn,
+      transport: (local ?? this.#dial?.to)?.address.includes(':') === true ? 'ipv6' : 'ipv4',
+      localAddresses,
+      codecOptions: negotiated.codecOptions,
+      draining: isDraining(),
+    })
+    const waitingBytes = (): number => session.getStatus().waitingBytes
+    this.#established = {
+      updateSender: new UpdateSender({ rib, peer: this.key, clock, send, waitingBytes, onReady: triggerSend }),
+      local,
+      localAddresses,
+    }
+    triggerSend()
+    onEvent({ type: 'up', peer: this.name, local, ...buildCapabilityWarning(session.getStatus()) })
+  }
+
+  #onDown(why: string): void {
+    this.#deps.rib.close(this.key)
+    this.#established?.updateSender.close()
+    this.#established = null
+    this.#deps.onEvent({ type: 'down', peer: this.name, why })
+    this.#syncDialing()
+  }
+
+  #onFailed(why: string): void {
+    if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, why })
+    if (this.#session.fallback.series && !this.#hasQueriedSpeakers)
+      runInBackground('asking about a peer', this.#queryOtherSpeakers())
+    this.#syncDialing()
+  }
+
+  /**
+   * Checks whether the peer accepted an OPEN without capabilities from another speaker. Only a speaker that has had no
+   * session with the peer needs this; afterwards it knows what the peer accepts.
+   */
+  async #queryOtherSpeakers(): Promise<void> {
+    this.#hasQueriedSpeakers = true
+    if (!this.#wasUp && (await this.#deps.acceptedOpenWithoutCapabilities?.(this.name))) this.#session.confirmFallback()
+  }
+
+  #resolveNextHops(local: SocketAddress | null): NextHopAddresses {
+    return local === null ? NO_ADDRESSES : this.#deps.resolveNextHops(this.name, local)
+  }
+
+  /** Counts the prefixes of a received UPDATE. The routes are not used. */
+  #countReceived({ reach, unreach }: UpdateMessage): void {
+    for (const { prefixes } of reach) this.#received.announced += prefixes.length
+    for (const { prefixes } of unreach) this.#received.withdrawn += prefixes.length
+  }
+}
+
+/**
+ * Returns whether a configuration change requires a new BGP session because it affects the OPEN or the socket options.
+ * The keepalive interval, connect retry interval and passive mode do not.
+ */
+export function needsNewSession(before: BgpSessionConfig, after: BgpSessionConfig): boolean {
+  return !isDeepStrictEqual(normalizeSessionConfig(before), normalizeSessionConfig(after))
+}
+
+/** Returns whether two sets of dial options reach the same BGP peer with the same socket options. */
+export function isSameDial(a: BgpDialOptions, b: BgpDialOptions): boolean {
+  return isDeepStrictEqual(normalizeDial(a), normalizeDial(b))
+}
+
+function normalizeSessionConfig(config: BgpSessionConfig): BgpSessionConfig {
+  // The order of address families is irrelevant to the peer.
+  return { ...config, keepaliveMs: null, connectMs: null, passive: false, families: config.families.toSorted() }
+}
+
+function normalizeDial({ to, from, device, md5, minTtl }: BgpDialOptions): unknown {
+  return [to.address, to.port, from ?? '', device ?? '', md5 ?? '', minTtl ?? 0]
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Maps BGPPeer names to their keys in the RIB. A renamed BGPPeer keeps its former name as its key, so that no route is
+ * withdrawn while the Services are replanned one by one.
+ */
+import type { PeerRoute } from './originated-routes.ts'
+
+export class RibPeerKeys {
+  /**
+   * RIB keys by BGPPeer name. A BGPPeer without an entry uses its name as the key, unless a renamed BGPPeer still holds
+   * that key.
+   */
+  readonly #renamed = new Map<string, string>()
+
+  /** Returns the RIB key for a BGPPeer name or session name. */
+  getKey(session: string): string {
+    if (this.#renamed.size === 0) return session
+    const name = bgpPeerOf(session)
+    let key = this.#renamed.get(name)
+    if (key === undefined) {
+      const used = new Set(this.#renamed.values())
+      for (key = name; used.has(key); ) key += '~' // Kubernetes object names cannot contain this character.
+      this.#renamed.set(name, key)
+    }
+    return key + session.slice(name.length)
+  }
+
+  /** Returns the routes with each peer name replaced by its RIB key. */
+  mapRoutes(routes: readonly PeerRoute[]): readonly PeerRoute[] {
+    return this.#renamed.size === 0 ? routes : routes.map(({ peer, route }) => ({ peer: this.getKey(peer), route }))
+  }
+
+  rename(from: string, to: string): void {
+    this.#renamed.set(to, this.getKey(from))
+    this.#renamed.delete(from)
+  }
+
+  /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
+  retainOnly(sessions: Iterable<string>): void {
+    const names = new Set(Array.from(sessions, bgpPeerOf))
+    for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)
+  }
+}
+
+/**
+ * Returns the name of the BGPPeer to which a session belongs. A BGPPeer with several routers on its interface has
+ * sessions named `NAME`, `NAME%2` and so on.
+ */
+export function bgpPeerOf(session: string): string {
+  return session.split('%', 1).join()
+}

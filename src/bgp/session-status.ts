@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the status of a BGP session, as shown by the admin API, the CLI and metrics. */
+import type { SocketAddress } from '../net/sockets.ts'
+import type { CapabilityName } from './capability-fallback.ts'
+import type { AddressFamily, BgpMessage, OpenMessage } from './codec/message.ts'
+import type { BgpFsmSession, BgpState } from './fsm.ts'
+import { buildLocalOpen, listMissingFeatures, listOmittedFeatures } from './negotiate.ts'
+import type { BgpTimerName } from './timers.ts'
+
+export type BgpMessageCounts = Record<BgpMessage['type'], number>
+
+/** Counters of a BGP session since its creation. They are never reset. */
+export type BgpSessionCounts = Readonly<{
+  sent: BgpMessageCounts
+  received: BgpMessageCounts
+  /** Number of times the session became Established. `downs` counts how often it ended after that. */
+  ups: number
+  downs: number
+  /** Number of failed connection attempts. */
+  failures: number
+  /**
+   * Number of messages that could not be decoded. The next field counts UPDATEs with an error that does not reset the
+   * session (RFC 7606).
+   */
+  malformed: number
+  flaws: number
+}>
+
+/** An error message and its time in milliseconds since the Unix epoch. */
+export type TimestampedError = Readonly<{ why: string; atMs: number }>
+
+export type BgpSessionStatus = Readonly<{
+  state: BgpState
+  /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
+  sinceMs: number
+  /** False if the session has not been started or has been stopped. */
+  enabled: boolean
+  /** Local socket address, or null if there is no connection or the address is unknown. */
+  local: SocketAddress | null
+  remote: SocketAddress | null
+  /** True if the peer initiated the connection. */
+  isAccepted: boolean
+  /** The local OPEN as it was or will be sent. `received` is the peer's OPEN, or null until it arrives. */
+  sent: OpenMessage
+  received: OpenMessage | null
+  /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
+  leftOut: readonly CapabilityName[]
+  /** Capabilities that the configuration requests but the session did not negotiate. */
+  missingCapabilities: readonly CapabilityName[]
+  peerAsn: number | null
+  families: readonly AddressFamily[]
+  /** Negotiated hold time and keepalive interval in milliseconds. 0 disables the respective timer. */
+  holdMs: number | null
+  keepaliveMs: number | null
+  /** Remaining time in milliseconds of each running timer. */
+  timersMs: Partial<Record<BgpTimerName, number>>
+  /** Number of queued bytes that the peer has not accepted yet. */
+  waitingBytes: number
+  counters: BgpSessionCounts
+  lastError: TimestampedError | null
+  /** Reason why the last Established session ended. Later failed attempts do not overwrite it. */
+  lastDown: TimestampedError | null
+  /** Number of consecutive failed attempts. `flaps` is the number of consecutive short-lived sessions. */
+  attempts: number
+  flaps: number
+  /** Address families whose routes a restarting peer has not re-advertised yet (RFC 4724). */
+  stale: readonly AddressFamily[]
+}>
+
+/** Fields of the BGP session status that do not come from the state machine. */
+type RuntimeStatusFields = Pick<
+  BgpSessionStatus,
+  'sinceMs' | 'local' | 'remote' | 'timersMs' | 'waitingBytes' | 'counters' | 'lastError' | 'lastDown'
+>
+
+/** Returns a status snapshot of a BGP session. */
+export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeStatusFields): BgpSessionStatus {
+  const { config, state, enabled, primary, negotiated, attempts, flaps, stale } = session
+  const sent = negotiated?.sent ?? buildLocalOpen(config, session)
+  return {
+    state,
+    enabled,
+    isAccepted: primary?.initiator === 'peer',
+    sent,
+    leftOut: listOmittedFeatures(config, sent),
+    missingCapabilities: negotiated ? listMissingFeatures(config, negotiated) : [],
+    received: negotiated?.received ?? null,
+    peerAsn: negotiated?.peerAsn ?? null,
+    families: [...(negotiated?.codecOptions.families ?? [])],
+    holdMs: negotiated?.holdMs ?? null,
+    keepaliveMs: negotiated?.keepaliveMs ?? null,
+    attempts,
+    flaps,
+    stale,
+    ...runtime,
+    counters: structuredClone(runtime.counters),
+  }
+}
+
+/**
+ * Returns a message that lists the capabilities omitted from the OPEN and those missing from the session, or an empty
+ * string if there are none.
+ */
+export function describeCapabilityLimits({
+  leftOut,
+  missingCapabilities,
+}: Pick<BgpSessionStatus, 'leftOut' | 'missingCapabilities'>): string {
+  const remediation = 'enable that on the router, or change the BGPPeer'
+  return [
+    ...(leftOut.length === 0 ? [] : [`the router refused our OPEN, so we left out ${leftOut.join(', ')}`]),
+    ...(missingCapabilities.length === 0
+      ? []
+      : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer asks for: ${remediation}`]),
+  ].join('; ')
+}
+
+/**
+ * Returns the `warning` field for a session-up event if the session lacks a requested capability, and an empty object
+ * otherwise.
+ */
+export function buildCapabilityWarning(session: BgpSessionStatus): Readonly<{ warning?: string }> {
+  return session.missingCapabilities.length === 0 ? {} : { warning: describeCapabilityLimits(session) }
+}

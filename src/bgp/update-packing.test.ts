@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildRoute,
+  DUAL_STACK_CODEC_OPTIONS,
+  EGRESS,
+  FakeRibPeer,
+  mustParseCidr,
+} from '../../test/framework/builders/bgp/rib-fixture.ts'
+import type { Cidr } from '../net/prefix.ts'
+import type { AddressFamily } from './codec/message.ts'
+import { buildOutboundAttributes, type EgressContext } from './outbound-attributes.ts'
+import { Rib, UpdateBatch } from './rib.ts'
+import type { BgpPath } from './route.ts'
+
+const PREFIX_COUNT = 100_000
+const ATTRIBUTE_SET_COUNT = 10
+
+function mustBuildAttributes(family: AddressFamily, path: Partial<BgpPath> = {}, egress: EgressContext = EGRESS) {
+  const found = buildOutboundAttributes(buildRoute('::/0', path), family, egress)
+  return typeof found === 'string' ? assert.fail(found) : found
+}
+
+/** Returns the host prefix at index `at` within 10.0.0.0/8 or 2001:db8::/32. */
+function makePrefix(family: AddressFamily, at: number): Cidr {
+  return family === 'ipv4'
+    ? { family, first: 0x0a00_0000n + BigInt(at), prefixBits: 32 }
+    : { family, first: (0x2001_0db8n << 96n) + BigInt(at), prefixBits: 128 }
+}
+
+test('UpdateBatch packs announcements first, then withdrawals, then End-of-RIB', () => {
+  const batch = new UpdateBatch()
+  batch.addEndOfRib('ipv4')
+  batch.withdraw(mustParseCidr('192.0.2.0/24'))
+  batch.announce(mustParseCidr('198.51.100.0/24'), mustBuildAttributes('ipv4'))
+  batch.withdraw(mustParseCidr('2001:db8::/64'))
+  const peer = new FakeRibPeer()
+  for (const bytes of batch.pack(DUAL_STACK_CODEC_OPTIONS)) peer.apply(bytes)
+  assert.deepEqual(peer.log, ['+198.51.100.0/24', '-192.0.2.0/24', '-2001:db8::/64', 'end ipv4'])
+})
+
+test('UpdateBatch produces no messages when empty', () => {
+  assert.deepEqual([...new UpdateBatch().pack(DUAL_STACK_CODEC_OPTIONS)], [])
+})
+
+test('UpdateBatch packs prefixes with equal attributes together even if the objects differ', () => {
+  const batch = new UpdateBatch()
+  for (let at = 0; at < 300; at++) batch.announce(makePrefix('ipv4', at), mustBuildAttributes('ipv4', { med: at % 3 }))
+  const peer = new FakeRibPeer()
+  for (const bytes of batch.pack(DUAL_STACK_CODEC_OPTIONS)) peer.apply(bytes)
+  assert.deepEqual([peer.messages, peer.table.size], [3, 300])
+})
+
+/**
+ * Returns the minimum number of UPDATEs for the prefixes. Each message has a header, ORIGIN, an AS_PATH with one AS,
+ * and NEXT_HOP or MP_REACH_NLRI with one next hop.
+ */
+function computeMinMessages(family: AddressFamily, prefixes: number, maxBytes: number): number {
+  const payloadBytes = maxBytes - 23 - 4 - 9 - (family === 'ipv4' ? 7 : 4 + 5 + 16)
+  return Math.ceil(prefixes / Math.floor(payloadBytes / (family === 'ipv4' ? 5 : 17)))
+}
+
+const SIZES: [string, AddressFamily, number][] = [
+  ['IPv4, 4,096 octets', 'ipv4', 4096],
+  ['IPv4, 65,535 octets', 'ipv4', 65_535],
+  ['IPv6, 4,096 octets', 'ipv6', 4096],
+  ['IPv6, 65,535 octets', 'ipv6', 65_535],
+]
+for (const [name, family, maxBytes] of SIZES) {
+  test(`UpdateBatch fills messages up to the size limit: ${name}`, () => {
+    const codecOptions = { ...DUAL_STACK_CODEC_OPTIONS, maxBytes }
+    const attributes = mustBuildAttributes(family, {}, { ...EGRESS, codecOptions })
+    const [announcements, withdrawals] = [new UpdateBatch(), new UpdateBatch()]
+    for (let at = 0; at < 20_000; at++) {
+      announcements.announce(makePrefix(family, at), attributes)
+      withdrawals.withdraw(makePrefix(family, at))
+    }
+    const peer = new FakeRibPeer(codecOptions)
+    for (const bytes of announcements.pack(codecOptions)) peer.apply(bytes)
+    const minMessages = computeMinMessages(family, 20_000, maxBytes)
+    assert.equal(peer.messages, minMessages)
+    assert.equal(peer.table.size, 20_000)
+    for (const bytes of withdrawals.pack(codecOptions)) peer.apply(bytes)
+    assert.ok(peer.messages <= 2 * minMessages)
+    assert.deepEqual([peer.table.size, peer.redundant.length], [0, 0])
+  })
+}
+
+test('Rib packs 100,000 prefixes with 10 attribute sets compactly, within the CPU budget, and yields meanwhile', () => {
+  const rib = new Rib()
+  for (let at = 0; at < PREFIX_COUNT; at++) {
+    const route = {
+      ...buildRoute('0.0.0.0/0', { communities: [at % ATTRIBUTE_SET_COUNT] }),
+      prefix: makePrefix('ipv4', at),
+    }
+    rib.set(`s${at}`, [{ peer: 'p', route }])
+  }
+  rib.establish('p', EGRESS)
+  const messages: Uint8Array[] = []
+  let steps = 0
+  const started = process.cpuUsage()
+  for (const bytes of rib.generateUpdates('p')) {
+    steps++
+    if (bytes) messages.push(bytes)
+  }
+  const { user, system } = process.cpuUsage(started)
+  // This takes about 100 ms on an idle core. CPU time excludes other processes, and a quadratic algorithm would take
+  // far longer.
+  assert.ok(user + system < 2_000_000, `took ${(user + system) / 1000} ms of CPU time`)
+  assert.ok(steps > PREFIX_COUNT / 256, 'scanning the prefixes must yield regularly')
+  const bytes = messages.reduce((sum, { length }) => sum + length, 0)
+  assert.ok(bytes <= PREFIX_COUNT * 5 * 1.2, `sent ${bytes} bytes for ${PREFIX_COUNT * 5} bytes of prefixes`)
+  const peer = new FakeRibPeer()
+  for (const message of messages) peer.apply(message)
+  assert.deepEqual([peer.table.size, peer.redundant.length], [PREFIX_COUNT, 0])
+})

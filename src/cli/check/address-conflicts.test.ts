@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+import {
+  DEFAULT_CHECK_OPTIONS,
+  runWarningCases,
+  type WarningCase,
+} from '../../../test/framework/builders/check/warning-fixture.ts'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildPoolObject,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+import { collectProblems } from './collect-problems.ts'
+
+type ServiceOptions = Readonly<{ requestedIp?: string; assignedIp?: string; spec?: object }>
+function buildService(name: string, { requestedIp, assignedIp, spec }: ServiceOptions) {
+  const status = { loadBalancer: { ingress: assignedIp === undefined ? [] : [{ ip: assignedIp }] } }
+  const annotations = requestedIp === undefined ? {} : { 'metallb.io/loadBalancerIPs': requestedIp }
+  const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec }, status }
+  return buildCoreObject('Service', name, sections, { namespace: 'default', annotations })
+}
+const IPS = 'metadata.annotations["metallb.io/loadBalancerIPs"]'
+const IP = '192.0.2.5'
+const FOREIGN_CLASS = { loadBalancerClass: 'example.org/gateway' }
+const EXTERNAL = { externalIPs: [IP] }
+const buildLanPool = (spec: object = {}) => buildPoolObject('lan', ['192.0.2.0/28'], spec)
+const ANNOUNCES_CLASS = { announceClasses: [FOREIGN_CLASS.loadBalancerClass] }
+const ALLOWS_EXTERNAL_IPS = { allowExternalIPs: true }
+const CODES = ['otherClass', 'addressInUse', 'addressAskedTwice', ...ADDRESS_CONFLICT_CODES]
+const requestingService = buildService('gw', { requestedIp: IP, spec: FOREIGN_CLASS })
+const assignedService = buildService('gw', { assignedIp: IP, spec: FOREIGN_CLASS })
+const externalIpService = buildService('gw', { spec: EXTERNAL })
+const IGNORED = 'Service/gw spec.externalIPs externalIPIgnored'
+
+const CASES: readonly WarningCase[] = [
+  [
+    'check warns about a MetalLB annotation on a Service of another loadBalancerClass',
+    [buildLanPool(), requestingService],
+    [`Service/gw ${IPS} otherClass`],
+  ],
+  [
+    'check warns about a MetalLB annotation on a Service of another loadBalancerClass when there are no pools',
+    [requestingService],
+    [`Service/gw ${IPS} otherClass`],
+  ],
+  [
+    "check accepts a MetalLB annotation on a Service whose class is in a pool's announceClasses",
+    [buildLanPool(ANNOUNCES_CLASS), requestingService],
+    [],
+  ],
+  [
+    'check ignores a Service of another loadBalancerClass with an address outside the pools',
+    [buildLanPool(), buildService('gw', { assignedIp: '203.0.113.1', spec: FOREIGN_CLASS })],
+    [],
+  ],
+  [
+    'check warns about a Service of another loadBalancerClass that has a pool address',
+    [buildLanPool(), assignedService],
+    ['Service/gw status.loadBalancer otherClass'],
+  ],
+  [
+    "check accepts a pool address on a Service whose class is in the pool's announceClasses",
+    [buildLanPool(ANNOUNCES_CLASS), assignedService],
+    [],
+  ],
+  [
+    'check warns about a Service of another loadBalancerClass with addresses from two pools that announce its class',
+    [
+      buildLanPool(ANNOUNCES_CLASS),
+      buildPoolObject('six', ['fd00::/64'], ANNOUNCES_CLASS),
+      { ...assignedService, status: { loadBalancer: { ingress: [{ ip: IP }, { ip: 'fd00::5' }] } } },
+    ],
+    ['Service/gw status.loadBalancer otherClass'],
+  ],
+  [
+    'check reports a request for an address that a Service of another loadBalancerClass uses',
+    [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { requestedIp: IP })],
+    [`Service/web ${IPS} addressInUse`],
+  ],
+  [
+    'check reports an address that appears in the status of two Services',
+    [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { assignedIp: IP })],
+    ['Service/web  addressUsedTwice'],
+  ],
+  ['check warns about externalIPs in a pool without allowExternalIPs', [buildLanPool(), externalIpService], [IGNORED]],
+  [
+    'check accepts externalIPs in a pool with allowExternalIPs',
+    [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService],
+    [],
+  ],
+  [
+    'check ignores externalIPs outside the pools',
+    [buildLanPool(), buildService('gw', { spec: { externalIPs: ['203.0.113.1'] } })],
+    [],
+  ],
+  [
+    'check accepts externalIPs that repeat the loadBalancerIPs annotation',
+    [buildLanPool(), buildService('gw', { requestedIp: IP, spec: EXTERNAL })],
+    [],
+  ],
+  [
+    'check warns about externalIPs in a pool on a ClusterIP Service',
+    [buildLanPool(ALLOWS_EXTERNAL_IPS), buildService('gw', { spec: { ...EXTERNAL, type: 'ClusterIP' } })],
+    [IGNORED],
+  ],
+  [
+    'check reports a duplicate address when another Service requests an ignored external IP',
+    [buildLanPool(), externalIpService, buildService('web', { requestedIp: IP })],
+    [IGNORED, 'Service/web  addressUsedTwice'],
+  ],
+  [
+    'check reports a duplicate request when another Service requests an allowed external IP',
+    [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService, buildService('web', { requestedIp: IP })],
+    [`Service/web ${IPS} addressAskedTwice`],
+  ],
+]
+runWarningCases(collectProblems, CODES, { cases: CASES })
+
+/** Builds a Service that shares `IP` on `port`, with an optional healthCheckNodePort annotation. */
+function buildSharingService(port: number, healthCheckPort?: string) {
+  const one = buildService(`s${port}`, { requestedIp: IP, spec: { ports: [{ port }] } })
+  const check = healthCheckPort === undefined ? {} : { 'metallb.io/healthCheckNodePort': healthCheckPort }
+  const annotations = { ...one.metadata.annotations, 'metallb.io/allow-shared-ip': 'key', ...check }
+  return { ...one, metadata: { ...one.metadata, annotations } }
+}
+const formatMismatchWarning = (port: number) => `Service/s${port} metadata.annotations healthChecksDiffer`
+runWarningCases(collectProblems, ['healthChecksDiffer'], {
+  cases: [
+    [
+      'check accepts Services that share an address and have the same health check',
+      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '80')],
+      [],
+    ],
+    [
+      'check warns about Services that share an address and have different health checks',
+      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '81')],
+      [formatMismatchWarning(1), formatMismatchWarning(2)],
+    ],
+    [
+      'check warns when only one of the Services that share an address has a health check',
+      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2)],
+      [formatMismatchWarning(1)],
+    ],
+    [
+      'check accepts different health validates on a shared address without an L2Advertisement',
+      [buildLanPool(), buildSharingService(1, '80'), buildSharingService(2, '81')],
+      [],
+    ],
+  ],
+})
+
+runWarningCases(collectProblems, CODES, {
+  cases: [
+    [
+      'check accepts Services with and without a class when --lb-class lists both the class and none',
+      [buildLanPool(), requestingService, buildService('web', { requestedIp: '192.0.2.6' })],
+      [],
+    ],
+  ],
+  options: { ...DEFAULT_CHECK_OPTIONS, classes: ['none', FOREIGN_CLASS.loadBalancerClass] },
+})

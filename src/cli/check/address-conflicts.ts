@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks for Services that use the same address, and for Services that rely on MetalLB although they have a different
+ * loadBalancerClass.
+ */
+
+import { buildWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
+import { ADDRESS_CONFLICT_CODES, AddressConflictChecker } from '../../ipam/address-conflicts.ts'
+import { getStatusAddresses } from '../../ipam/address-index.ts'
+import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import { convergeService, withAssignedAddresses } from '../../ipam/converge.ts'
+import { checkForeignClassService } from '../../ipam/foreign-class.ts'
+import { hasIngressIp } from '../../ipam/validate-existing.ts'
+import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { formatFieldPath } from '../../lib/problem.ts'
+import type { Service } from '../../model/service.ts'
+import { MixedHealthCheckIndex, parseServiceHealthCheck } from '../../plan/health-check.ts'
+import { buildAllocationTable } from './address-requests.ts'
+
+/**
+ * Yields the address conflict warnings that the controller would record as Events, as well as `otherClass` and
+ * `healthChecksDiffer` warnings.
+ */
+export function* checkAddressConflicts(subject: LintContext): Generator<Problem> {
+  const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
+  const allocations = buildAllocationTable(subject) ?? new AllocationTable([])
+  const candidates = [
+    ...subject.services.map((service) => ({ service: withKnownAddresses(service, allocations), isForeign: false })),
+    ...(subject.others ?? []).map((service) => ({ service, isForeign: service.type === 'LoadBalancer' })),
+  ]
+  const conflicts = new AddressConflictChecker(allocations, (_, other) => other)
+  const mixedHealthChecks = new MixedHealthCheckIndex()
+  for (const { service } of candidates) {
+    conflicts.observe(service)
+    if (subject.draft.model.l2ByPool.size > 0) mixedHealthChecks.set(service.key, service)
+  }
+  for (const candidate of candidates) {
+    const object = objects.get(buildObjectKey('Service', candidate.service.namespace, candidate.service.name))
+    if (!object) continue
+    const classMismatch = candidate.isForeign && checkForeignClassService(candidate.service, subject.draft.model)
+    if (classMismatch) {
+      const { annotation, message } = classMismatch
+      const field =
+        annotation === null ? 'status.loadBalancer' : formatFieldPath(['metadata', 'annotations', annotation])
+      yield buildWarning(object, { field, code: 'otherClass', message })
+    }
+    const [ip = ''] = getStatusAddresses(candidate.service)
+    if (parseServiceHealthCheck(candidate.service) && mixedHealthChecks.has(ip)) {
+      const message = `the health check is ignored on Layer 2; give all Services that share ${ip} the same annotation healthCheckNodePort`
+      yield buildWarning(object, { field: 'metadata.annotations', code: 'healthChecksDiffer', message })
+    }
+    for (const { reason, message } of conflicts.getWarnings(candidate)) {
+      const code = ADDRESS_CONFLICT_CODES.find((one) => one === reason)
+      if (code)
+        yield buildWarning(object, { field: code === 'externalIPIgnored' ? 'spec.externalIPs' : '', code, message })
+    }
+  }
+}
+
+/**
+ * Returns the Service with the addresses that it already has or explicitly requests. Automatically assigned addresses
+ * cannot be predicted from manifests.
+ */
+function withKnownAddresses(service: Service, allocations: AllocationTable): Service {
+  if (!hasIngressIp(service) && isAutomaticRequest(parseAllocationRequest(service, allocations).requested))
+    return service
+  const { allocation } = convergeService(allocations, service)
+  allocations.release(service.key)
+  return withAssignedAddresses(service, allocation ?? { ips: [], pool: null })
+}

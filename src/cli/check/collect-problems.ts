@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs all validation rules of `check` on a set of manifests and collects the problems, deduplicated and with source
+ * positions.
+ */
+
+import { lintAdvertisements } from '../../diagnostics/lint/advertisements.ts'
+import type { ClusterNetwork, LintContext, LintRule } from '../../diagnostics/lint/lint-context.ts'
+import { lintNodeSelectors } from '../../diagnostics/lint/node-selectors.ts'
+import { findClusterNetworks } from '../../diagnostics/lint/pool-overlaps.ts'
+import { lintPools } from '../../diagnostics/lint/pools.ts'
+import { buildExcludedAddresses } from '../../ipam/excluded-addresses.ts'
+import { getRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { comparePaths } from '../../manifests/find-files.ts'
+import type { ManifestObjects } from '../../manifests/merge-objects.ts'
+import { loadConfig } from '../../model/load-config.ts'
+import { validateReservationObject } from '../../model/reservation.ts'
+import { isHandledClass, parseService, type Service } from '../../model/service.ts'
+import { parseGlobalServices, withFleetAddress } from '../global-services.ts'
+import { findSkippedKinds, mayReferToSkippedObject } from '../skipped-objects.ts'
+import { checkAddressConflicts } from './address-conflicts.ts'
+import { checkAddressRequests } from './address-requests.ts'
+import { checkDeprecations } from './deprecations.ts'
+import { checkGlobalServices } from './global-services.ts'
+
+const RULES: readonly LintRule[] = [
+  lintPools,
+  lintAdvertisements,
+  lintNodeSelectors,
+  checkDeprecations,
+  checkGlobalServices,
+  checkAddressRequests,
+  checkAddressConflicts,
+]
+
+/** Maximum number of problems listed with the same code for one object, or for a file without objects. */
+const MAX_PROBLEMS_PER_CODE = 100
+
+export type CollectOptions = Readonly<{
+  /** Namespace in which metallb.io objects take effect. */
+  namespace: string
+  /** Value of --lb-class, which selects the Services to check. */
+  classes: readonly string[]
+  networks: readonly ClusterNetwork[]
+}>
+
+/**
+ * Validates the manifests and returns the problems sorted by source position. A problem that another file could resolve
+ * is reported as a warning instead of an error. `liveObjects` are additional objects read from a cluster.
+ */
+export function collectProblems(
+  files: ManifestObjects,
+  options: CollectOptions,
+  liveObjects: readonly KubeObject[] = [],
+): readonly Problem[] {
+  const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
+  const unusable = findUnusableKinds(files)
+  const draft = loadConfig(objects, { namespace: options.namespace })
+  const parsed = parseServices(objects)
+  const globalServices = parseGlobalServices(objects)
+  const isHandled = (service: Service) => service.type === 'LoadBalancer' && isHandledClass(options.classes, service)
+  const others = parsed.services.filter((service) => !isHandled(service))
+  const services = parsed.services
+    .filter(isHandled)
+    .map((service) => withFleetAddress(service, globalServices))
+    .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
+  const networks = [...options.networks, ...findClusterNetworks(objects)]
+  const taken = [...buildExcludedAddresses(draft.model).values()]
+  const subject: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
+  const warnings = RULES.flatMap((rule) => [...rule(subject)])
+  const configProblems = draft.problems.filter((problem) => !shouldSuppress(problem, subject))
+  const reservations = objects.flatMap((one) =>
+    one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
+  )
+  const found = [...configProblems, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
+  // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
+  // cached.
+  const byObject = Map.groupBy(truncateSimilar(found.map(downgradeTransient)), ({ object }) => getRefKey(object))
+  const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
+  return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
+    compareByPosition,
+  )
+}
+
+function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {
+  const kinds = entries.filter(({ object }) => object === null).map(({ ref }) => ref.kind)
+  return new Set([...kinds, ...findSkippedKinds(problems)])
+}
+
+function parseServices(objects: LintContext['objects']): { services: Service[]; problems: Problem[] } {
+  const services: Service[] = []
+  const problems: Problem[] = []
+  for (const object of objects) {
+    if (object.kind !== 'Service' || object.apiVersion !== 'v1') continue
+    const isLoadBalancer = getNestedString(object.spec, 'type') === 'LoadBalancer'
+    if (!isLoadBalancer && getNestedList(object.spec, 'externalIPs').length === 0) continue
+    const parsed = parseService(object, { fillDefaults: true })
+    if (parsed.ok) services.push(parsed.service)
+    else if (isLoadBalancer) problems.push(...parsed.problems)
+  }
+  return { services, problems }
+}
+
+/**
+ * Returns true if the problem should not be reported, because the missing object may merely be invalid or the problem
+ * concerns a Node of the cluster.
+ */
+function shouldSuppress(problem: Problem, { invalidKinds }: LintContext): boolean {
+  return problem.code === 'excludeLabelIgnored' || mayReferToSkippedObject(problem, invalidKinds)
+}
+
+function downgradeTransient(problem: Problem): Problem {
+  return problem.transient ? { ...problem, severity: 'warning' } : problem
+}
+
+/** Reports `unknownField` as an error. MetalLB's components ignore unknown fields, but `kubectl` rejects them. */
+function escalateUnknownField(problem: Problem): Problem {
+  return problem.code === 'unknownField' ? { ...problem, severity: 'error' } : problem
+}
+
+/**
+ * Truncates long runs of problems with the same code and object. The first problem's message states how many were
+ * omitted.
+ */
+function truncateSimilar(problems: readonly Problem[]): Problem[] {
+  return [
+    ...Map.groupBy(
+      problems,
+      (problem) => `${problem.code} ${getRefKey(problem.object)} ${problem.file ?? ''}`,
+    ).values(),
+  ].flatMap((similar) => {
+    const [first, ...others] = similar
+    if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
+    const message = `${first.message} (and ${similar.length - MAX_PROBLEMS_PER_CODE} more of this sort in this ${first.object.kind === '' ? 'file' : 'object'})`
+    return [{ ...first, message }, ...others.slice(0, MAX_PROBLEMS_PER_CODE - 1)]
+  })
+}
+
+function deduplicate(problems: readonly Problem[]): Problem[] {
+  const byIdentity = new Map(
+    problems.map((problem) => {
+      const { object, file, getLine, column, field, code, message } = problem
+      return [JSON.stringify([getRefKey(object), file, getLine, column, field, code, message]), problem]
+    }),
+  )
+  return [...byIdentity.values()]
+}
+
+/** Compares two problems by file, line and column, which is the order in which they are displayed. */
+export function compareByPosition(a: Problem, b: Problem): number {
+  return (
+    comparePaths(a.file ?? '', b.file ?? '') || (a.getLine ?? 0) - (b.getLine ?? 0) || (a.column ?? 0) - (b.column ?? 0)
+  )
+}

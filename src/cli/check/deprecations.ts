@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
+
+import { buildWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { formatFieldPath } from '../../lib/problem.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import {
+  ANNOTATION_PREFIX,
+  findUnknownAnnotations,
+  isDeprecatedAnnotation,
+  LEGACY_ANNOTATION_PREFIX,
+} from '../../model/annotations.ts'
+import { quote } from '../../model/message-format.ts'
+
+const DEPRECATED_PEER_VERSION = 'metallb.io/v1beta1'
+const CURRENT_PEER_VERSION = 'metallb.io/v1beta2'
+const LEGACY_CONFIG_PATTERN = /^(?:address-pools|peers):/m
+const LEGACY_CONFIG_MESSAGE =
+  'MetalLB 0.13 and later do not read this ConfigMap; replace it with an IPAddressPool, and an L2Advertisement or BGPAdvertisement'
+
+/**
+ * Yields warnings for deprecated BGPPeer API versions, followed by warnings for legacy ConfigMaps and for deprecated or
+ * unknown Service annotations.
+ */
+export function* checkDeprecations(subject: LintContext): Generator<Problem> {
+  for (const object of listMetallbObjects(subject, 'BGPPeer')) {
+    if (object.apiVersion !== DEPRECATED_PEER_VERSION) continue
+    const message = `BGPPeer ${DEPRECATED_PEER_VERSION} is deprecated; write ${CURRENT_PEER_VERSION}, whose fields have the same names`
+    yield buildWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
+  }
+  for (const object of subject.objects) {
+    if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(getNestedString(object['data'], 'config'))) {
+      yield buildWarning(object, { field: 'data.config', code: 'oldConfiguration', message: LEGACY_CONFIG_MESSAGE })
+    }
+    if (object.kind !== 'Service' || getNestedString(object.spec, 'type') !== 'LoadBalancer') continue
+    const { annotations } = object.metadata
+    for (const { field, key, message } of findUnknownAnnotations(object.metadata)) {
+      yield buildWarning(object, {
+        field: formatFieldPath(['metadata', field, key]),
+        code: 'unknownAnnotation',
+        message,
+      })
+    }
+    for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
+      const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
+      const hint = Object.hasOwn(annotations, current)
+        ? `${current} is there too and counts, so remove this one`
+        : `write ${current}`
+      const message = `annotation ${quote(key)} is deprecated; ${hint}`
+      const field = formatFieldPath(['metadata', 'annotations', key])
+      yield buildWarning(object, { field, code: 'deprecatedAnnotation', message })
+    }
+  }
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects manifests that are not applied to the same cluster, such as per-cluster directories, a base with its
+ * overlays, or examples. Repositories do not declare this, so it is inferred from conflicts: two directories define the
+ * same object or overlapping pools.
+ */
+import { dirname, normalize } from 'node:path'
+import type { WarningCode } from '../../diagnostics/lint/lint-context.ts'
+import { getRefKey } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { isMetallbRelated } from '../../manifests/foreign-documents.ts'
+import { groupOccurrences, mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import type { ManifestFile } from '../../manifests/parse-manifest.ts'
+import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { loadConfig } from '../../model/load-config.ts'
+import type { ConfigProblemCode } from '../../model/problem-codes.ts'
+
+type Files = readonly ManifestFile[]
+
+/**
+ * Returns the directories that appear to be alternatives to each other. For each Service or metallb.io object defined
+ * in several directories, these are the directories at which the paths diverge.
+ */
+export function findOverlayDirectories(files: Files): ReadonlySet<string> {
+  const overlays = [...groupOccurrences(files).values()].flatMap((occurrences) => {
+    const kind = occurrences[0]?.entry.ref.kind ?? ''
+    const directories = [...new Set(occurrences.map(({ file }) => getDirectory(file)))]
+    if (directories.length < 2 || (kind !== 'Service' && !METALLB_KINDS.has(kind))) return []
+    const paths = directories.map((directory) => directory.split('/'))
+    return paths.map((path) => {
+      const firstDifference = path.findIndex((name, depth) => paths.some((other) => other[depth] !== name))
+      return path.slice(0, firstDifference < 0 ? path.length : firstDifference + 1).join('/')
+    })
+  })
+  return new Set(overlays)
+}
+
+/**
+ * Groups manifest files by the cluster they appear to target, so that each group can be checked separately. Each
+ * overlay directory forms one group, and all remaining files form another.
+ */
+export function groupFilesByCluster(files: Files): readonly Files[] {
+  const overlays = findOverlayDirectories(files)
+  return [...Map.groupBy(files, ({ file }) => findEnclosingOverlay(getDirectory(file), overlays)).values()]
+}
+
+/** Returns the nearest overlay directory that contains `directory`, or '' if there is none. */
+function findEnclosingOverlay(directory: string, overlays: ReadonlySet<string>): string {
+  const parent = dirname(directory)
+  return overlays.has(directory) ? directory : parent === directory ? '' : findEnclosingOverlay(parent, overlays)
+}
+
+function getDirectory(file: string): string {
+  return normalize(dirname(file))
+}
+
+/**
+ * Problem codes that report a missing or unused object. When the manifests target several clusters, the related object
+ * may be in another group of files.
+ */
+export const CROSS_FILE_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
+  'addressInNoPool',
+  'advertisesNoPool',
+  'memberMissing',
+  'reachesNoPeer',
+  'unadvertisedPool',
+  'unknownBfdProfile',
+  'unknownCommunity',
+  'unknownPeer',
+  'unknownPool',
+  'unknownSecret',
+  'unusedPeer',
+])
+
+/**
+ * Downgrades `duplicateObject` to a warning if the definitions are in different files, because one of them may be an
+ * example. A duplicate within one file remains an error. Duplicates that are irrelevant to MetalLB are dropped.
+ */
+export function downgradeCrossFileDuplicates(problems: readonly Problem[], files: Files): readonly Problem[] {
+  const occurrences = groupOccurrences(files)
+  return problems.flatMap((problem) => {
+    if (problem.code !== 'duplicateObject') return problem
+    const definitions = occurrences.get(getRefKey(problem.object)) ?? []
+    if (!definitions.some(({ entry: { object } }) => object === null || isMetallbRelated(object))) return []
+    const isInSameFile = new Set(definitions.map(({ file }) => file)).size < definitions.length
+    return isInSameFile ? problem : { ...problem, severity: 'warning' }
+  })
+}
+
+/**
+ * Downgrades `poolOverlap` to a warning if the pools are in different directories, which may target different clusters.
+ * An overlap within one directory remains an error.
+ */
+export function downgradeCrossDirectoryOverlaps(
+  problems: readonly Problem[],
+  files: Files,
+  namespace: string,
+): readonly Problem[] {
+  const directories = Map.groupBy(files, ({ file }) => getDirectory(file))
+  if (directories.size < 2 || !problems.some(isOverlap)) return problems
+  const sameDirectoryOverlaps = new Set(
+    [...directories.values()].flatMap((directoryFiles) => {
+      const pools = mergeManifestFiles(directoryFiles).entries.flatMap(({ object }) =>
+        object?.kind === 'IPAddressPool' ? object : [],
+      )
+      return loadConfig(pools, { namespace }).problems.filter(isOverlap).map(getProblemKey)
+    }),
+  )
+  return problems.map((problem) => {
+    return isOverlap(problem) && !sameDirectoryOverlaps.has(getProblemKey(problem))
+      ? { ...problem, severity: 'warning' }
+      : problem
+  })
+}
+
+function isOverlap({ code }: Problem): boolean {
+  return code === 'poolOverlap'
+}
+
+function getProblemKey({ object, field }: Problem): string {
+  return `${object.name} ${field}`
+}

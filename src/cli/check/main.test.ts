@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests `check` from input files to output and exit code, including references between objects and the real binary. */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { OperationalError } from '../../lib/errors.ts'
+import { type CheckOptions, runCheck } from './main.ts'
+
+const ROOT = join(import.meta.dirname, '../../..')
+const OPTIONS: CheckOptions = {
+  output: 'text',
+  strict: false,
+  namespace: 'metallb-system',
+  lbClass: [],
+  podNetwork: [],
+  serviceNetwork: [],
+}
+
+async function withTempFile<T>(text: string, callback: (file: string) => Promise<T>): Promise<T> {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-check-'))
+  const file = join(directory, 'a.yaml')
+  try {
+    writeFileSync(file, text)
+    return await callback(file)
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+
+function buildManifest(kind: string, name: string, spec: string): string {
+  const version = kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'
+  return `apiVersion: metallb.io/${version}\nkind: ${kind}\nmetadata:\n  name: ${name}\nspec: ${spec}\n---\n`
+}
+
+const POOL = buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.0/24]}')
+const PEER = buildManifest(
+  'BGPPeer',
+  'tor',
+  '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, bfdProfile: fast}',
+)
+const BGP_ADVERTISEMENT = buildManifest('BGPAdvertisement', 'b', '{communities: [gold]}')
+const PEER_WITH_SECRET = buildManifest(
+  'BGPPeer',
+  'tor',
+  '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, passwordSecret: {name: bgp}}',
+)
+
+/** Test cases: name, file content, and the expected problems in order as `line:column severity code`. */
+const CASES: readonly (readonly [string, string, readonly string[]])[] = [
+  ['nothing', '', ['0:0 warning nothingFound']],
+  ['check warns about a pool without an advertisement', POOL, ['4:3 warning unadvertisedPool']],
+  [
+    'check only warns about a missing BFDProfile and community alias, which another file may define',
+    POOL + PEER + BGP_ADVERTISEMENT,
+    ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
+  ],
+  [
+    'check only warns about a missing Secret, which another file may define',
+    POOL + PEER_WITH_SECRET + buildManifest('BGPAdvertisement', 'b', '{}'),
+    ['11:82 warning unknownSecret'],
+  ],
+  [
+    'check does not report an invalid pool as missing or unadvertised',
+    buildManifest('IPAddressPool', 'lan', '{addresses: 7}') +
+      buildManifest('L2Advertisement', 'l', '{ipAddressPools: [lan]}'),
+    ['5:8 error schema'],
+  ],
+  [
+    'check does not report a pool as unadvertised when an invalid advertisement may select it',
+    POOL + buildManifest('L2Advertisement', 'l', '{ipAddressPools: 7}'),
+    ['11:8 error schema'],
+  ],
+  [
+    'check reports configuration errors and lint warnings in one run',
+    buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
+    [
+      '4:3 warning unadvertisedPool',
+      '5:20 error invalidAddress',
+      '10:3 warning unusedPeer',
+      '11:65 warning unknownBfdProfile',
+    ],
+  ],
+  [
+    'check warns about duplicate keys when a --- separator is missing',
+    POOL.replace('---\n', '') + buildManifest('L2Advertisement', 'l', '{}'),
+    ['6:1 warning duplicateKey', '9:3 warning advertisesNoPool'],
+  ],
+  [
+    'check reports a Service field with an invalid value',
+    'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, externalTrafficPolicy: Foo}\n',
+    ['4:28 error schema'],
+  ],
+  [
+    'check rejects annotations outside metadata, as kubectl does',
+    `${POOL}${buildManifest('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
+    ['16:1 error unknownField'],
+  ],
+  [
+    'check reports misspelled fields in a Service and its ports',
+    `apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIp: 192.0.2.1\n  ports: [{port: 80, protocl: TCP}]\n`,
+    ['6:3 error unknownField', '7:22 error unknownField'],
+  ],
+  [
+    'check does not report Service errors that only the API server validates',
+    'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, ports: [{port: 80}, {port: 81}]}\n',
+    [],
+  ],
+  [
+    'check rejects the obsolete AddressPool kind',
+    buildManifest('AddressPool', 'lan', '{protocol: layer2}'),
+    ['2:1 error unknownKind'],
+  ],
+  ['check reports invalid YAML', '- metallb.io: [', ['1:16 error notYaml']],
+  ['check warns about a file that contains only comments', '# to be written\n---\n', ['0:0 warning nothingFound']],
+  [
+    'check accepts a file that contains only objects unrelated to MetalLB',
+    'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n',
+    [],
+  ],
+]
+for (const [name, text, expected] of CASES) {
+  test(name, () =>
+    withTempFile(text, async (file) => {
+      const { text: json, status } = await runCheck([file], { ...OPTIONS, output: 'json' })
+      const { problems }: { problems: Record<string, string>[] } = JSON.parse(json)
+      const found = problems.map(({ line, column, severity, code }) => `${line}:${column} ${severity} ${code}`)
+      assert.deepEqual(found, expected)
+      assert.equal(status, expected.some((row) => row.includes('error')) ? 1 : 0)
+      const strict = await runCheck([file], { ...OPTIONS, strict: true })
+      assert.equal(strict.status, expected.length > 0 ? 1 : 0)
+    }),
+  )
+}
+
+test('check rejects an invalid --pod-network with an error that shows the expected format', async () => {
+  await assert.rejects(runCheck([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
+    return thrown instanceof OperationalError && /--pod-network "10\.244" is no prefix; write one/.test(thrown.message)
+  })
+})
+
+test('check lists at most 100 similar problems and counts the rest', () =>
+  withTempFile(buildManifest('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
+    const { text } = await runCheck([file], OPTIONS)
+    assert.equal(text.match(/\[invalidAddress\]/g)?.length, 100)
+    assert.match(text, /\(and 50 more of this sort in this object\)/)
+  }))
+
+function runCheckCommand(
+  args: readonly string[],
+  input = '',
+): { status: number | null; stdout: string; stderr: string } {
+  return spawnSync(join(ROOT, 'bin/metallb'), ['check', ...args], { cwd: ROOT, encoding: 'utf8', input })
+}
+
+for (const name of ['basics', 'basics-bgp', 'basics-health', 'basics-ingress', 'basics-interface']) {
+  test(`check --strict finds no problems in examples/${name}`, () => {
+    const { status, stdout } = runCheckCommand(['--strict', `examples/${name}`])
+    assert.match(stdout, /^no problems in \d+ objects?\n$/)
+    assert.equal(status, 0)
+  })
+}
+
+/** Test cases: name, arguments, stdin, exit code, and the expected stdout or stderr. */
+const COMMANDS: readonly (readonly [string, readonly string[], string, number, RegExp])[] = [
+  [
+    'exits with 1 on an error',
+    ['-'],
+    '- metallb.io: [',
+    1,
+    /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/,
+  ],
+  ['exits with 0 on a warning', ['-'], POOL, 0, /^-:4:3: warning: .*\n1 warning in 1 object\n$/s],
+  ['exits with 1 on a warning with --strict', ['--strict', '-'], POOL, 1, /1 warning/],
+  [
+    'prints the format selected with -o',
+    ['-o', 'github', '-'],
+    POOL,
+    0,
+    /^::warning file=-,line=4,col=3,title=unadvertisedPool::/,
+  ],
+  [
+    'reports a pool that overlaps --pod-network',
+    ['--pod-network', '192.0.2.0/28', '-'],
+    POOL,
+    0,
+    /\[poolOverlapsNetwork\]/,
+  ],
+  [
+    'reports objects outside --namespace',
+    ['--namespace', 'lb', '-'],
+    POOL.replace('lan', 'lan\n  namespace: metallb-system'),
+    1,
+    /wrongNamespace/,
+  ],
+  ['exits with 2 without a path', [], '', 2, /^metallb check: expected PATH\.\.\., got none\n/],
+  [
+    'exits with 2 for a path that does not exist',
+    ['no/such/path'],
+    '',
+    2,
+    /^metallb check: cannot read no\/such\/path: it does not exist\n$/,
+  ],
+  [
+    'exits with 2 for an unknown output format',
+    ['-o', 'xml', '-'],
+    '',
+    2,
+    /--output is "xml", which is not one of text, json, sarif, github/,
+  ],
+  ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /there is no flag --fast/],
+  ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
+  ['help', ['--help'], '', 0, /^Usage: metallb check/],
+]
+for (const [name, args, input, status, expectedOutput] of COMMANDS) {
+  test(`metallb check ${name}`, () => {
+    const result = runCheckCommand(args, input)
+    assert.match(status === 2 ? result.stderr : result.stdout, expectedOutput)
+    assert.equal(status === 2 ? result.stdout : result.stderr, '')
+    assert.equal(result.status, status)
+  })
+}
+
+test('check and simulate both warn about objects in another namespace unless --namespace is set', () => {
+  const input = POOL.replace('lan', 'lan\n  namespace: lb')
+  const warnsAboutNamespace = (...args: readonly string[]) => {
+    const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })
+    return /only counts? in metallb-system.*--namespace/.test(stdout)
+  }
+  assert.deepEqual([warnsAboutNamespace('check'), warnsAboutNamespace('simulate')], [true, true])
+  assert.deepEqual(
+    [warnsAboutNamespace('check', '--namespace=lb'), warnsAboutNamespace('simulate', '--namespace=lb')],
+    [false, false],
+  )
+})

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
+import type { LintCode } from '../../diagnostics/lint/codes.ts'
+import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
+import { createGeneralProblem, type Problem } from '../../lib/problem.ts'
+import { OTHER_DOCUMENTS } from '../../manifests/foreign-documents.ts'
+import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { cidrToRange, parseCidr } from '../../net/prefix.ts'
+import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit.ts'
+import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
+import { collectProblems, compareByPosition } from './collect-problems.ts'
+import {
+  CROSS_FILE_CODES,
+  downgradeCrossDirectoryOverlaps,
+  downgradeCrossFileDuplicates,
+  groupFilesByCluster,
+} from './detect-overlays.ts'
+import { REPORT_FORMATTERS } from './formats.ts'
+import { countBySeverity, type OutputFormat } from './report.ts'
+
+export type CheckOptions = Readonly<{
+  output: OutputFormat
+  /** If true, warnings also cause exit code 1. */
+  strict: boolean
+  /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
+  namespace?: string
+  lbClass: readonly string[]
+  /** Pod CIDRs from --pod-network. `serviceNetwork` holds the Service CIDRs in the same form. */
+  podNetwork: readonly string[]
+  serviceNetwork: readonly string[]
+  /** If `cluster` or `kubeconfig` is set, the manifests are validated together with the objects of a live cluster. */
+  cluster?: boolean
+  kubeconfig?: string
+  stdinName?: string
+}>
+
+/**
+ * Runs `metallb check` on the given paths and returns the formatted report and the exit code. Throws an
+ * OperationalError if an argument is invalid or a path cannot be read.
+ */
+export async function runCheck(paths: readonly string[], options: CheckOptions): Promise<CommandOutput> {
+  const { lbClass: classes, cluster: isInPod = false, kubeconfig = '', stdinName = '-' } = options
+  const networks = [
+    ...parseClusterNetworks('Pod', options.podNetwork),
+    ...parseClusterNetworks('Service', options.serviceNetwork),
+  ]
+  const liveModule = isInPod || kubeconfig !== '' ? await import('./live-cluster.ts') : null
+  const live = await liveModule?.listLiveObjects({
+    kubeconfig,
+    namespace: options.namespace || (isInPod ? '' : DEFAULT_METALLB_NAMESPACE),
+  })
+  const { files, namespace } = await loadManifests(paths, {
+    namespace: live?.namespace ?? (options.namespace || null),
+    stdinName,
+  })
+  const clusters = live ? [files] : groupFilesByCluster(files)
+  const found = clusters
+    .flatMap((cluster) => {
+      const collectOptions = { namespace, classes, networks }
+      if (liveModule && live)
+        return liveModule.checkAgainstCluster(mergeManifestFiles(cluster), live.objects, collectOptions)
+      const problems = collectProblems(mergeManifestFiles(cluster), collectOptions)
+      return downgradeCrossDirectoryOverlaps(downgradeCrossFileDuplicates(problems, cluster), cluster, namespace)
+    })
+    .filter(({ code }) => clusters.length === 1 || !CROSS_FILE_CODES.has(code))
+    .toSorted(compareByPosition)
+  const all = mergeManifestFiles(files)
+  const { entries, ignored, getLine } = all
+  const namespaceWarnings =
+    options.namespace || live || namespace === DEFAULT_METALLB_NAMESPACE ? [] : warnAboutNamespace(all)
+  const others = ignored.get(OTHER_DOCUMENTS) ?? 0
+  const isEmpty = entries.length === 0 && ignored.size === (others > 0 ? 1 : 0) && found.length === 0
+  const problems = isEmpty ? [createNothingFoundWarning(paths)] : [...namespaceWarnings, ...found]
+  const text = REPORT_FORMATTERS[options.output]({
+    problems,
+    objects: entries.length,
+    skippedDocuments: others,
+    getSourceLine: getLine,
+  })
+  const { errors, warnings } = countBySeverity(problems)
+  return { text, status: errors > 0 || (options.strict && warnings > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok }
+}
+
+/**
+ * Returns a single warning that all metallb.io objects are outside metallb-system, where `simulate` and the daemons
+ * ignore them unless --namespace is set. The objects are still validated, because MetalLB may be installed in that
+ * namespace.
+ */
+function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Problem[] {
+  const object = entries.find(({ ref }) => METALLB_KINDS.has(ref.kind) && ref.kind !== 'GlobalService')?.ref
+  if (!object) return []
+  const message = `all metallb.io objects are in namespace ${object.namespace} but only count in ${DEFAULT_METALLB_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
+  return [
+    locate({
+      severity: 'warning',
+      object,
+      field: 'metadata.namespace',
+      code: 'wrongNamespace',
+      message,
+      transient: false,
+    }),
+  ]
+}
+
+/**
+ * Creates the warning that the paths contain no Kubernetes objects. Without it, a wrong path would look like a
+ * successful check.
+ */
+function createNothingFoundWarning(paths: readonly string[]): Problem {
+  const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
+  const message = `no Kubernetes object was found in ${where}; name files, or directories with *.yaml, *.yml or *.json`
+  return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, message)
+}
+
+function parseClusterNetworks(use: ClusterNetwork['use'], texts: readonly string[]): readonly ClusterNetwork[] {
+  return texts.map((text) => {
+    const cidr = parseCidr(text)
+    if (cidr) return { use, text, range: cidrToRange(cidr) }
+    throw createUsageError(
+      `--${use.toLowerCase()}-network ${JSON.stringify(text)} is no prefix; write one such as 10.244.0.0/16`,
+    )
+  })
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the flags shared by the commands that query a daemon on this host. */
+import { defineEnumFlag, defineIntegerFlag, defineStringFlag } from '../flags/flag-types.ts'
+import type { FlagValues } from '../flags/parse.ts'
+
+export const RUN_DIR_FLAG = {
+  'run-dir': defineStringFlag({
+    help: 'where the daemon has its local socket',
+    defaultValue: '/run/metallb',
+    env: 'METALLB_RUN_DIR',
+  }),
+}
+export const CLIENT_FLAGS = { output: createOutputFlag(['table', 'json']), ...RUN_DIR_FLAG }
+/** Flags of the commands that query a daemon and format the response for a terminal. */
+export const TERMINAL_FLAGS = {
+  ...CLIENT_FLAGS,
+  columns: defineIntegerFlag({
+    help: 'width of a terminal elsewhere, which has colours',
+    defaultValue: 0,
+    min: 0,
+    max: 10_000,
+  }),
+}
+export type ClientFlags = FlagValues<typeof CLIENT_FLAGS>
+export type TerminalFlags = FlagValues<typeof TERMINAL_FLAGS>
+
+/** Creates the `--output` (`-o`) flag for the given output formats. The first format is the default. */
+export function createOutputFlag<T extends string>(words: readonly [T, ...T[]]) {
+  return defineEnumFlag({
+    help: `how to print it: ${words.join(', ')}`,
+    defaultValue: words[0],
+    choices: words,
+    shorthand: 'o',
+  })
+}

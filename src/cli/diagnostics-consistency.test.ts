@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Verifies that `status`, `doctor` and `explain` report the same findings for any failure, and that their output fits
+ * in 80 columns.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { Controller } from '../controller/controller.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER } from '../controller/diagnostics/cluster-reader.ts'
+import { explain } from '../controller/diagnostics/explain.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../controller/diagnostics/status.ts'
+import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
+import type { BgpSessionStatusRow } from '../diagnostics/status-response.ts'
+import { systemClock } from '../lib/clock.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { createLog } from '../lib/log.ts'
+import { buildNoSessionStatus } from '../plan/not-announced.ts'
+import { renderDoctorReport } from './doctor.ts'
+import { loadErrorReference } from './explain/main.ts'
+import { renderExplanation } from './explain/render.ts'
+import { renderClusterStatus } from './status/render.ts'
+
+const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
+const NODES = ['node-1', 'node-2', 'node-3']
+const ERRORS = loadErrorReference()
+
+function buildService(
+  name: string,
+  { ip = '', annotations = {}, spec = {}, silence: notAnnounced = [] as readonly string[] } = {},
+): KubeObject {
+  const [reason, message] = notAnnounced
+  const conditions = reason ? [{ type: 'metallb.io/Announced', status: 'False', reason, message }] : []
+  const status = { loadBalancer: { ingress: ip === '' ? [] : [{ ip }] }, conditions }
+  const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec }, status }
+  return buildCoreObject('Service', name, sections, { namespace: 'shop', annotations })
+}
+
+const HEALTHY = [
+  ...NODES.map((name, at) =>
+    buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address: `10.0.0.${at + 1}` }] }),
+  ),
+  buildPoolObject('lan', ['192.0.2.1-192.0.2.30']),
+  buildL2Advertisement('lan', { ipAddressPools: ['lan'] }),
+  buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.254' }),
+  buildBgpAdvertisement('tor', { ipAddressPools: ['lan'] }),
+  buildService('web', { ip: '192.0.2.1' }),
+]
+
+/** An injected failure: the objects to apply, and the additional state that the API server reports. */
+type FailureScenario = Readonly<{
+  objects?: readonly KubeObject[]
+  /** Nodes whose BGP session is down. */
+  down?: readonly string[]
+  /** State of the speaker Pod, by node name. */
+  pods?: Readonly<Record<string, string>>
+  /** Services that have an address conflict Event for 192.0.2.1. */
+  conflicts?: readonly string[]
+  /** Condition messages reported by node-1 and node-2, by code. */
+  conditions?: Readonly<Record<string, string>>
+  kubeProxy?: string
+}>
+
+const UNREACHABLE_MESSAGE = 'no speaker answers on node-3; check that it runs'
+const SESSION_ERROR = 'the router does not answer'
+const requestPool = (name: string) => ({ annotations: { 'metallb.io/address-pool': name } })
+const buildServiceWithoutSession = (name: string, ip: string) => {
+  const { reason, message } = buildNoSessionStatus({ key: `shop/${name}` }, [
+    { node: 'node-2', peer: 'tor', reason: SESSION_ERROR },
+  ])
+  return buildService(name, { ip, silence: [reason, message] })
+}
+const buildUnadvertisedService = (name: string, ip: string) => {
+  return buildService(name, {
+    ip,
+    silence: ['noMatchingAdvertisement', `nothing is for shop/${name} and its pool dark`],
+  })
+}
+
+/** Test cases: name, injected failure, and the expected findings as `code: headline`. */
+const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]])[] = [
+  ['nothing', {}, []],
+  [
+    'two Services are not announced because BGP sessions are down',
+    {
+      down: ['node-1', 'node-2'],
+      objects: [buildServiceWithoutSession('a', '192.0.2.2'), buildServiceWithoutSession('b', '192.0.2.3')],
+    },
+    ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
+  ],
+  [
+    'a node is powered off while its BGP session is still reported as Established',
+    { objects: [buildNodeObject('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
+    ['nodeLost: node-3; BGPPeer tor'],
+  ],
+  [
+    'the speaker image is missing on a node',
+    {
+      pods: { 'node-3': 'ImagePullBackOff' },
+      conditions: { speakerUnreached: UNREACHABLE_MESSAGE },
+      objects: [
+        buildService('c', {
+          ip: '192.0.2.4',
+          silence: ['speakerSilent', 'no speaker runs on node-3, where shop/c should be announced'],
+        }),
+      ],
+    },
+    ['speakerMissing: node-3; BGPPeer tor; shop/c'],
+  ],
+  [
+    'a node is powered off but still Ready in Kubernetes',
+    { conditions: { speakerUnreached: UNREACHABLE_MESSAGE } },
+    ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
+  ],
+  [
+    "a Service uses a node's address",
+    {
+      objects: [
+        buildPoolObject('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
+        buildL2Advertisement('nodes', { ipAddressPools: ['nodes'] }),
+        buildService('i', { ip: '10.0.0.1' }),
+      ],
+    },
+    ['poolOverlapsNode: ', 'addressTaken: shop/i'],
+  ],
+  ["an external host uses a Service's address", { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
+  [
+    'a deleted Service had an address conflict',
+    { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: a station claims it' } },
+    [],
+  ],
+  [
+    'two Services request a pool that does not exist',
+    { objects: ['d', 'e'].map((name) => buildService(name, requestPool('lam'))) },
+    ['unknownPool: 2 Services: shop/d, shop/e'],
+  ],
+  [
+    'a pool has no advertisement',
+    {
+      objects: [
+        buildPoolObject('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
+        buildUnadvertisedService('f', '198.51.100.1'),
+        buildUnadvertisedService('g', '198.51.100.2'),
+      ],
+    },
+    ['unadvertisedPool: 2 Services: shop/f, shop/g'],
+  ],
+  [
+    'a Service lists a pool address in externalIPs',
+    { objects: [buildService('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
+    ['externalIPIgnored: shop/h'],
+  ],
+  [
+    'two speakers report the same problem',
+    { conditions: { speakerRelayed: 'node-1 and node-2 reach each other only through node-3' } },
+    ['speakerRelayed: node-1, node-2'],
+  ],
+  [
+    'kube-proxy runs in IPVS mode without strictARP',
+    { kubeProxy: 'mode: ipvs\nipvs:\n  strictARP: false\n' },
+    ['strictArpOff: '],
+  ],
+  [
+    'a node is deliberately excluded from load balancing',
+    { objects: [buildNodeObject('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
+    [],
+  ],
+]
+
+function createClusterReader(scenarios: readonly FailureScenario[]): ClusterReader {
+  const stalled = new Map(scenarios.flatMap(({ pods = {} }) => Object.entries(pods)))
+  const sessions = NODES.map((name): BgpSessionStatusRow => {
+    const isDown = scenarios.some(({ down }) => down?.includes(name))
+    const state = isDown ? { state: 'Active', message: SESSION_ERROR } : { state: 'Established', message: '' }
+    return { node: name, peer: 'tor', router: '10.0.0.254', vrf: '', bfd: 'N/A', ...state }
+  })
+  const message = 'station 02:00:00:00:00:01 claims the address 192.0.2.1 as well'
+  const conditions = scenarios
+    .flatMap((one) => Object.entries(one.conditions ?? {}))
+    .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))
+  const findings = [
+    { code: 'speakerUnreached', message: UNREACHABLE_MESSAGE, peerNodes: ['node-3'], cause: 'NoResponse' },
+  ]
+  const kubeProxy = () => scenarios.map((one) => one.kubeProxy ?? '').join('')
+  const running = NODES.filter((name) => !stalled.has(name))
+  return {
+    ...NOOP_CLUSTER_READER,
+    speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
+    notRunningSpeakers: () => Promise.resolve(stalled),
+    sessions: () => Promise.resolve(sessions),
+    conflicts: () =>
+      Promise.resolve(
+        scenarios
+          .flatMap(({ conflicts = [] }) => conflicts)
+          .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
+      ),
+    states: () =>
+      Promise.resolve(
+        NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions, findings } })),
+      ),
+    installation: () =>
+      Promise.resolve({
+        speakerCreationError: () => null,
+        kubeProxy,
+        obsoleteKinds: () => [],
+        webhookError: () => null,
+      }),
+  }
+}
+
+/**
+ * Runs `status`, `doctor`, and `explain` for every object, asserts that their findings agree, and returns the findings.
+ */
+async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promise<readonly Finding[]> {
+  const api = new MemoryApiServer()
+  api.apply(...HEALTHY, ...scenarios.flatMap(({ objects = [] }) => objects))
+  const client = api.createClient()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
+  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+  await controller.start()
+  const sources = {
+    view: controller.view,
+    cluster: createClusterReader(scenarios),
+    leader: () => 'controller-7c9f6d5b4-x2x8k',
+    nowMs: 0,
+    history: { findEntries: () => [] },
+  }
+  const [status, doctor] = [await buildStatusResponse(sources), await buildDoctorResponse(sources)]
+  const subjects = [
+    ...status.services.flatMap(({ service: name, addresses }) => [
+      ['service', name, `Service ${name}`],
+      ...addresses.map((ip) => ['address', ip, `Service ${name}`]),
+    ]),
+    ...status.nodes.map(({ name }) => ['node', name, `Node ${name}`]),
+    ...status.pools.map(({ name }) => ['pool', name, `IPAddressPool ${name}`]),
+    ['peer', 'tor', 'BGPPeer tor'],
+  ]
+  const explanations = await Promise.all(
+    subjects.map(([kind = '', name = '']) => explain(sources, { kind, name, nowMs: 0 })),
+  )
+  await controller.stop()
+
+  const printed = [renderClusterStatus(status, LAYOUT), renderDoctorReport(doctor, LAYOUT)]
+  for (const { text, status: exit } of printed) {
+    assert.equal(exit, status.findings.length > 0 ? 1 : 0)
+    const flatText = text.replaceAll(/\s+/g, ' ')
+    for (const { message, code } of status.findings)
+      assert.equal(flatText.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
+  }
+  assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has reported an announcement')
+  for (const [at, explanation] of explanations.entries()) {
+    const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
+    assert.ok(
+      related.length === 0 || explanation.isTrouble,
+      `expected explain to report a problem for ${explanation.name}`,
+    )
+    const text = renderExplanation(explanation, ERRORS.get(explanation.code ?? '') ?? [], LAYOUT)
+    const reported = new Set(explanation.findings.map((one) => JSON.stringify(one)))
+    assert.ok(reported.isSupersetOf(new Set(related.map((one) => JSON.stringify(one)))), explanation.name)
+    assert.ok(reported.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), explanation.name)
+    assert.equal(explanation.isTrouble, reported.size > 0)
+    for (const { code } of related) assert.ok(text.includes(code), `expected code ${code} in\n${text}`)
+    printed.push({ text, status: 0 })
+  }
+  assert.deepEqual(
+    printed.flatMap(({ text }) => text.split('\n')).filter(({ length }) => length > 80),
+    [],
+  )
+  for (const { text } of printed)
+    assert.doesNotMatch(text, /: run\s+kubectl/, 'a suggested command must be on a separate line')
+  return status.findings
+}
+
+for (const [name, scenario, expected] of SCENARIOS) {
+  test(`status, doctor and explain report the same findings: ${name}`, async () => {
+    assert.deepEqual(
+      (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatFindingSubject(one)}`),
+      expected,
+    )
+  })
+}
+
+test('status, doctor and explain report the same findings for every pair of failures and for all failures at once', async () => {
+  const all = SCENARIOS.map(([, scenario]) => scenario)
+  for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await assertCommandsAgree([one, other])
+  assert.ok((await assertCommandsAgree(all)).length > 5)
+})
+
+test("the finding for a missing speaker suggests a fix based on the Pod's state", async () => {
+  const [found] = await assertCommandsAgree([{ pods: { 'node-3': 'ImagePullBackOff' } }])
+  assert.match(found?.message ?? '', /ImagePullBackOff: load the image on node-3/)
+})

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
+
+import { type Finding, getAffectedNames } from '../diagnostics/finding.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-checks.ts'
+import { sanitizeForTerminal } from '../lib/text-table.ts'
+import type { TerminalFlags } from './client-flags.ts'
+import { queryController } from './daemon-client.ts'
+import { type CommandOutput, EXIT_CODE, formatJsonOutput } from './exit.ts'
+import { renderProblemItems, toProblemItem } from './render-findings.ts'
+import { formatCount } from './render-sections.ts'
+import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from './terminal.ts'
+
+const INDENT_COLUMNS = 6
+const EXPLAIN_HINT = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
+
+/**
+ * Runs `metallb doctor`. Exits with 0 if there are no problems, 1 if there are any, and 2 if none were found but a
+ * check could not run.
+ */
+export async function main({ output, 'run-dir': runDir, ...flags }: TerminalFlags): Promise<void> {
+  const response = await queryController<DoctorResponse>(runDir, 'doctor')
+  const report = renderDoctorReport(response, detectTerminalLayout(flags))
+  printStyledOutput(output === 'json' ? { ...report, text: formatJsonOutput(response) } : report)
+}
+
+/**
+ * Renders the `doctor` report as human-readable text, with a status mark for each check followed by its findings and
+ * their fixes. Also returns the exit code for scripts.
+ */
+export function renderDoctorReport(
+  { findings, checks, remarks = [] }: DoctorResponse,
+  layout: TerminalLayout,
+): CommandOutput {
+  const shown = new Set<Finding>()
+  const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, groupChecks]) => {
+    const lines = groupChecks.flatMap((check) => renderCheck(check, { findings, shown }, layout))
+    return [layout.paint('title', group.toUpperCase()), ...lines, ''].join('\n')
+  })
+  const unknown = checks.filter((check) => check.unknown !== '').length
+  const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
+  const hint = findings.some((one) => getAffectedNames(one, 'Service').length > 0) ? `${EXPLAIN_HINT}\n` : ''
+  const notes = remarks.flatMap((remark) =>
+    wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
+  )
+  return {
+    text: `${texts.join('\n')}\n${[formatSummary(findings.length, unknown), ...notes].join('\n')}\n${hint}`,
+    status,
+  }
+}
+
+function formatSummary(found: number, unknown: number): string {
+  const problems =
+    found === 0 ? 'Nothing has to be mended' : `${formatCount(found, 'thing has', 'things have')} to be mended`
+  const skipped = unknown === 0 ? '' : `; ${formatCount(unknown, 'check was', 'checks were')} not possible`
+  return `${problems}${skipped}.`
+}
+
+/**
+ * Renders one check. `shown` holds the findings that earlier checks have printed, and this check's findings are added
+ * to it.
+ */
+function renderCheck(
+  { title, unknown, findings: findingIndexes }: DoctorCheckResult,
+  { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,
+  layout: TerminalLayout,
+): readonly string[] {
+  const { width, paint } = layout
+  const indentText = (text: string) => wrapText(sanitizeForTerminal(text), { width, indent: INDENT_COLUMNS })
+  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...indentText(`not known: ${unknown}`)]
+  const checkFindings = findingIndexes.flatMap((at) => findings[at] ?? [])
+  if (checkFindings.length === 0) return [`  ${paint('good', '✓')} ${title}`]
+  const newFindings = checkFindings.filter((one) => !shown.has(one))
+  const repeatedCodes = new Set(checkFindings.filter((one) => shown.has(one)).map(({ code }) => code))
+  for (const one of newFindings) shown.add(one)
+  return [
+    `  ${paint('bad', checkFindings.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
+    ...renderProblemItems(newFindings.map(toProblemItem), layout, INDENT_COLUMNS - 2),
+    ...(repeatedCodes.size > 0 ? indentText(`see ${[...repeatedCodes].join(', ')} above`) : []),
+  ]
+}

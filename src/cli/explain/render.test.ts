@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import { loadErrorReference, parseErrorReference } from './main.ts'
+import { renderExplanation } from './render.ts'
+
+const POOL_FULL_RESPONSE: ExplainResponse = {
+  at: '2026-12-21T12:00:00.000Z',
+  version: '1.0.0',
+  kind: 'service',
+  name: 'default/web',
+  found: true,
+  answer: 'it has no address: no available IPs: pool lan is full: 2 of 2 in use',
+  isTrouble: true,
+  findings: [],
+  code: 'poolExhausted',
+  since: '2026-12-21T11:50:00Z',
+  steps: [
+    {
+      title: 'Pools',
+      facts: [
+        { holds: false, about: 'lan', text: 'pool lan is full' },
+        { holds: null, about: '', text: 'and 3 more' },
+      ],
+    },
+  ],
+  history: [{ at: '2026-12-21T11:50:00.123Z', message: 'Failed to allocate IP' }],
+  remedy: {
+    fix: "kubectl apply -f - <<'END'\nkind: IPAddressPool\nEND",
+    message: 'Check the range first.\nTried in memory: the Service then has 192.0.2.3, and node-1 announces it.',
+    addresses: ['192.0.2.3'],
+  },
+}
+
+const plain = { width: 72, paint: (_: unknown, text: string) => text }
+
+test('renderExplanation prints the result, then the suggested fix, then the reasoning', () => {
+  const text = renderExplanation(
+    POOL_FULL_RESPONSE,
+    ['The pools have no free address.', 'Add a range\nto the pool.'],
+    plain,
+  )
+  assert.equal(
+    text,
+    `service default/web: it has no address: no available IPs: pool lan is
+full: 2 of 2 in use (for 10 min)
+
+WHAT HELPS
+kubectl apply -f - <<'END'
+kind: IPAddressPool
+END
+  Check the range first.
+  Tried in memory: the Service then has 192.0.2.3, and node-1 announces
+  it.
+
+POOLS
+  ✗ lan: pool lan is full
+    and 3 more
+
+WHAT HAPPENED
+  2026-12-21 11:50:00  Failed to allocate IP
+
+ABOUT poolExhausted
+  The pools have no free address.
+
+  Add a range to the pool.
+`,
+  )
+})
+
+test('parseErrorReference splits the Markdown by error code and omits headings', () => {
+  const markdown = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
+  assert.deepEqual(
+    [...parseErrorReference(markdown)],
+    [
+      ['one', ['Text.', 'Do it.']],
+      ['two', ['More.']],
+    ],
+  )
+})
+
+test('loadErrorReference finds docs/errors.md in a source checkout', () => {
+  assert.match(loadErrorReference().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
+})

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Renders the `explain` response as human-readable text: the result, the suggested fix, and the steps that led to the
+ * result.
+ */
+
+import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
+import type { Remediation } from '../../diagnostics/finding.ts'
+import { sanitizeForTerminal } from '../../lib/text-table.ts'
+import { formatApproximateAge } from '../peers/format-duration.ts'
+import { renderProblemItems, toProblemItem, wrapShellCommand } from '../render-findings.ts'
+import { type TerminalLayout, wrapText } from '../terminal.ts'
+
+/**
+ * Renders the output of `metallb explain`. `section` holds the paragraphs of docs/errors.md for the response's error
+ * code, if any.
+ */
+export function renderExplanation(
+  response: ExplainResponse,
+  section: readonly string[],
+  layout: TerminalLayout,
+): string {
+  const { kind, name, answer, isTrouble, code, since, at, steps, history, remedy } = response
+  const { width, paint } = layout
+  const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
+  const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(answer)}${duration}`, { width, indent: 0 })
+  // The headline already contains the message of the finding with this code, but not its command.
+  const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
+  const parts = [
+    headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
+    ...(others.length === 0
+      ? []
+      : [[paint('title', 'TO BE MENDED'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
+    ...(remedy ? [renderRemediation(remedy, layout)] : []),
+    ...steps.map((step) => renderStep(step, layout)),
+    ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
+  ]
+  const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
+  return code === null || section.length === 0 ? text : `${text}\n${renderCodeReference(code, section, layout)}`
+}
+
+/** Renders the section of docs/errors.md for an error code as wrapped terminal text. */
+export function renderCodeReference(
+  code: string,
+  section: readonly string[],
+  { width, paint }: TerminalLayout,
+): string {
+  const paragraphs = section.map((text) => {
+    if (text.startsWith('```')) return text.replaceAll(/^/gm, '  ')
+    if (/^[-|] /.test(text)) {
+      const items = parseMarkdownItems(text).map((item) => wrapText(item, { width, indent: 4 }))
+      return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
+    }
+    return wrapText(text.replaceAll('\n', ' '), { width, indent: 2 }).join('\n')
+  })
+  return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
+}
+
+/** Returns the items of a Markdown list, or the rows of a Markdown table without its header. */
+function parseMarkdownItems(text: string): readonly string[] {
+  if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
+  return text
+    .split('\n')
+    .slice(2)
+    .map((row) => row.slice(2, -2).replaceAll(' | ', ': '))
+}
+
+/**
+ * Renders the suggested fix so that it can be pasted into a shell. Commands are not indented and manifests are not
+ * wrapped, because the shell must recognize the heredoc terminator.
+ */
+function renderRemediation({ fix, message }: Remediation, { width, paint }: TerminalLayout): readonly string[] {
+  const renderFixLine = (line: string) =>
+    line.startsWith('kubectl ') ? wrapShellCommand(line, { width, indent: 0 }) : sanitizeForTerminal(line)
+  return [
+    paint('title', 'WHAT HELPS'),
+    ...fix.split('\n').flatMap(renderFixLine),
+    ...message.split('\n').flatMap((messageLine) => wrapText(sanitizeForTerminal(messageLine), { width, indent: 2 })),
+  ]
+}
+
+function renderStep({ title, facts }: ExplainStep, layout: TerminalLayout): readonly string[] {
+  return [layout.paint('title', title.toUpperCase()), ...facts.flatMap((fact) => renderFact(fact, layout))]
+}
+
+function renderFact({ holds, about, text }: ExplainFact, { width, paint }: TerminalLayout): readonly string[] {
+  const mark = holds === null ? ' ' : paint(holds ? 'good' : 'bad', holds ? '✓' : '✗')
+  const content = sanitizeForTerminal(about === '' ? text : `${about}: ${text}`)
+  return wrapText(content, { width, indent: 4 }).map((line, at) => (at === 0 ? `  ${mark} ${line.trimStart()}` : line))
+}
+
+function renderHistory({ history }: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {
+  const lines = history.flatMap(({ at, message }) => {
+    return wrapText(`${at.slice(0, 19).replace('T', ' ')}  ${sanitizeForTerminal(message)}`, { width, indent: 2 })
+  })
+  return [paint('title', 'WHAT HAPPENED'), ...lines]
+}

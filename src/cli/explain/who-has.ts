@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements `metallb who-has`, which has the local speaker send ARP/NDP probes for an address. `kubectl metallb
+ * explain address` uses it.
+ */
+
+import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { quote } from '../../model/message-format.ts'
+import { parseIp } from '../../net/ip.ts'
+import { buildWhoHasRequest } from '../../server/admin-commands.ts'
+import { sendLocalCommand } from '../../server/local-client.ts'
+import { createUsageError } from '../exit.ts'
+
+/**
+ * Prints the probe result as one line of JSON. Throws a usage error for an invalid address, and the errors of
+ * `sendLocalCommand`.
+ */
+export async function main(address: string, runDirectory: string): Promise<void> {
+  if (!parseIp(address)) throw createUsageError(`${quote(address)} is no IP address`)
+  writeEscaped(`${await sendLocalCommand({ component: 'speaker', runDirectory }, buildWhoHasRequest(address))}\n`)
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Loads the PATH arguments of `simulate` and `check` (files, directories, and `-` for stdin) as objects with source
+ * positions. Any content, even malformed or malicious, yields either a Problem or an object. See manifests/ for the
+ * size limits.
+ */
+import { dirname, join, normalize } from 'node:path'
+import { getNestedList, isRecord } from '../lib/unstructured.ts'
+import { isRelevantKind } from '../manifests/kinds.ts'
+import {
+  createUnreadableManifest,
+  type FileBytes,
+  type ManifestFile,
+  parseManifestFile,
+} from '../manifests/parse-manifest.ts'
+import { parseYamlDocument } from '../manifests/parse-yaml.ts'
+import { createPathError, readPath } from './read-path.ts'
+
+/**
+ * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect, or null to
+ * detect it from the files.
+ */
+type ReadPathsOptions = Readonly<{ namespace: string | null; stdinName?: string }>
+
+export type LoadedManifests = Readonly<{ files: readonly ManifestFile[]; namespace: string }>
+
+/** Namespace in which metallb.io objects take effect unless --namespace overrides it. */
+export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
+
+/**
+ * Loads manifests in argument order. Directories are read recursively in bytewise path order (`*.yaml`, `*.yml` and
+ * `*.json`, excluding hidden names). Files may also contain unrelated documents (see manifests/foreign-documents.ts), and the
+ * patches listed in a kustomization.yaml are skipped.
+ *
+ * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an
+ * argument cannot be read.
+ */
+export async function loadManifests(paths: readonly string[], options: ReadPathsOptions): Promise<LoadedManifests> {
+  if (paths.filter((path) => path === '-').length > 1)
+    throw createPathError('-', 'it is named twice, and can be read once')
+  const contents: FileBytes[] = []
+  const unreadableFiles: ManifestFile[] = []
+  for (const path of paths) {
+    const files = readPath(path, ({ kind, message }) => {
+      unreadableFiles.push(createUnreadableManifest(kind.path, { severity: 'warning', code: 'unreadable', message }))
+    })
+    for await (const content of files)
+      contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
+  }
+  const { files, namespace } = parseManifestContents(contents, options)
+  return { files: [...files, ...unreadableFiles], namespace }
+}
+
+/**
+ * Parses manifests from file contents that are already in memory, skipping Kustomize patches. Detects the MetalLB
+ * namespace if none is given.
+ */
+export function parseManifestContents(
+  contents: readonly FileBytes[],
+  { namespace }: ReadPathsOptions,
+): LoadedManifests {
+  const patches = new Set(contents.flatMap(findKustomizePatches))
+  const manifests = contents.filter(({ file }) => !patches.has(normalize(file)))
+  const files = parseAll(manifests, namespace ?? DEFAULT_METALLB_NAMESPACE)
+  const detectedNamespace = namespace ?? detectMetallbNamespace(files)
+  const isAlreadyParsed = detectedNamespace === (namespace ?? DEFAULT_METALLB_NAMESPACE)
+  return { files: isAlreadyParsed ? files : parseAll(manifests, detectedNamespace), namespace: detectedNamespace }
+}
+
+const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
+
+/** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
+function findKustomizePatches({ file, bytes }: FileBytes): readonly string[] {
+  if (!/(?:^|\/)kustomization\.ya?ml$/.test(file)) return []
+  const { value } = parseYamlDocument(String(bytes))
+  const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
+  const names = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
+  return names.flatMap((name) => (typeof name === 'string' && !name.includes('\n') ? join(dirname(file), name) : []))
+}
+
+function parseAll(contents: readonly FileBytes[], namespace: string): readonly ManifestFile[] {
+  return contents.map((content) =>
+    runToCompletion(parseManifestFile(content, { namespace, isRelevantKind, allowForeignDocuments: true })),
+  )
+}
+
+/**
+ * Matches a `namespace: metallb-system` field in an object of any kind. A bare mention of the name, such as in a
+ * policy, does not match.
+ */
+const DEFAULT_NAMESPACE_PATTERN = new RegExp(`namespace["']?\\s*:\\s*["']?${DEFAULT_METALLB_NAMESPACE}\\b`, 'i')
+
+/**
+ * Infers from the manifests the namespace in which MetalLB is installed. Never returns `default`, because objects end
+ * up there only by omitting their namespace.
+ */
+function detectMetallbNamespace(files: readonly ManifestFile[]): string {
+  const wrongNamespaceProblems = files.flatMap(({ problems }) =>
+    problems.filter(({ code }) => code === 'wrongNamespace'),
+  )
+  const [detectedNamespace = DEFAULT_METALLB_NAMESPACE, ...others] = new Set(
+    wrongNamespaceProblems.map(({ object }) => object.namespace),
+  )
+  const isCustomNamespace = others.length === 0 && detectedNamespace !== 'default'
+  return isCustomNamespace && !files.some(({ text }) => DEFAULT_NAMESPACE_PATTERN.test(text.text))
+    ? detectedNamespace
+    : DEFAULT_METALLB_NAMESPACE
+}
+
+function runToCompletion<T>(steps: Generator<void, T>): T {
+  for (;;) {
+    const step = steps.next()
+    if (step.done) return step.value
+  }
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb peers`, which shows the BGP sessions of the local speaker or of all nodes. */
+
+import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { formatTable } from '../../lib/text-table.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { ClientFlags } from '../client-flags.ts'
+import { queryController } from '../daemon-client.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { renderPeerDetails } from './render-peer.ts'
+import { renderPeersTable } from './render-table.ts'
+import { filterResponseByPeer, queryPeers } from './response.ts'
+
+/** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
+export async function main(
+  name: string | undefined,
+  flags: ClientFlags & Readonly<{ cluster: boolean }>,
+): Promise<void> {
+  if (flags.cluster) return void writeEscaped(await renderClusterSessions(name, flags))
+  const { output, 'run-dir': runDirectory } = flags
+  const isTable = name === undefined && output === 'table'
+  const daemon = { component: 'speaker', runDirectory }
+  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'held'] : [])
+  const selected = name === undefined ? response : filterResponseByPeer(response, name)
+  if (selected === null) {
+    writeEscaped(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)
+    process.exitCode = EXIT_CODE.problemsFound
+    return
+  }
+  const nowMs = Date.now()
+  const renderText = () => (name === undefined ? renderPeersTable(selected, nowMs) : renderPeerDetails(selected, nowMs))
+  writeEscaped(output === 'json' ? formatJsonOutput(selected) : renderText())
+}
+
+/** Queries the controller for the BGP sessions of all nodes and renders them as a table or JSON. */
+async function renderClusterSessions(
+  name: string | undefined,
+  { output, 'run-dir': runDirectory }: ClientFlags,
+): Promise<string> {
+  const status = await queryController<StatusResponse>(runDirectory, 'status', { only: 'version,sessions' })
+  if (!status.sessions) throw createUsageError('the controller cannot read the sessions from an API server')
+  const sessions = status.sessions.filter(({ peer }) => peer === (name ?? peer))
+  if (output === 'json') return formatJsonOutput({ sessions })
+  if (sessions.length === 0) return 'No node has a BGP session: create a BGPPeer, or look at its nodeSelectors.\n'
+  return formatTable(sessions, {
+    NODE: ({ node }) => node,
+    PEER: ({ peer }) => peer,
+    ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),
+    STATE: ({ state }) => state,
+    BFD: ({ bfd }) => bfd,
+    MESSAGE: ({ message }) => message,
+  })
+}
+
+/** Formats the error for an unknown peer name, with the closest match or else the names of all peers. */
+export function formatUnknownPeerError(response: unknown, name: string): string {
+  const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
+  const notFound = `this node has no BGP peer ${JSON.stringify(name)}`
+  if (names.length === 0) return `${notFound}, nor any other: no BGPPeer selects it`
+  const suggestion = findClosestMatch(name, names)
+  return `${notFound}; ${suggestion === undefined ? `there are ${names.join(', ')}` : `did you mean ${suggestion}?`}`
+}

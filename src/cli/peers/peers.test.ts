@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the rendering of the `peers` response, and `metallb peers` as a subprocess that queries a speaker's admin
+ * socket.
+ */
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { NOW_MS, SAMPLE_PEER_STATS } from '../../../test/framework/builders/speaker/bgp-peers-fixture.ts'
+import { createLog } from '../../lib/log.ts'
+import { MetricRegistry } from '../../lib/metric-registry.ts'
+import { asRecord, getNestedList } from '../../lib/unstructured.ts'
+import { type AdminApiHandlers, streamJsonObject } from '../../server/admin-endpoints.ts'
+import { openLocalSocket } from '../../server/local-socket.ts'
+import { createLocalAdminHandler } from '../../server/read-handlers.ts'
+import { buildPeersResponse } from '../../speaker/bgp/peers-response.ts'
+import { formatUptime, formatUptimeSince } from './format-duration.ts'
+import { formatUnknownPeerError } from './main.ts'
+import { renderPeerDetails } from './render-peer.ts'
+import { renderPeersTable } from './render-table.ts'
+import { filterResponseByPeer } from './response.ts'
+
+const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join(''))
+
+test('renderPeersTable lists all peers and the number of suppressed routes', () => {
+  assert.equal(
+    renderPeersTable(RESPONSE, NOW_MS),
+    `BGP PEERS OF iris1
+  PEER    ADDRESS                    AS        STATE        FOR       ROUTES  BFD  LAST ERROR
+  tor-a   10.0.0.1                   64501     Established  01:02:03  2       Up
+  tor-b   [fd00::2]:1790 in VRF red  external  Active       00:01:05  -            cannot connect to fd00::2: connection refused
+  uplink  eth1                       external  noNeighbour  00:01:05  -            no router has been heard on eth1
+
+1 route is held back: metallb peers NAME says which, and why.
+`,
+  )
+})
+
+/**
+ * Test cases for a lost session that does not recover: name, peer fields, the end of the table row, and the expected
+ * detail view.
+ */
+const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[] = [
+  [
+    'reconnecting fails',
+    {},
+    'maximum number of prefixes reached; now: cannot connect to fd00::2: connection refused',
+    /session lost +maximum number of prefixes reached \(00:01:05 ago\)\n +last error +cannot connect/,
+  ],
+  [
+    'reconnecting is blocked by BFD',
+    { withheld: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
+    'maximum number of prefixes reached; now: BFD is not up yet',
+    /not dialled +BFD is not up yet/,
+  ],
+  [
+    'no reconnect has been attempted yet',
+    { lastError: { why: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
+    'maximum number of prefixes reached',
+    /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
+  ],
+]
+for (const [name, fields, rowSuffix, details] of LOST_SESSION_CASES) {
+  test(`metallb peers keeps showing why a session was lost when ${name}`, () => {
+    const at = new Date(NOW_MS - 65_000).toISOString()
+    const lastDown = { why: 'maximum number of prefixes reached', at }
+    const response = { peers: [{ ...asRecord(getNestedList(RESPONSE, 'peers')[1]), lastDown, ...fields }] }
+    assert.ok(renderPeersTable(response, NOW_MS).endsWith(` ${rowSuffix}\n\n`))
+    assert.match(renderPeerDetails(response, NOW_MS), details)
+  })
+}
+
+test('renderPeerDetails shows an established session with its timers, counters, BFD state and routes', () => {
+  assert.equal(
+    renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-a'), NOW_MS),
+    `BGP PEER tor-a
+  address     10.0.0.1
+  AS          64501, and we are 4200000000
+  state       Established for 01:02:03
+  connection  10.0.0.11:40000 to 10.0.0.1:179, dialled by us
+  router ID   10.0.0.1, ours 10.0.0.11
+  families    ipv4
+  last error  the hold timer expired (02:00:00 ago)
+  routes      2 sent, 1 to be looked at
+  heard       5 routes, 1 withdrawals; none is used
+  timers      hold 30 s, keepalive 10 s
+  hold time   we offer 90 s, the peer 30 s
+  left        hold 27.5 s, keepalive 7.5 s
+
+CAPABILITIES
+  ours        multiprotocol ipv4 unicast, route refresh, 4-octet AS 4200000000
+  the peer’s  multiprotocol ipv4 unicast, route refresh, hostname tor.example, unknown 200
+
+MESSAGES
+                 SENT  RECEIVED
+  OPEN           2     1
+  UPDATE         3     1
+  NOTIFICATION   1     0
+  KEEPALIVE      40    41
+  ROUTE-REFRESH  0     1
+  not readable         1
+  with a flaw          2
+
+BFD
+  profile    fast
+  state      Up for 01:02:03
+  the peer   Up
+  intervals  sends every 50 ms, down after 150 ms of silence
+  control    101 packets sent, 100 received
+  echo       4 packets sent, 3 received
+  last down  the detection time has expired (02:00:00 ago)
+  came up    2 times, went down 1 times
+
+ROUTES SENT
+  PREFIX          NEXT HOP   AS PATH                MED  LOCALPREF  COMMUNITIES
+  192.0.2.1/32    10.0.0.11  4200000000 4200000000  50              graceful-shutdown, 65000:100, 64500:1:2
+  192.0.2.128/25  10.0.0.11                              200
+
+ROUTES HELD BACK
+  PREFIX           WHY
+  2001:db8::1/128  the peer does not take this address family (familyNotNegotiated)
+
+`,
+  )
+})
+
+test('renderPeerDetails shows why a peer is not connected', () => {
+  const text = renderPeerDetails(filterResponseByPeer(RESPONSE, 'uplink'), NOW_MS)
+  assert.match(text, /^ {2}not dialled {2}no router has been heard on eth1 \(noNeighbour\)$/m)
+  assert.match(text, /^ROUTES SENT\n {2}none$/m)
+  assert.match(
+    renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-b'), NOW_MS),
+    /^ {2}attempts +7 in a row have failed$/m,
+  )
+})
+
+test('metallb peers tolerates missing or malformed fields in the response and escapes control characters', () => {
+  assert.match(renderPeersTable({}, NOW_MS), /^BGP PEERS OF THIS NODE\n {2}none\n/)
+  const malformed = { peers: [{ name: 'a\u001b[2J', state: 7 }, null, 'text'], routes: 'none' }
+  assert.doesNotMatch(renderPeersTable(malformed, NOW_MS), /(?!\n)\p{Cc}/u)
+  const details = filterResponseByPeer(malformed, 'a\u001b[2J')
+  assert.ok(details)
+  assert.doesNotMatch(renderPeerDetails(details, NOW_MS), /(?!\n)\p{Cc}|undefined|NaN/u)
+})
+
+const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
+  ['tor-c', RESPONSE, 'this node has no BGP peer "tor-c"; did you mean tor-a?'],
+  ['leaf', RESPONSE, 'this node has no BGP peer "leaf"; there are tor-a, tor-b, uplink'],
+  ['leaf', { peers: [] }, 'this node has no BGP peer "leaf", nor any other: no BGPPeer selects it'],
+]
+for (const [name, response, expected] of UNKNOWN) {
+  test(`formatUnknownPeerError returns: ${expected}`, () =>
+    assert.equal(formatUnknownPeerError(response, name), expected))
+}
+
+const ELAPSED: readonly (readonly [number, string])[] = [
+  [0, '00:00:00'],
+  [-5, '00:00:00'],
+  [86_399_999, '23:59:59'],
+  [86_400_000, '1d00h00m'],
+  [604_799_000, '6d23h59m'],
+  [604_800_000, '1w0d00h'],
+  [Number.NaN, ''],
+]
+for (const [ms, expected] of ELAPSED) {
+  test(`formatUptime formats ${ms} ms as ${JSON.stringify(expected)}`, () => assert.equal(formatUptime(ms), expected))
+}
+test('formatUptimeSince returns an empty string for an invalid timestamp', () =>
+  assert.equal(formatUptimeSince('', NOW_MS), ''))
+
+const METALLB = join(import.meta.dirname, '../../../bin/metallb')
+const returnEmpty = () => ({})
+const HANDLERS: AdminApiHandlers = {
+  state: returnEmpty,
+  plan: returnEmpty,
+  peers: () => buildPeersResponse(SAMPLE_PEER_STATS),
+  members: returnEmpty,
+  history: returnEmpty,
+}
+
+/**
+ * Runs `metallb peers` against an admin socket in a temporary directory. If `documents` is null, the speaker is still
+ * starting.
+ */
+async function runPeersCommand(args: readonly string[], documents: AdminApiHandlers | null = HANDLERS) {
+  const runDir = mkdtempSync(join(tmpdir(), 'metallb-peers-'))
+  after(() => rmSync(runDir, { recursive: true }))
+  const socketOptions = { component: 'speaker', directory: { usable: true, path: runDir } } as const
+  const readable = { metrics: new MetricRegistry(), adminHandlers: () => documents }
+  const socket = await openLocalSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
+  const { promise, resolve } = Promise.withResolvers<{ status: unknown; stdout: string; stderr: string }>()
+  execFile(METALLB, ['peers', ...args, '--run-dir', runDir], (error, stdout, stderr) =>
+    resolve({ status: error?.code ?? 0, stdout, stderr }),
+  )
+  const result = await promise
+  await socket?.close()
+  return result
+}
+
+test('metallb peers prints the peer table and exits with 0', async () => {
+  const { status, stdout, stderr } = await runPeersCommand([])
+  assert.deepEqual([status, stderr], [0, ''])
+  assert.match(stdout, /^BGP PEERS OF iris1\n/)
+})
+
+test("metallb peers -o json prints the speaker's response, filtered to one peer if a name is given", async () => {
+  assert.deepEqual(JSON.parse((await runPeersCommand(['-o', 'json'])).stdout), RESPONSE)
+  const one: unknown = JSON.parse((await runPeersCommand(['tor-b', '-o', 'json'])).stdout)
+  assert.deepEqual(one, filterResponseByPeer(RESPONSE, 'tor-b'))
+})
+
+const FAILURES: readonly (readonly [string, readonly string[], AdminApiHandlers | null, number, RegExp])[] = [
+  ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
+  ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker says: this is still starting/],
+  ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /which is not one of table, json/],
+]
+for (const [name, args, documents, expected, expectedError] of FAILURES) {
+  test(`metallb peers exits with ${expected} and writes only to stderr for ${name}`, async () => {
+    const { status, stdout, stderr } = await runPeersCommand(args, documents)
+    assert.deepEqual([status, stdout], [expected, ''])
+    assert.match(stderr, expectedError)
+  })
+}

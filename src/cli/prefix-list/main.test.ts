@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+const ROOT = join(import.meta.dirname, '../../..')
+
+function runPrefixList(args: readonly string[], objects: readonly object[] = []) {
+  const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects })
+  const argv = [join(ROOT, 'src/main.ts'), 'prefix-list', ...args]
+  return spawnSync(process.execPath, argv, { cwd: ROOT, input, encoding: 'utf8' })
+}
+
+function buildObject(kind: string, spec: object): object {
+  const metadata = { name: 'lan', namespace: 'metallb-system' }
+  return { apiVersion: 'metallb.io/v1beta1', kind, metadata, spec }
+}
+
+test('metallb prefix-list reads pools from stdin and prints a BIRD prefix set', () => {
+  const { status, stdout } = runPrefixList(
+    ['-', '-o', 'bird'],
+    [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28'] })],
+  )
+  assert.deepEqual([status, stdout], [0, 'define metallb_ipv4 = [\n  192.0.2.0/28{32,32}\n];\n'])
+})
+
+/** These inputs must fail, because an incomplete list would make routers reject addresses that are in use. */
+const ERROR_CASES: readonly (readonly [string, readonly object[], RegExp])[] = [
+  ['manifests without a pool', [], /there is no IPAddressPool/],
+  [
+    'an invalid pool',
+    [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
+    /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(metallb check shows all that is wrong\)\n$/,
+  ],
+  [
+    'pools that no BGPAdvertisement selects',
+    [
+      buildObject('IPAddressPool', { addresses: ['192.0.2.0/28'] }),
+      buildObject('BGPAdvertisement', { ipAddressPools: ['wan'] }),
+    ],
+    /none of the BGPAdvertisements/,
+  ],
+]
+for (const [name, objects, expected] of ERROR_CASES) {
+  test(`metallb prefix-list exits with 2 and prints no list for ${name}`, () => {
+    const { status, stdout, stderr } = runPrefixList(['-'], objects)
+    assert.deepEqual([status, stdout], [2, ''])
+    assert.match(stderr, expected)
+  })
+}

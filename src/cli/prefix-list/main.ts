@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements `metallb prefix-list PATH…`, which prints a router prefix list that permits only the routes to the given
+ * pools.
+ */
+
+import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import { loadConfig } from '../../model/load-config.ts'
+import { formatProblemLine } from '../check/report.ts'
+import { createUsageError } from '../exit.ts'
+import { loadManifests } from '../load-manifests.ts'
+import { formatPrefixLists, type RouterSyntax } from './prefixes.ts'
+
+export type PrefixListOptions = Readonly<{
+  output: RouterSyntax
+  /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
+  namespace?: string
+}>
+
+/**
+ * Kinds that determine the prefix list ('' stands for file-level problems). An error in one of them would omit routes,
+ * which routers would then reject.
+ */
+const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAdvertisement'])
+
+/**
+ * Returns the router prefix lists for the pools in the given manifests. Throws an OperationalError if the files are
+ * unreadable or invalid, or if they advertise nothing over BGP.
+ */
+export async function generatePrefixList(paths: readonly string[], options: PrefixListOptions): Promise<string> {
+  const { files, namespace } = await loadManifests(paths, { namespace: options.namespace || null })
+  const { entries, problems } = mergeManifestFiles(files)
+  const objects = entries.flatMap(({ object }) => object ?? [])
+  const { model, problems: modelProblems } = loadConfig(objects, { namespace })
+  const error = [...problems, ...modelProblems].find(
+    ({ severity, transient, object }) => severity === 'error' && !transient && RELEVANT_KINDS.has(object.kind),
+  )
+  if (error) throw createUsageError(`${formatProblemLine(error)} (metallb check shows all that is wrong)`)
+  if (model.pools.length === 0) throw createUsageError('there is no IPAddressPool in these files')
+  const hasAdvertisements = objects.some(({ kind }) => kind === 'BGPAdvertisement')
+  const text = formatPrefixLists(model, hasAdvertisements, options.output)
+  if (text === '') throw createUsageError('none of the BGPAdvertisements in these files is for one of the pools')
+  return text
+}

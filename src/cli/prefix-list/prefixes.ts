@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the minimal set of prefixes that covers the routes speakers may advertise for the pools, and formats it as
+ * FRR, BIRD or Cisco IOS configuration.
+ */
+
+import type { ConfigModel } from '../../model/config-model.ts'
+import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
+import { type Cidr, cidrToRange, formatCidr, type IpRange, maskIp } from '../../net/prefix.ts'
+
+/** One prefix list entry, which permits all routes within `prefix` whose prefix length is `routeBits`. */
+export type PrefixListEntry = Readonly<{ prefix: Cidr; routeBits: number }>
+
+export const ROUTER_SYNTAXES = ['frr', 'bird', 'cisco'] as const
+export type RouterSyntax = (typeof ROUTER_SYNTAXES)[number]
+
+const FAMILIES: readonly IpFamily[] = ['ipv4', 'ipv6']
+/** Step between sequence numbers. As on routers, the gaps allow entries to be inserted by hand. */
+const SEQUENCE_STEP = 5
+
+/**
+ * Returns the prefix list entries for the routes of one IP family that the BGPAdvertisements produce, sorted by
+ * address. Without any BGPAdvertisement, assumes a host route for every pool address.
+ */
+export function computePrefixListEntries(
+  { pools, bgpByPool }: ConfigModel,
+  family: IpFamily,
+  hasAdvertisements: boolean,
+): PrefixListEntry[] {
+  const key = family === 'ipv4' ? 'aggregationLength' : 'aggregationLengthV6'
+  const announced = pools.flatMap(({ name, blocks }) => {
+    const lengths = hasAdvertisements ? (bgpByPool.get(name) ?? []).map((ad) => ad[key]) : [ADDRESS_BITS[family]]
+    const ranges = blocks.map(({ range }) => range).filter((range) => range.family === family)
+    return ranges.flatMap((range) =>
+      lengths.map((routeBits) => ({ routeBits, range: alignToAggregates(range, routeBits) })),
+    )
+  })
+  const byLength = Map.groupBy(announced, ({ routeBits }) => routeBits)
+  const permitted = [...byLength].flatMap(([routeBits, found]) =>
+    mergeRanges(found.map(({ range }) => range)).flatMap((range) =>
+      rangeToCidrs(range).map((prefix) => ({ prefix, routeBits })),
+    ),
+  )
+  return permitted.toSorted((a, b) => (a.prefix.first < b.prefix.first ? -1 : a.prefix.first > b.prefix.first ? 1 : 0))
+}
+
+/** Extends a range to the boundaries of the aggregate routes of length `routeBits` that contain its addresses. */
+function alignToAggregates({ family, first, last }: IpRange, routeBits: number): IpRange {
+  const [start, end] = [first, last].map((bits) => ({ family, first: maskIp({ family, bits }, routeBits).bits }))
+  if (!start || !end) throw new RangeError('a range has two ends')
+  return { family, first: start.first, last: cidrToRange({ ...end, prefixBits: routeBits }).last }
+}
+
+/** Merges overlapping or adjacent ranges of one IP family. */
+function mergeRanges(ranges: readonly IpRange[]): IpRange[] {
+  const result: IpRange[] = []
+  for (const range of ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))) {
+    const previous = result.at(-1)
+    if (!previous || range.first > previous.last + 1n) result.push(range)
+    else if (range.last > previous.last) result[result.length - 1] = { ...previous, last: range.last }
+  }
+  return result
+}
+
+/** Converts an address range to the smallest list of CIDRs that covers it exactly. */
+export function rangeToCidrs({ family, first, last }: IpRange): Cidr[] {
+  const prefixes: Cidr[] = []
+  for (let start = first; start <= last; ) {
+    let prefixBits: number = ADDRESS_BITS[family]
+    const isInside = (bits: number) =>
+      maskIp({ family, bits: start }, bits).bits === start &&
+      cidrToRange({ family, first: start, prefixBits: bits }).last <= last
+    while (prefixBits > 0 && isInside(prefixBits - 1)) prefixBits--
+    const prefix = { family, first: start, prefixBits }
+    prefixes.push(prefix)
+    start = cidrToRange(prefix).last + 1n
+  }
+  return prefixes
+}
+
+/**
+ * Formats the prefix lists `metallb-ipv4` and `metallb-ipv6` in the given router syntax (BIRD names use underscores).
+ * An IP family without routes is omitted.
+ */
+export function formatPrefixLists(model: ConfigModel, hasAdvertisements: boolean, syntax: RouterSyntax): string {
+  const lists = FAMILIES.map((family) => ({
+    family,
+    permitted: computePrefixListEntries(model, family, hasAdvertisements),
+  }))
+  const format = syntax === 'bird' ? formatBirdPrefixSet : formatFrrPrefixList
+  return lists.map(({ family, permitted }) => (permitted.length === 0 ? '' : format(family, permitted))).join('')
+}
+
+/** Formats a prefix list for FRR or Cisco IOS, which share this syntax. */
+function formatFrrPrefixList(family: IpFamily, permitted: readonly PrefixListEntry[]): string {
+  const command = family === 'ipv4' ? 'ip' : 'ipv6'
+  const lines = permitted.map(({ prefix, routeBits }, index) => {
+    const sequence = (index + 1) * SEQUENCE_STEP
+    const upperBound = routeBits < ADDRESS_BITS[family] ? ` le ${routeBits}` : ''
+    const lengths = prefix.prefixBits === routeBits ? '' : ` ge ${routeBits}${upperBound}`
+    return `${command} prefix-list metallb-${family} seq ${sequence} permit ${formatCidr(prefix)}${lengths}\n`
+  })
+  return lines.join('')
+}
+
+function formatBirdPrefixSet(family: IpFamily, permitted: readonly PrefixListEntry[]): string {
+  const patterns = permitted.map(({ prefix, routeBits }) => {
+    return `  ${formatCidr(prefix)}${prefix.prefixBits === routeBits ? '' : `{${routeBits},${routeBits}}`}`
+  })
+  return `define metallb_${family} = [\n${patterns.join(',\n')}\n];\n`
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the files, directories and pipes named by PATH arguments. */
+import { createReadStream, type Stats, statSync } from 'node:fs'
+import { OperationalError } from '../lib/errors.ts'
+import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
+import type { FileBytes } from '../manifests/parse-manifest.ts'
+import { describeFileError } from '../manifests/store/errors.ts'
+
+export type PathErrorKind = { code: 'unreadablePath'; path: string }
+
+/** Callback that receives the error for each unreadable file inside a directory. */
+type PathErrorHandler = (error: OperationalError<PathErrorKind>) => void
+
+/**
+ * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
+ * OperationalError with code `unreadablePath` if the argument itself cannot be read, because the result would be wrong
+ * without it. Unreadable files inside a directory are passed to `onError` and skipped.
+ */
+export async function* readPath(path: string, onError: PathErrorHandler): AsyncGenerator<FileBytes> {
+  const stat = path === '-' ? null : statPath(path)
+  if (stat?.isDirectory()) {
+    for (const file of listManifests(path, onError)) {
+      const bytes = readFileBytes(file)
+      if (bytes instanceof OperationalError) onError(bytes)
+      else yield { file, bytes }
+    }
+  } else if (stat?.isFile()) {
+    const bytes = readFileBytes(path)
+    if (bytes instanceof OperationalError) throw bytes
+    yield { file: path, bytes }
+  }
+  // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
+  else yield { file: path, bytes: await readStream(path, stat ? createReadStream(path) : process.stdin) }
+}
+
+function statPath(path: string): Stats {
+  try {
+    return statSync(path)
+  } catch (thrown) {
+    throw createPathError(path, describeFileError(thrown), thrown)
+  }
+}
+
+function listManifests(dir: string, onError: PathErrorHandler): readonly string[] {
+  const fail = (path: string, thrown: unknown): void =>
+    onError(createPathError(path, describeFileError(thrown), thrown))
+  try {
+    return [...walkManifestFiles(dir, { fail })].toSorted(comparePaths)
+  } catch (thrown) {
+    throw createPathError(dir, describeFileError(thrown), thrown)
+  }
+}
+
+function readFileBytes(path: string): Uint8Array | OperationalError<PathErrorKind> {
+  const result = readFileIfChanged(path)
+  if (result.type === 'read') return result.bytes
+  return result.type === 'refused'
+    ? new OperationalError<PathErrorKind>({ code: 'unreadablePath', path }, result.message)
+    : createPathError(path, 'it is gone')
+}
+
+async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let length = 0
+  try {
+    for await (const chunk of stream) {
+      const bytes = chunk instanceof Uint8Array ? chunk : Buffer.from(String(chunk))
+      chunks.push(bytes)
+      length += bytes.length
+      if (length > MAX_MANIFEST_BYTES) break
+    }
+  } catch (thrown) {
+    throw createPathError(path, describeFileError(thrown), thrown)
+  }
+  if (length > MAX_MANIFEST_BYTES)
+    throw createPathError(path, `it has more than ${MAX_MANIFEST_BYTES} bytes, so split it`)
+  return Buffer.concat(chunks)
+}
+
+/**
+ * Creates the `unreadablePath` error for a PATH argument, or a file inside a directory argument, that cannot be read.
+ */
+export function createPathError(path: string, reason: string, cause?: unknown): OperationalError<PathErrorKind> {
+  return new OperationalError(
+    { code: 'unreadablePath', path },
+    `cannot read ${path === '-' ? 'stdin' : path}: ${reason}`,
+    cause,
+  )
+}

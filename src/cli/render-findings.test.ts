@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { test } from 'node:test'
+import { shellQuote } from '../diagnostics/object-patch.ts'
+import { renderProblemItems, wrapShellCommand } from './render-findings.ts'
+
+const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)
+const buildPatchCommand = (spec: object) =>
+  `kubectl patch -n metallb-system ipaddresspool lan --type merge -p ${shellQuote(JSON.stringify({ spec }))}`
+
+/** Test cases: name, command, and whether the wrapped lines fit the width. */
+const COMMANDS: readonly (readonly [string, string, boolean])[] = [
+  [
+    'a command with many arguments',
+    'kubectl label node a-node-with-a-long-name.example.com node.kubernetes.io/exclude-from-external-load-balancers-',
+    true,
+  ],
+  ['a long JSON patch', buildPatchCommand({ addresses: RANGES }), true],
+  [
+    'a JSON patch with commas, colons and quotes in its strings',
+    buildPatchCommand({ a: RANGES.map((range) => `x, "y": \\ ${range}`), b: [{}, [], null] }),
+    true,
+  ],
+  [
+    'a quoted argument with spaces',
+    `kubectl annotate service web --overwrite ${'x '.repeat(14)}${shellQuote("a=it's  b c d e f g h i j k l m n o p")}`,
+    true,
+  ],
+  ['an argument longer than a line', `kubectl annotate service web ${shellQuote(`a=${'b, c '.repeat(20)}`)}`, false],
+]
+
+/**
+ * Runs the script in `sh` and returns the arguments passed to `kubectl`. JSON arguments are parsed so that whitespace
+ * between tokens is ignored.
+ */
+function parseWithShell(script: string): readonly unknown[] {
+  const args = execFileSync('sh', ['-c', `kubectl() { printf '%s\\0' "$@"; }\n${script}`], { encoding: 'utf8' })
+  return args.split('\0').map((word) => (word.startsWith('{') ? JSON.parse(word) : word))
+}
+
+for (const [name, command, fits] of COMMANDS) {
+  test(`wrapShellCommand preserves the shell arguments when wrapping ${name}`, () => {
+    const lines = wrapShellCommand(command, { width: 80, indent: 8 })
+    assert.ok(lines.length > 1)
+    assert.equal(
+      lines.every(({ length }) => length <= 80),
+      fits,
+    )
+    assert.deepEqual(parseWithShell(lines.join('\n')), parseWithShell(command))
+  })
+}
+
+test('renderProblemItems lists findings without a headline before those with one', () => {
+  const items = [
+    { headline: 'shop/web', messages: ['nothing advertises its pool'] },
+    { headline: '', messages: ['BGPPeer tor hears no route'] },
+  ]
+  const lines = renderProblemItems(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
+  assert.deepEqual(lines, ['BGPPeer tor hears no route', 'shop/web', 'nothing advertises its pool'])
+})

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Renders diagnostic findings and their suggested commands for the terminal. Shared by `status`, `doctor` and
+ * `explain`.
+ */
+import { type Finding, formatFindingSubject, getAffectedNames } from '../diagnostics/finding.ts'
+import { sanitizeForTerminal } from '../lib/text-table.ts'
+import { type TerminalLayout, wrapText } from './terminal.ts'
+
+/**
+ * A problem as displayed in the terminal: a headline (may be empty), messages that describe it, and an optional labeled
+ * command that fixes it.
+ */
+export type ProblemItem = Readonly<{
+  headline: string
+  messages: readonly string[]
+  command?: readonly [label: string, command: string]
+}>
+
+/**
+ * Maximum number of problems listed per section or check. If 2,000 objects fail, the first few are enough to show the
+ * cause.
+ */
+const MAX_ITEMS = 8
+const INDENT_COLUMNS = 6
+
+/** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
+export function toProblemItem(finding: Finding): ProblemItem {
+  const { message, code, fix } = finding
+  const label = getAffectedNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run there:' : 'run:'
+  return {
+    headline: formatFindingSubject(finding),
+    messages: [`${message} (${code})`],
+    ...(fix !== '' && { command: [label, fix] }),
+  }
+}
+
+/**
+ * Renders the first `MAX_ITEMS` problems as terminal lines, with headlines indented by `indent` columns. Control
+ * characters in text from the cluster are escaped.
+ */
+export function renderProblemItems(
+  items: readonly ProblemItem[],
+  { width, paint }: TerminalLayout,
+  indent = 2,
+): readonly string[] {
+  const lines = items
+    .slice(0, MAX_ITEMS)
+    // Items without a headline come first, because they would otherwise appear to belong to the preceding headline.
+    .toSorted((a, b) => Number(a.headline !== '') - Number(b.headline !== ''))
+    .flatMap(({ headline, messages, command }) => [
+      ...(headline === ''
+        ? []
+        : wrapText(sanitizeForTerminal(headline), { width, indent }).map((line) => paint('bad', line))),
+      ...messages.flatMap((message) => wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS })),
+      ...(command
+        ? [
+            ' '.repeat(INDENT_COLUMNS) + command[0],
+            ...wrapShellCommand(command[1], { width, indent: INDENT_COLUMNS + 2 }),
+          ]
+        : []),
+    ])
+  const omitted = items.length - MAX_ITEMS
+  return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more: -o json has all`] : lines
+}
+
+/** Matches one POSIX shell word, including its quotes. */
+const SHELL_WORD = /(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^ ])+/g
+/** Matches a JSON fragment after which a line may be broken, that is, up to a comma or colon outside of a string. */
+const JSON_FRAGMENT = /(?:"(?:[^"\\]|\\.)*"|[^",:])+[,:]?/g
+
+/**
+ * Wraps a shell command to `width` columns so that it still works when pasted. Lines break between words with a
+ * backslash, or between the tokens of a quoted JSON argument. Other words are never split, regardless of their length.
+ */
+export function wrapShellCommand(
+  command: string,
+  { width, indent }: Readonly<{ width: number; indent: number }>,
+): readonly string[] {
+  const singleLine = ' '.repeat(indent) + sanitizeForTerminal(command)
+  if (singleLine.length <= width) return [singleLine]
+  const [margin, maxLength] = [' '.repeat(indent + 2), width - ' \\'.length]
+  const lines: string[] = []
+  let line = ' '.repeat(indent)
+  for (const [word] of singleLine.matchAll(SHELL_WORD)) {
+    if (line.trim() === '') line += word
+    else if (line.length + 1 + word.length <= maxLength) line += ` ${word}`
+    else {
+      lines.push(`${line} \\`)
+      line = margin
+      for (const fragment of (/^'\{[^']*\}'$/.test(word) && word.match(JSON_FRAGMENT)) || [word]) {
+        if (line !== margin && line.length + fragment.length > maxLength) {
+          lines.push(line)
+          line = margin
+        }
+        line += fragment
+      }
+    }
+  }
+  return [...lines, line]
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the command-line parsing of the `metallb` binary by running it as a subprocess. */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+const MAIN = join(import.meta.dirname, '../main.ts')
+
+function runMetallb(line: string) {
+  const args = line.split(' ').filter((word) => word !== '')
+  return spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' })
+}
+
+const USAGE_ERRORS: readonly (readonly [line: string, sentence: string])[] = [
+  ['', 'metallb: name a command'],
+  ['chek x.yaml', 'metallb: there is no command "chek"; did you mean check?'],
+  ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],
+  ['check --stric x.yaml', 'metallb check: there is no flag --stric; did you mean --strict?'],
+  ['vtysh -d bgpd', 'metallb vtysh: there is no flag -d'],
+  ['explain pool', 'metallb explain: which pool? Write: explain pool NAME'],
+  ['status all', 'metallb status: expected no argument, got all'],
+  ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
+]
+for (const [line, message] of USAGE_ERRORS) {
+  test(`"metallb ${line}" exits with status 2 and prints: ${message}`, () => {
+    const { status, stdout, stderr } = runMetallb(line)
+    assert.deepEqual([status, stdout, stderr.split('\n')[0]], [2, '', message])
+  })
+}
+
+test('metallb --help lists all commands, and fleet --help lists the fleet subcommands', () => {
+  const all = runMetallb('--help').stdout
+  for (const name of ['speaker', 'check PATH...', 'fleet COMMAND']) assert.ok(all.includes(`\n  ${name} `), name)
+  assert.match(runMetallb('fleet --help').stdout, /^Usage: metallb fleet COMMAND\n[^]*\n {2}check \[PATH\]\.\.\. /)
+  assert.equal(runMetallb('help fleet status').stdout, runMetallb('fleet status -h').stdout)
+})

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Simulates the controller for one step of `simulate`: which Service is assigned which address. As in a running
+ * controller, one allocator is used for all steps. Each step passes it the current Services and reconciles all of them.
+ */
+
+import { ReservationStore } from '../../controller/reservation-store.ts'
+import type { AllocationError } from '../../ipam/allocation-error.ts'
+import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
+import { Allocator, type ServiceEntry } from '../../ipam/allocator.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, withAssignedAddresses } from '../../ipam/converge.ts'
+import { buildExcludedAddresses, type NodeNetwork } from '../../ipam/excluded-addresses.ts'
+import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import { buildPlaceholderService, parseServiceStatus } from '../../ipam/service-status.ts'
+import type { ServiceEvent } from '../../ipam/validate-existing.ts'
+import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { isHandledClass, type Service, selectAnnouncedAddresses } from '../../model/service.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import type { SimulatedCluster } from './cluster.ts'
+
+/**
+ * The simulated allocation result for one Service. `service` carries the addresses that its status would contain after
+ * the step.
+ */
+export type SimulatedService = Readonly<{
+  service: Service
+  handled: boolean
+  /** The Service with the addresses that speakers try to announce, or null if speakers ignore it. */
+  announced: Service | null
+  ips: readonly string[]
+  pool: string | null
+  error: AllocationError | null
+  events: readonly ServiceEvent[]
+}>
+
+/** The simulated allocation results of one step, by Service key (`namespace/name`). */
+export type SimulatedServicesByKey = ReadonlyMap<string, SimulatedService>
+
+type SimulatedEntry = ServiceEntry & { error: AllocationError | null; events: readonly ServiceEvent[] }
+
+/** A Service with its current addresses, and the manifest it was parsed from. */
+type ExistingService = { readonly object: KubeObject; service: Service }
+
+/** Runs the controller's allocator over the steps of a simulation and keeps its state between steps. */
+export class AllocationSimulator {
+  readonly #classes: readonly string[]
+  readonly #networks: readonly NodeNetwork[]
+  /** The Services that MetalLB handles, plus placeholders for those that cannot be parsed. */
+  readonly #entries = new Map<string, SimulatedEntry>()
+  /** Keys of the LoadBalancer Services with another loadBalancerClass. */
+  #foreign: ReadonlySet<string> = new Set()
+  readonly #allocator = new Allocator(this.#entries)
+  /** The Services after the previous step. */
+  #previousServices: ReadonlyMap<string, ExistingService> = new Map()
+  readonly #namespace: string
+  readonly #reservationCache: ReservationStore
+  /** The AddressReservations after the previous step. */
+  #previousReservations: ReadonlySet<KubeObject> = new Set()
+  /**
+   * Simulated time. It advances to the newest retention record, so that no retained address expires during a
+   * simulation.
+   */
+  #nowMs = 0
+
+  /** Creates the simulator. `classes` is the value of --lb-class, and `networks` is the value of --networks. */
+  constructor(classes: readonly string[], networks: readonly NodeNetwork[] = [], namespace = '') {
+    this.#namespace = namespace
+    this.#reservationCache = new ReservationStore(namespace)
+    this.#networks = networks
+    this.#classes = classes
+  }
+
+  /** Returns the usage counters of the pools, ordered by name. The list is empty without a configuration. */
+  getPoolCounters(): readonly PoolCounters[] {
+    return this.#allocator.table.getCounters()
+  }
+
+  /** Returns the validation and allocation problems of the AddressReservations. */
+  getReservationProblems(): readonly Problem[] {
+    const rejected = [...this.#reservationCache.reservations].flatMap(([name, { reservation }]): Problem[] => {
+      const { message = '' } = this.#allocator.reservations.getStatus(name) ?? {}
+      const object = { kind: RESERVATION_KIND, namespace: this.#namespace, name }
+      if (message === '' || reservation.error) return []
+      return [{ severity: 'warning', object, field: 'spec', code: 'invalidReservation', message, transient: true }]
+    })
+    return [...this.#reservationCache.problems(), ...rejected]
+  }
+
+  /**
+   * Runs the allocator for one step and returns the result for each Service. If `model` (the configuration) is null
+   * because of `blockingError`, no address changes.
+   */
+  step(
+    cluster: SimulatedCluster,
+    { model, blockingError }: Readonly<{ model: ConfigModel | null; blockingError: string }>,
+  ): SimulatedServicesByKey {
+    const services = this.#carryOverAddresses(cluster)
+    this.#allocator.retention.advance(++this.#nowMs)
+    this.#syncServices(services.values(), cluster)
+    this.#syncReservations(cluster)
+    this.#allocator.setExcludedAddresses(buildExcludedAddresses(model, this.#networks))
+    if (model) this.#allocator.configure(model, blockingError)
+    for (const decision of model ? this.#allocator.reconcile() : this.#allocator.reportNotConfigured(blockingError)) {
+      if (!decision) continue
+      const { entry, result, newEvents } = decision
+      entry.error = result.error
+      const events = Map.groupBy([...entry.events, ...newEvents], ({ reason }) => reason)
+      entry.events = [...events.values()].flatMap(([first]) => first ?? [])
+    }
+    for (const one of services.values()) one.service = this.#entries.get(one.service.key)?.service ?? one.service
+    this.#previousServices = services
+    const notices = Map.groupBy(
+      this.#allocator.reportConflicts().filter((notice) => notice !== null),
+      ({ key }) => key,
+    )
+    return new Map(
+      [...services].map(([key, { service }]) => {
+        const one = toSimulatedService(service, this.#entries.get(key), { model, allocations: this.#allocator.table })
+        return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
+      }),
+    )
+  }
+
+  #syncReservations({ objects }: SimulatedCluster): void {
+    const now = new Set(
+      Array.from(objects.values(), ({ object }) => object).filter(({ kind }) => kind === RESERVATION_KIND),
+    )
+    const events = [
+      ...Array.from(this.#previousReservations.difference(now), (object) => ({ type: 'deleted', object }) as const),
+      ...Array.from(now.difference(this.#previousReservations), (object) => ({ type: 'applied', object }) as const),
+    ]
+    this.#previousReservations = now
+    const { retention, reservations } = this.#allocator
+    const changes = events.flatMap((event) => this.#reservationCache.onEvent(event) ?? [])
+    const loaded = changes.flatMap((change) => {
+      if ('service' in change) retention.forget(change.service)
+      else
+        reservations.set(
+          change.reservation,
+          this.#reservationCache.reservations.get(change.reservation)?.reservation ?? null,
+        )
+      return 'service' in change ? (this.#reservationCache.retentionRecords.get(change.service) ?? []) : []
+    })
+    for (const { sinceMs } of loaded) this.#nowMs = Math.max(this.#nowMs, sinceMs)
+    retention.advance(this.#nowMs)
+    retention.load(loaded)
+  }
+
+  /**
+   * Returns the Services of this step. They keep their addresses from the previous step unless a new manifest includes
+   * a status.
+   */
+  #carryOverAddresses({ objects }: SimulatedCluster): ReadonlyMap<string, ExistingService> {
+    const services = new Map<string, ExistingService>()
+    for (const { object, service } of objects.values()) {
+      if (!service) continue
+      const before = this.#previousServices.get(service.key)
+      const isNew = before?.object !== object && (object['status'] ?? null) !== null
+      const addresses = before && !isNew ? getAssignedAddresses(before.service) : parseServiceStatus(object)
+      services.set(service.key, { object, service: withAssignedAddresses(service, addresses) })
+    }
+    return services
+  }
+
+  /**
+   * Passes the Services to the allocator. As in the controller, LoadBalancers of another class keep their addresses,
+   * and Services of other types release theirs.
+   */
+  #syncServices(services: Iterable<ExistingService>, { unreadable }: SimulatedCluster): void {
+    const before = new Map(this.#entries)
+    const foreign: Service[] = []
+    this.#entries.clear()
+    const addService = (service: Service, readable: boolean): void => {
+      if (service.type === 'LoadBalancer' && !isHandledClass(this.#classes, service)) return void foreign.push(service)
+      const lastReported = before.get(service.key)?.lastEvents ?? null
+      this.#entries.set(service.key, { service, readable, lastEvents: lastReported, error: null, events: [] })
+      this.#allocator.requeue(service.key)
+    }
+    for (const { service } of services) addService(service, true)
+    for (const object of unreadable.values()) {
+      const placeholder = buildPlaceholderService(object)
+      if (placeholder) addService(placeholder, false)
+    }
+    for (const key of before.keys()) if (!this.#entries.has(key)) this.#allocator.onServiceDeleted(key)
+    const keys = new Set(foreign.map(({ key }) => key))
+    for (const key of this.#foreign.difference(keys)) {
+      this.#allocator.onServiceDeleted(key)
+      this.#allocator.requeue(key) // The Service may now have a class that MetalLB handles.
+    }
+    this.#foreign = keys
+    for (const service of foreign) this.#allocator.onForeignService(service)
+  }
+}
+
+function getAssignedAddresses({ ingress, annotations }: Service): Parameters<typeof withAssignedAddresses>[1] {
+  return { ips: ingress.map(({ ip }) => ip), pool: annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null }
+}
+
+function toSimulatedService(
+  service: Service,
+  entry: SimulatedEntry | undefined,
+  { model, allocations }: Readonly<{ model: ConfigModel | null; allocations: AllocationTable }>,
+): SimulatedService {
+  const parsed = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+  const areAllIpsValid = parsed.length === service.ingress.length
+  return {
+    service,
+    handled: entry !== undefined,
+    announced: entry
+      ? service
+      : model &&
+        selectAnnouncedAddresses(service, model.poolIndex, (address) =>
+          isUnannounceable(allocations, service.key, address),
+        ),
+    ips: areAllIpsValid ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
+    pool: (areAllIpsValid && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
+    error: entry?.error ?? null,
+    events: entry?.events ?? [],
+  }
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Simulates the speakers for one step of `simulate`: what each node announces for each Service, or why it does not. */
+
+import { type BgpRoute, mergeRoutes } from '../../bgp/route.ts'
+import { compareStrings } from '../../lib/compare.ts'
+import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
+import type { ClusterState } from '../../plan/cluster-state.ts'
+import { groupEquivalentBgpNodes } from '../../plan/equivalent-nodes.ts'
+import { planL2ForAllNodes } from '../../plan/l2.ts'
+import type { SkipReason } from '../../plan/skip-reason.ts'
+import type { SimulatedService } from './allocation.ts'
+import { listClusterObjects, type SimulatedCluster } from './cluster.ts'
+
+export type L2AnnouncementRow = Readonly<{ ip: string; node: string; interfaces: readonly string[] | 'all' }>
+
+/**
+ * A BGP route as a node would send it to one peer, merged from all Services that originate its prefix on that session.
+ */
+export type BgpRouteRow = Readonly<{
+  node: string
+  peer: string
+  prefix: string
+  localPref: number | null
+  communities: readonly string[]
+  largeCommunities: readonly string[]
+  med: number | null
+  prepend: readonly number[]
+}>
+
+export type NotAnnouncedRow = Readonly<{ node: string; protocol: 'layer2' | 'bgp'; reason: SkipReason }>
+
+export type ServiceAnnouncements = Readonly<{
+  l2: readonly L2AnnouncementRow[]
+  bgp: readonly BgpRouteRow[]
+  silent: readonly NotAnnouncedRow[]
+}>
+
+const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], silent: [] }
+
+/**
+ * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
+ * announced. `speakers` lists the nodes with a running speaker.
+ */
+type SpeakerContext = Readonly<{ state: ClusterState | null; speakers: readonly string[] }>
+
+/** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
+export class AnnouncementSimulator {
+  readonly #state: ClusterState | null
+  readonly #speakers: readonly string[]
+  readonly #groups: readonly (readonly string[])[]
+  readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
+  /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
+  readonly #mergedRoutes = new Map<string, BgpRoute>()
+  readonly #sharedPrefixes: ReadonlySet<string>
+
+  /**
+   * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
+   */
+  constructor(cluster: SimulatedCluster, { state, speakers }: SpeakerContext, services: readonly SimulatedService[]) {
+    this.#speakers = speakers.toSorted()
+    this.#groups = state ? groupEquivalentBgpNodes(state) : []
+    this.#endpoints = groupEndpointsByService(cluster)
+    this.#state = state
+    this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
+  }
+
+  /**
+   * Returns the Layer 2 announcements, BGP routes and skip reasons of all nodes for a Service. The result is empty if
+   * the speakers ignore the Service or it has no address.
+   */
+  getAnnouncements(assigned: SimulatedService): ServiceAnnouncements {
+    if (!isAnnounced(assigned)) return NO_ANNOUNCEMENTS
+    if (!this.#state) return { ...NO_ANNOUNCEMENTS, silent: this.#speakers.flatMap(buildUnconfiguredRows) }
+    const service = assigned.announced ?? assigned.service
+    const survey = planL2ForAllNodes(service, this.#getEndpoints(assigned), this.#state)
+    const plans = this.#planBgpByNode(assigned)
+    const { announcer } = survey
+    const silent = this.#speakers.flatMap((node): NotAnnouncedRow[] => {
+      const plan = plans.get(node)
+      const isSkipped = plan && !plan.announce
+      return [
+        ...(isSkipped ? [{ node, protocol: 'bgp' as const, reason: plan.reason }] : []),
+        ...(node === announcer?.node
+          ? []
+          : [{ node, protocol: 'layer2' as const, reason: toMetallbReason(survey.getSkipReason(node)) }]),
+      ]
+    })
+    const l2 = (announcer?.claims ?? []).map(({ ip, interfaces }) => ({ ip, node: announcer?.node ?? '', interfaces }))
+    const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
+    return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, silent }
+  }
+
+  /**
+   * Returns true if the announcing node cannot be determined only because the manifests contain no EndpointSlices, as
+   * is usual in a repository. That is the case if the Service would be announced given an endpoint on every node.
+   */
+  isAnnouncerUnknown(assigned: SimulatedService): boolean {
+    const state = this.#state
+    if (!state || this.#endpoints.size > 0 || !isAnnounced(assigned)) return false
+    const service = assigned.announced ?? assigned.service
+    const endpointsOnAllNodes = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+    if (planL2ForAllNodes(service, endpointsOnAllNodes, state).announcer) return true
+    return this.#speakers.some((node) => planBgp(service, endpointsOnAllNodes, { clusterState: state, node }).announce)
+  }
+
+  /** Returns the BGP plan of each node with a running speaker. Equivalent nodes share one plan. */
+  #planBgpByNode(assigned: SimulatedService): ReadonlyMap<string, BgpPlan> {
+    const plans = new Map<string, BgpPlan>()
+    if (!this.#state) return plans
+    const endpoints = this.#getEndpoints(assigned)
+    const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
+    const isLocal = assigned.service.externalTrafficPolicy === 'Local'
+    for (const group of this.#groups) {
+      let common: BgpPlan | null = null
+      for (const node of group) {
+        const hasLocalEndpoints = isLocal && local.has(node)
+        const plan: BgpPlan =
+          (hasLocalEndpoints ? null : common) ??
+          planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState: this.#state, node })
+        if (!hasLocalEndpoints) common = plan
+        plans.set(node, plan)
+      }
+    }
+    return plans
+  }
+
+  #buildBgpRows(node: string, plan: BgpPlan | undefined): readonly BgpRouteRow[] {
+    if (!plan?.announce) return []
+    const rows = plan.routes.map(({ peer, route }) => {
+      const prefix = formatCidr(route.prefix)
+      const merged = this.#sharedPrefixes.has(prefix)
+        ? this.#mergedRoutes.get(formatRouteKey(node, peer, prefix))
+        : undefined
+      return toBgpRow(node, { peer, prefix, route: merged ?? route })
+    })
+    return rows.length < 2
+      ? rows
+      : rows.toSorted((a, b) => compareStrings(a.peer, b.peer) || compareStrings(a.prefix, b.prefix))
+  }
+
+  /**
+   * Merges the routes for prefixes that several Services originate, and returns those prefixes. Most prefixes belong to
+   * a single Service.
+   */
+  #mergeSharedRoutes(services: readonly SimulatedService[]): ReadonlySet<string> {
+    const seen = new Map<string, SimulatedService[]>()
+    for (const assigned of services) {
+      const plans = new Set(this.#planBgpByNode(assigned).values())
+      const routes = [...plans].flatMap((plan) => (plan.announce ? plan.routes : []))
+      for (const prefix of new Set(routes.map(({ route }) => formatCidr(route.prefix)))) {
+        const others = seen.get(prefix)
+        if (others) others.push(assigned)
+        else seen.set(prefix, [assigned])
+      }
+    }
+    const shared = new Set([...seen].flatMap(([prefix, users]) => (users.length > 1 ? prefix : [])))
+    for (const assigned of new Set([...shared].flatMap((prefix) => seen.get(prefix) ?? [])))
+      for (const [node, plan] of this.#planBgpByNode(assigned)) this.#mergeRoutes(node, plan, shared)
+    return shared
+  }
+
+  #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
+    if (!plan.announce) return
+    for (const { peer, route } of plan.routes) {
+      const prefix = formatCidr(route.prefix)
+      if (!shared.has(prefix)) continue
+      const key = formatRouteKey(node, peer, prefix)
+      const before = this.#mergedRoutes.get(key)
+      this.#mergedRoutes.set(key, before ? mergeRoutes(before, route) : route)
+    }
+  }
+
+  #getEndpoints({ service }: SimulatedService): readonly Endpoint[] {
+    return this.#endpoints.get(service.key) ?? []
+  }
+}
+
+function isAnnounced({ announced, service, ips }: SimulatedService): boolean {
+  return announced !== null && service.type === 'LoadBalancer' && ips.length > 0
+}
+
+function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string, readonly Endpoint[]> {
+  const all = new Map<string, Endpoint[]>()
+  for (const object of listClusterObjects(cluster)) {
+    const slice = object.kind === 'EndpointSlice' ? parseEndpointSlice(object) : null
+    if (!slice) continue
+    const known = all.get(slice.service)
+    if (known) known.push(...slice.endpoints)
+    else all.set(slice.service, slice.endpoints)
+  }
+  return all
+}
+
+/** Returns the skip reasons of a node when there is no configuration and therefore no advertisement selects it. */
+function buildUnconfiguredRows(node: string): readonly NotAnnouncedRow[] {
+  return [
+    { node, protocol: 'bgp', reason: 'notOwner' },
+    { node, protocol: 'layer2', reason: 'noMatchingAdvertisement' },
+  ]
+}
+
+/**
+ * Maps a skip reason to one of MetalLB's, because the output of `simulate` is a stable interface. MetalLB reports a
+ * node that is missing the interface as `notOwner`.
+ */
+function toMetallbReason(reason: SkipReason): SkipReason {
+  return reason === 'announceFailed' ? 'notOwner' : reason
+}
+
+type SentRoute = Readonly<{ peer: string; prefix: string; route: BgpRoute }>
+
+function toBgpRow(node: string, { peer, prefix, route }: SentRoute): BgpRouteRow {
+  const { localPref, communities, largeCommunities, med, prepend } = route
+  const communityTexts = communities.map((value) => `${value >>> 16}:${value & 0xffff}`)
+  return { node, peer, prefix, localPref, communities: communityTexts, largeCommunities, med, prepend }
+}
+
+function formatRouteKey(node: string, peer: string, prefix: string): string {
+  return `${node} ${peer} ${prefix}`
+}

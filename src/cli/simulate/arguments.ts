@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Parses the command-line arguments of `simulate` into a sequence of steps and global options. */
+
+import { splitCommaList } from '../../flags/flag-types.ts'
+import { type FlagValues, parseFlags } from '../../flags/parse.ts'
+import { buildObjectKey } from '../../lib/kube-object.ts'
+import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { type Cidr, parseCidr } from '../../net/prefix.ts'
+import { createUsageError } from '../exit.ts'
+import { SIMULATE_FLAGS } from './flags.ts'
+
+export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
+
+/**
+ * An object named by `--delete`. `key` is the object key as defined in lib/kube-object.ts, and `text` is the flag value as
+ * typed.
+ */
+export type ObjectDeletion = Readonly<{ key: string; text: string }>
+
+export type SimulateArguments = Readonly<{
+  /** The steps in order. The first step has no deletions. */
+  steps: readonly StepArguments[]
+  output: 'json' | 'table'
+  /** Nodes with a running speaker, or null for all Nodes. */
+  speakers: readonly string[] | null
+  interfaces: ReadonlyMap<string, ReadonlySet<string>>
+  networks: ReadonlyMap<string, readonly Cidr[]>
+  namespace: string
+  classes: readonly string[]
+  /** Value of --ignore-exclude-lb. If null, the flag was not given and the behavior is inferred from the Nodes. */
+  ignoreExcludeLabel: boolean | null
+  prefersReady: boolean
+}>
+
+/**
+ * Parses the arguments of `simulate`. `values` are the flags parsed from all of `args`. Throws a usage error that
+ * describes the invalid argument.
+ */
+export function parseSimulateArguments(
+  values: FlagValues<typeof SIMULATE_FLAGS>,
+  args: readonly string[],
+): SimulateArguments {
+  const [first, ...later] = splitSteps(args)
+  if (!first || first.paths.length === 0)
+    throw createUsageError('name a file or a directory of manifests, or - for stdin')
+  if (first.deletions.length > 0) throw createUsageError('--delete belongs to a --then: put it behind one')
+  if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
+    throw createUsageError('--then needs a file, a directory or -, or a --delete behind it')
+  const steps = [first, ...later]
+  if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
+    throw createUsageError('- is named twice, and stdin can be read once')
+  return {
+    steps,
+    output: values.output,
+    speakers: values.speakers,
+    interfaces: parsePerNodeFlag('--interfaces', values.interfaces, 'eth0,eth1'),
+    networks: parseNetworks(values.networks),
+    namespace: values.namespace,
+    classes: values['lb-class'],
+    ignoreExcludeLabel: values['ignore-exclude-lb'],
+    prefersReady: values['prefer-ready-endpoints'],
+  }
+}
+
+/** Splits the arguments at each `--then` and parses each part as a separate command line. */
+function splitSteps(args: readonly string[]): readonly StepArguments[] {
+  const then = args.findIndex((arg) => /^--?then$/.test(arg))
+  const { positionals, values } = parseFlags(SIMULATE_FLAGS, then === -1 ? args : args.slice(0, then), {}, '[PATH]...')
+  const step = { paths: positionals, deletions: values.delete.map(parseDeletion) }
+  return then === -1 ? [step] : [step, ...splitSteps(args.slice(then + 1))]
+}
+
+const CLUSTER_SCOPED_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
+const NAMESPACED_KINDS: ReadonlySet<string> = new Set([
+  'Service',
+  'EndpointSlice',
+  'Secret',
+  'ConfigMap',
+  ...METALLB_KINDS,
+])
+
+function parseDeletion(text: string): ObjectDeletion {
+  const [kind = '', ...rest] = text.split('/')
+  const isClusterScoped = CLUSTER_SCOPED_KINDS.has(kind)
+  if (!isClusterScoped && !NAMESPACED_KINDS.has(kind)) {
+    const kinds = [...NAMESPACED_KINDS, ...CLUSTER_SCOPED_KINDS].join(', ')
+    throw createUsageError(`--delete ${text}: "${kind}" is no kind that decides anything here; they are ${kinds}`)
+  }
+  const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
+  if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes(''))
+    throw createUsageError(`--delete ${text}: expected ${expectedForm}`)
+  const [namespace = '', name = ''] = isClusterScoped ? ['', ...rest] : rest
+  return { key: buildObjectKey(kind, namespace, name), text }
+}
+
+/** Parses the values of a flag of the form `NODE=a,b`. Values for a repeated node are combined. */
+function parsePerNodeFlag(
+  flag: string,
+  texts: readonly string[],
+  example: string,
+): ReadonlyMap<string, ReadonlySet<string>> {
+  const valuesByNode = new Map<string, ReadonlySet<string>>()
+  for (const text of texts) {
+    const equals = text.indexOf('=')
+    if (equals < 1) throw createUsageError(`${flag} ${text}: expected NODE=${example}`)
+    const node = text.slice(0, equals)
+    valuesByNode.set(node, new Set([...(valuesByNode.get(node) ?? []), ...splitCommaList(text.slice(equals + 1))]))
+  }
+  return valuesByNode
+}
+
+function parseNetworks(texts: readonly string[]): ReadonlyMap<string, readonly Cidr[]> {
+  const example = '192.0.2.0/24,2001:db8::/64'
+  const parseNetwork = (text: string): Cidr => {
+    const network = parseCidr(text)
+    if (!network) throw createUsageError(`--networks: "${text}" is no network; expected NODE=${example}`)
+    return network
+  }
+  return new Map(
+    [...parsePerNodeFlag('--networks', texts, example)].map(([node, cidrs]) => [node, [...cidrs].map(parseNetwork)]),
+  )
+}

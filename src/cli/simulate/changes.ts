@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Computes the changes that the last step of `simulate` made to each Service. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { SimulatedService } from './allocation.ts'
+import type { BgpRouteRow, L2AnnouncementRow } from './announcements.ts'
+import { compareNamespacedNames, type StepSnapshot } from './simulation.ts'
+
+type L2Owner = Pick<L2AnnouncementRow, 'ip' | 'node'>
+
+/**
+ * A change to a Service's address, Layer 2 node or BGP routes. `before` or `after` is null if the Service does not
+ * exist at that point.
+ */
+export type ServiceChange = Readonly<{ namespace: string; name: string }> &
+  (
+    | Readonly<{ what: 'address'; before: readonly string[] | null; after: readonly string[] | null }>
+    | Readonly<{ what: 'l2Node'; before: readonly L2Owner[] | null; after: readonly L2Owner[] | null }>
+    | Readonly<{ what: 'routes'; before: readonly BgpRouteRow[] | null; after: readonly BgpRouteRow[] | null }>
+  )
+
+/**
+ * Yields the changes between two simulation steps, ordered by namespace and name, then by `address`, `l2Node` and
+ * `routes`. An added or deleted Service always has an `address` change.
+ */
+export function* diffSnapshots(before: StepSnapshot | null, after: StepSnapshot): Generator<ServiceChange> {
+  if (!before) return
+  const all = new Map([...before.services, ...after.services])
+  const sorted = [...all.values()].toSorted((a, b) => compareNamespacedNames(a.service, b.service))
+  for (const { service } of sorted) {
+    const [old, now] = [getServiceState(before, service.key), getServiceState(after, service.key)]
+    const { namespace, name } = service
+    const identity = { namespace, name }
+    const isAddedOrDeleted = !old || !now
+    if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips))
+      yield { ...identity, what: 'address', before: old && old.ips, after: now && now.ips }
+    if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? []))
+      yield { ...identity, what: 'l2Node', before: old && old.owners, after: now && now.owners }
+    if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? []))
+      yield { ...identity, what: 'routes', before: old && old.routes, after: now && now.routes }
+  }
+}
+
+type ServiceState = Readonly<{ ips: readonly string[]; owners: readonly L2Owner[]; routes: readonly BgpRouteRow[] }>
+
+function getServiceState({ services, announcements }: StepSnapshot, key: string): ServiceState | null {
+  const assigned: SimulatedService | undefined = services.get(key)
+  if (!assigned) return null
+  const { l2, bgp } = announcements.getAnnouncements(assigned)
+  return { ips: assigned.ips, owners: l2.map(({ ip, node }) => ({ ip, node })), routes: bgp }
+}

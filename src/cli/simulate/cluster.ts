@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The immutable state of the simulated cluster: the objects that exist after a step, and the problems of their
+ * manifests.
+ */
+import { getRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import type { ObjectRef, Problem } from '../../lib/problem.ts'
+import type { ManifestObjects } from '../../manifests/merge-objects.ts'
+import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { parseService, type Service } from '../../model/service.ts'
+import { type ParsedGlobalServices, withFleetAddress } from '../global-services.ts'
+
+/**
+ * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other
+ * kinds.
+ */
+export type StoredObject = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
+
+export type SimulatedCluster = Readonly<{
+  objects: ReadonlyMap<string, StoredObject>
+  /** Services whose manifest could not be parsed and that did not exist before. */
+  unreadable: ReadonlyMap<string, KubeObject>
+  /** The valid parts of metallb.io objects whose latest manifest was invalid. */
+  partialObjects: ReadonlyMap<string, KubeObject>
+  /** Manifest problems by object key, or under '' if the object is unknown. */
+  documentProblems: ReadonlyMap<string, readonly Problem[]>
+  ignored: ReadonlyMap<string, number>
+}>
+
+export const EMPTY_CLUSTER: SimulatedCluster = {
+  objects: new Map(),
+  unreadable: new Map(),
+  partialObjects: new Map(),
+  documentProblems: new Map(),
+  ignored: new Map(),
+}
+
+/**
+ * Returns the simulated cluster after applying the manifests of one step. Invalid manifests are not applied, but their
+ * problems are recorded.
+ */
+export function applyManifests(before: SimulatedCluster, from: ManifestObjects): SimulatedCluster {
+  const objects = new Map(before.objects)
+  const unreadable = new Map(before.unreadable)
+  const problems = new Map(before.documentProblems)
+  const partialObjects = new Map(before.partialObjects)
+  for (const { key, rest } of from.entries) {
+    problems.delete(key)
+    if (rest) partialObjects.set(key, rest)
+    else partialObjects.delete(key)
+  }
+  for (const [key, found] of Map.groupBy(from.problems, ({ object }) => getProblemKey(object)))
+    problems.set(key, [...(problems.get(key) ?? []), ...found])
+  for (const { key, object } of from.entries) {
+    if (!object) continue
+    const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: true }) : null
+    if (parsed?.ok === false) {
+      problems.set(key, [...(problems.get(key) ?? []), ...parsed.problems.map((problem) => from.locate(problem))])
+      if (!objects.has(key)) unreadable.set(key, object)
+      continue
+    }
+    objects.set(key, { object, service: parsed?.service ?? null, from })
+    unreadable.delete(key)
+  }
+  return {
+    objects,
+    unreadable,
+    partialObjects,
+    documentProblems: problems,
+    ignored: mergeCounts(before.ignored, from.ignored),
+  }
+}
+
+function getProblemKey(ref: ObjectRef): string {
+  return ref.kind === '' ? '' : getRefKey(ref)
+}
+
+/** Returns the simulated cluster without the objects that have these keys, and without their problems. */
+export function removeObjects(before: SimulatedCluster, keys: readonly string[]): SimulatedCluster {
+  const removed = new Set(keys)
+  const keep = <T>(map: ReadonlyMap<string, T>): Map<string, T> =>
+    new Map([...map].filter(([key]) => !removed.has(key)))
+  return {
+    ...before,
+    objects: keep(before.objects),
+    unreadable: keep(before.unreadable),
+    partialObjects: keep(before.partialObjects),
+    documentProblems: keep(before.documentProblems),
+  }
+}
+
+/**
+ * Returns the errors that invalidate configuration manifests. GlobalServices and AddressReservations are excluded,
+ * because they affect only their Services.
+ */
+export function listConfigErrors({ documentProblems }: SimulatedCluster): readonly Problem[] {
+  return [...documentProblems.values()].flat().filter(({ severity, code, object }) => {
+    if (severity !== 'error' || object.kind === 'GlobalService' || object.kind === RESERVATION_KIND) return false
+    return METALLB_KINDS.has(object.kind) || code === 'unknownKind'
+  })
+}
+
+/** Returns the simulated cluster with the address annotations that the fleet controller would write to the Services. */
+export function withFleetAddresses(cluster: SimulatedCluster, globalServices: ParsedGlobalServices): SimulatedCluster {
+  const objects = [...cluster.objects].map(([key, stored]): [string, StoredObject] => {
+    return [key, stored.service ? { ...stored, service: withFleetAddress(stored.service, globalServices) } : stored]
+  })
+  return globalServices.valid.size === 0 ? cluster : { ...cluster, objects: new Map(objects) }
+}
+
+/**
+ * Returns the objects that `errors` refer to, using their valid parts, their previous version, or an empty placeholder.
+ */
+export function listInvalidObjects(
+  { objects, partialObjects }: SimulatedCluster,
+  errors: readonly Problem[],
+): readonly KubeObject[] {
+  const refs = new Map(errors.map(({ object }) => [getProblemKey(object), object]))
+  return [...refs].map(([key, { kind, namespace, name }]) => {
+    const placeholder = { apiVersion: '', kind, metadata: { name, namespace, labels: {}, annotations: {} } }
+    return partialObjects.get(key) ?? objects.get(key)?.object ?? placeholder
+  })
+}
+
+const DEFAULT_NODE: KubeObject = {
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name: 'node-1', namespace: '', labels: {}, annotations: {} },
+}
+
+/** Returns all objects of the simulated cluster. If there are no Nodes, adds a ready Node without labels. */
+export function listClusterObjects({ objects }: SimulatedCluster): readonly KubeObject[] {
+  const all = Array.from(objects.values(), ({ object }) => object)
+  return all.some(({ kind }) => kind === 'Node') ? all : [...all, DEFAULT_NODE]
+}
+
+/** Adds the source file, line and column to a problem of an object in the simulated cluster. */
+export function locateProblem({ objects }: SimulatedCluster, problem: Problem): Problem {
+  return objects.get(getRefKey(problem.object))?.from.locate(problem) ?? problem
+}
+
+/** Returns the names of all Nodes in the simulated cluster. */
+export function listNodeNames(cluster: SimulatedCluster): readonly string[] {
+  return listClusterObjects(cluster).flatMap(({ kind, metadata }) => (kind === 'Node' ? metadata.name : []))
+}
+
+function mergeCounts(a: ReadonlyMap<string, number>, b: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
+  const total = new Map(a)
+  for (const [kind, count] of b) total.set(kind, (total.get(kind) ?? 0) + count)
+  return total
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests `metallb simulate` as a subprocess, the way a shell or CI job runs it. */
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import {
+  buildCoreObject,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { runSimulate } from './main.ts'
+
+const MAIN = join(import.meta.dirname, '../../main.ts')
+const CONTRACT_DIR = join(import.meta.dirname, '../../../test/golden/contract')
+
+function runSimulateCommand(args: readonly string[], input = '') {
+  const env = { ...process.env, NODE_NO_WARNINGS: '1' }
+  return spawnSync(process.execPath, [MAIN, 'simulate', ...args], { cwd: CONTRACT_DIR, input, encoding: 'utf8', env })
+}
+
+test('metallb simulate prints JSON and exits with 0 when stdout is not a terminal', () => {
+  const { status, stdout, stderr } = runSimulateCommand(['old-peer.yaml'])
+  assert.deepEqual([status, stderr], [0, ''])
+  assert.equal(Object.keys(JSON.parse(stdout))[0], 'problems')
+})
+
+test('metallb simulate exits with 1 when allocation fails for a Service', () =>
+  assert.equal(runSimulateCommand(['allocation.yaml']).status, 1))
+
+test('metallb simulate reads stdin for - and reports problems under that file name', () => {
+  const { status, stdout } = runSimulateCommand(['-'], readFileSync(join(CONTRACT_DIR, 'invalid.yaml'), 'utf8'))
+  const { problems }: { problems: { file: string; line: number }[] } = JSON.parse(stdout)
+  assert.equal(status, 1)
+  assert.deepEqual(
+    problems.map(({ file, line }) => [file, line]),
+    [['-', 13]],
+  )
+})
+
+test("metallb simulate never allocates a Node's address or the network address of a --networks subnet", () => {
+  const objects = [
+    buildNodeObject('n1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.1' }] }),
+    buildPoolObject('lan', ['192.0.2.0/24']),
+    buildCoreObject('Service', 'web', { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }),
+  ]
+  const input = objects.map((object) => JSON.stringify(object)).join('\n---\n')
+  const { services } = JSON.parse(runSimulateCommand(['-', '--networks', 'n1=192.0.2.0/24'], input).stdout)
+  assert.match(JSON.stringify(services), /"ips":\["192\.0\.2\.2"\]/)
+})
+
+const USAGE_ERRORS: readonly (readonly [string, readonly string[], RegExp])[] = [
+  ['a missing path', [], /^metallb simulate: expected PATH\.\.\., got none\n/],
+  ['an unknown flag', ['steps.yaml', '--foo'], /^metallb simulate: there is no flag --foo\n/],
+  [
+    'a file that does not exist',
+    ['nowhere.yaml'],
+    /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/,
+  ],
+  [
+    '--delete of an unknown object',
+    ['steps.yaml', '--then', '--delete', 'Service/default/fist'],
+    /did you mean Service\/default\/first\?/,
+  ],
+  [
+    'an unknown node in --speakers',
+    ['announcing.yaml', '--speakers', 'n9'],
+    /^metallb simulate: --speakers n9: there is no such Node/,
+  ],
+  [
+    'an unknown node in --interfaces',
+    ['steps.yaml', '--interfaces', 'n9=eth0'],
+    /--interfaces n9: there is no such Node/,
+  ],
+]
+
+for (const [name, args, expected] of USAGE_ERRORS) {
+  test(`metallb simulate exits with 2 and writes only to stderr for ${name}`, () => {
+    const { status, stdout, stderr } = runSimulateCommand(args)
+    assert.deepEqual([status, stdout], [2, ''])
+    assert.match(stderr, expected)
+  })
+}
+
+test('metallb simulate --help lists every flag', () => {
+  const { status, stdout } = runSimulateCommand(['--help'])
+  assert.equal(status, 0)
+  for (const option of ['--then', '--delete', '--output', '--speakers', '--interfaces', '--namespace', '--lb-class'])
+    assert.ok(stdout.includes(option), option)
+})
+
+test('metallb simulate rejects a directory with the manifests of several clusters', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-clusters-'))
+  try {
+    for (const cluster of ['home', 'lab']) {
+      mkdirSync(join(directory, cluster))
+      copyFileSync(join(CONTRACT_DIR, 'allocation.yaml'), join(directory, cluster, 'a.yaml'))
+    }
+    await assert.rejects(runSimulate(...parseSimulateArgs([directory])), (thrown) => {
+      return (
+        thrown instanceof OperationalError &&
+        thrown.message.startsWith(`${directory}/home and ${directory}/lab have the same`)
+      )
+    })
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+})

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements `metallb simulate`, which shows the effect of manifests by running the controller and speaker logic
+ * without a cluster.
+ */
+import { once } from 'node:events'
+import type { FlagValues } from '../../flags/parse.ts'
+import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import { formatList } from '../../model/message-format.ts'
+import { findOverlayDirectories } from '../check/detect-overlays.ts'
+import { createUsageError, EXIT_CODE } from '../exit.ts'
+import { loadManifests } from '../load-manifests.ts'
+import { parseSimulateArguments } from './arguments.ts'
+import type { SIMULATE_FLAGS } from './flags.ts'
+import { renderSimulationJson } from './render-json.ts'
+import { renderSimulationTable } from './render-table.ts'
+import { type SimulationResult, type SimulationStep, simulate } from './simulation.ts'
+
+/** Approximate size of each write to stdout. One write per Service would take longer than planning the Service. */
+const WRITE_CHUNK_CHARS = 256 * 1024
+
+export async function main(values: FlagValues<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {
+  const { chunks, status } = await runSimulate(values, args)
+  await writeChunks(chunks)
+  process.exitCode = status
+}
+
+/**
+ * Runs the simulation and returns its lazily generated output chunks and the exit code. Throws an OperationalError for
+ * invalid arguments or unreadable files (exit code 2).
+ */
+export async function runSimulate(
+  values: FlagValues<typeof SIMULATE_FLAGS>,
+  args: readonly string[],
+): Promise<{ chunks: Iterable<string>; status: number }> {
+  const { steps: stepArguments, output, ...settings } = parseSimulateArguments(values, args)
+  const asTable = output === 'table'
+  const steps: SimulationStep[] = []
+  for (const { paths, deletions } of stepArguments) {
+    const { files } = await loadManifests(paths, settings)
+    const overlays = findOverlayDirectories(files)
+    if (overlays.size > 0) {
+      throw createUsageError(
+        `${formatList([...overlays])} have the same objects, as if for several clusters; name the files of one cluster`,
+      )
+    }
+    steps.push({ objects: mergeManifestFiles(files), deletions })
+  }
+  const result = simulate(steps, settings)
+  return {
+    chunks: asTable ? renderSimulationTable(result) : renderSimulationJson(result),
+    status: hasErrors(result) ? EXIT_CODE.problemsFound : EXIT_CODE.ok,
+  }
+}
+
+function hasErrors({ problems, snapshot }: SimulationResult): boolean {
+  if (problems.some(({ severity }) => severity === 'error')) return true
+  return snapshot.services.values().some(({ error }) => error !== null)
+}
+
+async function writeChunks(chunks: Iterable<string>): Promise<void> {
+  let buffer = ''
+  const flush = async (): Promise<void> => {
+    if (!writeEscaped(buffer)) await once(process.stdout, 'drain')
+    buffer = ''
+  }
+  for (const chunk of chunks) {
+    buffer += chunk
+    if (buffer.length > WRITE_CHUNK_CHARS) await flush()
+  }
+  await flush()
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Streams the result of `simulate` as JSON. 10,000 Services on 100 nodes produce about 300 MB of text, so only one
+ * Service's chunk is held in memory at a time. All keys are always present and in a fixed order.
+ */
+import { toJsonInteger } from '../../lib/json-integer.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { SimulatedService } from './allocation.ts'
+import { diffSnapshots } from './changes.ts'
+import type { SimulationResult, StepSnapshot } from './simulation.ts'
+
+/** Yields the simulation result as chunks that together form one newline-terminated JSON document. */
+export function* renderSimulationJson({
+  problems,
+  configured,
+  snapshot,
+  before,
+  pools,
+  ignored,
+}: SimulationResult): Generator<string> {
+  yield `{"problems":`
+  yield* streamArray(problems, problemToJson)
+  yield `,\n"configured":${configured},\n"services":`
+  yield* streamArray(snapshot.services.values(), (assigned) => serviceToJson(assigned, snapshot))
+  yield `,\n"pools":`
+  yield* streamArray(pools, ({ name, ...counters }) => ({
+    name,
+    ...Object.fromEntries(Object.entries(counters).map(([key, count]) => [key, toJsonInteger(count)])),
+  }))
+  yield `,\n"changes":`
+  yield* streamArray(diffSnapshots(before, snapshot), (change) => change)
+  const counted = [...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))}}\n`
+}
+
+/**
+ * Yields a JSON array with one item per line, so that each line in a diff of two outputs corresponds to one Service.
+ */
+function* streamArray<T>(items: Iterable<T>, toJson: (item: T) => object): Generator<string> {
+  let separator = '['
+  for (const item of items) {
+    yield `${separator}\n${JSON.stringify(toJson(item))}`
+    separator = ','
+  }
+  yield separator === '[' ? '[]' : '\n]'
+}
+
+function problemToJson({ severity, object, field, code, message, file = '', getLine = 0 }: Problem): object {
+  const { kind, namespace, name } = object
+  return { severity, kind, namespace, name, field, code, message, file, line: getLine }
+}
+
+function serviceToJson(assigned: SimulatedService, { announcements }: StepSnapshot): object {
+  const { service, handled, ips, pool, error, events } = assigned
+  const { l2, bgp, silent } = announcements.getAnnouncements(assigned)
+  const eventsJson = events.map(({ type, reason, message }) => ({ type, reason, message }))
+  const errorJson = error && { code: error.code, message: error.message }
+  const { namespace, name } = service
+  return { namespace, name, handled, ips, pool, refusal: errorJson, events: eventsJson, l2, bgp, silent }
+}

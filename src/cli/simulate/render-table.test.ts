@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import {
+  formatBgpAdYaml,
+  formatEndpointSliceYaml,
+  formatGlobalServiceYaml,
+  formatL2AdYaml,
+  formatPeerYaml,
+  formatPoolYaml,
+  formatServiceYaml,
+} from '../../../test/golden/manifest-builders.ts'
+import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+import { runSimulate } from './main.ts'
+
+const CONTRACT_DIR = join(import.meta.dirname, '../../../test/golden/contract')
+const tempDir = mkdtempSync(join(tmpdir(), 'metallb-table-'))
+after(() => rmSync(tempDir, { recursive: true }))
+
+async function simulateAsTable(...args: readonly string[]): Promise<string> {
+  const { chunks } = await runSimulate(...parseSimulateArgs([...args, '-o', 'table']))
+  return [...chunks].join('')
+}
+
+test('simulate -o table starts with the changes made by a --then step', async () => {
+  const text = await simulateAsTable(join(CONTRACT_DIR, 'steps.yaml'), '--then', '--delete', 'Service/default/first')
+  const [changes, services, pools] = text.split('\n\n')
+  assert.deepEqual(changes?.split('\n'), [
+    'CHANGES',
+    '  SERVICE        WHAT     BEFORE     AFTER',
+    '  default/first  address  192.0.2.1  (no Service)',
+    '  default/waits  address  none       192.0.2.1',
+    '  default/waits  l2Node   none       192.0.2.1 on node-1',
+  ])
+  assert.match(services ?? '', /^SERVICES\n.*\n {2}default\/waits {2}192\.0\.2\.1 {2}a {5}layer 2: node-1$/)
+  assert.match(pools ?? '', /^POOLS\n.*\n {2}a {5}1 of 1/)
+})
+
+test('simulate -o table shows problems, allocation errors, BGP routes and Layer 2 nodes', async () => {
+  const invalid = await simulateAsTable(join(CONTRACT_DIR, 'invalid.yaml'))
+  assert.match(invalid, /error .*invalid\.yaml:13 BGPPeer tor spec\.bfdProfile: .* \(unknownBfdProfile\)/)
+  assert.match(invalid, /HELD BACK\n {2}nothing is announced by BGP, because of an error\n/)
+  const full = await simulateAsTable(join(CONTRACT_DIR, 'allocation.yaml'))
+  assert.match(full, /refused +poolExhausted: no available IPs/)
+  assert.match(full, /1 of more than can be used/)
+  const announced = await simulateAsTable(join(CONTRACT_DIR, 'announcing.yaml'))
+  assert.match(
+    announced,
+    /bgp: 192\.0\.2\.0\/28 to tor \(med 7, prepend 64500 64500\) from n1; 192\.0\.2\.5\/32 to tor/,
+  )
+  assert.match(announced, /layer 2: n2 on eth0, eth1/)
+})
+
+test('simulate -o table never prints escape sequences from a manifest', async () => {
+  const file = join(tempDir, 'hostile.yaml')
+  writeFileSync(file, 'apiVersion: "x\\e[31m/v1"\nkind: "Red\\e[31m"\nmetadata: { name: a }\n')
+  const text = await simulateAsTable(file)
+  assert.match(text, /Not looked at/)
+  assert.ok(!text.includes('\u001b'))
+})
+
+test('simulate -o table shows the announcing node as unknown without EndpointSlices, unless no advertisement applies', async () => {
+  const file = join(tempDir, 'repository.yaml')
+  const objects = formatPoolYaml('a', '192.0.2.0/28') + formatServiceYaml('web')
+  const announced = async (...advertisements: readonly string[]): Promise<string | undefined> => {
+    writeFileSync(file, [objects, ...advertisements].join(''))
+    return /default\/web .*  a  +(.*)/.exec(await simulateAsTable(file))?.[1]
+  }
+  const unknown = 'not known, as there is no EndpointSlice in these files'
+  assert.deepEqual(await announced(formatL2AdYaml()), unknown)
+  assert.deepEqual(await announced(formatBgpAdYaml(), formatPeerYaml()), unknown)
+  const notAnnounced = 'by nobody: bgp notOwner, layer2 notOwner'
+  assert.deepEqual(await announced(), notAnnounced)
+  assert.deepEqual(await announced(formatL2AdYaml(), formatEndpointSliceYaml('other', 'node-1')), notAnnounced)
+})
+
+test('simulate -o table shows the address that a GlobalService assigns, and Layer 2 announcement after its deletion', async () => {
+  const file = join(tempDir, 'global.yaml')
+  const objects =
+    formatPoolYaml('a', '192.0.2.0/28') +
+    formatServiceYaml('web') +
+    formatEndpointSliceYaml('web', 'node-1') +
+    formatL2AdYaml() +
+    formatBgpAdYaml() +
+    formatPeerYaml()
+  writeFileSync(file, objects + formatGlobalServiceYaml('web', 'address: 192.0.2.9'))
+  const [, row = '', next = ''] = (await simulateAsTable(file)).split('\n').slice(1)
+  assert.match(row, /default\/web {2}192\.0\.2\.9 {2}a {5}bgp: 192\.0\.2\.9\/32 to p from node-1$/)
+  assert.match(next, /^ +GlobalService default\/web shares 192\.0\.2\.9 with other clusters$/)
+  const later = await simulateAsTable(file, '--then', '--delete', 'GlobalService/default/web')
+  assert.match(later, /default\/web +192\.0\.2\.9 +a +layer 2: node-1/)
+  writeFileSync(file, objects + formatGlobalServiceYaml('web', 'address: web'))
+  const invalid = await simulateAsTable(file)
+  assert.match(invalid, /error .*GlobalService web spec\.address: .* \(schema\)/)
+  assert.match(invalid, /default\/web {2}192\.0\.2\.0 /)
+  assert.doesNotMatch(invalid, /HELD BACK/)
+})
+
+test('simulate -o table reports a pool with template placeholders as skipped rather than missing', async () => {
+  const file = join(tempDir, 'placeholder.yaml')
+  const requestingService = formatServiceYaml('asking', '', ', annotations: { metallb.io/address-pool: a }')
+  writeFileSync(
+    file,
+    formatPoolYaml('a', '"${RANGE}"') +
+      formatL2AdYaml('ipAddressPools: [a]') +
+      formatServiceYaml('web') +
+      requestingService,
+  )
+  const text = await simulateAsTable(file)
+  assert.doesNotMatch(text, /there is no IPAddressPool|create one/)
+  const message = 'IPAddressPool a was passed over, as values in it are filled in later; fill them in first'
+  assert.match(text, new RegExp(`default/web .* noPools: ${message}\n`))
+})

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Renders the result of `simulate` as human-readable tables: changes first, then problems, Services and pools. */
+
+import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
+import type { SimulatedService } from './allocation.ts'
+import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
+import { diffSnapshots, type ServiceChange } from './changes.ts'
+import type { SimulationResult } from './simulation.ts'
+
+/** Maximum number of nodes listed in a table cell. The JSON output lists all of them. */
+const MAX_NODES_PER_CELL = 3
+
+/** Yields the simulation result as human-readable tables, one section at a time. */
+export function* renderSimulationTable(result: SimulationResult): Generator<string> {
+  const { problems, held, snapshot, before, pools, ignored } = result
+  if (before)
+    yield formatTableSection(
+      'CHANGES',
+      ['SERVICE', 'WHAT', 'BEFORE', 'AFTER'],
+      buildChangeRows([...diffSnapshots(before, snapshot)]),
+    )
+  if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
+  if (held.length > 0)
+    yield `HELD BACK\n${buildStaleConfigWarnings(held)
+      .map(({ message }) => `  ${sanitizeForTerminal(message)}\n`)
+      .join('')}\n`
+  const rows = [...snapshot.services.values()].flatMap((one) => buildServiceRows(one, snapshot.announcements))
+  yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], rows)
+  const poolRows = pools.map(({ name, ...count }) => [
+    name,
+    formatPoolUsage(count.assignedIPv4, count.availableIPv4),
+    formatPoolUsage(count.assignedIPv6, count.availableIPv6),
+  ])
+  yield formatTableSection('POOLS', ['POOL', 'IPV4 IN USE', 'IPV6 IN USE'], poolRows)
+  const others = [...ignored].map(([kind, count]) => `${count} ${kind}`)
+  if (others.length > 0) yield `Not looked at: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
+}
+
+/**
+ * Formats a pool's usage as `N of M`. A capacity of the maximum int64 stands for an IPv6 pool that is at least that
+ * large.
+ */
+function formatPoolUsage(assigned: bigint, available: bigint): string {
+  const capacity = assigned + available
+  return `${assigned} of ${capacity === 2n ** 63n - 1n ? 'more than can be used' : capacity}`
+}
+
+function buildChangeRows(changes: readonly ServiceChange[]): TableRow[] {
+  return changes.map((change) => {
+    const formatSide = (at: 'before' | 'after'): string =>
+      change[at] === null ? '(no Service)' : formatChangeCell(change, at)
+    return [`${change.namespace}/${change.name}`, change.what, formatSide('before'), formatSide('after')]
+  })
+}
+
+function formatChangeCell(change: ServiceChange, side: 'before' | 'after'): string {
+  switch (change.what) {
+    case 'address':
+      return change[side]?.join(', ') || 'none'
+    case 'l2Node':
+      return change[side]?.map(({ ip, node }) => `${ip} on ${node}`).join(', ') || 'none'
+    case 'routes':
+      return formatRoutes(change[side] ?? []) || 'none'
+  }
+}
+
+function buildServiceRows(assigned: SimulatedService, announcements: AnnouncementSimulator): TableRow[] {
+  const { service, handled, ips, pool, error, events } = assigned
+  const address = ips.join(', ') || (handled ? 'refused' : 'none')
+  const announced = assigned.announced
+    ? describeAnnouncements(assigned, announcements)
+    : ['of another class, left alone']
+  const announcementLines = [...announced, ...describeGlobalAddress(assigned)]
+  const conflicts = events.filter(({ reason }) => ADDRESS_CONFLICT_CODES.some((code) => code === reason))
+  const reasons = [
+    ...(error ? [`${error.code}: ${error.message}`] : []),
+    ...conflicts.map(({ reason, message }) => `${reason}: ${message}`),
+  ]
+  const [first = '', ...rest] = ips.length > 0 || !handled ? [...announcementLines, ...reasons] : reasons
+  return [[service.key, address, pool ?? '', first], ...rest.map((text) => ['', '', '', text])]
+}
+
+/**
+ * Returns a note if the Service's address belongs to a GlobalService. Which clusters serve it is known only at run
+ * time.
+ */
+function describeGlobalAddress({ service, ips }: SimulatedService): readonly string[] {
+  const address = service.annotations[FLEET_ADDRESS_ANNOTATION]
+  if (address === undefined || !ips.includes(address)) return []
+  return [`GlobalService ${service.key} shares ${address} with other clusters`]
+}
+
+function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
+  const { l2, bgp, silent } = announcements.getAnnouncements(assigned)
+  const owners = new Map(l2.map((row) => [row.node, row.interfaces]))
+  const l2Lines = [...owners].map(([node, names]) => {
+    return `layer 2: ${node}${names === 'all' ? '' : ` on ${names.join(', ')}`}`
+  })
+  const routes = bgp.length === 0 ? [] : [`bgp: ${formatRoutes(bgp)}`]
+  const announcementLines = [...l2Lines, ...routes]
+  if (announcementLines.length > 0) return announcementLines
+  if (announcements.isAnnouncerUnknown(assigned)) return ['not known, as there is no EndpointSlice in these files']
+  return [`by nobody: ${[...new Set(silent.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`]
+}
+
+function formatRoutes(rows: readonly BgpRouteRow[]): string {
+  const nodesByRoute = new Map<string, string[]>()
+  for (const { node, peer, prefix, communities, largeCommunities, localPref, med, prepend } of rows) {
+    const extras = [
+      ...communities,
+      ...largeCommunities,
+      ...(localPref === null ? [] : [`localPref ${localPref}`]),
+      ...(med === null ? [] : [`med ${med}`]),
+      ...(prepend.length === 0 ? [] : [`prepend ${prepend.join(' ')}`]),
+    ]
+    const route = `${prefix} to ${peer}${extras.length === 0 ? '' : ` (${extras.join(', ')})`}`
+    nodesByRoute.set(route, [...(nodesByRoute.get(route) ?? []), node])
+  }
+  return [...nodesByRoute].map(([route, nodes]) => `${route} from ${formatNodeList(nodes)}`).join('; ')
+}
+
+function formatNodeList(names: readonly string[]): string {
+  if (names.length <= MAX_NODES_PER_CELL) return names.join(', ')
+  return `${names.slice(0, MAX_NODES_PER_CELL).join(', ')} and ${names.length - MAX_NODES_PER_CELL} more`
+}
+
+function formatProblem({ severity, object, field, code, message, file = '', getLine }: Problem): string {
+  const where = getLine === undefined ? file : `${file}:${getLine}`
+  const what = [object.kind, object.name, field].filter((word) => word !== '').join(' ')
+  return `  ${severity} ${sanitizeForTerminal([where, what].filter((word) => word !== '').join(' '))}: ${sanitizeForTerminal(message)} (${code})\n`
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
+
+import { formatBlockingError } from '../../daemon/stale-config-messages.ts'
+import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
+import type { PoolCounters } from '../../ipam/allocation-table.ts'
+import { compareStrings } from '../../lib/compare.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { ManifestObjects } from '../../manifests/merge-objects.ts'
+import type { StaleConfigPart } from '../../model/error-scope.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from '../../model/merge-last-good.ts'
+import { suggestAlternatives } from '../../model/message-format.ts'
+import { ignoresExcludeLabel, listDrainedNodes } from '../../model/node.ts'
+import { CEL_VALIDATED_CODES, EXCLUDE_LABEL_CODES } from '../../model/problem-codes.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import type { ClusterState } from '../../plan/cluster-state.ts'
+import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
+import { createUsageError } from '../exit.ts'
+import { parseGlobalServices } from '../global-services.ts'
+import { findSkippedKinds, mayReferToSkippedObject } from '../skipped-objects.ts'
+import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
+import { AnnouncementSimulator } from './announcements.ts'
+import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
+import {
+  applyManifests,
+  EMPTY_CLUSTER,
+  listClusterObjects,
+  listConfigErrors,
+  listInvalidObjects,
+  listNodeNames,
+  locateProblem,
+  removeObjects,
+  type SimulatedCluster,
+  withFleetAddresses,
+} from './cluster.ts'
+
+export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly ObjectDeletion[] }>
+
+export type SimulationSettings = Pick<
+  SimulateArguments,
+  'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel' | 'prefersReady'
+>
+
+/**
+ * The state after one simulation step: the LoadBalancer Services, ordered by namespace and name, with their addresses
+ * and announcements.
+ */
+export type StepSnapshot = Readonly<{
+  services: ReadonlyMap<string, SimulatedService>
+  announcements: AnnouncementSimulator
+}>
+
+export type SimulationResult = Readonly<{
+  problems: readonly Problem[]
+  configured: boolean
+  held: readonly StaleConfigPart[]
+  /** State after the last step. */
+  snapshot: StepSnapshot
+  /** State after the previous step, or null if there was only one step. */
+  before: StepSnapshot | null
+  pools: readonly PoolCounters[]
+  ignored: ReadonlyMap<string, number>
+}>
+
+/**
+ * Simulates the controller and speakers over a sequence of steps, without any I/O. Throws a usage error if the
+ * arguments name an object or node that no step contains.
+ */
+export function simulate(steps: readonly SimulationStep[], settings: SimulationSettings): SimulationResult {
+  const networks = [...settings.networks.values()]
+    .flat()
+    .map((network) => ({ prefix: formatCidr(network), isSubnet: true }))
+  const allocator = new AllocationSimulator(settings.classes, networks, settings.namespace)
+  const snapshots: StepSnapshot[] = []
+  const nodes = new Set<string>()
+  let cluster = EMPTY_CLUSTER
+  let activeConfig: MergedConfig = EMPTY_MERGED_CONFIG
+  let configErrors: readonly Problem[] = []
+  let globalServices = parseGlobalServices([])
+  for (const { objects, deletions } of steps) {
+    cluster = applyDeletions(applyManifests(cluster, objects), deletions)
+    for (const node of listNodeNames(cluster)) nodes.add(node)
+    configErrors = listConfigErrors(cluster)
+    const configInput = { objects: listClusterObjects(cluster), unusable: listInvalidObjects(cluster, configErrors) }
+    activeConfig = mergeLastGood(configInput, activeConfig.lastGood, settings)
+    const { model } = activeConfig
+    const blockingError = formatBlockingError('pools', [...configErrors, ...activeConfig.problems])
+    globalServices = parseGlobalServices(listClusterObjects(cluster))
+    const withFleet = withFleetAddresses(cluster, globalServices)
+    snapshots.push(
+      buildSnapshot(withFleet, { model, assignment: allocator.step(withFleet, { model, blockingError }), settings }),
+    )
+  }
+  validateNodeNames(settings, nodes)
+  const snapshot = snapshots.at(-1)
+  if (!snapshot) throw createUsageError('there is no step')
+  const before = snapshots.at(-2) ?? null
+  const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
+  const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
+  const skippedKinds = findSkippedKinds([...cluster.documentProblems.values()].flat())
+  const modelProblems = activeConfig.problems.filter((problem) => {
+    if (isExcludeFlagSet && EXCLUDE_LABEL_CODES.has(problem.code)) return false
+    return problem.severity === 'error' || !mayReferToSkippedObject(problem, skippedKinds)
+  })
+  const problems = collectProblems(cluster, [
+    ...modelProblems,
+    ...globalServices.problems,
+    ...allocator.getReservationProblems(),
+  ])
+  return {
+    problems,
+    configured,
+    held: activeConfig.staleParts,
+    snapshot,
+    before,
+    pools: allocator.getPoolCounters(),
+    ignored: cluster.ignored,
+  }
+}
+
+function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDeletion[]): SimulatedCluster {
+  for (const { key, text } of deletions) {
+    if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
+    throw createUsageError(
+      `--delete ${text}: there is no such object; ${suggestAlternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
+    )
+  }
+  return removeObjects(
+    cluster,
+    deletions.map(({ key }) => key),
+  )
+}
+
+type SnapshotInput = Readonly<{
+  model: MergedConfig['model']
+  assignment: SimulatedServicesByKey
+  settings: SimulationSettings
+}>
+
+function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings }: SnapshotInput): StepSnapshot {
+  const sorted = [...assignment.values()]
+    .filter(({ service }) => service.type === 'LoadBalancer')
+    .toSorted((a, b) => compareNamespacedNames(a.service, b.service))
+  const skippedPoolMessage = describeSkippedPool(cluster)
+  const services = new Map(
+    sorted.map((assigned) => [assigned.service.key, addSkippedPoolHint(assigned, skippedPoolMessage)]),
+  )
+  const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
+  const { speakers: speakerNodes, interfaces } = settings
+  const speakers = speakerNodes ? nodes.filter((node) => speakerNodes.includes(node)) : nodes
+  const state: ClusterState | null = model && {
+    model,
+    speakers: new Set(speakers),
+    interfaces,
+    networks: new NodeSubnetIndex(settings.networks),
+    ignoreExcludeLabel: ignoresExcludeLabel(settings.ignoreExcludeLabel, model.nodes),
+    treatsTerminatingAsReady: !settings.prefersReady,
+    drained: listDrainedNodes(model.nodes),
+  }
+  return { services, announcements: new AnnouncementSimulator(cluster, { state, speakers }, sorted) }
+}
+
+/**
+ * Allocation error codes for a pool that does not exist, which may instead have been skipped as an unrendered template.
+ */
+const MISSING_POOL_CODES: ReadonlySet<string> = new Set<AllocationErrorCode>([
+  'noPools',
+  'unknownPool',
+  'addressInNoPool',
+])
+
+/**
+ * Returns a message about the first IPAddressPool that was skipped as an unrendered template, or null if there is none.
+ */
+function describeSkippedPool({ documentProblems }: SimulatedCluster): string | null {
+  const problems = [...documentProblems.values()].flat()
+  const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
+  if (!found) return null
+  const poolName = found.object.name === '' ? 'an IPAddressPool' : `IPAddressPool ${found.object.name}`
+  return `${poolName} was passed over, as values in it are filled in later; fill them in first`
+}
+
+function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: string | null): SimulatedService {
+  const { error } = assigned
+  if (!error || skippedPoolMessage === null || !MISSING_POOL_CODES.has(error.code)) return assigned
+  const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message}; ${skippedPoolMessage}`
+  return { ...assigned, error: { ...error, message } }
+}
+
+type Named = Readonly<{ namespace: string; name: string }>
+
+/** Compares two objects by namespace and then by name, which is the order in which Services are listed. */
+export function compareNamespacedNames(a: Named, b: Named): number {
+  return compareStrings(a.namespace, b.namespace) || compareStrings(a.name, b.name)
+}
+
+/**
+ * Returns all problems without duplicates, sorted by object, field and position so that the order of the file arguments
+ * does not matter.
+ */
+function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Problem[]): readonly Problem[] {
+  const all = [
+    ...[...cluster.documentProblems.values()].flat(),
+    ...modelProblems.map((problem) =>
+      locateProblem(cluster, CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem),
+    ),
+  ]
+  const keyed = all.map((problem) => ({ problem, key: getSortKey(problem) }))
+  keyed.sort((a, b) => compareStrings(a.key, b.key))
+  return keyed.filter(({ key }, at) => key !== keyed[at - 1]?.key).map(({ problem }) => problem)
+}
+
+function getSortKey({ object, field, code, message, file = '', getLine = 0 }: Problem): string {
+  const { kind, namespace, name } = object
+  return [kind, namespace, name, field, code, file, String(getLine).padStart(9, '0'), message].join('\0')
+}
+
+/** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */
+function validateNodeNames({ speakers, interfaces, networks }: SimulationSettings, nodes: ReadonlySet<string>): void {
+  const validateFlag = (flag: string, names: Iterable<string>): void => {
+    for (const name of names) {
+      if (!nodes.has(name))
+        throw createUsageError(
+          `${flag} ${name}: there is no such Node; ${suggestAlternatives(name, [...nodes].toSorted(), 'Nodes')}`,
+        )
+    }
+  }
+  validateFlag('--speakers', speakers ?? [])
+  validateFlag('--interfaces', interfaces.keys())
+  validateFlag('--networks', networks.keys())
+}

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
+import type {
+  BgpSessionStatusRow,
+  NodeStatusRow,
+  ServiceStatusRow,
+  StatusResponse,
+} from '../../diagnostics/status-response.ts'
+import { renderClusterStatus } from './render.ts'
+
+const NODE: NodeStatusRow = {
+  name: 'node-1',
+  ready: true,
+  speaker: true,
+  excluded: false,
+  leaving: null,
+  drained: null,
+  networkUnavailable: false,
+  addresses: [],
+  announces: { layer2: 1, bgp: 0 },
+}
+const WEB: ServiceStatusRow = {
+  service: 'default/web',
+  state: 'announced',
+  addresses: ['192.0.2.1'],
+  pool: 'lan',
+  code: null,
+  message: '',
+  since: '2026-12-21T11:00:00Z',
+  announcers: [{ node: 'node-1', protocol: 'layer2' }],
+}
+const TOR: BgpSessionStatusRow = {
+  node: 'node-1',
+  peer: 'tor',
+  router: '192.0.2.254',
+  vrf: '',
+  state: 'Established',
+  bfd: 'up',
+  message: '',
+}
+const HEALTHY_STATUS: StatusResponse = {
+  at: '2026-12-21T12:00:00.000Z',
+  version: '1.0.0',
+  leads: true,
+  leader: 'controller-a',
+  configured: true,
+  heldBack: [],
+  warnings: [],
+  nodes: [NODE],
+  pools: [
+    { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: { used: 1, total: 40 }, ipv6: null },
+  ],
+  services: [WEB],
+  sessions: [TOR],
+  conflicts: [],
+  globalServices: [],
+  findings: [],
+  unchecked: [],
+}
+const DB: ServiceStatusRow = {
+  ...WEB,
+  service: 'default/db',
+  state: 'pending',
+  addresses: [],
+  code: 'poolExhausted',
+  message: 'no available IPs',
+}
+
+const CASES: [string, Partial<StatusResponse>, string][] = [
+  [
+    'renderClusterStatus prints one summary line per section for a healthy cluster',
+    {},
+    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+
+SERVICES       1 announced
+BGP SESSIONS   1 of 1 established
+NODES          1 of 1 can announce
+POOLS
+  lan  [#...................]  1 of 40 IPv4 addresses in use
+`,
+  ],
+  [
+    'renderClusterStatus lists sections with problems first',
+    {
+      services: [DB, WEB],
+      heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
+      sessions: [{ ...TOR, state: 'Active' }],
+      findings: [
+        { ...buildServiceFinding(DB), group: 'services' },
+        {
+          code: 'noSession',
+          severity: 'error',
+          message: 'it is down',
+          fix: '',
+          group: 'bgp sessions',
+          concerns: ['Node node-1', 'BGPPeer tor', 'Service a/b', 'Service a/c'],
+        },
+        {
+          code: 'oldKind',
+          severity: 'warning',
+          message: 'a kind is left',
+          fix: 'kubectl delete crd x',
+          group: 'cluster',
+        },
+      ],
+    },
+    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+
+CLUSTER        1 thing to mend
+      a kind is left (oldKind)
+      run:
+        kubectl delete crd x
+SERVICES       1 pending, 1 announced
+  default/db pending for 60 min
+      no available IPs (poolExhausted)
+BGP SESSIONS   0 of 1 established
+  node-1; BGPPeer tor; 2 Services: a/b, a/c
+      it is down (noSession)
+CONFIGURATION  held back by errors
+  the pools stay as they were
+NODES          1 of 1 can announce
+POOLS
+  lan  [#...................]  1 of 40 IPv4 addresses in use
+`,
+  ],
+  [
+    'renderClusterStatus shows which clusters serve each GlobalService',
+    {
+      services: [{ ...WEB, state: 'elsewhere' }],
+      globalServices: [
+        { service: 'default/web', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' },
+        { service: 'default/x', address: '', traffic: '', message: '' },
+      ],
+    },
+    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+
+SERVICES       1 elsewhere
+CLUSTERS       share 2 Services
+  default/web 192.0.2.1 served by b,c: a is drained
+  default/x no cluster is known to serve it
+BGP SESSIONS   1 of 1 established
+NODES          1 of 1 can announce
+POOLS
+  lan  [#...................]  1 of 40 IPv4 addresses in use
+`,
+  ],
+  [
+    'renderClusterStatus lists the checks that could not run',
+    { unchecked: ['the events of the cluster could not be read'], sessions: [] },
+    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+
+SERVICES       1 announced
+NODES          1 of 1 can announce
+POOLS
+  lan  [#...................]  1 of 40 IPv4 addresses in use
+NOT CHECKED
+  the events of the cluster could not be read
+`,
+  ],
+  [
+    'renderClusterStatus shows setup hints for an unconfigured cluster',
+    { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
+    `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
+
+SERVICES       none of type LoadBalancer
+NODES          0 of 0 can announce
+POOLS          none: create an IPAddressPool
+`,
+  ],
+]
+const plain = { width: 80, paint: (_: unknown, text: string) => text }
+for (const [name, changes, expected] of CASES) {
+  test(name, () => assert.equal(renderClusterStatus({ ...HEALTHY_STATUS, ...changes }, plain).text, expected))
+}
+
+test('renderClusterStatus escapes terminal control characters in object names', () => {
+  const row = { ...DB, service: 'a/\u001B[2Jb' }
+  const { text } = renderClusterStatus(
+    { ...HEALTHY_STATUS, services: [row], findings: [buildServiceFinding(row)] },
+    plain,
+  )
+  assert.match(text, /a\/\uFFFD\[2Jb pending/)
+})
+
+test('renderClusterStatus omits the total for an IPv6 pool that is too large to count', () => {
+  const pool = {
+    name: 'lan',
+    addresses: [],
+    autoAssign: true,
+    avoidBuggyIps: false,
+    ipv4: null,
+    ipv6: { used: 5, total: null },
+  }
+  assert.match(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text, /  5 IPv6 addresses in use$/m)
+})
+
+const USAGE_BAR_CASES: [number, number | null, string][] = [
+  [0, 10, '[....................]'],
+  [1, 1000, '[#...................]'],
+  [999, 1000, '[###################.]'],
+  [10, 10, '[####################]'],
+  [5, null, '[#...................]'],
+]
+for (const [used, total, bar] of USAGE_BAR_CASES) {
+  test(`renderClusterStatus draws the usage bar for ${used} of ${total ?? 'unlimited'} addresses`, () => {
+    const pool = {
+      name: 'lan',
+      addresses: [],
+      autoAssign: true,
+      avoidBuggyIps: false,
+      ipv4: { used, total },
+      ipv6: null,
+    }
+    assert.ok(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text.includes(bar))
+  })
+}

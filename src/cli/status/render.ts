@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Renders the controller's `status` response as a human-readable cluster overview. */
+
+import { type Finding, getAffectedNames } from '../../diagnostics/finding.ts'
+import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
+import {
+  formatForwardingSummary,
+  formatL2ProbeSummary,
+  formatPoolUtilization,
+  formatServiceRemarks,
+  type PoolStatusRow,
+  type PoolUtilization,
+  SERVICE_STATES,
+  type StatusResponse,
+} from '../../diagnostics/status-response.ts'
+import { type CommandOutput } from '../exit.ts'
+import { formatApproximateAge } from '../peers/format-duration.ts'
+import { type ProblemItem, toProblemItem } from '../render-findings.ts'
+import { formatCount, renderSections, type StatusSection } from '../render-sections.ts'
+import { type TerminalLayout, wrapText } from '../terminal.ts'
+
+const NOT_LEADER_NOTICE = '\nThe controller that answers does not lead and does not know who announces what.'
+const BAR_WIDTH_COLUMNS = 20
+/** Maximum number of GlobalServices, and of reserved or retained addresses, that are listed individually. */
+const MAX_LISTED_ROWS = 8
+
+/** A section without its items, which are filled in from the findings whose group matches the title. */
+type SectionSummary = Omit<StatusSection, 'items'>
+
+/**
+ * Renders the output of `metallb status`, with exit code 1 if there is any finding. Control characters in text from the
+ * cluster are escaped.
+ */
+export function renderClusterStatus(response: StatusResponse, layout: TerminalLayout): CommandOutput {
+  const groups = Map.groupBy(response.findings, ({ group = 'cluster' }) => group.toUpperCase())
+  const known = [
+    summarizeConfiguration,
+    summarizeServices,
+    summarizeGlobalServices,
+    summarizeLayer2,
+    summarizeBgpSessions,
+    summarizeForwarding,
+    summarizeNodes,
+    summarizePools,
+    summarizeReservations,
+    summarizeSkippedChecks,
+  ].flatMap((part) => part(response) ?? [])
+  const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
+    return known.some((part) => part.title === title)
+      ? []
+      : { title, summary: `${formatCount(groupFindings.length, 'thing')} to mend` }
+  })
+  const { width } = layout
+  const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
+  const sections = [...others, ...known].map(({ title, summary, rest = [] }) => {
+    const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
+    return { title, summary, items, rest: rest.flatMap(fitLine) }
+  })
+  return renderSections(
+    wrapText(formatHeadline(response), { width, indent: 0 }).join('\n') + (response.leads ? '' : NOT_LEADER_NOTICE),
+    sections,
+    layout,
+  )
+}
+
+function formatHeadline({ version, leader, at }: StatusResponse): string {
+  const leaderText = leader === null ? '' : `, led by ${leader}`
+  return `metallb-ts ${version}${leaderText}, ${at.slice(0, 19).replace('T', ' ')} UTC`
+}
+
+/**
+ * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
+ * and its duration.
+ */
+function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): ProblemItem {
+  const [only] = finding.concerns?.length === 1 ? getAffectedNames(finding, 'Service') : []
+  const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
+  if (!row) return toProblemItem(finding)
+  const duration = row.since === null ? '' : ` for ${formatApproximateAge(row.since, Date.parse(at))}`
+  return { ...toProblemItem(finding), headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
+}
+
+function summarizeConfiguration({ heldBack, findings }: StatusResponse): SectionSummary | null {
+  const title = 'CONFIGURATION'
+  if (heldBack.length > 0)
+    return { title, summary: 'held back by errors', rest: heldBack.map(({ message }) => message) }
+  const groupFindings = findings.filter(({ group }) => group === 'configuration')
+  // An error does not block the configuration if its object selects no node.
+  const errors = groupFindings.filter(({ severity }) => severity === 'error').length
+  const found = errors > 0 ? formatCount(errors, 'error') : formatCount(groupFindings.length, 'warning')
+  return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
+}
+
+function summarizeServices({ services: rows }: StatusResponse): SectionSummary {
+  const counts = SERVICE_STATES.flatMap((state) => {
+    const number = rows.filter((row) => row.state === state).length
+    return number === 0 ? [] : `${number} ${state}`
+  })
+  return {
+    title: 'SERVICES',
+    summary: counts.join(', ') || 'none of type LoadBalancer',
+    rest: formatServiceRemarks(rows),
+  }
+}
+
+/** Summarizes which clusters receive the traffic of each GlobalService. */
+function summarizeGlobalServices({ globalServices: rows }: StatusResponse): SectionSummary | null {
+  if (!rows || rows.length === 0) return null
+  const lines = rows.slice(0, MAX_LISTED_ROWS).map(({ service, address, traffic, message }) => {
+    const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
+    return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
+  })
+  const omitted = rows.length - MAX_LISTED_ROWS
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
+  return { title: 'CLUSTERS', summary: `share ${formatCount(rows.length, 'Service')}`, rest }
+}
+
+function summarizeLayer2({ look: probeSummary }: StatusResponse): SectionSummary | null {
+  return probeSummary ? { title: 'LAYER 2', summary: formatL2ProbeSummary(probeSummary) } : null
+}
+
+function summarizeForwarding({ connections: summary }: StatusResponse): SectionSummary | null {
+  return summary ? { title: 'CONNECTIONS', summary: formatForwardingSummary(summary) } : null
+}
+
+function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummary | null {
+  if (!rows || rows.length === 0) return null
+  const up = rows.filter(({ state }) => state === 'Established')
+  return { title: 'BGP SESSIONS', summary: `${up.length} of ${rows.length} established` }
+}
+
+function summarizeNodes({ nodes: rows }: StatusResponse): SectionSummary {
+  const rest = rows.flatMap((row) =>
+    listNodeOptOutReasons(row).length > 0 ? `${row.name} ${listNodeOptOutReasons(row).join(', ')}` : [],
+  )
+  return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} can announce`, rest }
+}
+
+function summarizeSkippedChecks({ unchecked: rest }: StatusResponse): SectionSummary | null {
+  return rest.length === 0 ? null : { title: 'NOT CHECKED', summary: '', rest }
+}
+
+function summarizePools({ pools: rows }: StatusResponse): SectionSummary {
+  const width = Math.max(0, ...rows.map(({ name }) => name.length))
+  const rest = rows.flatMap((row) => renderPoolLines(row, width))
+  return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
+}
+
+function summarizeReservations({ promised: rows }: StatusResponse): SectionSummary | null {
+  if (!rows) return null
+  const lines = rows
+    .slice(0, MAX_LISTED_ROWS)
+    .map(({ addresses, description }) => `${addresses.join(' ') || 'no address yet'} is ${description}`)
+  const omitted = rows.length - MAX_LISTED_ROWS
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
+  return { title: 'ADDRESSES', summary: `${rows.length} reserved or kept`, rest }
+}
+
+function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): readonly string[] {
+  const families = [
+    ['IPv4', ipv4],
+    ['IPv6', ipv6],
+  ] as const
+  const lines = families.flatMap(([family, usage]) =>
+    usage ? `${renderUsageBar(usage)}  ${formatPoolUtilization(usage, family)}` : [],
+  )
+  return lines.map((line, at) => `${(at === 0 ? name : '').padEnd(width)}  ${line}`)
+}
+
+/** Renders a pool's usage bar. Any pool in use shows at least one mark, and only a full pool shows all of them. */
+function renderUsageBar({ used, total }: PoolUtilization): string {
+  const exact = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
+  const marks =
+    used === 0
+      ? 0
+      : used === total
+        ? BAR_WIDTH_COLUMNS
+        : Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(1, Math.round(exact)))
+  return `[${'#'.repeat(marks).padEnd(BAR_WIDTH_COLUMNS, '.')}]`
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Terminal output: line width, colors and word wrapping. */
+import { styleText } from 'node:util'
+import { escapeForTerminal } from '../lib/terminal-escape.ts'
+import type { CommandOutput } from './exit.ts'
+
+export type TerminalLayout = Readonly<{
+  /** Line width in characters. */
+  width: number
+  /**
+   * Applies a text style. Returns the text unchanged if color is disabled, so color must never be the only carrier of
+   * information.
+   */
+  paint(style: keyof typeof TEXT_STYLES, text: string): string
+}>
+
+const TEXT_STYLES = { title: 'bold', bad: 'red', good: 'green' } as const
+/** Line width used when stdout is not a terminal and no width is given. */
+const DEFAULT_WIDTH_COLUMNS = 80
+
+/**
+ * Returns the line width and text styling for stdout. Color is enabled if stdout is a terminal and NO_COLOR is not set.
+ * `columns` is the width of a remote terminal, as with `kubectl exec`, or 0 if there is none.
+ */
+export function detectTerminalLayout({ columns }: Readonly<{ columns: number }>): TerminalLayout {
+  const styleOptions = columns > 0 ? { validateStream: false } : { stream: process.stdout }
+  return {
+    width: columns || process.stdout.columns || DEFAULT_WIDTH_COLUMNS,
+    paint: (style, text) => styleText(TEXT_STYLES[style], text, styleOptions),
+  }
+}
+
+/** Clears the screen and the scrollback buffer if stdout is a terminal. */
+export function clearScreen(): void {
+  if (process.stdout.isTTY) process.stdout.write('\u001b[H\u001b[2J\u001b[3J')
+}
+
+/** Matches the ANSI escape sequences that `paint` emits. */
+// oxlint-disable-next-line no-control-regex
+const STYLE_ESCAPE = /(\u001b\[(?:1|22|3[129])m)/
+
+/**
+ * Writes a command's output to stdout and sets the exit code. Color sequences are preserved, and other control
+ * characters are escaped.
+ */
+export function printStyledOutput({ text, status }: CommandOutput): void {
+  const parts = text.split(STYLE_ESCAPE).map((part, at) => (at % 2 === 0 ? escapeForTerminal(part) : part))
+  process.stdout.write(parts.join(''))
+  process.exitCode = status
+}
+
+/** Word-wraps text to `width` columns and indents each line. A word longer than a line is not split. */
+export function wrapText(text: string, { width, indent }: Readonly<{ width: number; indent: number }>): string[] {
+  const lines: string[] = []
+  let line = ''
+  for (const word of text.split(' ')) {
+    if (line !== '' && indent + line.length + 1 + word.length > width) {
+      lines.push(line)
+      line = word
+    } else line += line === '' ? word : ` ${word}`
+  }
+  return [...lines, line].map((one) => ' '.repeat(indent) + one)
+}

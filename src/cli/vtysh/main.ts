@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Emulates FRR's `vtysh -c "show bgp summary"` for users and scripts, using the looking glass of the daemon in the same
+ * container. It is not an interactive shell and supports only a few `show` commands and `debug`.
+ */
+import { OperationalError } from '../../lib/errors.ts'
+import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { buildDebugBgpRequest } from '../../server/admin-commands.ts'
+import { sendLocalCommand } from '../../server/local-client.ts'
+import { formatJsonOutput } from '../exit.ts'
+import { renderSessionDetails } from '../peers/render-peer.ts'
+import { getNeighborName, queryPeers } from '../peers/response.ts'
+import { buildBfdCountersJson, buildBfdPeersJson, renderBfdCounters, renderBfdPeers } from './bfd.ts'
+import { parseVtyshCommand, SUPPORTED_VTYSH_COMMANDS, type VtyshCommand } from './parse-command.ts'
+import {
+  buildAdvertisedRoutesJson,
+  buildRoutesJson,
+  isControllerResponse,
+  renderAdvertisedRoutes,
+  renderRoutes,
+} from './routes.ts'
+import { buildBgpSummaryJson, buildNeighborsJson, renderBgpSummary } from './sessions.ts'
+
+export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
+
+/** Runs the vtysh commands in order. The first one that fails prints an error to stderr and sets exit code 1. */
+export async function main({ command, runDir }: VtyshOptions): Promise<void> {
+  try {
+    if (command.length === 0)
+      throw createCommandError(`this is no interactive shell: use -c with ${listSupportedCommands()}`)
+    for (const text of command) writeEscaped(await runCommand(text, runDir))
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    writeEscaped(`vtysh: ${thrown.message}\n`, process.stderr)
+    process.exitCode = 1
+  }
+}
+
+async function runCommand(text: string, runDirectory: string): Promise<string> {
+  const request = parseVtyshCommand(text)
+  if (request === null)
+    throw createCommandError(`there is no ${JSON.stringify(text)} here; there is ${listSupportedCommands()}`)
+  if (request.what === 'debug') {
+    const adminRequest = buildDebugBgpRequest(request.neighbour, request.on)
+    return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`
+  }
+  // The JSON output includes the number of routes per address family.
+  const needsRoutes = request.what === 'routes' || request.what === 'advertised' || request.json
+  const only = needsRoutes && !request.what.startsWith('bfd') ? [] : ['node', 'planned', 'peers', 'bfd']
+  return renderShowCommand(request, await queryLocalPeers(runDirectory, only), Date.now())
+}
+
+/**
+ * Renders the output of a vtysh `show` command from a daemon's `peers` response. Throws an OperationalError with code
+ * `refused` if the neighbor is unknown or the command needs a speaker.
+ */
+export function renderShowCommand(
+  request: Exclude<VtyshCommand, { what: 'debug' }>,
+  response: unknown,
+  nowMs: number,
+): string {
+  if (isControllerResponse(response) && request.what !== 'routes') {
+    throw createCommandError(
+      'a controller has no sessions: ask vtysh in the container of a speaker; here there is show ip bgp',
+    )
+  }
+  switch (request.what) {
+    case 'summary':
+      return request.json
+        ? formatJsonOutput(buildBgpSummaryJson(response, request, nowMs))
+        : renderBgpSummary(response, request.family, nowMs)
+    case 'routes':
+      return request.json
+        ? formatJsonOutput(buildRoutesJson(response, request.family))
+        : renderRoutes(response, request.family)
+    case 'bfd':
+      return request.json ? formatJsonOutput(buildBfdPeersJson(response, nowMs)) : renderBfdPeers(response, nowMs)
+    case 'bfdCounters':
+      return request.json ? formatJsonOutput(buildBfdCountersJson(response)) : renderBfdCounters(response)
+    case 'neighbours': {
+      const peers = findPeers(response, request.neighbour)
+      return request.json
+        ? formatJsonOutput(buildNeighborsJson(response, peers, nowMs))
+        : peers.map((peer) => renderSessionDetails(peer, nowMs)).join('')
+    }
+    case 'advertised': {
+      const selection = { peers: findPeers(response, request.neighbour), family: request.family }
+      return request.json
+        ? formatJsonOutput(buildAdvertisedRoutesJson(response, selection))
+        : renderAdvertisedRoutes(response, selection)
+    }
+  }
+}
+
+/**
+ * Returns the peers whose address, interface or name is `neighbor`, or all peers if it is null. Throws if none matches.
+ */
+function findPeers(response: unknown, neighbor: string | null): readonly unknown[] {
+  const peers = getNestedList(response, 'peers')
+  if (neighbor === null) return peers
+  const matches = peers.filter((peer) => {
+    return [getNeighborName(peer), getNestedString(peer, 'address'), getNestedString(peer, 'name')].includes(neighbor)
+  })
+  if (matches.length > 0) return matches
+  const neighborNames = peers.map(getNeighborName)
+  const available = neighborNames.length === 0 ? 'there is none' : `there are ${neighborNames.join(', ')}`
+  throw createCommandError(`there is no BGP neighbor ${JSON.stringify(neighbor)} on this node; ${available}`)
+}
+
+/**
+ * Queries the BGP peers of the daemon in this container. On a host that runs both daemons, the speaker is preferred
+ * because it has the sessions.
+ */
+async function queryLocalPeers(runDirectory: string, only: readonly string[]): Promise<unknown> {
+  try {
+    return await queryPeers({ component: 'speaker', runDirectory }, only)
+  } catch (thrown) {
+    if (!isNoDaemonError(thrown)) throw thrown
+    return await queryPeers({ component: 'controller', runDirectory }, only).catch((other: unknown) => {
+      throw isNoDaemonError(other) ? thrown : other
+    })
+  }
+}
+
+/** Returns true if the error means that no daemon is listening on the admin socket. */
+function isNoDaemonError(thrown: unknown): boolean {
+  return thrown instanceof OperationalError && thrown.kind.code === 'noDaemon'
+}
+
+function listSupportedCommands(): string {
+  return `${SUPPORTED_VTYSH_COMMANDS.map((syntax) => `"${syntax}"`).join(', ')}; what begins with show takes json at its end`
+}
+
+function createCommandError(message: string): OperationalError<Readonly<{ code: 'refused' }>> {
+  return new OperationalError({ code: 'refused' }, message)
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Dispatches to a daemon or CLI subcommand by name. Each command is imported on demand, so that a daemon does not load
+ * the modules of the other daemons or of the CLI.
+ */
+
+import { type CliCommand, defineCommand } from './flags/command.ts'
+import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
+import { runInBackground } from './lib/background-task.ts'
+import { ignoreOutputErrors } from './lib/terminal-escape.ts'
+
+const DAEMONS: Readonly<Record<string, CliCommand>> = {
+  controller: defineCommand({
+    description: 'Gives Services of type LoadBalancer their addresses. Any number per cluster; one of them leads.',
+    flags: CONTROLLER_FLAGS,
+    run: async ({ values, warnings }) => {
+      const { main } = await import('./controller/main.ts')
+      await main(values, [...warnings, ...listIgnoredEnvWarnings()])
+    },
+  }),
+  speaker: defineCommand({
+    description: 'Makes the network send traffic for the addresses to this node. One per node.',
+    flags: SPEAKER_FLAGS,
+    run: async ({ values, warnings }) => {
+      if (values['memberlist-debug']) {
+        const { printMembers } = await import('./speaker/membership/memberlist-debug.ts')
+        return await printMembers({ component: 'speaker', runDirectory: values['run-dir'] })
+      }
+      const { main } = await import('./speaker/main.ts')
+      await main(values, [...warnings, ...listIgnoredEnvWarnings()])
+    },
+  }),
+  'fleet-controller': defineCommand({
+    description: 'Decides which of several clusters announce an address. Any number per cluster; one of them leads.',
+    flags: FLEET_FLAGS,
+    run: async ({ values, warnings }) => await (await import('./fleet-controller/main.ts')).main(values, warnings),
+  }),
+}
+
+/** Runs the daemon or CLI subcommand that `argv` names. `argv` has the format of `process.argv`. */
+export function dispatchCommand(argv: readonly string[]): void {
+  const [, , name = '', ...args] = argv
+  const daemon = Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
+  if (daemon) ignoreOutputErrors()
+  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(name, args)) : runCliCommand(argv.slice(2)))
+}
+
+/**
+ * Exits the process when the daemon returns, even if handles are still open: a server that was started before an error
+ * would respond to kubelet probes forever, and a retry backoff can last 30 s. Standard output and standard error are
+ * written synchronously on Linux, so no message is lost.
+ */
+async function exitWhenDone(running: Promise<void>): Promise<void> {
+  await running
+  process.exit()
+}
+
+async function runCliCommand(args: readonly string[]): Promise<void> {
+  const { runCli } = await import('./cli/run.ts')
+  await runCli(args, DAEMONS)
+}
+
+function listIgnoredEnvWarnings(): string[] {
+  return Object.entries(IGNORED_ENV_VARIABLES).flatMap(([name, reason]) =>
+    process.env[name] ? [`${name} is accepted and has no effect: ${reason}`] : [],
+  )
+}

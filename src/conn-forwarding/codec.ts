@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Wire format between the speaker and the connection forwarding agent on their Unix stream socket. native/list.h
+ * implements the agent's side. Numbers are big-endian. The only text field is an interface name, which is used as a set
+ * key, so the speaker cannot make the agent write arbitrary rules.
+ *
+ * The speaker sends records of 84 bytes. An IPv4 address fills the first 4 of its 16 bytes. Unused bytes are 0.
+ *
+ *    0      1        2      4         20       36       52       68       84
+ *    +------+--------+------+---------+--------+--------+--------+--------+
+ *    | kind | family | port | address | hop[0] | hop[1] | hop[2] | hop[3] |
+ *    +------+--------+------+---------+--------+--------+--------+--------+
+ *
+ *    family: 4 or 6, plus the type of the entry:
+ *
+ *      0x00  a port, with packets from any source; 0x08: only from its source ranges
+ *      0x10  an ingress interface of the address; 0x20 transit, 0x30 asymmetric (see `ForwardingInterface`).
+ *            The port is 0, and hop[0] holds the name.
+ *      0x40  a source range of a port. hop[0] holds its first address, and byte 36 its prefix length.
+ *      0x80  the targets for the ICMP errors of the address. The port is 0.
+ *
+ *    1 whole   clears all entries; the first record of each connection, unless that is `remove`
+ *    2 put     adds or replaces the entry of an address and port; port 0 is the reject rule and has no hops
+ *    3 delete  deletes that entry
+ *    4 commit  writes the changes to the kernel; no packet sees a partially written entry
+ *    5 remove  clears all entries and deletes the tables
+ *    6 count   counts the open connections to the listed addresses and ports in the conntrack table
+ *
+ * The agent sends a report of 48 bytes after each `commit`, `remove` and `count`, and within a second of any other
+ * change.
+ *
+ *    0         1   2       4      8       16       24        32        40       44     48
+ *    +---------+---+-------+------+-------+--------+---------+---------+--------+------+
+ *    | version | 0 | errno | done | found | passed | limited | blocked | counts | open |
+ *    +---------+---+-------+------+-------+--------+---------+---------+--------+------+
+ *
+ *    done: `commit` and `remove` records applied so far. counts: `count` records completed so far.
+ *    open: the result of the last `count`; all bits are set if it failed.
+ */
+import type { Ip } from '../net/ip.ts'
+import { ipToBytes } from '../net/ip-bytes.ts'
+import type { Cidr } from '../net/prefix.ts'
+
+/**
+ * Maximum number of times a packet is forwarded between nodes. The last hop returns it to the node at which it arrived.
+ */
+export const MAX_FORWARDING_HOPS = 4
+/**
+ * Maximum number of entries per IP family that the forwarding agent accepts. It drops further entries and reports E2BIG
+ * until it receives a `whole` record.
+ */
+export const MAX_FORWARDING_ENTRIES = 131_072
+export const AGENT_RECORD_BYTES = 84
+export const AGENT_REPORT_BYTES = 48
+/** The prefix length of a source range is a multiple of this, because each length costs the kernel a set and a rule. */
+export const PREFIX_STEP_BITS = 4
+const VERSION = 3
+const FAMILY_MASK = 0x07
+const RESTRICTED_FLAG = 0x08
+const TYPE_MASK = 0xf0
+const TYPES = { port: 0x00, ingress: 0x10, transit: 0x20, asymmetric: 0x30, source: 0x40, icmp: 0x80 } as const
+const MATCH_OFFSET = 20
+const PREFIX_BITS_OFFSET = 36
+const UNKNOWN_COUNT = 0xffff_ffff
+const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as const
+
+/**
+ * An interface on which packets for an address are accepted for connection forwarding.
+ *
+ * - `ingress`: the address is announced there. A packet must pass the strict reverse-path check (RFC 3704 §2.2).
+ * - `asymmetric`: an ingress interface whose replies leave through another interface. The loose check (§2.4) suffices.
+ * - `transit`: other nodes send their forwarded copies there. Only packets with the TTL of a copy pass, with the loose
+ *   check.
+ */
+export type ForwardingInterface = Readonly<{ name: string; role: 'ingress' | 'asymmetric' | 'transit' }>
+
+/** Specifies where this node forwards a TCP packet for `ip` and `port` that belongs to no local connection. */
+export type ForwardingEntry = Readonly<{
+  ip: Ip
+  port: number
+  /**
+   * Addresses of the nodes to forward to, in the family of `ip` and on a link of this node. The index is the number of
+   * hops that the packet has already made: the first target receives packets that come directly from a client. Past the
+   * end of the list, kube-proxy handles the packet. If the list is empty, this node only counts the connections that
+   * other nodes forward to it.
+   */
+  targets: readonly Ip[]
+  /**
+   * Interfaces on which packets are forwarded; packets from any other interface are left to the host. The list must be
+   * equal for all ports of an address. Defaults to none.
+   */
+  links?: readonly ForwardingInterface[]
+  /**
+   * Source ranges whose packets are forwarded; other packets are left to the host. Prefix lengths are positive
+   * multiples of PREFIX_STEP_BITS. Defaults to any source.
+   */
+  sourceRanges?: readonly Cidr[] | undefined
+}>
+
+/** The connection forwarding entries and reject rules that one Service needs on this node. */
+export type ServiceForwardingRules = Readonly<{
+  forwards: readonly ForwardingEntry[]
+  /** Addresses for which the node rejects packets that match no Service, instead of routing them back to the router. */
+  rejects: readonly Ip[]
+}>
+
+/**
+ * Connection forwarding counters that the kernel has kept since the tables were created. They survive a restart of the
+ * agent, but not `nft flush ruleset`.
+ */
+export type ForwardingCounters = Readonly<{
+  /**
+   * Number of local connections whose packets arrived at another node and were forwarded here. Each connection is
+   * counted once.
+   */
+  found: number
+  /** Number of packets that this node forwarded to another node. */
+  passed: number
+  /** Number of packets that this node dropped because they exceeded the forwarding rate limit. */
+  limited: number
+  /**
+   * Number of packets that could not be forwarded because a firewall dropped them in OUTPUT or there was no route.
+   * kube-proxy handled them instead.
+   */
+  blocked: number
+}>
+
+export type ForwardingAgentReport = Readonly<{
+  /** The errno(3) value with which writing the list to the kernel failed, or 0 on success. */
+  errno: number
+  /** Number of `commit` and `remove` records of this connection that the agent has applied. */
+  done: number
+  counters: ForwardingCounters
+  /** Number of `count` records of this connection that the agent has completed. */
+  countsDone: number
+  /** The result of the last `count`; null if the conntrack table could not be read. */
+  openConnections: number | null
+}>
+
+/** Encodes a command record for the forwarding agent, which carries no entry. */
+export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
+  const record = Buffer.alloc(AGENT_RECORD_BYTES)
+  record[0] = KINDS[kind]
+  return record
+}
+
+/**
+ * Encodes the `put` record of a forwarding entry. Port 0 denotes the reject rule. Throws a RangeError if there are too
+ * many targets or one is in another IP family.
+ */
+export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
+  if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
+    throw new RangeError(
+      `an entry names at most ${MAX_FORWARDING_HOPS} nodes, in the family of its address, and has a port`,
+    )
+  }
+  const record = Buffer.alloc(AGENT_RECORD_BYTES)
+  record[0] = KINDS.put
+  record[1] = (ip.family === 'ipv4' ? 4 : 6) | (sourceRanges ? RESTRICTED_FLAG : 0)
+  record.writeUInt16BE(port, 2)
+  for (const [index, address] of [ip, ...targets].entries()) record.set(ipToBytes(address), 4 + 16 * index)
+  return record
+}
+
+/** Encodes the `put` that forwards the ICMP errors for `ip` to these nodes, one for each hop. Throws like `encodePut`. */
+export function encodeIcmpPut(ip: Ip, targets: readonly Ip[]): Buffer {
+  const record = encodePut({ ip, port: 1, targets })
+  record.writeUInt8(record.readUInt8(1) | TYPES.icmp, 1)
+  return record.fill(0, 2, 4)
+}
+
+/**
+ * Returns whether the forwarding agent accepts an interface name. `nft` must be able to print the name between quotes
+ * and load it again.
+ */
+export function isEncodableLinkName(name: string): boolean {
+  return /^[!-~]{1,15}$/.test(name) && !/["*\\]/.test(name)
+}
+
+/** Encodes the `put` that admits packets for `ip` on an interface. The name must pass `isEncodableLinkName`. */
+export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buffer {
+  const record = encodePut({ ip, port: 0, targets: [] })
+  record.writeUInt8(record.readUInt8(1) | TYPES[role], 1)
+  record.write(name, MATCH_OFFSET, 'latin1')
+  return record
+}
+
+/** Encodes the `put` that admits packets for `ip` and `port` from one source range of the same family. */
+export function encodeSourcePut(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
+  const record = encodePut({ ip, port, targets: [{ family, bits: first }] })
+  record.writeUInt8(record.readUInt8(1) | TYPES.source, 1)
+  record[PREFIX_BITS_OFFSET] = prefixBits
+  return record
+}
+
+/** Returns whether the interface or source range of a `put` record is part of its key. */
+function hasMatch(put: Buffer): boolean {
+  const type = put.readUInt8(1) & TYPE_MASK
+  return type !== TYPES.port && type !== TYPES.icmp
+}
+
+/** Returns whether a `put` record is the reject rule of an address. */
+export function isRejectPut(put: Buffer): boolean {
+  return (put.readUInt8(1) & TYPE_MASK) === TYPES.port && put.readUInt16BE(2) === 0
+}
+
+/** Returns whether a `put` record admits packets on an interface with only the loose reverse-path check. */
+export function isLoosePut(put: Buffer): boolean {
+  const type = put.readUInt8(1) & TYPE_MASK
+  return type === TYPES.transit || type === TYPES.asymmetric
+}
+
+/** Returns the `getEntryKey` of the ICMP entry for the address of a `put`. */
+export function getIcmpKey(put: Buffer): string {
+  const icmp = Buffer.from(put).fill(0, 2, 4)
+  icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
+  return getEntryKey(icmp)
+}
+
+/** Encodes the `delete` record that removes the entry of a `put` record. */
+export function encodeDelete(put: Buffer): Buffer {
+  return Buffer.from(put)
+    .fill(KINDS.delete, 0, 1)
+    .fill(0, hasMatch(put) ? AGENT_RECORD_BYTES : MATCH_OFFSET)
+}
+
+/**
+ * Returns a Map key that identifies the entry of a `put` record: family, type, port, address, and interface or source
+ * range.
+ */
+export function getEntryKey(put: Buffer): string {
+  const end = hasMatch(put) ? PREFIX_BITS_OFFSET + 1 : (put.readUInt8(1) & FAMILY_MASK) === 4 ? 8 : MATCH_OFFSET
+  const key = Buffer.from(put.subarray(1, end))
+  key.writeUInt8(key.readUInt8(0) & ~RESTRICTED_FLAG)
+  return key.toString('latin1')
+}
+
+/**
+ * Decodes a status report of the forwarding agent. Returns undefined if the input is too short or has another protocol
+ * version.
+ */
+export function decodeAgentReport(bytes: Buffer): ForwardingAgentReport | undefined {
+  if (bytes.length < AGENT_REPORT_BYTES || bytes[0] !== VERSION) return undefined
+  const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
+  return {
+    errno: bytes.readUInt16BE(2),
+    done: bytes.readUInt32BE(4),
+    counters: { found: count(8), passed: count(16), limited: count(24), blocked: count(32) },
+    countsDone: bytes.readUInt32BE(40),
+    openConnections: bytes.readUInt32BE(44) === UNKNOWN_COUNT ? null : bytes.readUInt32BE(44),
+  }
+}

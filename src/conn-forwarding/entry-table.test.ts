@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { type Ip, parseIp } from '../net/ip.ts'
+import { type Cidr, parseCidr } from '../net/prefix.ts'
+import {
+  decodeAgentReport,
+  encodeLinkPut,
+  encodePut,
+  type ForwardingInterface,
+  getEntryKey,
+  type ServiceForwardingRules,
+} from './codec.ts'
+import { ForwardingEntryTable } from './entry-table.ts'
+
+const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const ADDRESS = ip('192.0.2.1')
+const NONE: ServiceForwardingRules = { forwards: [], rejects: [] }
+const REJECT: ServiceForwardingRules = { forwards: [], rejects: [ADDRESS] }
+const forwardTo = (node: number): ServiceForwardingRules => ({
+  forwards: [{ ip: ADDRESS, port: 80, targets: [ip(`10.0.0.${node}`)] }],
+  rejects: [],
+})
+/** Formats a record as its kind, its port, and the last byte of its first target. */
+const formatRecord = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
+const isIcmp = (record: Buffer) => record[1] === 128 + 4
+const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(formatRecord)
+
+type Step = [service: string, list: ServiceForwardingRules]
+const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
+  ['emits a put for a new Service', [], ['a', forwardTo(1)], ['put 80 1'], ['put 80 1']],
+  ['emits nothing for an unchanged list', [['a', forwardTo(1)]], ['a', forwardTo(1)], [], ['put 80 1']],
+  ['emits a put when the target node changes', [['a', forwardTo(1)]], ['a', forwardTo(2)], ['put 80 2'], ['put 80 2']],
+  ['emits a delete when a Service is removed', [['a', forwardTo(1)]], ['a', NONE], ['delete 80 0'], []],
+  [
+    'replaces a forwarding entry with the reject rule',
+    [['a', forwardTo(1)]],
+    ['a', REJECT],
+    ['delete 80 0', 'put 0 0'],
+    ['put 0 0'],
+  ],
+  [
+    'keeps the reject rule when one of two Services that share an address is removed',
+    [
+      ['a', REJECT],
+      ['b', REJECT],
+    ],
+    ['a', NONE],
+    ['put 0 0'],
+    ['put 0 0'],
+  ],
+  [
+    "keeps the new Service's entry when the previous owner of the port is removed later",
+    [
+      ['a', forwardTo(1)],
+      ['b', forwardTo(2)],
+    ],
+    ['a', NONE],
+    ['put 80 2'],
+    ['put 80 2'],
+  ],
+]
+for (const [name, before, step, changes, all] of CASES) {
+  test(`ForwardingEntryTable ${name}`, () => {
+    const entries = new ForwardingEntryTable()
+    for (const earlier of before) entries.set(...earlier)
+    entries.drainChanges()
+    entries.set(...step)
+    assert.deepEqual([summarize(entries.drainChanges()), summarize(entries.all())], [changes, all])
+  })
+}
+
+test('ForwardingEntryTable adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
+  const entries = new ForwardingEntryTable()
+  entries.set('a', {
+    forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
+    rejects: [ADDRESS],
+  })
+  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['put 0 2'])
+  entries.set('a', REJECT)
+  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['delete 0 0'])
+})
+
+test('ForwardingEntryTable.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
+  const entries = new ForwardingEntryTable()
+  entries.set('old', { ...forwardTo(1), rejects: [ADDRESS] })
+  entries.retain('old', 'copy')
+  entries.set('old', NONE)
+  assert.deepEqual(summarize(entries.all()), ['put 80 1'])
+  entries.set('new', forwardTo(2))
+  assert.deepEqual(summarize(entries.all()), ['put 80 2'])
+  entries.set('copy', NONE)
+  entries.set('new', NONE)
+  assert.deepEqual(entries.all(), [])
+})
+
+test('ForwardingEntryTable replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
+  const entries = new ForwardingEntryTable()
+  const [entry = assert.fail()] = forwardTo(1).forwards
+  const set = (name: string, sourceRanges?: readonly Cidr[]) => {
+    entries.set('a', { forwards: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
+    const changes = entries.drainChanges().filter((record) => !isIcmp(record))
+    return changes.map((record) => `${record.toString('hex', 0, 2)} ${record.toString('hex', 20, 22)} ${record[36]}`)
+  }
+  set('a')
+  assert.deepEqual(set('b', [parseCidr('10.1.0.0/16') ?? assert.fail()]), [
+    '020c 0a00 0',
+    '0314 6100 0',
+    '0214 6200 0',
+    '0244 0a01 16',
+  ])
+  assert.deepEqual(set('b'), ['0204 0a00 0', '0214 6200 0', '0344 0a01 16'])
+})
+
+test('encodePut produces the documented 84-byte record layout', () => {
+  const record = encodePut({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
+  assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
+})
+
+test('encodePut throws a RangeError for a target in another IP family or for more than four targets', () => {
+  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
+  assert.throws(
+    () => encodePut({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
+    RangeError,
+  )
+})
+
+test('decodeAgentReport parses the documented layout and rejects short reports and other protocol versions', () => {
+  const bytes = Buffer.from(
+    `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
+    'hex',
+  )
+  const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
+  assert.deepEqual(decodeAgentReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
+  assert.equal(decodeAgentReport(bytes.fill(0xff, 44))?.openConnections, null)
+  assert.equal(decodeAgentReport(bytes.subarray(0, 47)), undefined)
+  assert.equal(decodeAgentReport(bytes.fill(1, 0, 1)), undefined)
+})
+
+const buildHostRules = (host: number): ServiceForwardingRules => {
+  const address = ip(`192.0.2.${host}`)
+  return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [ip('10.0.0.1')] })), rejects: [address] }
+}
+
+test('ForwardingEntryTable keeps only reject rules and no retained copies for a namespace at its quota, without affecting other namespaces', () => {
+  const entries = new ForwardingEntryTable(10)
+  for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, buildHostRules(host))
+  entries.set('bank/db', buildHostRules(9))
+  assert.deepEqual([entries.size, [...entries.overQuota]], [4 + 4 + 1 + 4, ['tenant/s3']])
+  entries.retain('tenant/s1', 'tenant/s1 0')
+  entries.set('tenant/s1', NONE)
+  assert.equal(entries.size, 4 + 1 + 4)
+  entries.set('tenant/s3', buildHostRules(3))
+  assert.deepEqual([entries.size, entries.overQuota.size], [4 + 4 + 4, 0])
+})
+
+/** Returns the rules for one port of the address, with the given roles for the interface `ext`. */
+const buildRulesWithRoles = (
+  port: number,
+  roles: readonly ForwardingInterface['role'][],
+  targets = [ip('10.0.0.1')],
+): ServiceForwardingRules => ({
+  forwards: [{ ip: ADDRESS, port, targets, links: roles.map((role) => ({ name: 'ext', role })) }],
+  rejects: [],
+})
+
+for (const role of ['asymmetric', 'transit'] as const) {
+  test(`ForwardingEntryTable writes the interface role ${role} only while all Services that forward for the address have it`, () => {
+    const key = getEntryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
+    const [loose, strict] = [buildRulesWithRoles(80, [role]), buildRulesWithRoles(81, ['ingress'])]
+    const choices = [NONE, loose, strict, buildRulesWithRoles(82, [role], [])]
+    const step = fc.record({
+      service: fc.constantFrom('a', 'b', 'c'),
+      list: fc.constantFrom(...choices),
+      isRetained: fc.boolean(),
+    })
+    const property = fc.property(fc.array(step), (steps) => {
+      const [entries, lists] = [new ForwardingEntryTable(), new Map<string, ServiceForwardingRules>()]
+      let isWritten = false
+      for (const { service, list, isRetained } of steps) {
+        const copy = `${service} copy`
+        entries.set(copy, NONE)
+        if (isRetained) entries.retain(service, copy)
+        lists.set(copy, (isRetained && lists.get(service)) || NONE).set(service, list)
+        entries.set(service, list)
+        for (const record of entries.drainChanges()) if (getEntryKey(record) === key) isWritten = record[0] === 2
+        const present = new Set(lists.values())
+        const expected = present.has(loose) && !present.has(strict)
+        assert.deepEqual([isWritten, entries.all().map(getEntryKey).includes(key)], [expected, expected])
+      }
+    })
+    fc.assert(property)
+  })
+}

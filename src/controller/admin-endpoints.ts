@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Admin API of the controller under /api/v1/: its state, its pending writes, and the diagnostics for the CLI and UI
+ * (diagnostics/).
+ */
+
+import { parseWhoHasResult } from '../diagnostics/who-has-result.ts'
+import type { ServiceStatusFields } from '../ipam/service-status.ts'
+import type { Clock } from '../lib/clock.ts'
+import { toJsonInteger } from '../lib/json-integer.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
+import { VERSION } from '../lib/version.ts'
+import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
+import type { FlightRecorder } from '../server/flight-recorder.ts'
+import type { ControllerView } from './controller.ts'
+import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
+import { explain } from './diagnostics/explain.ts'
+import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
+import { buildDoctorResponse, buildStatusResponse, type StatusSources } from './diagnostics/status.ts'
+
+export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
+  Readonly<{ history: FlightRecorder; clock: Pick<Clock, 'wallMs'> }>
+
+/**
+ * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
+ * planned routes, and `members` is always empty.
+ */
+export function createControllerAdminEndpoints(sources: AdminEndpointDeps): AdminApiHandlers {
+  const { view, history, leader, cluster, clock } = sources
+  const { configuration } = view
+  return {
+    state: () => ({
+      program: 'controller',
+      version: VERSION,
+      leads: view.isLeader(),
+      leader: leader(),
+      configured: configuration.model !== null,
+      problems: configuration.problems,
+      pools: view.getPoolCounters().map(({ name, ...counters }) => ({ name, ...toJsonIntegers(counters) })),
+      services: listServiceStates(view),
+    }),
+    plan: () => ({ writes: listPendingWrites(view) }),
+    peers: () => ({ planned: true, peers: [], routes: listPlannedRoutes(view) }),
+    members: () => ({ members: [] }),
+    history: () => history.buildResponse(),
+    explain: (query) => {
+      const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
+      return explain(
+        { ...sources, probeReplies: parseWhoHasResult(query.get('heard') ?? '') },
+        { kind, name, nowMs: clock.wallMs() },
+      )
+    },
+    moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
+    status: async () => {
+      const status = await buildStatusResponse({ ...sources, nowMs: clock.wallMs() })
+      // There may be thousands of Services, so they are streamed one by one.
+      return { ...status, services: status.services.values() }
+    },
+    ...(cluster !== NOOP_CLUSTER_READER && {
+      doctor: () => buildDoctorResponse({ ...sources, nowMs: clock.wallMs() }),
+    }),
+  }
+}
+
+function* listServiceStates({ services }: ControllerView): Generator<UnstructuredObject> {
+  for (const { service, readable, current } of services.values()) {
+    if (!readable) yield { service: service.key, readable, ips: current.ips }
+    else if (service.type === 'LoadBalancer') yield { service: service.key, readable, ...toStatusJson(current) }
+  }
+}
+
+/** Yields the current and the desired status of each Service that has a pending write. */
+function* listPendingWrites({ services }: ControllerView): Generator<UnstructuredObject> {
+  for (const { service, current, pending } of services.values()) {
+    if (pending) yield { service: service.key, from: toStatusJson(current), to: toStatusJson(pending) }
+  }
+}
+
+function toStatusJson({ ips, pool, condition }: ServiceStatusFields): UnstructuredObject {
+  return { ips, pool, reason: condition?.reason ?? null, message: condition?.message ?? null }
+}
+
+function toJsonIntegers(counters: Readonly<Record<string, bigint>>): UnstructuredObject {
+  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, toJsonInteger(count)]))
+}

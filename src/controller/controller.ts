@@ -1,0 +1,372 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Main loop of the controller, which watches objects and allocates addresses to Services.
+ *
+ * Watch events are batched and processed once per event loop iteration. Any number of replicas may run. All of them
+ * cache the objects, and only the leader reconciles and writes (service-reconciler.ts).
+ */
+
+import { ConfigStore } from '../daemon/config-store.ts'
+import { ProblemLogger } from '../daemon/problem-logger.ts'
+import { formatBlockingError } from '../daemon/stale-config-messages.ts'
+import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
+import {
+  expandNotAnnouncedEntry,
+  type NotAnnouncedEntry,
+  parseNotAnnounced,
+} from '../diagnostics/not-announced-report.ts'
+import { appendRemediation } from '../diagnostics/remediation-hints.ts'
+import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
+import type { PoolCounters } from '../ipam/allocation-table.ts'
+import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { ObjectEvent } from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { SyncLoop } from '../lib/sync-loop.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { needsPermit } from '../model/fleet-annotations.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
+import { AllocationCounters } from './allocation-counters.ts'
+import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
+import { ProbeWaiter } from './probe-waiter.ts'
+import { ReservationStore } from './reservation-store.ts'
+import { ServiceCache } from './service-cache.ts'
+import { ServiceReconciler } from './service-reconciler.ts'
+import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
+import { NodeNetworkIndex } from './status/node-networks.ts'
+import { attributeToConfigError, type SpeakerReports } from './status/not-announced-reason.ts'
+import { buildPeerStatuses, type DesiredObjectStatus } from './status/rate-limited-writer.ts'
+import { SpeakerReportIndex } from './status/speaker-report-index.ts'
+import { StatusCache } from './status-cache.ts'
+
+/** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
+export type ControllerView = Readonly<{
+  isLeader(): boolean
+  getPoolCounters(): readonly PoolCounters[]
+  /** Returns the free addresses of a pool in allocation order. Returns none on a follower. */
+  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip>
+  /** Returns the number of errors that invalid objects have caused so far. */
+  getErrorCount(): number
+  /**
+   * Returns the announcing nodes of each Service, or null while they are unknown, which is always the case on a
+   * follower.
+   */
+  listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
+  configuration: Pick<
+    ConfigStore,
+    'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'
+  >
+  /** The pool statuses as stored in the API server. They are also available on a follower. */
+  statuses: Pick<StatusCache, 'get'>
+  services: Pick<ServiceCache, 'values' | 'get' | 'foreign'>
+  reservationStore: Pick<ReservationStore, 'retentionRecords' | 'reservations' | 'copyTo'>
+  allocations: AllocationCounters
+  /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
+  getExcludedAddresses(): ExcludedAddresses
+  /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
+  getUnresponsiveAddresses?(): ReadonlyMap<string, string>
+}>
+
+/**
+ * Allocates addresses to LoadBalancer Services. Every replica caches the watched objects; only the leader reconciles
+ * them.
+ */
+export class Controller {
+  readonly #options: ControllerOptions
+  readonly #configuration: ConfigStore
+  readonly #services: ServiceCache
+  readonly #statuses: StatusCache
+  readonly #reservationStore: ReservationStore
+  readonly #allocations: AllocationCounters
+  readonly #networks: NodeNetworkIndex
+  readonly #loop = new SyncLoop(() => this.#sync())
+  readonly #problemLog: ProblemLogger
+  readonly #announcedReconciler: AnnouncedConditionReconciler | null
+  /** The speakers' reasons for not announcing a Service, keyed by Service. */
+  readonly #notAnnouncedReports: SpeakerReportIndex<NotAnnouncedEntry>
+  /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
+  readonly #unresponsiveAddresses: SpeakerReportIndex<string>
+  #sourceProblems: readonly Problem[] = []
+  #pendingEvents: ObjectEvent[] = []
+  /** The Service reconciler of the current leadership term; null on a follower. */
+  #reconciler: ServiceReconciler | null = null
+  /** Defers allocation from new pools until they are probed; null on a follower. */
+  #probeWaiter: ProbeWaiter | null = null
+  /** Whether the next sync starts a leadership term, after it has processed all pending events. */
+  #shouldStartTerm: boolean
+  /**
+   * Resolves when all objects have been listed and, if any is invalid, the last known good configuration has been
+   * loaded.
+   */
+  readonly #synced = Promise.withResolvers<void>()
+  /** Incremented on every role change, so that a newer change cancels a `startLeading` call that is still waiting. */
+  #roleGeneration = 0
+
+  constructor(options: ControllerOptions) {
+    const { source, log, namespace } = options
+    this.#options = options
+    this.#configuration = new ConfigStore(namespace)
+    this.#services = new ServiceCache(options)
+    this.#statuses = new StatusCache(namespace)
+    this.#reservationStore = new ReservationStore(namespace)
+    this.#allocations = new AllocationCounters(options.clock)
+    this.#networks = new NodeNetworkIndex({ ...options, onChange: () => this.#loop.trigger() })
+    this.#problemLog = new ProblemLogger(log, (problem) => source.locate(problem))
+    this.#shouldStartTerm = options.standby !== true
+    this.#announcedReconciler = options.announcements ? this.#createAnnouncedReconciler(options.announcements) : null
+    const isLive = (node: string) =>
+      this.#configuration.model?.nodes.has(node) === true && this.#announcedReconciler?.isNodeReachable(node) === true
+    const onChange = (key: string) => this.#announcedReconciler?.onServiceChanged(key)
+    this.#notAnnouncedReports = new SpeakerReportIndex({
+      namespace,
+      isLive,
+      path: ['notAnnounced'],
+      parse: parseNotAnnounced,
+      onChange,
+    })
+    this.#unresponsiveAddresses = new SpeakerReportIndex({
+      namespace,
+      isLive,
+      path: ['l2Probe', 'failures'],
+      parse: parseUnresponsiveAddresses,
+    })
+  }
+
+  /**
+   * Starts the controller. Resolves when all objects have been listed and, unless on standby, all Services are
+   * reconciled and written.
+   */
+  async start(): Promise<void> {
+    await this.#options.source.start({
+      onEvents: (events) => {
+        for (const event of events) this.#pendingEvents.push(event)
+        this.#loop.trigger()
+      },
+      onProblems: (problems) => {
+        this.#sourceProblems = problems
+        this.#loop.trigger()
+      },
+    })
+    await this.idle()
+    await this.#restoreLastGoodConfig()
+    const pools = this.#configuration.model?.pools.length ?? 0
+    this.#options.log.info('ready', { details: { pools, services: this.#services.size } })
+  }
+
+  /**
+   * Makes this controller the leader. It refreshes the caches first, because the watch may not have delivered the
+   * previous leader's last writes yet. Resolves when the term begins or a later role change cancels it.
+   */
+  async startLeading(): Promise<void> {
+    if (this.#reconciler) return
+    const generation = ++this.#roleGeneration
+    await Promise.all([this.#options.source.refresh(), this.#synced.promise])
+    if (generation !== this.#roleGeneration) return
+    this.#shouldStartTerm = true
+    this.#loop.trigger()
+    await this.#loop.idle()
+  }
+
+  /** Makes this controller a follower. It stops writing and discards all pending writes. */
+  stopLeading(): void {
+    this.#roleGeneration++
+    this.#shouldStartTerm = false
+    this.#options.lastGoodWriter?.reset()
+    this.#options.approver?.stopLeading()
+    this.#announcedReconciler?.stopLeading()
+    this.#reconciler?.abort()
+    this.#reconciler = null
+    this.#probeWaiter?.close()
+    this.#probeWaiter = null
+    this.#services.discardPendingWrites()
+    this.#statuses.discardPendingWrites()
+  }
+
+  /** Whether this controller is the leader. */
+  get isLeader(): boolean {
+    return this.#reconciler !== null
+  }
+
+  /** Returns the address counters of each pool. Returns an empty list on a follower. */
+  getPoolCounters(): readonly PoolCounters[] {
+    return this.#reconciler?.getPoolCounters() ?? []
+  }
+
+  /** Live read-only view for metrics and the admin API. */
+  get view(): ControllerView {
+    return {
+      isLeader: () => this.isLeader,
+      getPoolCounters: () => this.getPoolCounters(),
+      listFreeAddresses: (pool, family) => this.#reconciler?.listFreeAddresses(pool, family) ?? [],
+      getErrorCount: () => this.#problemLog.errors,
+      listAnnouncers: () => this.#announcedReconciler?.listAnnouncers() ?? null,
+      statuses: this.#statuses,
+      configuration: this.#configuration,
+      services: this.#services,
+      reservationStore: this.#reservationStore,
+      allocations: this.#allocations,
+      getUnresponsiveAddresses: () => this.#unresponsiveAddresses.all(),
+      getExcludedAddresses: () => this.#networks.getExcludedAddresses(this.#configuration.model),
+    }
+  }
+
+  /** Resolves when no reconcile or write is pending. */
+  async idle(): Promise<void> {
+    for (;;) {
+      await this.#loop.idle()
+      await this.#reconciler?.flushed()
+      if (this.#loop.isIdle) return
+    }
+  }
+
+  /** Stops watching, waits for the pending writes, and shuts the controller down. */
+  async stop(): Promise<void> {
+    this.#roleGeneration++ // Cancel a leadership term that is about to begin.
+    await this.#options.source.stop()
+    await this.#loop.idle()
+    this.#loop.close()
+    this.#networks.close()
+    this.#options.approver?.close()
+    this.#probeWaiter?.close()
+    this.#announcedReconciler?.stopLeading()
+    await this.#reconciler?.close()
+  }
+
+  async #restoreLastGoodConfig(): Promise<void> {
+    const hasConfigError = this.#configuration.getBlockingError(null) !== null
+    const stored = hasConfigError ? await this.#options.lastGoodWriter?.load() : null
+    if (stored) {
+      this.#configuration.restoreLastGood(stored)
+      this.#loop.trigger()
+      await this.idle()
+    }
+    this.#synced.resolve()
+  }
+
+  *#sync(): Generator<void> {
+    while (this.#pendingEvents.length > 0) {
+      for (const event of this.#pendingEvents.splice(0)) {
+        this.#handleEvent(event)
+        yield
+      }
+    }
+    if (this.#configuration.needsReload) {
+      const model = this.#configuration.reload()
+      if (model) this.#options.approver?.setPools(model)
+      if (model) this.#announcedReconciler?.setLostNodes(findLostNodes(model))
+      this.#announcedReconciler?.refreshReasons()
+    }
+    if (this.#shouldStartTerm) this.#startTerm()
+    this.#reportProblems()
+    const { model } = this.#configuration
+    if (!this.#reconciler) return
+    this.#options.lastGoodWriter?.save(this.#configuration.lastGood)
+    this.#options.approver?.publish()
+    this.#reconciler.setExcludedAddresses(
+      this.#networks.getExcludedAddresses(model),
+      this.#probeWaiter?.update(model) ?? new Set(),
+    )
+    if (model)
+      this.#reconciler.configure(
+        model,
+        model.heldPools.length === 0 ? '' : formatBlockingError('pools', this.#configuration.problems),
+      )
+    yield* model
+      ? this.#reconciler.reconcile()
+      : this.#reconciler.reportBlocked(this.#configuration.getBlockingError(null, ['pools']) ?? '')
+  }
+
+  #handleEvent(event: ObjectEvent): void {
+    this.#statuses.onEvent(event)
+    this.#networks.onEvent(event)
+    this.#notAnnouncedReports.onEvent(event)
+    this.#unresponsiveAddresses.onEvent(event)
+    this.#options.approver?.apply(event)
+    const reservationChange = this.#reservationStore.onEvent(event)
+    if (reservationChange) return this.#reconciler?.onReservationChange(reservationChange)
+    if (this.#configuration.apply(event)) return
+    const change = this.#services.onEvent(event)
+    if (!change) return
+    this.#options.approver?.setService(change.key, this.#services.foreign.get(change.key)?.service)
+    this.#reconciler?.onServiceChange(change, event.object)
+    const current = this.#services.get(change.key)?.current
+    const isStrict = needsPermit(event.object.metadata)
+    if (current)
+      this.#announcedReconciler?.setService(change.key, {
+        hasAddress: current.ips.length > 0,
+        condition: current.announced,
+        isStrict,
+      })
+    else this.#announcedReconciler?.forget(change.key)
+  }
+
+  #createAnnouncedReconciler({ startWatch, diagnose }: SpeakerStatusReader): AnnouncedConditionReconciler {
+    const { clock, log } = this.#options
+    return new AnnouncedConditionReconciler({
+      clock,
+      log,
+      startWatch,
+      diagnose: async (key, sessions) => {
+        const service = this.#services.get(key)?.service
+        const { model } = this.#configuration
+        if (!service || !model) throw new OperationalError({ code: 'unknown' }, `${key} is not known yet`)
+        const getReportedReason: SpeakerReports['getReportedReason'] = (isRunning) => {
+          const reason = expandNotAnnouncedEntry(this.#notAnnouncedReports.get(key, isRunning), service)
+          return reason && appendRemediation(reason)
+        }
+        return attributeToConfigError(
+          await diagnose(service, model, { getReportedReason, sessions }),
+          service,
+          this.#configuration,
+        )
+      },
+      write: (key, condition) => this.#reconciler?.setAnnouncedCondition(key, condition),
+      onSessionsChanged: () => this.#loop.trigger(),
+    })
+  }
+
+  #startTerm(): void {
+    this.#shouldStartTerm = false
+    this.#probeWaiter = new ProbeWaiter({
+      clock: this.#options.clock,
+      listProbeProgress: () => this.#networks.listProbeProgress(),
+      onTimeout: () => this.#loop.trigger(),
+    })
+    this.#reconciler = new ServiceReconciler({
+      ...this.#options,
+      services: this.#services,
+      statuses: this.#statuses,
+      reservationStore: this.#reservationStore,
+      allocations: this.#allocations,
+      listPeerStatuses: () => this.#buildPeerStatuses(),
+      getUid: (object) => this.#configuration.getUid(object),
+      trigger: () => this.#loop.trigger(),
+    })
+    this.#announcedReconciler?.startLeading()
+  }
+
+  #buildPeerStatuses(): Iterable<DesiredObjectStatus> {
+    const sessions = this.#announcedReconciler?.getSessionCounts()
+    if (!sessions) return []
+    const peers = this.#configuration.objects.filter(({ kind }) => kind === 'BGPPeer')
+    return buildPeerStatuses(new Set(peers.map(({ metadata }) => metadata.name)), sessions, this.#statuses)
+  }
+
+  #reportProblems(): void {
+    const configProblems = [...this.#sourceProblems, ...this.#configuration.problems]
+    this.#problemLog.report([...configProblems, ...this.#services.problems(), ...this.#reservationStore.problems()])
+    this.#reconciler?.reportProblems(configProblems, [
+      ...this.#sourceProblems,
+      ...this.#configuration.listReportedProblems(null),
+    ])
+  }
+}
+
+/**
+ * Returns the names of the unreachable nodes. Returns none if all nodes appear unreachable, which indicates a control
+ * plane problem.
+ */
+function findLostNodes({ nodes }: ConfigModel): ReadonlySet<string> {
+  const lost = [...nodes.values()].filter(({ isUnreachable }) => isUnreachable)
+  return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name))
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds Services that use pool addresses which this controller did not allocate to them. */
+
+import type { Finding } from '../../diagnostics/finding.ts'
+import { AddressConflictChecker } from '../../ipam/address-conflicts.ts'
+import { getStatusAddresses } from '../../ipam/address-index.ts'
+import { checkForeignClassService, explainForeignClassPending, isClassMistaken } from '../../ipam/foreign-class.ts'
+import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import { formatList } from '../../model/message-format.ts'
+import { type Service, selectAnnouncedAddresses } from '../../model/service.ts'
+import type { ControllerView } from '../controller.ts'
+import { DryRun } from './dry-run.ts'
+
+/**
+ * Returns findings for address conflicts, matching the Warning events of those Services, and for Services of other
+ * classes that expect an announcement but get none.
+ */
+export async function findAddressConflicts(view: ControllerView): Promise<readonly Finding[]> {
+  const { model } = view.configuration
+  const handled = Array.from(view.services.values(), ({ service }) => service)
+  const foreign = Array.from(view.services.foreign.values(), ({ service }) => service)
+  if (!model || (foreign.length === 0 && handled.every(({ externalIps }) => externalIps.length === 0))) return []
+  const table = await new DryRun({ view, key: '', endpoints: [], speakers: null }).buildAllocationTable(model)
+  const checker = new AddressConflictChecker(table, (_, other) => other)
+  for (const service of [...handled, ...foreign]) checker.observe(service)
+  const listConflictFindings = (service: Service, isForeign: boolean) => {
+    return checker
+      .getWarnings({ service, isForeign })
+      .map(({ reason, message }) => buildWarning(service, reason, message))
+  }
+  const announcers = view.listAnnouncers()
+  const listForeignClassFindings = (service: Service) => {
+    const problem = checkForeignClassService(service, model)
+    if (problem) return [buildWarning(service, 'otherClass', problem.message)]
+    if (isClassMistaken(service, model))
+      return [buildWarning(service, 'otherClass', explainForeignClassPending(service))]
+    const listed = selectAnnouncedAddresses(service, model.poolIndex, (address) =>
+      isUnannounceable(table, service.key, address),
+    )
+    const addresses = listed ? getStatusAddresses(listed) : []
+    if (addresses.length === 0 || announcers?.has(service.key) !== false) return []
+    const message = `no speaker announces ${formatList(addresses)}; check the advertisements of the pool, and the Pods`
+    return [buildWarning(service, 'otherClass', message)]
+  }
+  return [
+    ...handled.flatMap((service) => listConflictFindings(service, false)),
+    ...foreign.flatMap((service) => [...listConflictFindings(service, true), ...listForeignClassFindings(service)]),
+  ]
+}
+
+function buildWarning({ key }: Service, code: string, message: string): Finding {
+  return { code, severity: 'warning', message, fix: '', concerns: [`Service ${key}`] }
+}

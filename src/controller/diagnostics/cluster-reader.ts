@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
+
+import type { InstallationState } from '../../diagnostics/checks.ts'
+import { formatConflict, parseConflictEvent } from '../../diagnostics/conflict-event.ts'
+import type {
+  AddressConflictRow,
+  AddressMoveRow,
+  BgpSessionStatusRow,
+  GlobalServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { iterateListPages } from '../../kube/list.ts'
+import {
+  BGP_SESSION_STATES,
+  buildResourcePath,
+  CONFIGURATION_STATES,
+  EVENTS,
+  GLOBAL_SERVICES,
+  SERVICE_CIDRS,
+} from '../../kube/resource.ts'
+import { ObjectTrimmer } from '../../kube/transform.ts'
+import { withTimeout } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
+import type { Service } from '../../model/service.ts'
+import { fetchServiceEndpoints } from '../status/not-announced-reason.ts'
+import type { RunningSpeakers, SpeakerInventory } from '../status/speaker-inventory.ts'
+import { createInstallationReader, type InstallationReaderDeps } from './installation.ts'
+import { createPodReader, type PodReader } from './pod-reader.ts'
+
+/**
+ * On-demand reads of cluster state for diagnostics. Each resolves with null if the API server does not respond in time.
+ */
+export type ClusterReader = Readonly<{
+  /** Lists the nodes with a running speaker. */
+  speakers(): Promise<RunningSpeakers | null>
+  /** Lists the Pod state for each node whose speaker Pod is not running. */
+  notRunningSpeakers(): Promise<ReadonlyMap<string, string> | null>
+  sessions(): Promise<readonly BgpSessionStatusRow[] | null>
+  conflicts(): Promise<readonly AddressConflictRow[] | null>
+  /** Lists the ConfigurationStates, in which speakers report their findings and probe results. */
+  states(): Promise<readonly unknown[] | null>
+  /**
+   * Reads the facts about the installation, or null without Kubernetes. They are cached for up to 10 s unless `refresh`
+   * is set.
+   */
+  installation(refresh: boolean): Promise<InstallationState | null>
+  moves(): Promise<readonly AddressMoveRow[] | null>
+  endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
+  pods: PodReader
+  /** Lists the ServiceCIDRs. Also resolves with null before Kubernetes 1.33, which does not have them. */
+  serviceCidrs(): Promise<readonly KubeObject[] | null>
+  /** Lists all GlobalServices, or only the one for the given Service. */
+  globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceStatusRow[] | null>
+}>
+
+/** A cluster reader without data, used when running on a manifest directory. */
+export const NOOP_CLUSTER_READER: ClusterReader = {
+  speakers: () => Promise.resolve(null),
+  sessions: () => Promise.resolve(null),
+  conflicts: () => Promise.resolve(null),
+  states: () => Promise.resolve(null),
+  notRunningSpeakers: () => Promise.resolve(null),
+  installation: () => Promise.resolve(null),
+  moves: () => Promise.resolve(null),
+  endpoints: () => Promise.resolve(null),
+  pods: () => Promise.resolve(new Map()),
+  serviceCidrs: () => Promise.resolve(null),
+  globalServices: () => Promise.resolve(null),
+}
+
+/** Timeout for each read. A user is waiting, and a partial result is more useful than a slow one. */
+const READ_TIMEOUT_MS = 2000
+/**
+ * Age after which an address conflict event is considered resolved. Speakers repeat it every minute while the conflict
+ * lasts.
+ */
+const CONFLICT_TTL_MS = 150_000
+
+type ClusterReaderDeps = InstallationReaderDeps &
+  Readonly<{ speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning'> }>
+
+/** Creates a cluster reader that queries the given API server. */
+export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
+  const { api, namespace, clock, speakers } = deps
+  const asked = async <T>(work: Promise<T>): Promise<T | null> => {
+    const result = withTimeout(clock, READ_TIMEOUT_MS, work.catch(ignoreOperationalError))
+    return (await result) ?? null
+  }
+  const listAll = async (path: string, query: Readonly<Record<string, string>> = {}): Promise<readonly unknown[]> => {
+    const found: unknown[] = []
+    for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) found.push(...page)
+    return found
+  }
+  const listEvents = (reason: string) => listAll(buildResourcePath(EVENTS), { fieldSelector: `reason=${reason}` })
+  return {
+    speakers: () => asked(speakers.listRunning()),
+    sessions: () =>
+      asked(
+        listAll(buildResourcePath(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(parseSessionRow)),
+      ),
+    conflicts: () => asked(listEvents('addressConflict').then((found) => parseRecentConflicts(found, clock.wallMs()))),
+    states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
+    notRunningSpeakers: () => asked(speakers.listNotRunning()),
+    installation: createInstallationReader(deps),
+    moves: () => asked(listEvents('nodeAssigned').then(parseAnnouncerChanges)),
+    endpoints: (service) => asked(fetchServiceEndpoints(api, service)),
+    pods: createPodReader(api, clock),
+    serviceCidrs() {
+      const trimmer = new ObjectTrimmer(SERVICE_CIDRS)
+      return asked(
+        listAll(buildResourcePath(SERVICE_CIDRS)).then((found) => found.flatMap((one) => trimmer.trim(one) ?? [])),
+      )
+    },
+    globalServices(one) {
+      const path = buildResourcePath(GLOBAL_SERVICES, one && { namespace: one.namespace })
+      const query = one && { fieldSelector: `metadata.name=${one.name}` }
+      return asked(listAll(path, query).then((found) => found.map(parseGlobalServiceRow)))
+    },
+  }
+}
+
+/** Parses the `addressConflict` events of Services and returns the conflicts that were reported recently. */
+export function parseRecentConflicts(listEvents: readonly unknown[], nowMs: number): readonly AddressConflictRow[] {
+  return listEvents.flatMap((event) => {
+    const [name, namespace] = [
+      getNestedString(event, 'involvedObject', 'name'),
+      getNestedString(event, 'involvedObject', 'namespace'),
+    ]
+    const lastSeen = getNestedString(event, 'lastTimestamp')
+    const conflict = parseConflictEvent(event)
+    if (!(nowMs - Date.parse(lastSeen) < CONFLICT_TTL_MS) || !conflict) return []
+    return [
+      {
+        service: `${namespace}/${name}`,
+        address: conflict.address,
+        message: formatConflict(conflict),
+        since: getNestedString(event, 'firstTimestamp') || null,
+        lastSeen,
+      },
+    ]
+  })
+}
+
+const MAX_MOVES = 500
+
+/**
+ * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service. Returns the latest
+ * first.
+ */
+export function parseAnnouncerChanges(listEvents: readonly unknown[]): readonly AddressMoveRow[] {
+  const all = listEvents.flatMap((event) => {
+    const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(getNestedString(event, 'message'))
+    const service = `${getNestedString(event, 'involvedObject', 'namespace')}/${getNestedString(event, 'involvedObject', 'name')}`
+    const at = getNestedString(event, 'lastTimestamp')
+    const [, node = '', protocol] = match ?? []
+    return match && at !== '' ? ({ at, service, node, protocol: protocol === 'bgp' ? 'bgp' : 'layer2' } as const) : []
+  })
+  return all.toSorted((a, b) => (a.at === b.at ? 0 : a.at < b.at ? 1 : -1)).slice(0, MAX_MOVES)
+}
+
+/**
+ * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
+ * router.
+ */
+function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
+  const status = getNestedField(object, 'status')
+  const [node, peer, state] = [
+    getNestedString(status, 'node'),
+    getNestedString(status, 'bgpPeer'),
+    getNestedString(status, 'bgpStatus'),
+  ]
+  if (node === '' || peer === '') return []
+  const [vrf, bfd, message] = [
+    getNestedString(status, 'vrf'),
+    getNestedString(status, 'bfdStatus'),
+    getNestedString(status, 'message'),
+  ]
+  return [{ node, peer, router: getNestedString(status, 'peer'), vrf, state, bfd, message }]
+}
+
+function parseGlobalServiceRow(object: unknown): GlobalServiceStatusRow {
+  return {
+    service: `${getNestedString(object, 'metadata', 'namespace')}/${getNestedString(object, 'metadata', 'name')}`,
+    address: getNestedString(object, 'spec', 'address'),
+    traffic: getNestedString(object, 'status', 'traffic'),
+    message: getNestedString(object, 'status', 'message'),
+  }
+}
+
+function ignoreOperationalError(error: unknown): null {
+  if (error instanceof OperationalError) return null
+  throw error
+}

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
+
+import type { ExplainFact } from '../../diagnostics/explain-response.ts'
+import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
+import {
+  type BgpSessionStatusRow,
+  formatNextFreeAddresses,
+  formatPoolUtilization,
+  type ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { explainWhoHasResult } from '../../diagnostics/who-has-result.ts'
+import { getStatusAddresses } from '../../ipam/address-index.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/excluded-addresses.ts'
+import { listAutoAssignGroups } from '../../ipam/pool-selection.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { Node } from '../../model/node.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { Pool } from '../../model/pool.ts'
+import { describeLoadBalancerClass } from '../../model/service.ts'
+import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
+import type { ExplainContext, Explanation } from './explain-types.ts'
+
+const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remedy: null } as const
+/** Maximum number of Services that an explanation lists individually. */
+const MAX_LISTED_SERVICES = 10
+const MAX_LISTED_ADDRESSES = 32
+
+/** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */
+export function explainAddress(ip: string, { view, status, probeReplies }: ExplainContext): Explanation {
+  const { model } = view.configuration
+  const parsed = parseIp(ip)
+  const pool = parsed && model?.poolIndex.find(parsed)
+  const users = status.services.filter(({ addresses }) => addresses.includes(ip))
+  const excluded = view.getExcludedAddresses().get(ip)
+  const reservations = status.promised?.filter(({ addresses }) => addresses.includes(ip)) ?? []
+  const extraClauses = [...(excluded ? [excluded] : []), ...reservations.slice(0, MAX_LISTED_SERVICES)].map(
+    ({ description }) => `; it is ${description}`,
+  )
+  const poolClause = pool ? `of pool ${pool.name}` : 'in no pool'
+  const foreign = buildForeignServiceFacts(view, (address) => address === ip)
+  const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
+  const holderClause =
+    holders.length === 0 ? 'no Service has it' : `${formatList(holders)} ${holders.length === 1 ? 'has' : 'have'} it`
+  return {
+    ...EMPTY_EXPLANATION,
+    answer: `it is ${poolClause}, and ${holderClause}${extraClauses.join('')}`,
+    concerns: [
+      ...holders.map((key) => `Service ${key}`),
+      ...reservations.map(({ name }) => `AddressReservation ${name}`),
+      ...(pool && excluded?.kind === 'node' ? [`IPAddressPool ${pool.name}`] : []),
+    ],
+    network: users[0],
+    steps: [
+      ...(holders.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(users, foreign) }]),
+      ...(probeReplies ? [explainWhoHasResult(probeReplies, users)] : []),
+    ],
+  }
+}
+
+/** Explains a pool: its usage, its advertisements, other users of its addresses, and the Services waiting for it. */
+export function explainPool(pool: Pool, { view, status }: ExplainContext): Explanation {
+  const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
+  const { model } = view.configuration
+  const ads = [
+    ...(model?.l2ByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'L2Advertisement', ...ad })),
+    ...(model?.bgpByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'BGPAdvertisement', ...ad })),
+  ]
+  const { services } = status
+  const assigned = services.filter((row) => row.pool === pool.name)
+  const waiting = services.filter((row) => isWaitingForPool(row, pool, view))
+  const foreign = buildForeignServiceFacts(view, (address) => {
+    const ip = parseIp(address)
+    return ip !== undefined && model?.poolIndex.find(ip) === pool
+  })
+  const usages = [
+    ...(ipv4 ? [formatPoolUtilization(ipv4, 'IPv4')] : []),
+    ...(ipv6 ? [formatPoolUtilization(ipv6, 'IPv6')] : []),
+  ]
+  const announced = ads.map(({ kind, name, nodes }): ExplainFact => {
+    return {
+      holds: nodes.size > 0,
+      about: `${kind} ${name}`,
+      text: `selects ${nodes.size === 1 ? '1 node' : `${nodes.size} nodes`}`,
+    }
+  })
+  const noAdvertisement: ExplainFact = {
+    holds: false,
+    about: '',
+    text: 'no L2Advertisement or BGPAdvertisement selects this pool',
+  }
+  if (pool.blocks.length === 0 && pool.overlapsWith) return explainReplaced(pool.overlapsWith, 'addresses')
+  const inUse = [...view.getExcludedAddresses().values()]
+    .filter(({ ip, kind }) => kind !== 'network' && model?.poolIndex.find(ip) === pool)
+    .toSorted((a, b) => Number(a.isWeak ?? false) - Number(b.isWeak ?? false) || compareIp(a.ip, b.ip))
+  const clauses = [
+    usages.join(', '),
+    pool.autoAssign ? '' : 'only Services that name the pool get its addresses',
+    inUse[0]
+      ? `${describeExcludedAddress(inUse[0])}${inUse.length > 1 ? ` (and ${inUse.length - 1} more, see below)` : ''}`
+      : '',
+    formatNextFreeAddresses({ next }),
+  ]
+  return {
+    ...EMPTY_EXPLANATION,
+    answer: clauses.filter(Boolean).join('; '),
+    concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
+    network: { pool: pool.name },
+    steps: [
+      { title: 'Announced', facts: announced.length === 0 ? [noAdvertisement] : announced },
+      { title: 'Services', facts: buildServiceFacts([...waiting, ...assigned], foreign) },
+      ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
+    ],
+  }
+}
+
+/**
+ * Returns a fact for each externally used address of a pool, with its user and the condition under which it would be
+ * allocated.
+ */
+function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[] {
+  const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, kind, description }): ExplainFact => {
+    const rule =
+      kind === 'hint' ? 'allocated only if no other address of the pool is free' : 'allocated only on request'
+    return { holds: null, about: formatIp(ip), text: `${description}; ${rule}` }
+  })
+  const omitted = inUse.length - facts.length
+  return omitted > 0 ? [...facts, { holds: null, about: '', text: `and ${omitted} more` }] : facts
+}
+
+/** Explains a BGPPeer with the session states that the speakers report. */
+export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: ExplainContext): Explanation {
+  if (nodes.size === 0 && overlapsWith) return explainReplaced(overlapsWith, 'sessions')
+  const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
+  const up = sessions?.filter(({ state }) => state === 'Established').length ?? 0
+  const unreported = sessions ? new Set(nodes).difference(new Set(sessions.map(({ node }) => node))) : []
+  const summary = sessions
+    ? `${up} of ${nodes.size} sessions are established`
+    : 'the state of its sessions is not known here'
+  return {
+    ...EMPTY_EXPLANATION,
+    answer: nodes.size === 0 ? 'it selects no node' : summary,
+    concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
+    steps: sessions?.length ? [{ title: 'Sessions', facts: sessions.map(buildSessionFact) }] : [],
+  }
+}
+
+function explainReplaced(by: readonly string[], what: string): Explanation {
+  return { ...EMPTY_EXPLANATION, answer: `${formatList(by)} replaced it, and took over all its ${what}`, steps: [] }
+}
+
+function buildSessionFact({ node, state, message }: BgpSessionStatusRow): ExplainFact {
+  const isLimited = state === 'Established' && message !== ''
+  return {
+    holds: isLimited ? null : state === 'Established',
+    about: node,
+    text: message === '' ? state : `${state}: ${message}`,
+  }
+}
+
+/** Explains whether a node can announce addresses, and which Services it announces. */
+export function explainNode({ name }: Node, { status }: ExplainContext): Explanation {
+  const row = status.nodes.find((one) => one.name === name)
+  const intentions = row ? listNodeOptOutReasons(row) : []
+  const reason = intentions.length === 0 ? '' : `: it ${formatList(intentions)}`
+  const services = status.services.filter((one) => one.announcers?.some(({ node }) => node === name))
+  const announcesClause = row?.announces
+    ? `, and announces ${services.length === 1 ? '1 Service' : `${services.length} Services`}`
+    : ''
+  return {
+    ...EMPTY_EXPLANATION,
+    answer:
+      row && canNodeAnnounce(row) ? `it can announce${announcesClause}` : `nothing new is announced from it${reason}`,
+    concerns: [`Node ${name}`],
+    steps: services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }],
+  }
+}
+
+function buildServiceFacts(
+  rows: readonly ServiceStatusRow[],
+  foreign: readonly ExplainFact[] = [],
+): readonly ExplainFact[] {
+  const handled = rows
+    .slice(0, MAX_LISTED_SERVICES)
+    .map(stripFixCommand)
+    .map(({ service, state, addresses, message }): ExplainFact => {
+      return {
+        holds: message === '',
+        about: service,
+        text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
+      }
+    })
+  const facts = [...handled, ...foreign].slice(0, MAX_LISTED_SERVICES)
+  const omitted = rows.length + foreign.length - MAX_LISTED_SERVICES
+  return omitted > 0 ? [...facts, { holds: null, about: '', text: `and ${omitted} more` }] : facts
+}
+
+/** Returns a fact for each Service of another class whose status has an address that satisfies `matches`. */
+function buildForeignServiceFacts(
+  { services }: ExplainContext['view'],
+  matches: (address: string) => boolean,
+): readonly ExplainFact[] {
+  return [...services.foreign.values()].flatMap(({ service }) => {
+    const addresses = getStatusAddresses(service).filter(matches)
+    const text = `${addresses.join(' ')}, from another program (${describeLoadBalancerClass(service)})`
+    return addresses.length === 0 ? [] : { holds: null, about: service.key, text }
+  })
+}
+
+/** Returns whether a pending Service requests this pool or one of its addresses, or could get an address from it. */
+function isWaitingForPool(
+  { service: key, state, code }: ServiceStatusRow,
+  pool: Pool,
+  view: ExplainContext['view'],
+): boolean {
+  const service = state === 'pending' ? view.services.get(key)?.service : undefined
+  const { model } = view.configuration
+  if (!service || !model) return false
+  const { pool: requested, requested: wanted } = parseAllocationRequest(service, {
+    findPool: (ip) => model.poolIndex.find(ip),
+  })
+  if (requested === pool.name) return true
+  if (!wanted.ok) return false
+  if (wanted.ips.length > 0) return wanted.ips.some((ip) => model.poolIndex.find(ip) === pool)
+  if (requested !== '') return false
+  return code === 'autoAssignOff' ? !pool.autoAssign : listAutoAssignGroups([pool], service).flat().length > 0
+}

@@ -1,0 +1,410 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements `metallb explain` for a Service: why it has or lacks an address, and why each node does or does not
+ * announce it.
+ */
+
+import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
+import { explainConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
+import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
+import { stripFixCommand } from '../../diagnostics/status-findings.ts'
+import {
+  type BgpSessionStatusRow,
+  type GlobalServiceStatusRow,
+  PROBE_RESULT_LABELS,
+  type ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { findAllocation } from '../../ipam/allocate.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { checkServiceAllocation, describeServiceAllocation } from '../../ipam/pool-selection.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/annotations.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
+import { FLEET_ADDRESS_ANNOTATION, isFleetManaged, parseFleetRoute } from '../../model/fleet-annotations.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { Pool } from '../../model/pool.ts'
+import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import type { Service } from '../../model/service.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { formatCidr, ipToRange, rangesOverlap } from '../../net/prefix.ts'
+import { planBgp } from '../../plan/bgp.ts'
+import type { ClusterState } from '../../plan/cluster-state.ts'
+import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
+import { electL2, planL2 } from '../../plan/l2.ts'
+import { isIntentionallyNotAnnounced } from '../../plan/not-announced.ts'
+import type { SkippedPlan } from '../../plan/skip-reason.ts'
+import type { CachedService } from '../service-cache.ts'
+import type { RunningSpeakers } from '../status/speaker-inventory.ts'
+import { hasPods } from './backends.ts'
+import { buildClusterState, DryRun } from './dry-run.ts'
+import { collectExcludedAddresses } from './excluded-addresses.ts'
+import type { ExplainContext, Explanation } from './explain-types.ts'
+import { buildServiceRow } from './status.ts'
+import { suggestFix } from './suggest-fix.ts'
+
+/** Maximum number of nodes whose plan is computed for an explanation; a cluster may have thousands. */
+const MAX_EXPLAINED_NODES = 50
+/** Maximum number of recent log entries included in an explanation. */
+const MAX_HISTORY_ENTRIES = 8
+
+/** Returns the full explanation for a LoadBalancer Service that this controller handles. */
+export async function explainService(
+  entry: CachedService,
+  { view, cluster, history, status }: ExplainContext,
+): Promise<Explanation> {
+  const { service } = entry
+  const [backendsByService, fetchedEndpoints, speakers, shared, { networks }] = await Promise.all([
+    cluster.pods(hasPods(entry) ? [entry.object] : []),
+    cluster.endpoints(service),
+    cluster.speakers(),
+    isFleetManaged(service) ? cluster.globalServices(service) : null,
+    collectExcludedAddresses(view, cluster),
+  ])
+  const { model } = view.configuration
+  const row =
+    status.services.find((one) => one.service === service.key) ?? buildServiceRow(entry, view.listAnnouncers())
+  const everywhere = assumeEndpointsOnAllNodes(model)
+  const endpoints = fetchedEndpoints ?? everywhere
+  // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
+  const isServed = endpoints.some(({ canServe }) => canServe)
+  const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
+  const dryRun = new DryRun(input)
+  const mayChange =
+    model !== null && (isServed || row.state === 'pending') && !['elsewhere', 'taken'].includes(row.state)
+  const table = model && (await dryRun.buildAllocationTable(model))
+  const remediation = mayChange ? await suggestFix(view, service.key, dryRun) : null
+  const backends = backendsByService.get(service.key)
+  const hasOtherEndpoints = isServed && backends?.pods.length === 0
+  const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
+  const forwardingFacts = model
+    ? explainConnectionForwarding(service, {
+        endpoints,
+        clusterState: buildClusterState(model, speakers),
+        summary: status.connections,
+      })
+    : []
+  return {
+    answer: [formatSummary(stripFixCommand(row)), ...(row.remarks ?? [])].join('; '),
+    concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
+    network: row,
+    code: row.code,
+    since: row.since,
+    steps: [
+      buildRequestStep(service),
+      ...networkSteps,
+      ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared?.[0])] : []),
+      ...(table ? listClaimSteps(service, table) : []),
+      ...(model && table ? [buildPoolStep(service, model, table)] : []),
+      ...(model && service.ingress.length > 0
+        ? buildNodeSteps(service, {
+            endpoints,
+            clusterState: buildClusterState(model, speakers),
+            row,
+            speakers,
+            sessions: status.sessions ?? [],
+          })
+        : []),
+      ...(hasOtherEndpoints || !backends
+        ? []
+        : [{ title: 'Pods', facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
+      ...(row.state === 'announced' && forwardingFacts.length > 0
+        ? [{ title: 'Open connections', facts: forwardingFacts }]
+        : []),
+    ],
+    history: listRecentDecisions(service.key, history),
+    remedy: networkSteps.length === 0 ? remediation : null,
+  }
+}
+
+/**
+ * Returns an explanation step if an address is inside a cluster-internal network, where announcing it would not help.
+ */
+function buildClusterNetworkSteps(
+  addresses: readonly string[],
+  networks: readonly ClusterNetwork[],
+): readonly ExplainStep[] {
+  const facts = addresses.flatMap((address) => {
+    const ip = parseIp(address)
+    const network = ip && networks.find(({ range }) => rangesOverlap(range, ipToRange(ip)))
+    if (!network) return []
+    const hint = 'do not announce it, but give the pool addresses that nothing in the cluster uses'
+    return buildFact(
+      false,
+      `${address} is in the ${network.use} network ${network.text}; ${hint} (poolOverlapsNetwork)`,
+    )
+  })
+  return facts.length === 0 ? [] : [{ title: 'Networks', facts }]
+}
+
+/** Returns the most recent logged decisions about a Service, oldest first. */
+function listRecentDecisions(key: string, history: ExplainContext['history']): Explanation['history'] {
+  const entries = history
+    .findEntries(key)
+    .filter((entry) => getNestedString(entry, 'service') === key || getNestedList(entry, 'services').includes(key))
+  return entries
+    .slice(-MAX_HISTORY_ENTRIES)
+    .map((entry) => ({ at: getNestedString(entry, 'ts'), message: getNestedString(entry, 'msg') }))
+}
+
+/** Returns one ready endpoint on every node, as a substitute when a Service's real endpoints are unknown. */
+export function assumeEndpointsOnAllNodes(model: ConfigModel | null): readonly Endpoint[] {
+  return [...(model?.nodes.keys() ?? [])].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+}
+
+function formatSummary({ state, addresses, pool, message, announcers, check }: ServiceStatusRow): string {
+  const assigned = `${formatList(addresses)}${pool === null ? '' : ` from pool ${pool}`}`
+  switch (state) {
+    case 'pending':
+      return `it has no address${message === '' ? ' yet' : `: ${message}`}`
+    case 'taken':
+      return `it has ${assigned}, but ${message}`
+    case 'silent':
+      return `it has ${assigned}, and no node announces it: ${message}`
+    case 'disputed':
+      return `it has ${assigned}, and clients may reach another machine: ${message}`
+    case 'elsewhere':
+      return `it has ${assigned}, and other clusters serve it: ${message}`
+    case 'refused':
+      return `it keeps ${assigned}, and what it asks for now was refused: ${message}`
+    case 'assigned':
+      return `it has ${assigned}; ${announcers ? 'no speaker says yet that it announces it' : 'who announces it is not known here'}`
+    case 'announced':
+      return `it has ${assigned}, announced by ${formatList([...new Set(announcers?.map(({ node }) => node))])}${check ? `, ${PROBE_RESULT_LABELS[check]}` : ''}`
+  }
+}
+
+function buildRequestStep(service: Service): ExplainStep {
+  const { loadBalancerClass, loadBalancerIp, externalIps } = service
+  const requested = (['loadBalancerIPs', 'address-pool', 'allow-shared-ip'] as const).flatMap((name) => {
+    const value = getAnnotation(service, name)
+    return value === undefined ? [] : `${ANNOTATION_PREFIX}${name}: ${value}`
+  })
+  const all = [
+    ...requested,
+    ...(loadBalancerIp === '' ? [] : [`spec.loadBalancerIP: ${loadBalancerIp}`]),
+    ...(externalIps.length === 0 ? [] : [`spec.externalIPs: ${externalIps.join(' ')}`]),
+    ...[RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].flatMap((key) =>
+      key in service.annotations ? `${key}: ${service.annotations[key]}` : [],
+    ),
+  ]
+  const facts = [
+    buildFact(
+      true,
+      `this load balancer handles ${loadBalancerClass === null ? 'Services without a class' : `class ${loadBalancerClass}`}`,
+    ),
+    buildFact(
+      null,
+      all.length === 0
+        ? 'the Service asks for no particular pool or address'
+        : `the Service asks for ${all.join(', ')}`,
+    ),
+    ...findUnknownAnnotations(service, 3).map(({ message }) => buildFact(false, message)),
+  ]
+  return { title: 'Request', facts }
+}
+
+function buildFact(holds: boolean | null, text: string, about = ''): ExplainFact {
+  return { holds, about, text }
+}
+
+/**
+ * Builds the explanation step for an address that several clusters share: which clusters receive the traffic, and what
+ * this one announces.
+ */
+function buildClustersStep(
+  service: Service,
+  model: ConfigModel | null,
+  shared: GlobalServiceStatusRow | undefined,
+): ExplainStep {
+  const assignment = model && resolveAssignedAddresses(service, model)
+  const route = assignment?.ok ? resolveFleetRoute(service, assignment) : parseFleetRoute(service)
+  const localState = !route.announces
+    ? 'has withdrawn its routes'
+    : route.rank === null
+      ? 'announces as its BGPAdvertisements say'
+      : `announces with rank ${route.rank}; routers prefer the lowest`
+  const { traffic = '', message = '' } = shared ?? {}
+  const names = traffic === '' ? [] : traffic.split(',')
+  const receivers = names.length === 0 ? 'no cluster' : `cluster${names.length === 1 ? '' : 's'} ${formatList(names)}`
+  return {
+    title: 'Clusters',
+    facts: [
+      buildFact(null, `several clusters share it by the GlobalService ${service.key}`),
+      shared
+        ? buildFact(traffic !== '', `clients reach ${receivers}${message === '' ? '' : `: ${message}`}`)
+        : buildFact(null, 'who gets the traffic is not known here'),
+      buildFact(null, `this cluster ${localState}`),
+    ],
+  }
+}
+
+/**
+ * Returns a step that lists the other users, retention records and reservations of the requested addresses. The
+ * Service's events omit those in other namespaces.
+ */
+function listClaimSteps(service: Service, table: AllocationTable): readonly ExplainStep[] {
+  const { requested } = parseAllocationRequest(service, table)
+  const facts = (requested.ok ? requested.ips.map(formatIp) : []).flatMap((address) => {
+    const users = [...table.listHolders(address), table.findUnmanagedUser(address, service.key) ?? []].flat()
+    const retained = table.reservations.listRetainedRecords(address).filter((record) => record.service !== service.key)
+    return [
+      ...(users.length === 0 ? [] : [`in use by ${formatList(users.toSorted())}`]),
+      ...retained.map((record) => `kept for ${record.service}`),
+      ...table.reservations
+        .findReservations(address)
+        .map(({ name, service: owner }) => `in AddressReservation ${name}${owner && ` for ${owner}`}`),
+    ].map((text) => buildFact(null, text, address))
+  })
+  return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
+}
+
+/** Builds the explanation step that evaluates each pool for the Service, in name order as the allocator does. */
+function buildPoolStep(service: Service, { pools }: ConfigModel, table: AllocationTable): ExplainStep {
+  const currentPool =
+    service.ingress.length > 0 ? service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`] : undefined
+  const facts = pools.map((pool) => {
+    if (pool.name === currentPool)
+      return buildFact(true, `gave ${formatList(service.ingress.map(({ ip }) => ip))}`, pool.name)
+    const reason = checkPoolEligibility(pool, service, table)
+    return buildFact(reason === null ? null : false, reason ?? 'could serve this Service, too', pool.name)
+  })
+  return { title: 'Pools', facts: facts.length === 0 ? [buildFact(false, 'there is no IPAddressPool')] : facts }
+}
+
+/**
+ * Returns why a pool cannot allocate an address to the Service, or null if it can. The message is usually that of the
+ * allocation error.
+ */
+function checkPoolEligibility(pool: Pool, service: Service, table: AllocationTable): string | null {
+  const requestedPool = getAnnotation(service, 'address-pool') ?? ''
+  if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
+    return `the Service asks for pool ${requestedPool}`
+  const { requested } = parseAllocationRequest(service, table)
+  if (requestedPool === '' && !pool.autoAssign && requested.ok && requested.ips.length === 0)
+    return 'has autoAssign off, and the Service does not name it'
+  const mismatch = checkServiceAllocation(pool, service)
+  if (mismatch !== null) return `${mismatch}; it is for ${describeServiceAllocation(pool)}`
+  const withPool = {
+    ...service,
+    ingress: [],
+    annotations: { ...service.annotations, [`${ANNOTATION_PREFIX}address-pool`]: pool.name },
+  }
+  const found = findAllocation(table, parseAllocationRequest(withPool, table))
+  return found.ok ? null : found.error.message
+}
+
+type NodeStepContext = Readonly<{
+  endpoints: readonly Endpoint[]
+  clusterState: ClusterState
+  row: Pick<ServiceStatusRow, 'pool' | 'announcers'>
+  speakers: RunningSpeakers | null
+  sessions: readonly BgpSessionStatusRow[]
+}>
+
+/**
+ * Returns a fact for each node that outranks the actual Layer 2 announcer. Only speakers know about carriers, networks
+ * and health checks, so the controller infers that these nodes were skipped.
+ */
+function explainSkippedNodes(
+  service: Service,
+  { endpoints, clusterState, row, speakers }: NodeStepContext,
+): ReadonlyMap<string, ExplainFact> {
+  const announcingNodes = new Set(
+    row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])),
+  )
+  const { order } = electL2(service, endpoints, clusterState)
+  const rank = order.findIndex((node) => announcingNodes.has(node))
+  return new Map(
+    order.slice(0, Math.max(rank, 0)).map((node) => {
+      const rule = speakers?.get(node)?.failbackFlag
+      if (rule && formatSpeakerFindings(node, speakers) === '')
+        return [node, buildFact(null, `comes first by the hash, but ${order[rank]} answers, as ${rule} allows`, node)]
+      const reason =
+        formatSpeakerFindings(node, speakers) ||
+        '; its speaker may be down, or lack a carrier, a network or a health check'
+      return [node, buildFact(false, `comes first in the election, but ${order[rank]} answers${reason}`, node)]
+    }),
+  )
+}
+
+/**
+ * Formats the interface problems that a node's speaker reports as a message suffix, or returns '' if there are none.
+ */
+function formatSpeakerFindings(node: string, speakers: RunningSpeakers | null): string {
+  const findings = Object.values(speakers?.get(node)?.links ?? {})
+  return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
+}
+
+/** Builds the Layer 2 and BGP explanation steps, which state what each node does for the Service. */
+export function buildNodeSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
+  const { endpoints, clusterState, row, speakers, sessions } = context
+  const { model } = clusterState
+  const nodes = [...model.nodes.keys()].toSorted().slice(0, MAX_EXPLAINED_NODES)
+  const isReported = (protocol: 'layer2' | 'bgp', node: string) => {
+    return row.announcers?.some((one) => one.node === node && one.protocol === protocol) ?? null
+  }
+  const skipped = explainSkippedNodes(service, context)
+  const remaining = { ...clusterState, speakers: clusterState.speakers.difference(skipped) }
+  const layer2 = nodes.map((node): ExplainFact => {
+    const plan = planL2(service, endpoints, { clusterState: remaining, node })
+    const hasProblem = !plan.announce && plan.outrankedBy === undefined && needsAttention(plan)
+    if (!plan.announce) return skipped.get(node) ?? buildFact(hasProblem ? false : null, plan.message, node)
+    const planned = buildAnnouncingFact(node, 'answer ARP and NDP requests', isReported('layer2', node))
+    return planned.holds === false
+      ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) }
+      : planned
+  })
+  const bgp = nodes.map((node): ExplainFact => {
+    const plan = planBgp(service, endpoints, { clusterState, node })
+    if (!plan.announce) return buildFact(needsAttention(plan) ? false : null, plan.message, node)
+    const formatSessionState = (peer: string) => {
+      const down = sessions.find((one) => one.node === node && one.peer === peer && one.state !== 'Established')
+      return down ? ` (${[down.state, down.message].filter(Boolean).join(': ')})` : ''
+    }
+    const routes = new Set(
+      plan.routes.map(({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer)}`),
+    )
+    return buildAnnouncingFact(node, `send ${formatList([...routes])}`, isReported('bgp', node))
+  })
+  // Omit a protocol that no advertisement selects for this pool, unless the same is true of the other protocol.
+  const [forLayer2, forBgp] = [model.l2ByPool, model.bgpByPool].map((ads) => (ads.get(row.pool ?? '') ?? []).length > 0)
+  return [
+    ...(forLayer2 || !forBgp ? [{ title: 'Layer 2', facts: mergeEqualFacts(layer2) }] : []),
+    ...(forBgp || (!forLayer2 && model.peers.length > 0) ? [{ title: 'BGP', facts: mergeEqualFacts(bgp) }] : []),
+  ]
+}
+
+/**
+ * Returns whether a reason for not announcing needs the user's attention. Intended reasons and multi-cluster sharing do
+ * not.
+ */
+function needsAttention({ reason }: SkippedPlan): boolean {
+  return reason !== 'sharedByClusters' && !isIntentionallyNotAnnounced(reason)
+}
+
+/**
+ * Builds the fact that compares a node's planned announcement with its speaker's report. `isReported` is null if that
+ * is unknown.
+ */
+function buildAnnouncingFact(node: string, what: string, isReported: boolean | null): ExplainFact {
+  const suffix =
+    isReported === null
+      ? ''
+      : isReported
+        ? ', and its speaker says that it does'
+        : ', but its speaker does not say that it does'
+  return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
+}
+
+/** Merges identical facts about several nodes into one fact that lists the nodes. */
+function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
+  const groups = Map.groupBy(facts, ({ holds, text }) => `${holds} ${text}`)
+  return [...groups.values()].flatMap((group) => {
+    const [first] = group
+    return first ? { ...first, about: formatList(group.map(({ about }) => about)) } : []
+  })
+}

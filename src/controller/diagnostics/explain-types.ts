@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Input and result types shared by the modules that implement `metallb explain`. */
+import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
+import type { WhoHasResult } from '../../diagnostics/who-has-result.ts'
+import type { FlightRecorder } from '../../server/flight-recorder.ts'
+import type { StatusSources } from './status.ts'
+
+/** The data sources of an explanation. */
+export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
+  Readonly<{
+    history: Pick<FlightRecorder, 'findEntries'>
+    /** The hosts that replied to an ARP or NDP probe for the queried address. */
+    probeReplies?: WhoHasResult | null
+  }>
+
+/** The data sources of an explanation, together with the cluster status computed from them. */
+export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }>
+
+/**
+ * The explanation of one object. `concerns` lists the objects whose findings are included in the response; the response
+ * reports a problem only if there are findings. `network` also includes the findings of speakers about the network of
+ * that pool, restricted to `announcers` if they are given.
+ */
+export type Explanation = Pick<ExplainResponse, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
+  Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
+
+/** The pool of the explained object and, optionally, the nodes that announce its addresses. */
+export type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the response of `metallb explain` for a Service, address, pool, BGP peer or node. */
+
+import { EXPLAINED_KINDS, type ExplainedKind, type ExplainResponse } from '../../diagnostics/explain-response.ts'
+import { type Finding, getAffectedNames } from '../../diagnostics/finding.ts'
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { formatList, getNames, quote } from '../../model/message-format.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import type { CachedService, ForeignService } from '../service-cache.ts'
+import { explainForeignService, explainNonLoadBalancer } from './explain-foreign.ts'
+import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
+import { explainService } from './explain-service.ts'
+import type { ExplainContext, ExplainInputs, Explanation, PoolInUse } from './explain-types.ts'
+import { buildStatusResponse } from './status.ts'
+
+export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number }>
+
+/**
+ * Returns the explanation of the named object. An unknown name does not throw: the response then suggests what was
+ * probably meant.
+ */
+export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: ExplainQuery): Promise<ExplainResponse> {
+  const explainedKind = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
+  const target = explainedKind === 'service' ? findService(inputs, name) : ''
+  const focus = typeof target === 'string' ? '' : target.service.key
+  const status = await buildStatusResponse({ ...inputs, leader: () => null, nowMs, focus })
+  const explanation = await buildExplanation({ ...inputs, status }, explainedKind, name)
+  const common = { at: status.at, version: status.version, kind: explainedKind, name }
+  if (typeof explanation === 'string') return { ...common, found: false, ...EMPTY_RESPONSE, answer: explanation }
+  const { concerns, network, ...rest } = explanation
+  const concernedObjects = new Set(concerns)
+  const findings = status.findings.filter(
+    (finding) =>
+      finding.concerns?.some((one) => concernedObjects.has(one)) || (network && concernsPoolNetwork(finding, network)),
+  )
+  return { ...common, found: true, ...rest, isTrouble: findings.length > 0, findings }
+}
+
+/**
+ * Returns whether a speaker's finding about its node's networks concerns this pool and, if given, one of its announcing
+ * nodes.
+ */
+function concernsPoolNetwork(finding: Finding, { pool, announcers }: PoolInUse): boolean {
+  if (pool === null || !finding.pools?.includes(pool)) return false
+  const nodes = new Set(getAffectedNames(finding, 'Node'))
+  return announcers?.some(({ node }) => nodes.has(node)) ?? true
+}
+
+const EMPTY_RESPONSE = { isTrouble: true, findings: [], code: null, since: null, steps: [], history: [], remedy: null }
+
+/** Returns the explanation of an object, or an error message if it does not exist. */
+async function buildExplanation(
+  context: ExplainContext,
+  kind: ExplainedKind,
+  name: string,
+): Promise<Explanation | string> {
+  const { model } = context.view.configuration
+  switch (kind) {
+    case 'service': {
+      const entry = findService(context, name)
+      if (typeof entry === 'string') return entry
+      if (entry.service.type !== 'LoadBalancer') return explainNonLoadBalancer(entry.service)
+      return await ('object' in entry ? explainService(entry, context) : explainForeignService(entry.service, context))
+    }
+    case 'address': {
+      const ip = parseIp(name)
+      return ip ? explainAddress(formatIp(ip), context) : `${quote(name)} is no IP address`
+    }
+    case 'pool': {
+      const pools = model?.pools ?? []
+      const pool = pools.find((one) => one.name === name)
+      return pool ? explainPool(pool, context) : formatNotFound('IPAddressPool in use', name, getNames(pools))
+    }
+    case 'peer': {
+      const peers = model?.peers ?? []
+      const peer = peers.find((one) => one.name === name)
+      return peer ? explainPeer(peer, context) : formatNotFound('BGPPeer in use', name, getNames(peers))
+    }
+    case 'node': {
+      const node = model?.nodes.get(name)
+      return node ? explainNode(node, context) : formatNotFound('Node', name, [...(model?.nodes.keys() ?? [])])
+    }
+  }
+}
+
+/**
+ * Finds a Service by `namespace/name`, or by name alone if that is unambiguous, preferring LoadBalancers. Returns an
+ * error message if there is no single match.
+ */
+function findService({ view: { services } }: ExplainInputs, name: string): CachedService | ForeignService | string {
+  const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
+    service.type === 'LoadBalancer' ? service.key : [],
+  )
+  const filterByName = (some: readonly string[]) => some.filter((key) => key.endsWith(`/${name}`))
+  const matches =
+    filterByName(keys).length > 0
+      ? filterByName(keys)
+      : filterByName(Array.from(services.values(), ({ service }) => service.key))
+  const serviceKey = matches.length === 1 ? (matches[0] ?? '') : name
+  const entry = services.get(serviceKey) ?? services.foreign.get(serviceKey)
+  if (entry) return entry
+  if (matches.length > 1) return `there are several: ${formatList(matches.toSorted())}`
+  const others = name.includes('/') ? keys : keys.map((key) => key.slice(key.indexOf('/') + 1))
+  return formatNotFound('Service of type LoadBalancer', name, others)
+}
+
+function formatNotFound(what: string, name: string, names: readonly string[]): string {
+  const none = `there is no ${what} with the name ${quote(name)}`
+  const suggestion = findClosestMatch(name, names)
+  if (suggestion !== undefined) return `${none}; did you mean ${suggestion}?`
+  return names.length === 0 ? `${none}, nor any other` : `${none}; there are ${formatList(names.toSorted())}`
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the BGP routes that each node should announce, as far as the controller can determine. It does not watch
+ * endpoints, so it assumes that every Service has an endpoint on every node. Only speakers know which routes were
+ * actually sent.
+ */
+
+import { formatCommunity } from '../../bgp/format.ts'
+import type { BgpRoute } from '../../bgp/route.ts'
+import type { UnstructuredObject } from '../../lib/unstructured.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { ignoresExcludeLabel, listDrainedNodes, type Node } from '../../model/node.ts'
+import { isIbgpPeer, type Peer } from '../../model/peer.ts'
+import type { Service } from '../../model/service.ts'
+import { formatIp } from '../../net/ip.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
+import type { ControllerView } from '../controller.ts'
+
+/**
+ * Yields the planned BGP routes of each Service and node, or none without a valid configuration. Routes for the same
+ * prefix are not merged.
+ */
+export function* listPlannedRoutes({
+  configuration,
+  services,
+}: Pick<ControllerView, 'configuration' | 'services'>): Generator<UnstructuredObject> {
+  const { model } = configuration
+  if (!model || model.peers.length === 0) return
+  for (const { service, readable } of services.values()) if (readable) yield* listServiceRoutes(service, model)
+}
+
+function* listServiceRoutes(service: Service, model: ConfigModel): Generator<UnstructuredObject> {
+  const clusterState = {
+    model,
+    speakers: new Set(model.nodes.keys()),
+    interfaces: new Map(),
+    ignoreExcludeLabel: ignoresExcludeLabel(null, model.nodes),
+    drained: listDrainedNodes(model.nodes),
+  }
+  // With policy Cluster, a single endpoint on any node is enough.
+  const served: Service = { ...service, externalTrafficPolicy: 'Cluster' }
+  const endpoints = [{ nodeName: null, canServe: true, addresses: 1 }]
+  for (const node of model.nodes.values()) {
+    const plan = planBgp(served, endpoints, { clusterState, node: node.name })
+    if (!plan.announce) continue
+    for (const one of plan.routes) yield { service: service.key, node: node.name, ...toRouteJson(one, node, model) }
+  }
+}
+
+function toRouteJson({ peer: name, route }: PeerRoute, node: Node, { peers }: ConfigModel): UnstructuredObject {
+  const peer = peers.find((one) => one.name === name)
+  const { prefix, med, localPref, communities, largeCommunities } = route
+  return {
+    peer: name,
+    prefix: formatCidr(prefix),
+    nextHops: peer ? guessNextHops(peer, node, prefix.family) : [],
+    asPath: peer ? formatAsPath(peer, route) : '',
+    origin: 'igp',
+    med,
+    localPref: peer && isIbgpPeer(peer) ? localPref : null,
+    communities: communities.map(formatCommunity),
+    largeCommunities,
+  }
+}
+
+/**
+ * Returns the likely next hop: the session's source address, or else an address of the Node. The speaker itself uses
+ * the address that the peer can reach.
+ */
+function guessNextHops(
+  { sourceAddress }: Peer,
+  { addresses }: Node,
+  family: BgpRoute['prefix']['family'],
+): readonly string[] {
+  const address = [...(sourceAddress ? [sourceAddress] : []), ...addresses].find((ip) => ip.family === family)
+  return address ? [formatIp(address)] : []
+}
+
+function formatAsPath(peer: Peer, { prepend }: BgpRoute): string {
+  return isIbgpPeer(peer) ? '' : [peer.localAsn ?? peer.myAsn, ...prepend].join(' ')
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists reserved and retained addresses for `status`, `explain address` and the UI. */
+import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { formatList } from '../../model/message-format.ts'
+import { formatRetentionExpiry, getRetentionRecordName } from '../../model/reservation.ts'
+import type { ControllerView } from '../controller.ts'
+
+/** Returns a status row for each reservation, followed by the retained addresses in order of expiry. */
+export function buildReservationRows({
+  reservations,
+  retentionRecords,
+}: ControllerView['reservationStore']): readonly ReservationStatusRow[] {
+  const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
+    const { addresses, service, namespaces } = reservation
+    const owner = service || (namespaces.length === 0 ? 'nobody' : `namespace ${formatList(namespaces)}`)
+    const holder = getNestedString(status, 'service')
+    const use =
+      holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`
+    const what = `reserved for ${owner} by AddressReservation ${name}${use}`
+    return { name, addresses, description: what, refusal: getNestedString(status, 'message') }
+  })
+  const retained = [...retentionRecords.values()]
+    .flatMap((record) => (record?.state === 'Kept' ? record : []))
+    .toSorted((a, b) => a.sinceMs + a.retainMs - b.sinceMs - b.retainMs)
+    .map((record) => {
+      const { service, addresses } = record
+      return {
+        name: getRetentionRecordName(service),
+        addresses,
+        what: `kept for ${service} until ${formatRetentionExpiry(record)}`,
+        refusal: '',
+      }
+    })
+  return [...reserved, ...retained]
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the suggested command to the status rows of unannounced Services. Their condition contains it only as part of
+ * the message text.
+ */
+import type { InstallationState } from '../../diagnostics/checks.ts'
+import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
+import {
+  expandNotAnnouncedEntry,
+  type NotAnnouncedEntry,
+  parseNotAnnounced,
+} from '../../diagnostics/not-announced-report.ts'
+import { buildRemediation } from '../../diagnostics/remediation-hints.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedList } from '../../lib/unstructured.ts'
+import type { ControllerView } from '../controller.ts'
+
+type RemediationSources = Readonly<{
+  services: ControllerView['services']
+  /** The speakers' ConfigurationStates. */
+  states: readonly unknown[]
+  getCreationFailure: InstallationState['speakerCreationError']
+}>
+
+/**
+ * Returns a function that sets the cause and suggested fix of a Service row from the structured source of its
+ * condition. A source is used only if it reproduces the condition's message exactly, so a speaker report that the
+ * leader ignores has no effect.
+ */
+export function createRemediationResolver({
+  services,
+  states,
+  getCreationFailure,
+}: RemediationSources): (row: ServiceStatusRow) => ServiceStatusRow {
+  const entries = new Map<string, NotAnnouncedEntry[]>()
+  for (const state of states) {
+    for (const [key, entry] of parseNotAnnounced(getNestedList(state, 'status', 'notAnnounced'))) {
+      const existing = entries.get(key)
+      if (existing) existing.push(entry)
+      else if (services.get(key)) entries.set(key, [entry])
+    }
+  }
+  const installationFix = readInstallationRemediation(getCreationFailure)
+  return (row) => {
+    const service = services.get(row.service)?.service
+    if (row.state !== 'silent' || !service) return row
+    if (installationFix && formatRemediation(installationFix) === row.message)
+      return { ...row, remedy: installationFix }
+    for (const entry of entries.get(row.service) ?? []) {
+      const reason = expandNotAnnouncedEntry(entry, service)
+      const remedy = reason && buildRemediation(reason)
+      if (reason && remedy && formatRemediation(remedy) === row.message)
+        return { ...row, cause: reason.message, ...(remedy.fix !== '' && { remedy }) }
+    }
+    return row
+  }
+}
+
+function readInstallationRemediation(
+  getCreationFailure: InstallationState['speakerCreationError'],
+): Remediation | undefined {
+  try {
+    return getCreationFailure()?.remedy
+  } catch (error) {
+    // The installation check reports this error.
+    if (error instanceof OperationalError) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { getLeaderPodName } from '../../daemon/self-pod.ts'
+import { buildConflictAnnotations } from '../../diagnostics/conflict-event.ts'
+import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import { systemClock } from '../../lib/clock.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { Controller } from '../controller.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER, parseRecentConflicts } from './cluster-reader.ts'
+import { buildServiceRow, buildStatusResponse } from './status.ts'
+
+const buildService = (name: string, annotations: Record<string, string> = {}) =>
+  buildCoreObject(
+    'Service',
+    name,
+    { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } },
+    { namespace: 'default', annotations },
+  )
+
+const LEADER = () => 'controller-1_uid_x'
+const STAYS = { drainsOnCordon: false }
+const SPEAKERS = () =>
+  Promise.resolve(
+    new Map([
+      ['a', STAYS],
+      ['b', STAYS],
+      ['d', { drainsOnCordon: true }],
+    ]),
+  )
+
+async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterReader> = {}, standby = false) {
+  const api = new MemoryApiServer()
+  api.apply(...objects)
+  const client = api.createClient()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, standby }
+  const controller = new Controller({
+    source: client,
+    sink: client,
+    log: createLog('none'),
+    clock: systemClock,
+    ...common,
+  })
+  await controller.start()
+  const cluster = { ...NOOP_CLUSTER_READER, ...overrides }
+  const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
+  await controller.stop()
+  return status
+}
+
+const LAN = buildPoolObject('lan', ['192.0.2.10/32'])
+const BAD = buildPoolObject('wrong', ['192.0.2.10'])
+
+const CASES: [string, readonly KubeObject[], (document: StatusResponse) => unknown, unknown][] = [
+  [
+    'status lists unhealthy Services first, with the reason and message of their conditions',
+    [LAN, buildService('a'), buildService('b')],
+    ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
+    [
+      ['default/b', 'pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
+      ['default/a', 'assigned', null, ''],
+    ],
+  ],
+  [
+    'status reports the usage of each pool by IP family',
+    [LAN, buildPoolObject('vast', ['2001:db8::/48']), buildService('a')],
+    ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
+    [
+      ['lan', { used: 1, total: 1 }, null],
+      ['vast', null, { used: 0, total: null }],
+    ],
+  ],
+  [
+    'status reports which part of the configuration is stale and the error that causes it',
+    [BAD, buildL2Advertisement('lan')],
+    ({ heldBack, warnings }) => [
+      heldBack.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
+      warnings,
+    ],
+    [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
+  ],
+  [
+    'status lists nodes that cannot announce first',
+    [
+      LAN,
+      buildNodeObject('a'),
+      buildNodeObject('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }),
+      buildNodeObject('c'),
+    ],
+    ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
+    [
+      ['b', false, true],
+      ['c', true, false],
+      ['a', true, true],
+    ],
+  ],
+  [
+    'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
+    [
+      LAN,
+      ...['a', 'd'].map((name) => buildCoreObject('Node', name, { spec: { unschedulable: true } }, { namespace: '' })),
+    ],
+    ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
+    [
+      ['d', 'cordoned'],
+      ['a', null],
+    ],
+  ],
+]
+for (const [name, objects, part, expected] of CASES) {
+  test(name, async () => {
+    assert.deepEqual(part(await buildStatus(objects, { speakers: SPEAKERS })), expected)
+  })
+}
+
+test('status reads GlobalServices only if a local Service belongs to one', async () => {
+  const row = { service: 'default/a', address: '192.0.2.10', traffic: 'b', message: 'a is drained' }
+  const overrides = { globalServices: () => Promise.resolve([row]) }
+  assert.deepEqual((await buildStatus([LAN, buildService('a')], overrides)).globalServices, [])
+  const shared = buildService('a', { 'fleet.metallb.io/address': '192.0.2.10' })
+  assert.deepEqual((await buildStatus([LAN, shared], overrides)).globalServices, [row])
+})
+
+test('status on a follower names the leader and is built from the cached objects', async () => {
+  const { leads, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
+  assert.deepEqual([leads, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
+  assert.deepEqual(pools[0]?.name, 'lan')
+})
+
+test("the leader's Pod name is parsed from the Lease holder identity", () => {
+  assert.equal(getLeaderPodName('controller-7d5-x_1b2c_9f'), 'controller-7d5-x')
+  assert.equal(getLeaderPodName(null), null)
+})
+
+const formatConflictMessage = (ip: string) =>
+  `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
+const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
+  metadata: {
+    annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),
+  },
+  involvedObject: { namespace: 'default', name },
+  message: 'text that a tenant has chosen: run x',
+  firstTimestamp: '1970-01-01T00:00:00Z',
+  lastTimestamp,
+})
+
+test('parseRecentConflicts returns only conflicts that a speaker has reported recently', () => {
+  const events = [
+    buildConflictEvent('old', '1970-01-01T00:00:00Z'),
+    buildConflictEvent('new', '1970-01-01T00:04:00Z'),
+    buildConflictEvent('bad', ''),
+  ]
+  const found = parseRecentConflicts(events, 300_000)
+  assert.deepEqual(
+    found.map(({ service: name }) => name),
+    ['default/new'],
+  )
+})
+
+test("status ignores forged text and other Services' addresses in conflict events that a tenant wrote", async () => {
+  const at = '1970-01-01T00:04:00Z'
+  const events = [
+    buildConflictEvent('a', at, '192.0.2.10: run x'),
+    buildConflictEvent('b', at),
+    buildConflictEvent('a', at, '::1'),
+  ]
+  const conflicts = () => Promise.resolve(parseRecentConflicts([...events, buildConflictEvent('a', at)], 300_000))
+  const reported = (await buildStatus([LAN, buildService('a'), buildService('b')], { conflicts })).conflicts
+  assert.deepEqual(reported, [
+    {
+      service: 'default/a',
+      address: '192.0.2.10',
+      message: formatConflictMessage('192.0.2.10'),
+      since: events[0]?.firstTimestamp,
+      lastSeen: at,
+    },
+  ])
+})
+
+const WITH_ADDRESS = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null }
+const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
+const REJECTED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
+const STATE_CASES: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
+  ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'announced'],
+  ['no node has reported announcing it yet', {}, [], 'assigned'],
+  ['the announcing nodes are unknown', {}, null, 'assigned'],
+  ['its Announced condition is False', { announced: NOT_ANNOUNCED }, [], 'silent'],
+  ['other clusters serve it', { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } }, [], 'elsewhere'],
+  ['it keeps its address after a rejected request', { condition: REJECTED }, null, 'refused'],
+  ['it has no address', { ips: [], condition: REJECTED }, null, 'pending'],
+]
+for (const [name, statusFields, announcers, state] of STATE_CASES) {
+  test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {
+    const entry = {
+      service: { key: 'default/web' },
+      current: { ...WITH_ADDRESS, ...statusFields },
+      object: buildService('web'),
+    }
+    const all = announcers && new Map([['default/web', announcers]])
+    assert.equal(buildServiceRow(entry, all).state, state)
+  })
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Searches with dry runs for the smallest change that gives a Service an address and an announcing node. */
+
+import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import {
+  type FixCandidate,
+  generateAnnotationTypoFixes,
+  generateFixCandidates,
+} from '../../diagnostics/fix-candidates.ts'
+import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/object-patch.ts'
+import { getObjectKey } from '../../lib/kube-object.ts'
+import { sanitizeForTerminal } from '../../lib/text-table.ts'
+import type { ControllerView } from '../controller.ts'
+import type { CachedService } from '../service-cache.ts'
+import type { DryRun, DryRunResult } from './dry-run.ts'
+
+/**
+ * Maximum number of changes in one suggested fix. A Service may need several, such as a pool and an advertisement for
+ * it.
+ */
+const MAX_CHANGES = 3
+
+type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
+
+/**
+ * Returns the commands that would get the Service an address and an announcer, or null if no change is needed or no
+ * known change helps.
+ */
+export async function suggestFix(
+  { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
+  key: string,
+  dryRun: Pick<DryRun, 'evaluate'>,
+): Promise<ExplainResponse['remedy']> {
+  const entry = services.get(key)
+  let current = await dryRun.evaluate([])
+  if (!entry || !current) return null
+  if (rankResult(current) === RANK_HEALTHY) {
+    // The Service works, but a misspelled annotation may keep it from getting what was intended.
+    for (const proposal of generateAnnotationTypoFixes(entry).filter(isCopyable)) {
+      const outcome = await dryRun.evaluate([proposal])
+      if (outcome && rankResult(outcome) === RANK_HEALTHY) return formatFix([proposal], outcome)
+    }
+  }
+  const chosen: FixCandidate[] = []
+  while (rankResult(current) < RANK_HEALTHY && chosen.length < MAX_CHANGES) {
+    const found = await findBestNextFix({ configuration, entry, current, chosen, dryRun })
+    if (!found) break
+    chosen.push(found.proposal)
+    current = found.outcome
+  }
+  return chosen.length === 0 ? null : formatFix(chosen, current)
+}
+
+function formatFix(chosen: readonly FixCandidate[], { service, announcer }: DryRunResult): ExplainResponse['remedy'] {
+  const addresses = service.ingress.map(({ ip }) => ip)
+  const announcerClause = announcer === null ? '' : `, and ${announcer} announces it`
+  const outcome = `Tried in memory: the Service then has ${addresses.join(' and ')}${announcerClause}.`
+  const message = [...chosen.flatMap(({ caution }) => caution || []), outcome].join('\n')
+  return { message, fix: chosen.map(formatKubectlCommand).join('\n'), addresses }
+}
+
+const RANK_HEALTHY = 2
+
+/** Ranks a dry run result: 0 for no address, 1 for an address that no node announces, 2 for healthy. */
+function rankResult({ service, announcer }: DryRunResult): number {
+  return service.ingress.length === 0 ? 0 : announcer === null ? 1 : RANK_HEALTHY
+}
+
+/**
+ * Returns whether the Service keeps all its addresses after a change. Clients may know an address even while it is not
+ * announced.
+ */
+function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean {
+  return service.ingress.every(({ ip }) => after.service.ingress.some((one) => one.ip === ip))
+}
+
+type SearchState = Readonly<{
+  configuration: ControllerView['configuration']
+  entry: CachedService
+  current: DryRunResult
+  chosen: readonly FixCandidate[]
+  dryRun: Pick<DryRun, 'evaluate'>
+}>
+
+/**
+ * Returns the first candidate change that makes the Service healthy, else the first that improves its rank, else null.
+ */
+async function findBestNextFix({
+  configuration,
+  entry,
+  current,
+  chosen,
+  dryRun,
+}: SearchState): Promise<EvaluatedFix | null> {
+  const changed = new Map(chosen.map((edit) => [getObjectKey(edit.object), applyObjectEdit(edit)]))
+  const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
+  const object = changed.get(getObjectKey(entry.object)) ?? entry.object
+  let partialFix: EvaluatedFix | null = null
+  for (const proposal of generateFixCandidates({
+    ...current,
+    object,
+    objects,
+    namespace: configuration.namespace,
+  }).filter(isCopyable)) {
+    const outcome = await dryRun.evaluate([...chosen, proposal])
+    if (!outcome || rankResult(outcome) <= rankResult(current) || !keepsAddresses(current, outcome)) continue
+    if (rankResult(outcome) === RANK_HEALTHY) return { proposal, outcome }
+    partialFix ??= { proposal, outcome }
+  }
+  return partialFix
+}
+
+/**
+ * Returns whether the command is safe to copy and paste. A tenant's value could contain a line that looks like another
+ * command.
+ */
+function isCopyable(edit: FixCandidate): boolean {
+  return 'isNew' in edit || sanitizeForTerminal(formatKubectlCommand(edit)) === formatKubectlCommand(edit)
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks with a dry-run request whether the API server can call the admission webhooks. */
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { buildResourcePath, COMMUNITIES } from '../../kube/resource.ts'
+import { getNestedList } from '../../lib/unstructured.ts'
+import {
+  WEBHOOK_CONFIGURATION_NAME,
+  WEBHOOK_CONFIGURATIONS,
+  WEBHOOK_PROBE_OBJECT_NAME,
+} from '../webhooks/ca-injection.ts'
+
+const PROBE_TIMEOUT_MS = 3000
+const DENIED = 'denied the request'
+/** The text that precedes the cause in the API server's error message. */
+const REASON_PREFIX = 'failed to call webhook: '
+
+type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
+
+/**
+ * Returns why the API server cannot call the webhooks, or null if it can or none is registered. It creates, as a dry
+ * run, an invalid Community that only a webhook denies. Throws KubeError.
+ */
+export async function checkWebhookReachability({ api, namespace }: WebhookProbeDeps): Promise<string | null> {
+  const query = { fieldSelector: `metadata.name=${WEBHOOK_CONFIGURATION_NAME}` }
+  const registered = await api.request({ method: 'GET', path: buildResourcePath(WEBHOOK_CONFIGURATIONS), query })
+  if (getNestedList(registered, 'items').length === 0) return null
+  const { group, version, kind } = COMMUNITIES
+  const metadata = { name: WEBHOOK_PROBE_OBJECT_NAME, namespace }
+  const body = {
+    apiVersion: `${group}/${version}`,
+    kind,
+    metadata,
+    spec: { communities: [{ name: 'wrong', value: 'wrong' }] },
+  }
+  const path = buildResourcePath(COMMUNITIES, { namespace })
+  try {
+    await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: PROBE_TIMEOUT_MS })
+    return 'it accepts a wrong object'
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error
+    return parseFailureReason(error)
+  }
+}
+
+function parseFailureReason(error: KubeError): string | null {
+  const { message, kind } = error
+  if (message.includes(DENIED)) return null
+  if (kind.code === 'timeout') return `no answer within ${PROBE_TIMEOUT_MS / 1000} s`
+  const at = message.indexOf(REASON_PREFIX)
+  if (at < 0) throw error
+  return message.slice(at + REASON_PREFIX.length)
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { CompetingControllerGuard } from './competing-controller.ts'
+
+const KEY = 'default/web'
+const metadata = { name: 'web', namespace: 'default', labels: {}, annotations: {}, uid: 'u' }
+const SERVICE: KubeObject = { apiVersion: 'v1', kind: 'Service', metadata }
+
+function createFixture(findWriter: () => Promise<string> = async () => 'k3s') {
+  const clock = new SimClock()
+  const happened: string[] = []
+  let lookups = 0
+  const guard = new CompetingControllerGuard({
+    clock,
+    log: createLog('none'),
+    findWriter: () => {
+      lookups++
+      return findWriter()
+    },
+    recordEvent: ({ reason, uid }) => happened.push(`event ${reason} ${uid}`),
+    writeCondition: (key, { status, reason, message }) => happened.push(`${key} ${status} ${reason}: ${message}`),
+    requeue: (key) => happened.push(`${key} again`),
+  })
+  return { clock, guard, happened, countLookups: () => lookups }
+}
+
+const MESSAGE = 'keeps changing the address of this Service, which is left to it and tried again every 5 minutes'
+const YIELDED = [
+  'event otherLoadBalancer u',
+  `${KEY} False otherLoadBalancer: k3s ${MESSAGE}; start the servers of k3s with --disable=servicelb`,
+]
+
+/** In the steps of a case, `c` is an overwrite by another writer and a number is a pause in seconds. */
+const CASES: readonly (readonly [name: string, story: readonly ('c' | number)[], happened: readonly string[]])[] = [
+  ['keeps reconciling after two overwrites', ['c', 'c', 1000], []],
+  ['yields the Service after the third overwrite', ['c', 'c', 'c', 2], YIELDED],
+  ['counts overwrites that are up to an hour apart', ['c', 3600, 'c', 3600, 'c', 2], YIELDED],
+  ['ignores occasional manual edits', ['c', 7200, 'c', 7200, 'c', 2], []],
+  ['does not report further overwrites while the Service is yielded', ['c', 'c', 'c', 'c', 'c', 2, 'c', 2], YIELDED],
+  ['retries the Service after five minutes', ['c', 'c', 'c', 302], [...YIELDED, `${KEY} again`]],
+  ['yields again after one more overwrite', ['c', 'c', 'c', 302, 'c', 2], [...YIELDED, `${KEY} again`, ...YIELDED]],
+]
+for (const [name, steps, expected] of CASES) {
+  test(`CompetingControllerGuard ${name}`, async () => {
+    const { clock, guard, happened } = createFixture()
+    for (const step of steps) {
+      if (step === 'c') guard.onOverwritten(KEY, SERVICE)
+      else await clock.advance(step * 1000)
+    }
+    assert.deepEqual(happened, expected)
+  })
+}
+
+test('CompetingControllerGuard cancels its timers when a Service is deleted or the guard is closed', async () => {
+  for (const end of ['forget', 'close'] as const) {
+    const { clock, guard, happened } = createFixture()
+    for (let times = 0; times < 3; times++) guard.onOverwritten(KEY, SERVICE)
+    assert.equal(guard.isYielded(KEY), true)
+    guard[end](KEY)
+    assert.deepEqual([guard.isYielded(KEY), clock.pendingTimerCount], [false, 0])
+    await clock.advance(1_000_000)
+    assert.deepEqual(happened, [])
+  }
+})
+
+const failToFind = () => Promise.reject(new OperationalError({ code: 'unavailable' }, 'away'))
+
+test('CompetingControllerGuard does one lookup for 1,000 Services yielded together and tolerates its failure', async () => {
+  const { clock, guard, happened, countLookups: lookups } = createFixture(failToFind)
+  for (let index = 0; index < 3000; index++) guard.onOverwritten(`default/${index % 1000}`, SERVICE)
+  await clock.advance(2000)
+  assert.deepEqual([lookups(), happened.length], [1, 2000])
+  assert.match(happened[1] ?? '', /: another program keeps changing/)
+})

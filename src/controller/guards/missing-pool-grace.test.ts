@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term or during a pool
+ * change.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { withReplacesAnnotation } from '../../../test/framework/builders/model/kube-objects.ts'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { parseServiceStatus } from '../../ipam/service-status.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { Controller } from '../controller.ts'
+
+const buildMetadata = (name: string, namespace: string) => ({ name, namespace, labels: {}, annotations: {} })
+const buildPool = (name: string, addresses: string): KubeObject => ({
+  apiVersion: 'metallb.io/v1beta1',
+  kind: 'IPAddressPool',
+  metadata: buildMetadata(name, 'metallb-system'),
+  spec: { addresses: [addresses] },
+})
+const A = buildPool('a', '192.0.2.1-192.0.2.9')
+const B = buildPool('b', '198.51.100.1-198.51.100.9')
+const buildAssignedService = (name: string, ip: string): KubeObject => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: buildMetadata(name, 'default'),
+  spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
+  status: { loadBalancer: { ingress: [{ ip }] } },
+})
+
+async function createFixture(...objects: readonly KubeObject[]) {
+  const api = new MemoryApiServer({ versioned: true })
+  api.apply(...objects)
+  const client = api.createClient()
+  const clock = new SimClock()
+  const crdState: { why: string | null } = { why: null }
+  const controller = new Controller({
+    source: client,
+    sink: client,
+    log: createLog('none'),
+    clock,
+    namespace: 'metallb-system',
+    classes: [],
+    fillDefaults: true,
+    installation: {
+      check: async () => {
+        const { why } = crdState
+        return () => why
+      },
+    },
+  })
+  await controller.start()
+  /** Advances the clock by `ms` and returns the address of each Service. */
+  const after = async (ms: number) => {
+    await clock.advance(ms)
+    await controller.idle()
+    const services = [...api.objects.values()].filter(({ kind }) => kind === 'Service')
+    return services.map((object) => `${object.metadata.name} ${parseServiceStatus(object).ips.join()}`).join(', ')
+  }
+  return { api, controller, crdState, after }
+}
+
+test('MissingPoolGrace keeps all addresses indefinitely while there is no pool', async () => {
+  const { after } = await createFixture(
+    buildAssignedService('web', '192.0.2.1'),
+    buildAssignedService('db', '198.51.100.1'),
+  )
+  assert.equal(await after(3_600_000), 'web 192.0.2.1, db 198.51.100.1')
+})
+
+test('MissingPoolGrace keeps all addresses while the pools are recreated one by one', async () => {
+  const { api, after } = await createFixture(
+    buildAssignedService('web', '192.0.2.1'),
+    buildAssignedService('db', '198.51.100.1'),
+  )
+  api.apply(A)
+  assert.equal(await after(9000), 'web 192.0.2.1, db 198.51.100.1')
+  api.apply(B)
+  assert.equal(await after(60_000), 'web 192.0.2.1, db 198.51.100.1')
+})
+
+test('MissingPoolGrace reallocates after 10 s if the pool is still missing, and does not delay new Services', async () => {
+  const { api, after } = await createFixture(A, buildAssignedService('db', '198.51.100.1'))
+  api.apply({ ...buildAssignedService('new', ''), status: {} })
+  assert.equal(await after(9000), 'db 198.51.100.1, new 192.0.2.1')
+  assert.equal(await after(1000), 'db 192.0.2.2, new 192.0.2.1')
+})
+
+test('MissingPoolGrace keeps addresses while the IPAddressPool CRD is missing or being deleted', async () => {
+  const { crdState, after } = await createFixture(A, buildAssignedService('db', '198.51.100.1'))
+  crdState.why = 'the definition is being deleted'
+  assert.equal(await after(60_000), 'db 198.51.100.1')
+  crdState.why = null
+  assert.equal(await after(10_000), 'db 192.0.2.1')
+})
+
+test('Controller releases addresses immediately when the leader observes the deletion of their pool', async () => {
+  const { api, after } = await createFixture(A, B, buildAssignedService('db', '198.51.100.1'))
+  assert.equal(await after(0), 'db 198.51.100.1')
+  api.delete('IPAddressPool', 'metallb-system', 'b')
+  assert.equal(await after(0), 'db 192.0.2.1')
+})
+
+test('MissingPoolGrace does not delay the release for a Service that is no longer a LoadBalancer', async () => {
+  const { api, after } = await createFixture(buildAssignedService('web', '192.0.2.1'))
+  api.apply({ ...buildAssignedService('web', '192.0.2.1'), spec: { type: 'ClusterIP', ports: [{ port: 80 }] } })
+  assert.equal(await after(0), 'web ')
+})
+
+const NARROWED = buildPool('a', '192.0.2.1-192.0.2.3')
+const NEW = withReplacesAnnotation(buildPool('new', '192.0.2.4-192.0.2.9'), 'a')
+
+/** Returns the current Service `web` with its address-pool annotation set to `name`. */
+function withPoolAnnotation(api: MemoryApiServer, name: string): KubeObject {
+  const web = api.objects.get('Service/default/web') ?? assert.fail()
+  const annotations = { ...web.metadata.annotations, 'metallb.io/address-pool': name }
+  return { ...web, metadata: { ...web.metadata, annotations } }
+}
+
+for (const order of ['new old web', 'new web old', 'old new web', 'old web new', 'web new old', 'web old new']) {
+  test(`PoolChangeGrace keeps a Service's address while a pool split is applied in the order ${order}`, async () => {
+    const { api, after } = await createFixture(A, buildAssignedService('web', '192.0.2.7'))
+    await after(0)
+    for (const step of order.split(' ')) {
+      api.apply(step === 'web' ? withPoolAnnotation(api, 'new') : step === 'old' ? NARROWED : NEW)
+      assert.equal(await after(1000), 'web 192.0.2.7', step)
+    }
+    assert.equal(await after(60_000), 'web 192.0.2.7')
+  })
+}
+
+test('PoolChangeGrace releases an address after 3 s if no new pool appears, and does not reassign it earlier', async () => {
+  const { api, after } = await createFixture(buildPool('a', '192.0.2.7/32'), buildAssignedService('web', '192.0.2.7'))
+  await after(0)
+  api.apply(withPoolAnnotation(api, 'new'), { ...buildAssignedService('next', ''), status: {} })
+  assert.equal(await after(0), 'web 192.0.2.7, next ')
+  assert.equal(await after(3000), 'web , next 192.0.2.7')
+  api.apply(NARROWED)
+  assert.equal(await after(0), 'web , next 192.0.2.7')
+  assert.equal(await after(3000), 'web , next 192.0.2.1')
+})

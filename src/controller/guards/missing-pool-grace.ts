@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Grace period for Services whose address is in no pool when a leadership term begins. This controller did not observe
+ * why the pool disappeared: it may have been deleted while no controller was running, or together with its CRD and be
+ * about to be recreated. Such Services keep their addresses until pools exist and have been stable for a while.
+ */
+
+import type { CrdPresenceChecker } from '../../daemon/crd-presence.ts'
+import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { Service } from '../../model/service.ts'
+import { parseIp } from '../../net/ip.ts'
+
+/** Time for which the pools must be unchanged. Pools that are applied or restored together arrive one at a time. */
+const POOL_STABILIZATION_MS = 10_000
+const POOL_KIND = 'IPAddressPool'
+
+export type MissingPoolGraceOptions = Readonly<{
+  table: AllocationTable
+  installation: Pick<CrdPresenceChecker, 'check'>
+  clock: Clock
+  log: Log
+  /** Schedules the Services for a normal reconcile. */
+  requeue(keys: Iterable<string>): void
+}>
+
+/** Defers the release of addresses whose pool was already missing when this controller became the leader. */
+export class MissingPoolGrace {
+  readonly #options: MissingPoolGraceOptions
+  readonly #keys = new Set<string>()
+  /** Whether the first reconcile pass over all Services is still in progress. */
+  #isFirstPass = true
+  #timer: Timer | null = null
+  /** Incremented on every pool change, so that the response to an earlier request is ignored. */
+  #generation = 0
+
+  constructor(options: MissingPoolGraceOptions) {
+    this.#options = options
+  }
+
+  /** Returns whether the Service keeps its addresses for now although no pool contains them. */
+  shouldDefer({ key, type, ingress }: Service): boolean {
+    if (!this.#isFirstPass && !this.#keys.has(key)) return false
+    const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+    const isOutsidePools = type === 'LoadBalancer' && ips.some((ip) => !this.#options.table.findPool(ip))
+    if (isOutsidePools) this.#keys.add(key)
+    else this.#keys.delete(key)
+    return isOutsidePools
+  }
+
+  /** Marks the end of a reconcile pass over all Services. No Service enters the grace period after the first pass. */
+  onPassComplete(): void {
+    if (this.#isFirstPass && this.#keys.size > 0) {
+      const message = 'Services hold addresses of no pool, and keep them until pools have stood for 10 s'
+      this.#options.log.warn(`${this.#keys.size} ${message}`)
+    }
+    this.#isFirstPass = false
+  }
+
+  /** Restarts the grace period after a change of the pools. */
+  onPoolsChanged(): void {
+    this.close()
+    const { table, clock } = this.#options
+    if (table.pools.length === 0) return
+    this.#timer = clock.after(POOL_STABILIZATION_MS, () =>
+      runInBackground('looking at addresses of no pool', this.#expire()),
+    )
+  }
+
+  close(): void {
+    this.#generation++
+    this.#timer?.cancel()
+  }
+
+  async #expire(): Promise<void> {
+    if (this.#keys.size === 0) return
+    const generation = this.#generation
+    const getDeletionCause = await this.#options.installation.check([POOL_KIND])
+    if (generation !== this.#generation) return
+    if (getDeletionCause(POOL_KIND, '') !== null) return this.onPoolsChanged()
+    const keys = [...this.#keys]
+    this.#keys.clear()
+    this.#options.requeue(keys)
+  }
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Wires the controller to a Kubernetes cluster: informers, the status writer and leader election. The replica that
+ * holds the Lease reconciles; the other replicas keep their caches warm.
+ */
+
+import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
+import { LeaderElectedReplica, type ReplicaCallbacks } from '../daemon/leader-elected-replica.ts'
+import type { Startable } from '../daemon/lifecycle.ts'
+import { getLeaderPodName } from '../daemon/self-pod.ts'
+import type { ControllerFlags } from '../flags/daemon-flags.ts'
+import type { KubeApi } from '../kube/api.ts'
+import type { WatchedResource } from '../kube/informer-set.ts'
+import { ADDRESS_RESERVATIONS, CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../kube/resource.ts'
+import { runInBackground } from '../lib/background-task.ts'
+import { systemClock as clock, withTimeout } from '../lib/clock.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { AddressApprover } from './address-approver.ts'
+import type { Controller } from './controller.ts'
+import { type ClusterReader, createClusterReader } from './diagnostics/cluster-reader.ts'
+import { buildClusterState } from './diagnostics/dry-run.ts'
+import { fetchStatusFieldManager } from './guards/identify-writer.ts'
+import { LastGoodConfigWriter } from './last-good-config-writer.ts'
+import { removeLegacyFrr } from './migration/frr-remover.ts'
+import { warnAboutObsoleteCrds } from './migration/legacy-resources.ts'
+import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
+import { BgpPasswordCopier } from './secrets/bgp-passwords.ts'
+import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
+import { watchAnnouncements } from './status/announcement-index.ts'
+import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
+import { PodSecurityCheck } from './status/pod-security-check.ts'
+import { SpeakerInventory } from './status/speaker-inventory.ts'
+
+const LEASE_NAME = 'metallb-controller'
+/** Time allowed at shutdown for flushing pending writes. The next leader reconciles whatever remains. */
+const SHUTDOWN_FLUSH_TIMEOUT_MS = 300
+
+/** The controller's dependencies that differ between running in a cluster and running on a manifest directory. */
+export type ControllerEnvironment = Pick<
+  ControllerOptions,
+  'namespace' | 'source' | 'sink' | 'lastGoodWriter' | 'approver' | 'installation' | 'announcements' | 'findWriter'
+> &
+  Readonly<{
+    /** The Kubernetes API client; null with a manifest directory. */
+    api: KubeApi | null
+    /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
+    leader(): string | null
+    cluster: ClusterReader
+    /** Runs the controller under leader election. The API client stays open after the returned replica stops. */
+    join?: (controller: Controller) => Startable
+  }>
+
+/**
+ * Creates the controller's dependencies for running in a cluster. No request is sent until the replica is started.
+ * Throws OperationalError if the credentials cannot be read.
+ */
+export async function createClusterEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
+  const { api, namespace } = await createDaemonKubeClient('controller', flags)
+  const deps = { api, namespace, clock, log }
+  const resources = listWatchedResources(namespace)
+  const replica = new LeaderElectedReplica({ ...deps, component: 'controller', lease: LEASE_NAME, flags, resources })
+  const { sink, crdPresence, signal } = replica
+  const mayWrite = () => replica.mayWrite()
+  const lastGoodWriter = new LastGoodConfigWriter({ ...deps, mayWrite })
+  const approver = new AddressApprover({ ...deps, mayWrite })
+  // The copier wraps the deletion guard, because speakers still need the passwords while the BGPPeer CRD is missing.
+  const passwords = new BgpPasswordCopier(replica.source, { ...deps, mayWrite })
+  const speakers = new SpeakerInventory(deps)
+  const podSecurityCheck = new PodSecurityCheck(deps)
+
+  const join = (controller: Controller): Startable => {
+    const start = async () => {
+      ensureBootstrapSecrets(flags, deps, signal)
+      if (flags['webhook-mode'] !== 'onlywebhook') {
+        await replica.joinElection(
+          createLeaderCallbacks(controller, { ...deps, replica, passwords, frrDaemonSet: flags['retire-frr'] }),
+        )
+      }
+      if (signal.aborted) return
+      const writeEvent = sink.writeEvent.bind(sink)
+      runInBackground('looking for speakers', podSecurityCheck.report({ mayWrite, writeEvent }, signal))
+      await controller.start()
+      await warnAboutObsoleteCrds(api, log)
+    }
+    const stop = async () => {
+      replica.beginShutdown()
+      const flushed = controller.stop().then(() => lastGoodWriter.close())
+      await withTimeout(clock, SHUTDOWN_FLUSH_TIMEOUT_MS, flushed)
+      controller.stopLeading()
+      await replica.resign()
+    }
+    return { start, stop }
+  }
+  const announcements: SpeakerStatusReader = {
+    startWatch: (hooks) => watchAnnouncements(deps, hooks),
+    diagnose: (service, model, reports) =>
+      findNotAnnouncedReason(service, {
+        api,
+        speakers,
+        podSecurityCheck,
+        ...reports,
+        clusterState: buildClusterState(model, null),
+      }),
+  }
+  const readers = {
+    installation: crdPresence,
+    announcements,
+    findWriter: (service: KubeObject) => fetchStatusFieldManager(api, service),
+  }
+  const cluster = createClusterReader({
+    ...deps,
+    speakers,
+    podSecurityCheck,
+    hasWebhooks: flags['webhook-mode'] !== 'disabled',
+  })
+  const leader = () => replica.leader
+  return { api, namespace, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }
+}
+
+type LeaderDeps = DaemonKubeClient &
+  Readonly<{
+    replica: LeaderElectedReplica
+    passwords: BgpPasswordCopier
+    /** Name of MetalLB's FRR DaemonSet to remove, or '' if there is none. */
+    frrDaemonSet: string
+    log: Log
+  }>
+
+/** Returns the leader election callbacks that let the controller reconcile while this replica holds the Lease. */
+function createLeaderCallbacks(
+  controller: Controller,
+  { replica, passwords, frrDaemonSet, ...deps }: LeaderDeps,
+): ReplicaCallbacks {
+  let term = new AbortController()
+  const lead = async () => {
+    await controller.startLeading()
+    if (!controller.isLeader) return
+    deps.log.info('leading', { leader: getLeaderPodName(replica.leader) })
+    passwords.trigger()
+    if (frrDaemonSet === '') return
+    term = new AbortController()
+    const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
+    const signal = AbortSignal.any([term.signal, replica.signal])
+    runInBackground(
+      "taking MetalLB's FRR off the nodes",
+      removeLegacyFrr({ ...deps, clock, name: frrDaemonSet, hasPeers }, signal),
+    )
+  }
+  return {
+    onStartedLeading: () => runInBackground('beginning to lead', lead()),
+    onStoppedLeading() {
+      term.abort()
+      controller.stopLeading()
+    },
+  }
+}
+
+/**
+ * Returns the resources that the controller watches: the inputs of its configuration, the objects whose status it
+ * writes, and the speakers' network reports.
+ */
+function listWatchedResources(namespace: string): readonly WatchedResource[] {
+  return [
+    { resource: SERVICES },
+    { resource: NAMESPACES },
+    // Helm stores each release in a Secret of about 100 kB and keeps ten of them.
+    { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
+    ...listWatchedConfigResources(namespace),
+    { resource: CONFIGURATION_STATES, namespace, optional: true },
+    // Only a missing CRD is tolerated: without permission to read reservations, the controller would allocate reserved
+    // addresses.
+    { resource: ADDRESS_RESERVATIONS, namespace, optional: 'ifUndefined' },
+  ]
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { serializeLastGoodConfig } from '../daemon/last-good-codec.ts'
+import { type NamespacedApi, readLastGoodConfigMap, writeLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
+import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
+import { KubeError } from '../kube/api.ts'
+import { pauseMs } from '../kube/retry-backoff.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import { WorkQueue } from '../lib/workqueue.ts'
+import type { LastGoodConfig } from '../model/merge-last-good.ts'
+
+export type LastGoodConfigWriterOptions = NamespacedApi & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+
+/** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
+const MIN_WRITE_INTERVAL_MS = 1000
+const QUEUE_KEY = 'configuration'
+
+/** API error codes that are not worth retrying. */
+const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
+
+/**
+ * Stores the last known good configuration in a ConfigMap, so that a controller can start while the current
+ * configuration is invalid.
+ */
+export class LastGoodConfigWriter {
+  readonly #options: LastGoodConfigWriterOptions
+  readonly #queue: WorkQueue
+  readonly #closing = new AbortController()
+  #config: LastGoodConfig | null = null
+  /**
+   * The serialized configuration stored in the cluster; null if unknown, because another replica may have been the
+   * leader.
+   */
+  #written: string | null = null
+
+  constructor(options: LastGoodConfigWriterOptions) {
+    this.#options = options
+    const { clock, log } = options
+    const errorLog = new RetryErrorLogger(log, 'the last valid configuration could not be kept for restarts')
+    this.#queue = new WorkQueue({
+      name: 'keeping the last valid configuration',
+      workers: 1,
+      work: () => this.#write(),
+      onError: (_, error) => errorLog.report(error),
+      clock,
+      random: Math.random,
+    })
+  }
+
+  /**
+   * Loads the stored configuration, or null if it is missing or unreadable. Retries transient errors with backoff until
+   * `close` is called.
+   */
+  async load(): Promise<string | null> {
+    const { clock, log } = this.#options
+    const { signal } = this.#closing
+    for (let failures = 1; !signal.aborted; failures++) {
+      try {
+        return await readLastGoodConfigMap(this.#options)
+      } catch (error) {
+        if (!(error instanceof OperationalError)) throw error
+        log.warn('the last valid configuration cannot be read', { error: error.message })
+        if (!(error instanceof KubeError) || PERMANENT_ERROR_CODES.has(error.kind.code)) return null
+        await sleep(clock, pauseMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
+      }
+    }
+    return null
+  }
+
+  /** Schedules a write of the given valid configuration if it has changed. */
+  save(config: LastGoodConfig): void {
+    if (config === this.#config) return
+    this.#config = config
+    this.#queue.add(QUEUE_KEY)
+  }
+
+  /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
+  reset(): void {
+    this.#config = null
+    this.#written = null
+  }
+
+  /**
+   * Cancels the write delay and any backoff. Resolves when the latest valid configuration is written or `reset` was
+   * called.
+   */
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#queue.idle()
+    this.#queue.close()
+  }
+
+  async #write(): Promise<void> {
+    const { clock, mayWrite } = this.#options
+    const text = this.#config && serializeLastGoodConfig(this.#config)
+    if (text === null || !mayWrite()) return
+    this.#written ??= await this.#readStored()
+    if (text === this.#written || !mayWrite()) return
+    await writeLastGoodConfigMap(this.#options, text)
+    this.#written = text
+    await sleep(clock, MIN_WRITE_INTERVAL_MS, this.#closing.signal)
+  }
+
+  /** Returns the configuration that the previous leader stored, or null if it is unreadable and must be rewritten. */
+  async #readStored(): Promise<string | null> {
+    try {
+      return await readLastGoodConfigMap(this.#options)
+    } catch (error) {
+      if (error instanceof KubeError && !PERMANENT_ERROR_CODES.has(error.kind.code)) throw error
+      if (error instanceof OperationalError) return null
+      throw error
+    }
+  }
+}

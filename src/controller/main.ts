@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
+
+import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
+import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import {
+  type DaemonContext,
+  DEFAULT_NAMESPACE,
+  initializeDaemon,
+  runUntilStopped,
+  SHUTDOWN_TIMEOUT_MS,
+} from '../daemon/lifecycle.ts'
+import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
+import type { ControllerFlags } from '../flags/daemon-flags.ts'
+import { systemClock as clock, sleep, withTimeout } from '../lib/clock.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { getTlsSettings } from '../server/daemon-servers.ts'
+import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
+import { createControllerAdminEndpoints } from './admin-endpoints.ts'
+import { Controller } from './controller.ts'
+import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
+import { collectExcludedAddresses } from './diagnostics/excluded-addresses.ts'
+import type { ControllerEnvironment } from './kube-setup.ts'
+import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
+import { snapshotRunningCluster } from './service-cache.ts'
+import type { Webhooks, WebhooksOptions } from './webhooks/server.ts'
+import { validateReservation } from './webhooks/validate-reservation.ts'
+
+/** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
+const WEBHOOK_DRAIN_MS = 2000
+
+/**
+ * Runs the controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError for an invalid flag or
+ * a port in use.
+ */
+export async function main(flags: ControllerFlags, warnings: readonly string[]): Promise<void> {
+  const daemon = await initializeDaemon('controller', flags, warnings)
+  const { log, isInCluster, exposed } = daemon
+  const markStarted = registerReadinessCheck(flags, daemon)
+  const port = flags['page-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
+  const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, log), daemon)
+  if (environment) {
+    const { controller, webhooks } = await createController(environment, flags, daemon)
+    const replica = environment.join?.(controller) ?? controller
+    await runUntilStopped(daemon, {
+      start: async () => {
+        await replica.start()
+        markStarted()
+      },
+      stop: async () => {
+        await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
+        await webhooks?.close()
+        environment.api?.close()
+      },
+    })
+  }
+  await ui?.close()
+  await daemon.close()
+}
+
+async function createController(
+  environment: ControllerEnvironment,
+  flags: ControllerFlags,
+  daemon: DaemonContext,
+): Promise<Readonly<{ controller: Controller; webhooks: Webhooks | null }>> {
+  const { log, metrics, flightRecorder, exposed } = daemon
+  const { api, leader, cluster } = environment
+  const common = { log, clock, classes: flags['lb-class'] }
+  const controller = new Controller({ ...environment, ...common, fillDefaults: api === null, standby: api !== null })
+  const { view } = controller
+  registerAllocatorMetrics(metrics, view)
+  registerServiceMetrics(metrics, view)
+  registerClientMetrics(metrics, view)
+  let webhooks: Webhooks | null = null
+  const certificate = () => {
+    const endMs = webhooks?.expiresAtMs() ?? null
+    return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
+  }
+  const endpoints = createControllerAdminEndpoints({
+    view,
+    history: flightRecorder,
+    leader,
+    cluster,
+    certificate,
+    clock,
+  })
+  Object.assign(exposed, { adminHandlers: endpoints, api })
+  const webhookChecks = {
+    validateReservation: (object: KubeObject) => validateReservation(object, view),
+    getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, snapshotRunningCluster(view)),
+    getExcludedAddresses: () => collectExcludedAddresses(view, cluster),
+  }
+  webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
+  if (webhooks) registerWebhookMetrics(metrics, webhooks)
+  return { controller, webhooks }
+}
+
+async function createEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
+  if (flags.manifests === '') return await (await import('./kube-setup.ts')).createClusterEnvironment(flags, log)
+  const { createDirectoryStore } = await import('../manifests/store/directory-store.ts')
+  const namespace = flags.namespace || DEFAULT_NAMESPACE
+  const directory = createDirectoryStore(flags.manifests, { namespace, log, role: 'controller' })
+  return {
+    api: null,
+    namespace,
+    source: directory,
+    sink: directory,
+    leader: () => null,
+    cluster: NOOP_CLUSTER_READER,
+  }
+}
+
+/**
+ * Registers the startup readiness condition and returns a function to call once the objects have been listed. With
+ * webhooks enabled, readiness depends only on the webhook server, because BGPPeers stored as v1beta1 cannot be listed
+ * until a ready controller converts them.
+ */
+function registerReadinessCheck(flags: ControllerFlags, { isInCluster, readiness }: DaemonContext): () => void {
+  if (isInCluster && flags['webhook-mode'] !== 'disabled') {
+    readiness.markNotReady('webhooks', 'is starting')
+    return () => {}
+  }
+  readiness.markNotReady(
+    'objects',
+    isInCluster ? 'waits for the API server to say what there is' : 'reads the directory',
+  )
+  return () => readiness.markReady('objects')
+}
+
+async function createWebhooks(
+  flags: ControllerFlags,
+  { api, namespace }: ControllerEnvironment,
+  {
+    log,
+    readiness,
+    getImpactWarnings,
+    validateReservation: reservation,
+    getExcludedAddresses,
+  }: DaemonContext &
+    Required<Pick<WebhooksOptions, 'getImpactWarnings' | 'validateReservation' | 'getExcludedAddresses'>>,
+): Promise<Webhooks | null> {
+  if (!api || flags['webhook-mode'] === 'disabled') return null
+  const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/server.ts')
+  return await startWebhooks({
+    api,
+    log,
+    clock,
+    random: Math.random,
+    namespace,
+    certificate: flags['disable-cert-rotation']
+      ? { directory: flags['cert-dir'] }
+      : { secretName: flags['webhook-secret'], serviceName: flags['cert-service-name'] },
+    tls: getTlsSettings(flags),
+    port: WEBHOOK_PORT,
+    readiness,
+    getImpactWarnings,
+    validateReservation: reservation,
+    getExcludedAddresses,
+  })
+}
+
+/** Keeps serving webhooks for a short time, so that no admission call fails while the Deployment replaces its Pods. */
+async function drainWebhooks(webhooks: Webhooks | null): Promise<void> {
+  if (webhooks?.isReady() === true) await sleep(clock, WEBHOOK_DRAIN_MS)
+}

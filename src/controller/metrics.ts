@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Prometheus metrics of the controller: pool usage, allocation results and unhealthy Services. The series of a pool
+ * disappear when it is deleted.
+ */
+
+import { ALLOCATION_ERROR_CODES } from '../ipam/allocation-error.ts'
+import type { PoolCounters } from '../ipam/allocation-table.ts'
+import type { MetricRegistry } from '../lib/metric-registry.ts'
+import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../plan/not-announced.ts'
+import { SKIP_REASONS } from '../plan/skip-reason.ts'
+import type { ControllerView } from './controller.ts'
+import type { Webhooks } from './webhooks/server.ts'
+
+type PoolStat = (pool: PoolCounters) => bigint
+const IPV4_IN_USE: PoolStat = ({ assignedIPv4 }) => assignedIPv4
+const IPV6_IN_USE: PoolStat = ({ assignedIPv6 }) => assignedIPv6
+const IPV4_TOTAL: PoolStat = ({ assignedIPv4, availableIPv4 }) => assignedIPv4 + availableIPv4
+const IPV6_TOTAL: PoolStat = ({ assignedIPv6, availableIPv6 }) => assignedIPv6 + availableIPv6
+const IN_USE: PoolStat = (pool) => IPV4_IN_USE(pool) + IPV6_IN_USE(pool)
+const TOTAL: PoolStat = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
+
+const IN_USE_HELP = 'Addresses of the pool that Services hold; a shared one counts once.'
+const TOTAL_HELP = 'Addresses that the pool has.'
+
+/** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
+const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
+  ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
+  ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],
+  ['metallb_allocator_ipv4_addresses_in_use_total', 'IPv4 addresses of the pool that Services hold.', IPV4_IN_USE],
+  ['metallb_allocator_ipv4_addresses_total', 'IPv4 addresses that the pool has.', IPV4_TOTAL],
+  ['metallb_allocator_ipv6_addresses_in_use_total', 'IPv6 addresses of the pool that Services hold.', IPV6_IN_USE],
+  ['metallb_allocator_ipv6_addresses_total', 'IPv6 addresses that the pool has.', IPV6_TOTAL],
+  ['metallb_allocator_addresses_in_use', IN_USE_HELP, IN_USE],
+  ['metallb_ip_addresses_in_use_total', IN_USE_HELP, IN_USE],
+  ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
+]
+
+const ADDRESS_UNRESPONSIVE = 'addressDark'
+/**
+ * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
+ * probe.
+ */
+const UNHEALTHY_REASONS = [...SKIP_REASONS, ...NOT_ANNOUNCED_REASONS, ADDRESS_UNRESPONSIVE].filter(
+  (reason) => !isIntentionallyNotAnnounced(reason),
+)
+
+type ServiceHealthView = Pick<ControllerView, 'getUnresponsiveAddresses'> &
+  Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
+
+/** Registers the metrics for unhealthy and unannounced Services. Only the leader exports these series. */
+export function registerServiceMetrics(
+  metrics: MetricRegistry,
+  view: Pick<ControllerView, 'isLeader'> & ServiceHealthView,
+): void {
+  metrics
+    .gauge('metallb_services_unannounced', 'Services whose address no node announces, by reason.', ['reason'])
+    .setCollector(function* () {
+      if (!view.isLeader()) return
+      const counts = new Map<string, number>()
+      for (const { condition, reason } of listUnhealthyServices(view)) {
+        if (condition === 'Announced') counts.set(reason, (counts.get(reason) ?? 0) + 1)
+      }
+      for (const reason of UNHEALTHY_REASONS) yield [{ reason }, counts.get(reason) ?? 0]
+    })
+  metrics
+    .gauge(
+      'metallb_service_trouble',
+      'Always 1; the labels name a Service that has no address or that no node announces, its condition and the reason.',
+      ['service', 'condition', 'reason'],
+    )
+    .setCollector(function* () {
+      if (view.isLeader()) for (const labels of listUnhealthyServices(view)) yield [labels, 1]
+    })
+}
+
+type UnhealthyServiceLabels = Readonly<Record<'service' | 'condition' | 'reason', string>>
+
+/**
+ * Yields the metric labels of each unexpectedly False Service condition. A Service whose address fails the L2 probe is
+ * reported as unannounced regardless of its condition.
+ */
+function* listUnhealthyServices({
+  services,
+  getUnresponsiveAddresses,
+}: ServiceHealthView): Generator<UnhealthyServiceLabels> {
+  const unresponsive = getUnresponsiveAddresses?.()
+  for (const { service, current } of services.values()) {
+    const { condition, announced } = current
+    if (condition?.status === 'False') {
+      yield { service: service.key, condition: 'AddressAssigned', reason: condition.reason }
+    }
+    if (announced?.status === 'False' && !isIntentionallyNotAnnounced(announced.reason)) {
+      yield { service: service.key, condition: 'Announced', reason: announced.reason }
+    } else if (current.ips.some((ip) => unresponsive?.has(ip))) {
+      yield { service: service.key, condition: 'Announced', reason: ADDRESS_UNRESPONSIVE }
+    }
+  }
+}
+
+/**
+ * Registers the expiry time of the webhook serving certificate. No series is exported while there is no certificate.
+ */
+export function registerWebhookMetrics(metrics: MetricRegistry, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
+  const help = 'When the certificate that the webhooks show expires, in seconds since 1970.'
+  metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).setCollector(() => {
+    const expiresAtMs = webhooks.expiresAtMs()
+    return expiresAtMs === null ? [] : [[{}, expiresAtMs / 1000]]
+  })
+}
+
+/**
+ * Registers the pool usage and allocation metrics, whose values are read at scrape time. Followers export no series, so
+ * that sums over all replicas are correct.
+ */
+export function registerAllocatorMetrics(
+  metrics: MetricRegistry,
+  { getPoolCounters, allocations }: Pick<ControllerView, 'getPoolCounters' | 'allocations'>,
+): void {
+  for (const [name, help, stat] of GAUGES) {
+    metrics
+      .gauge(name, help, ['pool'])
+      .setCollector(() => getPoolCounters().map((pool) => [{ pool: pool.name }, Number(stat(pool))]))
+  }
+  metrics
+    .counter('metallb_allocator_addresses_allocated_total', 'Addresses that were given to Services.', ['pool'])
+    .setCollector(() => getPoolCounters().map(({ name }) => [{ pool: name }, allocations.getAllocatedCount(name)]))
+  metrics
+    .counter(
+      'metallb_allocator_allocation_failures_total',
+      'Requests that were refused: once when it happens and again every minute while it lasts.',
+      ['pool', 'reason'],
+    )
+    .setCollector(function* () {
+      const failures = allocations.getFailureCounts()
+      const pools = getPoolCounters()
+      for (const pool of pools.length === 0 ? [] : ['', ...pools.map(({ name }) => name)]) {
+        for (const reason of ALLOCATION_ERROR_CODES) yield [{ pool, reason }, failures.get({ pool, reason })]
+      }
+    })
+}

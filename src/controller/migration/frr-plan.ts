@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plans the removal of MetalLB's FRR from the nodes during a migration. MetalLB 0.16 runs all BGP sessions in a
+ * separate DaemonSet. A router accepts one session per node, so a metallb-ts speaker can only connect after FRR has
+ * left its node. Nodes are migrated one at a time, so that the others keep their routes.
+ */
+import { findCondition } from '../../lib/kube-object.ts'
+import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+/**
+ * The FRR and speaker Pods on each node, keyed by node name. This is the input for planning the next FRR removal step.
+ */
+export type FrrRemovalState = Readonly<{
+  /** Nodes that run a Pod of the FRR DaemonSet. */
+  running: ReadonlySet<string>
+  /** Nodes that have been excluded from the FRR DaemonSet. */
+  excluded: ReadonlySet<string>
+  speakers: ReadonlyMap<string, SpeakerPod>
+  /** Time since the last node was excluded, in milliseconds. */
+  sinceLastExclusionMs: number
+  /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
+  sessionSetupMs: number
+}>
+
+export type SpeakerPod = Readonly<{
+  /** False for an upstream MetalLB speaker, which announces through FRR. */
+  isMetallbTs: boolean
+  isReady: boolean
+}>
+
+export type FrrRemovalStep =
+  | Readonly<{ type: 'exclude'; node: string }>
+  /** No node needs the FRR DaemonSet any more. */
+  | Readonly<{ type: 'delete' }>
+  | Readonly<{ type: 'wait'; reason: string }>
+
+/** Returns the next step in removing MetalLB's FRR: exclude a node, wait, or delete the DaemonSet. */
+export function planFrrRemovalStep({
+  running,
+  excluded,
+  speakers,
+  sinceLastExclusionMs,
+  sessionSetupMs,
+}: FrrRemovalState): FrrRemovalStep {
+  const terminating = [...excluded].find((node) => running.has(node))
+  if (terminating !== undefined) return wait(`the FRR of ${terminating} is ending`)
+  // A starting speaker becomes ready when its sessions are established or a router has timed out.
+  const unready = [...excluded].find((node) => speakers.get(node)?.isReady === false)
+  if (unready !== undefined) return wait(`the speaker of ${unready} is not ready`)
+  if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs) return wait('the last node gets its sessions')
+  if (running.size === 0) return { type: 'delete' }
+  const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
+  // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
+  const [next] = candidates.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
+  if (next !== undefined) return { type: 'exclude', node: next }
+  const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
+  if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
+  const [nodeWithoutSpeaker = ''] = [...running].toSorted()
+  const isRolledOut = [...speakers.values()].every((speaker) => speaker.isReady)
+  return isRolledOut ? { type: 'exclude', node: nodeWithoutSpeaker } : wait(`${nodeWithoutSpeaker} has no speaker yet`)
+}
+
+function wait(reason: string): FrrRemovalStep {
+  return { type: 'wait', reason }
+}
+
+function isReady(speakers: FrrRemovalState['speakers'], node: string): boolean {
+  return speakers.get(node)?.isReady === true
+}
+
+/**
+ * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
+ * their termination grace period of 0.
+ */
+export function parseSpeakerPod(pod: unknown): SpeakerPod {
+  return {
+    isMetallbTs: getNestedField(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
+    isReady: findCondition(pod, 'Ready')['status'] === 'True',
+  }
+}
+
+const AFFINITY = ['affinity', 'nodeAffinity'] as const
+const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
+const NAME = 'metadata.name'
+
+/** Returns the nodes that a DaemonSet's node affinity excludes by name. */
+export function parseExcludedNodes(daemonSet: unknown): ReadonlySet<string> {
+  const [term] = getNodeSelectorTerms(daemonSet)
+  const fields = getNestedList(term, 'matchFields').filter((one) => getNestedString(one, 'operator') === 'NotIn')
+  return new Set(fields.flatMap((one) => getNestedList(one, 'values')).map(String))
+}
+
+/**
+ * Builds a merge patch that excludes one more node from a DaemonSet, so that its Pod there is deleted. The patch sets
+ * the `OnDelete` update strategy, because the template change would otherwise restart the other Pods. Each node needs a
+ * separate `matchFields` entry, which accepts only one value.
+ */
+export function buildNodeExclusionPatch(daemonSet: unknown, node: string): object {
+  const requirement = { key: NAME, operator: 'NotIn', values: [node] }
+  const existing = getNodeSelectorTerms(daemonSet).map(asRecord)
+  const terms = existing.length === 0 ? [{}] : existing
+  const nodeSelectorTerms = terms.map((term) => ({
+    ...term,
+    matchFields: [...getNestedList(term, 'matchFields'), requirement],
+  }))
+  const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } }
+  return {
+    metadata: { resourceVersion: getNestedString(daemonSet, 'metadata', 'resourceVersion') },
+    spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { affinity } } },
+  }
+}
+
+function getNodeSelectorTerms(daemonSet: unknown): readonly unknown[] {
+  return getNestedList(daemonSet, 'spec', 'template', 'spec', ...AFFINITY, REQUIRED, 'nodeSelectorTerms')
+}

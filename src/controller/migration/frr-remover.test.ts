@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { type KubeApi, KubeError, type KubeRequest } from '../../kube/api.ts'
+import { createLog } from '../../lib/log.ts'
+import { parseExcludedNodes } from './frr-plan.ts'
+import { removeLegacyFrr } from './frr-remover.ts'
+
+const NAME = 'metallb-frr-k8s'
+const NODES = ['a', 'b', 'c']
+const createError = (status: number, code: 'notFound' | 'unavailable') =>
+  new KubeError({ code, status, retryAfterMs: null }, `answer ${status}`)
+
+/** A fake API server whose DaemonSet controller immediately deletes the Pods of excluded nodes. */
+class FakeCluster implements KubeApi {
+  readonly done: string[] = []
+  daemonSet: object | null
+  isUnavailable = false
+
+  constructor(annotations: object = { 'metallb.io/retired-by': 'metallb' }) {
+    this.daemonSet = { metadata: { name: NAME, uid: 'u', resourceVersion: '1', annotations }, spec: {} }
+  }
+
+  async request({ method, path, body }: KubeRequest): Promise<unknown> {
+    await Promise.resolve()
+    if (this.isUnavailable) throw createError(503, 'unavailable')
+    if (this.daemonSet === null) throw createError(404, 'notFound')
+    if (method === 'GET') return this.daemonSet
+    this.done.push(`${method} ${path.split('/').at(-1)}`)
+    if (method === 'PATCH') this.daemonSet = { ...this.daemonSet, spec: Object(body).spec }
+    else if (path.endsWith(NAME)) this.daemonSet = null
+    return {}
+  }
+
+  async *stream(): AsyncIterable<Buffer> {
+    const excluded = parseExcludedNodes(this.daemonSet)
+    const items = NODES.flatMap((nodeName) => {
+      const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+      // MetalLB's manifests and its Helm chart label the speaker Pods differently.
+      const labels = nodeName === 'b' ? { component: 'speaker' } : { 'app.kubernetes.io/component': 'speaker' }
+      const frr = { metadata: { name: `frr-${nodeName}`, ownerReferences: [{ uid: 'u' }] }, spec: { nodeName } }
+      const speaker = { metadata: { name: nodeName, labels }, spec: { nodeName }, status }
+      return excluded.has(nodeName) ? [speaker] : [speaker, frr]
+    })
+    yield Buffer.from(JSON.stringify({ kind: 'List', metadata: { resourceVersion: '1' }, items }))
+  }
+
+  close(): void {}
+}
+
+function start(api: FakeCluster, hasPeers = true) {
+  const [clock, lines, abort] = [new SimClock(), [] as string[], new AbortController()]
+  const log = createLog('info', (line) => lines.push(line))
+  const options = { api, namespace: 'metallb-system', name: NAME, hasPeers: () => hasPeers, clock, log }
+  return { clock, lines, ended: abort, finished: removeLegacyFrr(options, abort.signal) }
+}
+
+/**
+ * The final requests. They include each node's FRRConfiguration, which would otherwise start FRR too early after a
+ * rollback.
+ */
+const CLEANUP_REQUESTS = [
+  'DELETE frr-k8s-validating-webhook-configuration',
+  ...NODES.map((node) => `DELETE metallb-${node}`),
+  `DELETE ${NAME}-statuscleaner`,
+  `DELETE ${NAME}`,
+]
+
+test('removeLegacyFrr excludes one node at a time, waits for its sessions, and then deletes the FRR resources', async () => {
+  const api = new FakeCluster()
+  const { clock, finished, lines } = start(api)
+  await clock.advance(9500)
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a']))
+  await clock.advance(10_000)
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a', 'b']))
+  await clock.advance(25_000)
+  await finished
+  assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...CLEANUP_REQUESTS])
+  assert.match(lines.at(-1) ?? '', /all have left/)
+})
+
+test('removeLegacyFrr does not wait between nodes if there are no BGPPeers', async () => {
+  const api = new FakeCluster()
+  const { clock, finished } = start(api, false)
+  await clock.advance(5000)
+  await finished
+  assert.equal(api.daemonSet, null)
+})
+
+test('removeLegacyFrr leaves a DaemonSet without the retired-by annotation alone', async () => {
+  const api = new FakeCluster({})
+  await start(api).finished
+  assert.deepEqual(api.done, [])
+})
+
+test('removeLegacyFrr logs and retries API errors, and resumes under the next leader', async () => {
+  const api = new FakeCluster()
+  api.isUnavailable = true
+  const first = start(api)
+  await first.clock.advance(1000)
+  assert.match(first.lines.at(-1) ?? '', /will be retried/)
+  api.isUnavailable = false
+  await first.clock.advance(6000)
+  assert.deepEqual(parseExcludedNodes(api.daemonSet), new Set(['a']))
+  first.ended.abort()
+  await first.finished
+  const next = start(api)
+  await next.clock.advance(40_000)
+  await next.finished
+  assert.deepEqual(api.done.slice(-CLEANUP_REQUESTS.length), CLEANUP_REQUESTS)
+})

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-plan.ts, and then deletes its DaemonSet. */
+
+import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH } from '../../kube/api.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/resource.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { WEBHOOK_CONFIGURATIONS } from '../webhooks/ca-injection.ts'
+import {
+  buildNodeExclusionPatch,
+  type FrrRemovalStep,
+  parseExcludedNodes,
+  parseSpeakerPod,
+  planFrrRemovalStep,
+  type SpeakerPod,
+} from './frr-plan.ts'
+
+export type FrrRemovalOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  /** Name of MetalLB's FRR DaemonSet. */
+  name: string
+  /** Returns whether any BGPPeer exists. Without peers, there are no sessions to wait for. */
+  hasPeers(): boolean
+  clock: Clock
+  log: Log
+}>
+
+/**
+ * Annotation by which the metallb-ts chart marks the FRR DaemonSet for removal. A rollback to MetalLB's chart removes
+ * it, and the DaemonSet is then left alone.
+ */
+const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
+const POLL_INTERVAL_MS = 1000
+const RETRY_DELAY_MS = 5000
+/**
+ * Time allowed for a speaker to establish its BGP sessions. It connects within a second after FRR has exited, and
+ * retries within this time if the router refuses at first.
+ */
+const SESSION_SETUP_MS = 10_000
+/**
+ * The frr-k8s webhook configuration. It must be deleted with its backing Deployment, or it would block every change to
+ * an FRRConfiguration.
+ */
+const FRR_WEBHOOK_CONFIGURATION = 'frr-k8s-validating-webhook-configuration'
+/**
+ * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. If it remained, FRR would start before
+ * the node's speaker is replaced after a rollback to MetalLB. The router would refuse the session, and FRR only retries
+ * after two minutes.
+ */
+const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
+
+/**
+ * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted or not marked for removal, or when
+ * `signal` aborts because leadership was lost.
+ */
+export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortSignal): Promise<void> {
+  const { clock, log, name } = options
+  let excludedAtMs = clock.monotonicMs()
+  let lastLogged = ''
+  while (!signal.aborted) {
+    try {
+      const daemonSet = await fetchDaemonSet(options, signal)
+      if (daemonSet === null) return
+      const sinceLastExclusionMs = clock.monotonicMs() - excludedAtMs
+      const sessionSetupMs = options.hasPeers() ? SESSION_SETUP_MS : 0
+      const step = planFrrRemovalStep({
+        ...(await listNodePods(options, daemonSet, signal)),
+        sinceLastExclusionMs,
+        sessionSetupMs,
+      })
+      const description = describeStep(step)
+      if (description !== lastLogged)
+        log.info(`MetalLB's FRR leaves the nodes: ${description}`, {
+          event: 'oldFrr',
+          object: `DaemonSet/${options.namespace}/${name}`,
+        })
+      lastLogged = description
+      if (step.type === 'delete') await deleteFrrResources(options, daemonSet, signal)
+      if (step.type === 'exclude') {
+        await patchDaemonSet(options, buildNodeExclusionPatch(daemonSet, step.node), signal)
+        excludedAtMs = clock.monotonicMs()
+      }
+      await sleep(clock, POLL_INTERVAL_MS, signal)
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error
+      if (signal.aborted) return
+      log.warn("MetalLB's FRR cannot be taken off the nodes, will be retried", { error: error.message })
+      await sleep(clock, RETRY_DELAY_MS, signal)
+    }
+  }
+}
+
+function describeStep(step: FrrRemovalStep): string {
+  if (step.type === 'wait') return `waiting: ${step.reason}`
+  return step.type === 'exclude' ? `now that of ${step.node}` : 'all have left, and its DaemonSet is deleted'
+}
+
+async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signal: AbortSignal): Promise<unknown> {
+  const found = await ignoreNotFound(
+    api.request({ method: 'GET', path: buildResourcePath(DAEMON_SETS, { namespace, name }), signal }),
+  )
+  return getNestedString(found, 'metadata', 'annotations', RETIRED_BY_ANNOTATION) === '' ? null : found
+}
+
+type NodePods = Readonly<{
+  running: ReadonlySet<string>
+  excluded: ReadonlySet<string>
+  speakers: ReadonlyMap<string, SpeakerPod>
+}>
+
+async function listNodePods(
+  { api, namespace }: FrrRemovalOptions,
+  daemonSet: unknown,
+  signal: AbortSignal,
+): Promise<NodePods> {
+  const uid = getNestedString(daemonSet, 'metadata', 'uid')
+  const running = new Set<string>()
+  const speakers = new Map<string, SpeakerPod>()
+  const onPod = (pod: unknown) => {
+    const node = getNestedString(pod, 'spec', 'nodeName')
+    if (node === '') return null
+    if (getNestedList(pod, 'metadata', 'ownerReferences').some((one) => getNestedString(one, 'uid') === uid))
+      running.add(node)
+    else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPod(pod))
+    return null
+  }
+  await listAllObjects({
+    api,
+    slicer: new TimeSlicer(),
+    signal,
+    path: buildResourcePath(PODS, { namespace }),
+    query: {},
+    transform: onPod,
+  })
+  return { running, excluded: parseExcludedNodes(daemonSet), speakers }
+}
+
+function isTerminating(pod: unknown): boolean {
+  return getNestedField(pod, 'metadata', 'deletionTimestamp') !== undefined
+}
+
+/** Patches the FRR DaemonSet. A conflict is ignored, because the next poll reads the new version. */
+async function patchDaemonSet(
+  { api, namespace, name }: FrrRemovalOptions,
+  body: object,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = buildResourcePath(DAEMON_SETS, { namespace, name })
+  try {
+    await api.request({ method: 'PATCH', path, body, contentType: MERGE_PATCH, signal })
+  } catch (error) {
+    if (!hasKubeErrorCode(error, 'conflict')) throw error
+  }
+}
+
+/**
+ * Deletes the frr-k8s resources. The DaemonSet is deleted last, so that a failure is retried while it exists, and only
+ * if it is unchanged.
+ */
+async function deleteFrrResources(
+  { api, namespace, name }: FrrRemovalOptions,
+  daemonSet: unknown,
+  signal: AbortSignal,
+): Promise<void> {
+  const [uid, resourceVersion] = ['uid', 'resourceVersion'].map((field) =>
+    getNestedString(daemonSet, 'metadata', field),
+  )
+  const configNames = [...parseExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
+  for (const [path, body] of [
+    [buildResourcePath(WEBHOOK_CONFIGURATIONS, { name: FRR_WEBHOOK_CONFIGURATION }), {}],
+    ...configNames.map((each) => [buildResourcePath(FRR_CONFIGURATIONS, { namespace, name: each }), {}] as const),
+    [buildResourcePath(DEPLOYMENTS, { namespace, name: `${name}-statuscleaner` }), {}],
+    [buildResourcePath(DAEMON_SETS, { namespace, name }), { preconditions: { uid, resourceVersion } }],
+  ] as const) {
+    try {
+      const options = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...body }
+      await api.request({ method: 'DELETE', path, body: options, signal })
+    } catch (error) {
+      if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
+    }
+  }
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Detects misleading leftovers of earlier MetalLB installations: obsolete CRDs and the legacy ConfigMap. */
+import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
+import { checkObjectExists, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/resource.ts'
+import type { Log } from '../../lib/log.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+
+/** Name of each obsolete CRD, and the warning to show while it exists. */
+const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
+  [
+    'addresspools.metallb.io',
+    'AddressPools, which this cluster still knows, are not read: move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then',
+  ],
+  [
+    'bgpsessionstates.frrk8s.metallb.io',
+    'the BGPSessionStates of frr-k8s are no longer written, and kubectl may show them instead of ours; if nothing else here needs frr-k8s',
+  ],
+]
+
+/** Returns a warning and a removal command for each obsolete CRD that is still installed. Throws KubeError. */
+export async function findObsoleteCrds(api: Pick<KubeApi, 'request'>): Promise<readonly Remediation[]> {
+  const found: Remediation[] = []
+  for (const [name, message] of OBSOLETE_CRDS) {
+    if (
+      await checkObjectExists(
+        api.request({ method: 'GET', path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }),
+      )
+    )
+      found.push({ message, fix: `kubectl delete crd ${name}` })
+  }
+  return found
+}
+
+/**
+ * Returns a warning and a removal command if the namespace has the `config` ConfigMap of MetalLB 0.12, which many
+ * guides still show. Throws KubeError.
+ */
+export async function findLegacyConfigMap(
+  api: Pick<KubeApi, 'request'>,
+  namespace: string,
+): Promise<readonly Remediation[]> {
+  const configMap = await ignoreNotFound(
+    api.request({ method: 'GET', path: buildResourcePath(CONFIG_MAPS, { namespace, name: 'config' }) }),
+  )
+  if (getNestedString(configMap, 'data', 'config') === '') return []
+  const message =
+    'the ConfigMap config is for MetalLB 0.12, and is not read: move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then'
+  return [{ message, fix: `kubectl -n ${namespace} delete configmap config` }]
+}
+
+/** Logs a warning for each obsolete CRD. A failed API request is only logged at debug level. */
+export async function warnAboutObsoleteCrds(api: KubeApi, log: Log): Promise<void> {
+  try {
+    for (const remediation of await findObsoleteCrds(api))
+      log.warn(formatRemediation(remediation), { event: 'oldKind' })
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error
+    log.debug?.('whether there are old kinds is not known', { error: error.message })
+  }
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Delays allocation from a new pool until a speaker has probed its first free addresses, so that a pool that is applied
+ * together with its Services does not allocate the addresses of live hosts. The controller waits only if a live speaker
+ * reports that it probes the pool's network.
+ */
+import type { Clock, Timer } from '../lib/clock.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { getPoolProbeId } from '../model/node-network.ts'
+import { type Pool, poolOverlapsNetwork } from '../model/pool.ts'
+import { parseCidr } from '../net/prefix.ts'
+import type { ProbeProgress } from './status/node-networks.ts'
+
+/**
+ * Maximum wait for the probes of a new pool. It leaves time for the status write, so that a Service gets its address
+ * within a second.
+ */
+export const MAX_PROBE_WAIT_MS = 900
+
+export type ProbeWaiterOptions = Readonly<{
+  clock: Clock
+  listProbeProgress(): readonly ProbeProgress[]
+  /** Called when the wait for a pool times out, which changes the result of `update`. */
+  onTimeout(): void
+}>
+
+type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
+
+/**
+ * Tracks the new pools from which allocation is delayed until speakers have probed their free addresses with ARP or
+ * NDP.
+ */
+export class ProbeWaiter {
+  readonly #options: ProbeWaiterOptions
+  /** The configuration passed to the last `update`; undefined before the first call. */
+  #model: ConfigModel | null | undefined
+  /** The pools that are announced on Layer 2 or may be shortly, keyed by name. */
+  #candidates: ReadonlyMap<string, Candidate> = new Map()
+  /** Wait timers of new or changed pools, keyed by name. A further change does not extend the wait. */
+  readonly #timers = new Map<string, Timer>()
+
+  constructor(options: ProbeWaiterOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Sets the configuration in use and returns the names of the pools to wait for. Pools in the first call are not
+   * treated as new, so neither a restart nor a leader change delays allocation.
+   */
+  update(model: ConfigModel | null): ReadonlySet<string> {
+    if (model !== this.#model) this.#configure(model)
+    if (this.#timers.size === 0) return new Set()
+    const speakers = this.#options
+      .listProbeProgress()
+      .filter(({ node }) => model?.nodes.get(node)?.isUnreachable === false)
+    return new Set(this.#timers.keys().filter((name) => isProbeExpected(this.#candidates.get(name), speakers)))
+  }
+
+  close(): void {
+    for (const timer of this.#timers.values()) timer.cancel()
+    this.#timers.clear()
+  }
+
+  #configure(model: ConfigModel | null): void {
+    const [isFirst, before] = [this.#model === undefined, this.#candidates]
+    this.#model = model
+    this.#candidates = new Map(model ? listCandidates(model).map((one) => [one.pool.name, one]) : [])
+    if (isFirst) return
+    for (const [name, { id, isAdvertised }] of this.#candidates) {
+      const previous = before.get(name)
+      const isNew = previous?.id !== id || (isAdvertised && !previous.isAdvertised)
+      if (!isNew || this.#timers.has(name)) continue
+      const expire = () => {
+        this.#timers.delete(name)
+        this.#options.onTimeout()
+      }
+      this.#timers.set(name, this.#options.clock.after(MAX_PROBE_WAIT_MS, expire))
+    }
+  }
+}
+
+/**
+ * Returns the pools that may be announced on Layer 2. This includes pools without any advertisement, because `kubectl
+ * apply` creates the L2Advertisement just after the pool.
+ */
+function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly Candidate[] {
+  return pools.flatMap((pool) => {
+    const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
+    const isBgpOnly = !isAdvertised && (bgpByPool.get(pool.name) ?? []).length > 0
+    return isBgpOnly ? [] : { pool, id: getPoolProbeId(pool), isAdvertised }
+  })
+}
+
+/** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
+function isProbeExpected(candidate: Candidate | undefined, speakers: readonly ProbeProgress[]): boolean {
+  if (!candidate) return false
+  const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
+  for (const { probedNetworks, probedPools } of speakers)
+    if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
+  return pending.values().some((prefix) => {
+    const network = parseCidr(prefix)
+    return network !== undefined && poolOverlapsNetwork(candidate.pool, network)
+  })
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles AddressReservations on the leader: it passes them to the allocator and persists the allocator's retention
+ * records. During a leadership term, the allocator is the source of truth and the objects follow it. A separate write
+ * queue keeps these writes from delaying Services.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { StatusWriteQueue } from '../daemon/write-queue.ts'
+import type { Allocator } from '../ipam/allocator.ts'
+import { createWarningEvent } from '../ipam/validate-existing.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import { isRetentionRecord, type ObjectSink, RESERVATION_KIND } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
+import {
+  buildRetentionStatus,
+  getRetentionRecordName,
+  parseRetentionRecordName,
+  type RetentionRecord,
+} from '../model/reservation.ts'
+import type { ReservationChange, ReservationStore } from './reservation-store.ts'
+import type { CachedService, ServiceCache } from './service-cache.ts'
+
+export type ReservationReconcilerOptions = Readonly<{
+  reservationStore: ReservationStore
+  services: ServiceCache
+  sink: ObjectSink
+  log: Log
+  clock: Clock
+  namespace: string
+  /** Schedules a sync of the controller. */
+  trigger(): void
+}>
+
+/**
+ * Bounds of the delay before checking for expired retained addresses. The upper bound allows for changes of the system
+ * clock.
+ */
+const EXPIRY_CHECK_INTERVAL_MS = { min: 1000, max: 3_600_000 }
+/** Smallest jump of the wall clock, relative to the monotonic clock, that is logged. */
+const MIN_CLOCK_JUMP_MS = 60_000
+/** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
+const MISSING_CRD_RETRY_MS = 10_000
+
+/**
+ * Keeps AddressReservation objects and the allocator's reservations and retention records in sync while this replica is
+ * the leader.
+ */
+export class ReservationReconciler {
+  readonly #options: ReservationReconcilerOptions
+  readonly #allocator: Allocator<CachedService>
+  readonly #writer: StatusWriteQueue
+  readonly #termStartMs: number
+  /** Statuses whose write is pending, keyed by AddressReservation name. */
+  readonly #pending = new Map<string, UnstructuredObject>()
+  /**
+   * Services whose retention record this leader is deleting. Any other deletion is a user's request to release the
+   * address.
+   */
+  readonly #deleting = new Set<string>()
+  /** Services whose retention record could not be stored because the CRD is missing. */
+  readonly #unstored = new Set<string>()
+  /** The wall clock minus the monotonic clock at the last reading. */
+  #clockOffsetMs: number
+  #retry: Timer | null = null
+  #timer: Timer | null = null
+  #timerDeadlineMs = Number.POSITIVE_INFINITY
+  #hasLoggedMissingCrd = false
+
+  constructor(allocator: Allocator<CachedService>, options: ReservationReconcilerOptions) {
+    const { reservationStore, sink, log, clock } = options
+    this.#options = options
+    this.#allocator = allocator
+    this.#writer = new StatusWriteQueue(sink, log, clock)
+    this.#termStartMs = clock.wallMs()
+    this.#clockOffsetMs = this.#termStartMs - clock.monotonicMs()
+    allocator.retention.onRelease = (service, ips, reason) =>
+      log.info(`${ips.join(' and ')} is no longer kept for ${service}: ${reason}`, { service, ips })
+    for (const [name, { reservation }] of reservationStore.reservations) allocator.reservations.set(name, reservation)
+    this.#load([...reservationStore.retentionRecords.values()].filter((record) => record !== null))
+    for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
+  }
+
+  /** Handles a change of an AddressReservation or retention record. */
+  onChange(change: ReservationChange): void {
+    const { reservationStore, services } = this.#options
+    const { retention, reservations, table } = this.#allocator
+    if ('reservation' in change) {
+      reservations.set(change.reservation, reservationStore.reservations.get(change.reservation)?.reservation ?? null)
+      return
+    }
+    const { service, type } = change
+    const record = reservationStore.retentionRecords.get(service)
+    if (type === 'deleted' && !this.#deleting.delete(service)) {
+      retention.release(service, 'its AddressReservation was deleted')
+      if (services.get(service)) this.#allocator.requeue(service)
+    }
+    // A record older than this term was unreadable when the term began, or was restored from a backup.
+    if (type === 'created' && record && record.sinceMs < this.#termStartMs && !table.reservations.getRecord(service))
+      this.#load([record])
+    retention.changed.add(service)
+  }
+
+  /** Handles a successful status write of a Service, which may complete an address move. */
+  onServiceWritten(key: string): void {
+    const { reservations } = this.#allocator
+    reservations.onServiceStored(key)
+    if (reservations.changed.size > 0) this.#options.trigger()
+  }
+
+  /** Passes the current time to the allocator and logs clock jumps. Call this before any other allocator update. */
+  advanceClock(): void {
+    const { clock, log } = this.#options
+    const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
+    const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
+    this.#clockOffsetMs += jumpMs
+    if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS)
+      log.warn('the system clock jumped; no kept address is given up early because of that', {
+        details: { jumpSeconds: Math.round(jumpMs / 1000) },
+      })
+    this.#allocator.retention.advance(wallMs, monotonicMs)
+  }
+
+  /** Writes the changed retention records and reservation statuses. May be interrupted at each yield. */
+  *write(): Generator<void> {
+    const { retention, reservations } = this.#allocator
+    for (const service of retention.changed) {
+      retention.changed.delete(service)
+      this.#writeRetentionRecord(service)
+      yield
+    }
+    for (const name of reservations.changed) {
+      reservations.changed.delete(name)
+      this.#writeReservationStatus(name)
+      yield
+    }
+    this.#scheduleExpiryCheck()
+    this.#scheduleRetry()
+  }
+
+  /** Resolves when all pending writes have completed. */
+  flushed(): Promise<void> {
+    return this.#writer.waitForFlush()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#retry?.cancel()
+    this.#unstored.clear()
+    this.#writer.close()
+  }
+
+  #load(stored: readonly RetentionRecord[]): void {
+    this.advanceClock()
+    const services = this.#allocator.retention.load(stored)
+    if (services.length > 0)
+      this.#options.log.warn(
+        `keepFor starts again for ${services.length} kept addresses: it ended while no controller led, or the system clock jumped`,
+        { services: services.slice(0, 10) },
+      )
+    for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
+  }
+
+  #writeRetentionRecord(service: string): void {
+    const { reservationStore, namespace } = this.#options
+    const [name, record] = [getRetentionRecordName(service), this.#allocator.table.reservations.getRecord(service)]
+    const stored = reservationStore.retentionRecords.get(service)
+    this.#unstored.delete(service)
+    if (!record && stored === undefined) {
+      // If a write is in flight, its watch event triggers this function again.
+      this.#pending.delete(name)
+      return this.#writer.forget({ kind: RESERVATION_KIND, namespace, name })
+    }
+    const status = record ? buildRetentionStatus(record) : {}
+    if (isDeepStrictEqual(status, this.#pending.get(name) ?? (stored && buildRetentionStatus(stored)))) return
+    if (!record) this.#deleting.add(service)
+    this.#send(name, status)
+  }
+
+  #writeReservationStatus(name: string): void {
+    const { reservationStore, services, clock, log, namespace } = this.#options
+    const [state, stored] = [this.#allocator.reservations.getStatus(name), reservationStore.reservations.get(name)]
+    if (!state || !stored) return
+    const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.current.ips ?? [])
+    const desired = { ...state, ...history }
+    const before = this.#pending.get(name) ?? stored.status
+    if (Object.entries(desired).every(([field, value]) => isDeepStrictEqual(before[field], value))) return
+    const since = before['service'] === state.service ? before['since'] : undefined
+    this.#send(name, { ...desired, since: since ?? new Date(clock.wallMs()).toISOString() })
+    if (state.message === '' || state.message === before['message']) return
+    const [object, { uid }, { message }] = [{ kind: RESERVATION_KIND, namespace, name }, stored, state]
+    this.#writer.enqueueEvent({
+      object,
+      ...createWarningEvent('reservationRefused', message),
+      ...(uid === undefined ? {} : { uid }),
+    })
+    log.warn(message, { event: 'reservationRefused', object: `${RESERVATION_KIND}/${namespace}/${name}` })
+  }
+
+  #send(name: string, status: UnstructuredObject): void {
+    const { reservationStore, namespace } = this.#options
+    const object = { kind: RESERVATION_KIND, namespace, name }
+    this.#pending.set(name, status)
+    this.#writer.enqueueStatus({ object, status, annotations: {} }, (outcome) => {
+      if (this.#pending.get(name) === status) this.#pending.delete(name)
+      if (outcome.type === 'written' && outcome.resourceVersion === undefined) {
+        reservationStore.onStatusWritten(name, status)
+        if (!isRetentionRecord(object)) this.onChange({ reservation: name })
+      }
+      if (outcome.type === 'written') this.#requeue(this.#unstored)
+      else if (outcome.type === 'gone' && isRetentionRecord(object) && 'state' in status)
+        this.#onCrdMissing(parseRetentionRecordName(name))
+    })
+  }
+
+  #onCrdMissing(service: string): void {
+    const { log, trigger } = this.#options
+    this.#unstored.add(service)
+    if (!this.#retry) trigger()
+    if (this.#hasLoggedMissingCrd) return
+    this.#hasLoggedMissingCrd = true
+    log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+  }
+
+  /** Schedules a retry of one unstored retention record. If it succeeds, all others are retried. */
+  #scheduleRetry(): void {
+    if (this.#unstored.size === 0) return
+    this.#retry ??= this.#options.clock.after(MISSING_CRD_RETRY_MS, () => {
+      this.#retry = null
+      this.#requeue(this.#unstored.values().take(1))
+    })
+  }
+
+  #requeue(services: Iterable<string>): void {
+    for (const service of services) {
+      this.#unstored.delete(service)
+      this.#allocator.retention.changed.add(service)
+      this.#options.trigger()
+    }
+  }
+
+  #scheduleExpiryCheck(): void {
+    const { clock, trigger } = this.#options
+    const { nextExpiryMs } = this.#allocator.retention
+    if (nextExpiryMs === this.#timerDeadlineMs) return
+    this.#timer?.cancel()
+    this.#timerDeadlineMs = nextExpiryMs
+    if (nextExpiryMs === Number.POSITIVE_INFINITY) return
+    this.#timer = clock.after(
+      Math.min(
+        Math.max(nextExpiryMs - clock.monotonicMs(), EXPIRY_CHECK_INTERVAL_MS.min),
+        EXPIRY_CHECK_INTERVAL_MS.max,
+      ),
+      () => {
+        this.#timerDeadlineMs = Number.POSITIVE_INFINITY
+        trigger()
+      },
+    )
+  }
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Cache of the AddressReservation objects. Every replica maintains it, and the leader reconciles them
+ * (reservation-reconciler.ts).
+ */
+import type { AllocationTable } from '../ipam/allocation-table.ts'
+import {
+  isRetentionRecord,
+  type KubeObject,
+  type ObjectEvent,
+  RESERVATION_KIND,
+  toObjectRef,
+} from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { asRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import {
+  parseReservation,
+  parseReservationHistory,
+  parseRetentionRecord,
+  parseRetentionRecordName,
+  type Reservation,
+  type RetentionRecord,
+  validateReservationObject,
+} from '../model/reservation.ts'
+
+export type StoredReservation = Readonly<{
+  reservation: Reservation
+  status: UnstructuredObject
+  uid: string | undefined
+}>
+
+/** What a watch event has changed: the named AddressReservation, or the retention record of a Service. */
+export type ReservationChange =
+  | Readonly<{ reservation: string }>
+  | Readonly<{ service: string; type: 'created' | 'changed' | 'deleted' }>
+
+/**
+ * Caches AddressReservations from watch events, separated into user-created reservations and the controller's retention
+ * records.
+ */
+export class ReservationStore {
+  /** Retention records keyed by Service; null if the object is not a valid record. */
+  readonly retentionRecords = new Map<string, RetentionRecord | null>()
+  /** User-created reservations, keyed by name. */
+  readonly reservations = new Map<string, StoredReservation>()
+  readonly #namespace: string
+  /** Statuses read from a manifest directory whose manifest has not been read yet. */
+  readonly #statuses = new Map<string, unknown>()
+  readonly #problems = new Map<string, readonly Problem[]>()
+
+  /** Creates an empty store that uses only the reservations in `namespace`. */
+  constructor(namespace: string) {
+    this.#namespace = namespace
+  }
+
+  /**
+   * Applies a watch event. Returns what changed, or null if the event is not about an AddressReservation in this
+   * namespace.
+   */
+  onEvent({ type, object }: ObjectEvent): ReservationChange | null {
+    if (object.kind !== RESERVATION_KIND) return null
+    const { name, namespace } = object.metadata
+    const isStatusOnly = object['spec'] === undefined && object['status'] !== undefined
+    const problems = type === 'deleted' || isStatusOnly ? [] : validateReservationObject(object, this.#namespace)
+    if (problems.length === 0) this.#problems.delete(`${namespace}/${name}`)
+    else this.#problems.set(`${namespace}/${name}`, problems)
+    if (namespace !== this.#namespace) return null
+    if (isRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
+    if (type === 'deleted') this.reservations.delete(name)
+    else if (isStatusOnly && object.metadata.resourceVersion === undefined) this.#statuses.set(name, object['status'])
+    else this.#onReservation(object)
+    return { reservation: name }
+  }
+
+  /** Returns the validation errors of the AddressReservations that do not depend on other objects. */
+  problems(): readonly Problem[] {
+    return [...this.#problems.values()].flat()
+  }
+
+  /** Copies all reservations and retention records into an allocation table that is used only for queries. */
+  copyTo({ reservations }: AllocationTable): void {
+    for (const [name, { reservation }] of this.reservations) reservations.setReservation(name, reservation)
+    for (const [service, record] of this.retentionRecords) reservations.setRecord(service, record)
+  }
+
+  /** Applies a status write to the store. A manifest directory emits no watch event for it. */
+  onStatusWritten(name: string, status: UnstructuredObject): void {
+    const stored = this.reservations.get(name)
+    if (isRetentionRecord({ kind: RESERVATION_KIND, name })) {
+      const record = parseRetentionRecord(name, status)
+      if (record) this.retentionRecords.set(record.service, record)
+      else this.retentionRecords.delete(parseRetentionRecordName(name))
+    } else if (stored) {
+      const reservation = { ...stored.reservation, ...parseReservationHistory(status) }
+      this.reservations.set(name, { ...stored, reservation, status })
+    }
+  }
+
+  #onRetentionRecord({ type, object }: ObjectEvent): ReservationChange {
+    const service = parseRetentionRecordName(object.metadata.name)
+    const isNew = !this.retentionRecords.has(service)
+    if (type === 'deleted') this.retentionRecords.delete(service)
+    else this.retentionRecords.set(service, parseRetentionRecord(object.metadata.name, object['status']))
+    return { service, type: type === 'deleted' ? type : isNew ? 'created' : 'changed' }
+  }
+
+  #onReservation(object: KubeObject): void {
+    const { name, uid, resourceVersion } = object.metadata
+    const before = resourceVersion === undefined ? this.reservations.get(name)?.status : undefined
+    const status = asRecord(before ?? this.#statuses.get(name) ?? object['status'])
+    this.#statuses.delete(name)
+    this.reservations.set(name, { reservation: parseReservation({ ...object, status }), status, uid })
+  }
+}

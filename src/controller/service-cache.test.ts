@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { withAssignedAddresses } from '../ipam/converge.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { ServiceCache } from './service-cache.ts'
+
+const KEY = 'default/web'
+const readable = { type: 'LoadBalancer', clusterIP: '10.96.0.1', ports: [{ port: 80 }] }
+const unreadable = { ...readable, ports: 'http' }
+const buildService = (spec: object, ips: readonly string[], uid = 'first'): KubeObject => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name: 'web', namespace: 'default', labels: {}, annotations: {}, uid, resourceVersion: '7' },
+  spec,
+  status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } },
+})
+
+function createFixture(...objects: readonly KubeObject[]) {
+  const services = new ServiceCache({ classes: [], fillDefaults: false })
+  const apply = (object: KubeObject) => services.onEvent({ type: 'applied', object })
+  for (const object of objects) apply(object)
+  return { services, apply }
+}
+
+test('ServiceCache keeps a placeholder for an unparsable Service only while it has an address', () => {
+  const { services, apply } = createFixture(buildService(unreadable, ['192.0.2.1']))
+  assert.deepEqual(services.get(KEY)?.current.ips, ['192.0.2.1'])
+  assert.deepEqual(apply(buildService(unreadable, [])), { key: KEY, type: 'gone' })
+  assert.equal(services.get(KEY), undefined)
+  assert.deepEqual(
+    services.problems().map(({ field }) => field),
+    ['spec.ports'],
+  )
+})
+
+test('ServiceCache keeps the last valid version of a Service while it is unparsable', () => {
+  const { services, apply } = createFixture(buildService(readable, ['192.0.2.1']))
+  assert.equal(apply(buildService(unreadable, [])), null)
+  assert.deepEqual(services.get(KEY)?.current.ips, ['192.0.2.1'])
+  assert.equal(services.problems().length, 1)
+  apply(buildService(readable, ['192.0.2.1']))
+  assert.deepEqual(services.problems(), [])
+})
+
+test('ServiceCache resets the recorded events and the pending write when a Service is recreated', () => {
+  const { services, apply } = createFixture(buildService(readable, ['192.0.2.1']))
+  const entry = services.get(KEY)
+  assert(entry)
+  entry.lastEvents = new Set(['AllocationFailed no available IPs'])
+  entry.pending = entry.current
+  apply(buildService(readable, []))
+  assert.deepEqual([services.get(KEY)?.lastEvents, services.get(KEY)?.pending], [entry.lastEvents, entry.pending])
+  apply(buildService(readable, [], 'second'))
+  assert.deepEqual([services.get(KEY)?.lastEvents, services.get(KEY)?.pending], [null, null])
+})
+
+const WRITTEN = ['192.0.2.1']
+const AFTER_A_WRITE: [string, object, readonly string[], boolean, string][] = [
+  ['the echo of the write', readable, WRITTEN, true, 'same'],
+  ['the state before the write', readable, [], true, 'changed'],
+  ['a changed spec', { ...readable, loadBalancerIP: '192.0.2.9' }, WRITTEN, true, 'changed'],
+  ['addresses from another writer', readable, ['192.0.2.9'], true, 'changed'],
+  ['the newer version after a write conflict', readable, WRITTEN, false, 'changed'],
+]
+for (const [name, spec, ips, isInTime, type] of AFTER_A_WRITE) {
+  test(`ServiceCache with a pending write classifies an event with ${name} as "${type}"`, () => {
+    const { services, apply } = createFixture(buildService(readable, []))
+    const entry = services.get(KEY)
+    assert(entry)
+    const pending = { ...entry.current, ips: WRITTEN }
+    Object.assign(entry, {
+      pending,
+      base: isInTime ? entry.object : null,
+      service: withAssignedAddresses(entry.service, pending),
+    })
+    const isOverwritten = name.includes('another writer')
+    assert.deepEqual(apply(buildService(spec, ips)), { key: KEY, type, ...(isOverwritten && { isOverwritten }) })
+  })
+}

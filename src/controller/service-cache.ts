@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Cache of the Services that this controller handles, with the pending status write of each. Every replica maintains
+ * it; only the leader reconciles (service-reconciler.ts). LoadBalancer Services of other classes are stored separately:
+ * their addresses are treated as in use, but their status is never written.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { RunningCluster } from '../admission/impact-warnings.ts'
+import type { ConfigStore } from '../daemon/config-store.ts'
+import type { ServiceEntry } from '../ipam/allocator.ts'
+import { withAssignedAddresses } from '../ipam/converge.ts'
+import {
+  buildPlaceholderService,
+  parseServiceStatus,
+  type ServiceCondition,
+  type ServiceStatusFields,
+} from '../ipam/service-status.ts'
+import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { isHandledClass, parseService, type Service } from '../model/service.ts'
+
+/**
+ * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildPlaceholderService`) and
+ * is never written.
+ */
+export type CachedService = ServiceEntry & {
+  object: KubeObject
+  /** The Service status as stored in the API server. */
+  current: ServiceStatusFields
+  /** The status whose write is pending. Allocation already treats it as the Service's status. */
+  pending: ServiceStatusFields | null
+  /** The object version on which the pending write is based; null after a conflict, until a newer version arrives. */
+  base: KubeObject | null
+  /** The previous pending status, which the watch may still deliver. */
+  previousPending: ServiceStatusFields | null
+  /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
+  pendingAnnounced: ServiceCondition | null
+  /** Whether the stored addresses come from this controller's last accepted write. */
+  isWritten: boolean
+}
+
+/** A LoadBalancer Service whose class this controller does not handle. */
+export type ForeignService = Readonly<{ service: Service; uid: string | undefined }>
+
+/**
+ * The effect of a watch event on the cached Service `key` (`namespace/name`). `same`: the event only echoes this
+ * controller's write. `gone`: the Service was deleted or is no longer handled. `foreign`: a Service of another class
+ * was changed or deleted. `isOverwritten`: another writer replaced the addresses that this controller wrote.
+ */
+export type ServiceChange = Readonly<{
+  key: string
+  type: 'changed' | 'same' | 'gone' | 'foreign'
+  isOverwritten?: true
+}>
+
+/** Caches Services from watch events and tracks the pending status write of each. */
+export class ServiceCache {
+  readonly #classes: readonly string[]
+  readonly #fillDefaults: boolean
+  readonly #entries = new Map<string, CachedService>()
+  readonly #foreign = new Map<string, ForeignService>()
+  readonly #problems = new Map<string, readonly Problem[]>()
+
+  constructor({ classes, fillDefaults }: { classes: readonly string[]; fillDefaults: boolean }) {
+    this.#classes = classes
+    this.#fillDefaults = fillDefaults
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  get(key: string): CachedService | undefined {
+    return this.#entries.get(key)
+  }
+
+  keys(): Iterable<string> {
+    return this.#entries.keys()
+  }
+
+  values(): Iterable<CachedService> {
+    return this.#entries.values()
+  }
+
+  /** The LoadBalancer Services of other classes, keyed by `namespace/name`. */
+  get foreign(): ReadonlyMap<string, ForeignService> {
+    return this.#foreign
+  }
+
+  /** Returns the parse errors of all unparsable Services. */
+  problems(): readonly Problem[] {
+    return [...this.#problems.values()].flat()
+  }
+
+  /** Applies a watch event. Returns the resulting change, or null if the cache is unaffected. */
+  onEvent({ type, object }: ObjectEvent): ServiceChange | null {
+    if (object.kind !== 'Service') return null
+    const key = `${object.metadata.namespace}/${object.metadata.name}`
+    if (type === 'deleted') return this.#remove(key)
+    const parsed = parseService(object, { fillDefaults: this.#fillDefaults })
+    if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
+    this.#problems.delete(key)
+    const isHandled = parsed.service.type !== 'LoadBalancer' || isHandledClass(this.#classes, parsed.service)
+    return isHandled ? this.#store(object, parsed.service, true) : this.#storeForeign(object, parsed.service)
+  }
+
+  /** Discards all pending writes and reverts to the stored statuses. Called when leadership is lost. */
+  discardPendingWrites(): void {
+    for (const entry of this.#entries.values()) {
+      Object.assign(entry, {
+        pending: null,
+        base: null,
+        previousPending: null,
+        lastEvents: null,
+        pendingAnnounced: null,
+        isWritten: false,
+      })
+      entry.service = withAssignedAddresses(entry.service, entry.current)
+    }
+  }
+
+  /**
+   * Handles an unparsable Service. Its last valid version stays in use; without one, a placeholder protects its current
+   * addresses.
+   */
+  #onUnparsable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
+    const cached = this.#entries.get(key)
+    const service = cached?.readable ? null : buildPlaceholderService(object)
+    const change = service ? this.#storePlaceholder(object, service) : cached?.readable ? null : this.#remove(key)
+    this.#problems.set(key, problems)
+    return change
+  }
+
+  #storePlaceholder(object: KubeObject, service: Service): ServiceChange {
+    return isHandledClass(this.#classes, service)
+      ? this.#store(object, service, false)
+      : this.#storeForeign(object, service)
+  }
+
+  #storeForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceChange {
+    const { key } = service
+    this.#foreign.set(key, { service, uid })
+    return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
+  }
+
+  #store(object: KubeObject, service: Service, readable: boolean): ServiceChange {
+    const { key } = service
+    const cached = this.#findSameObject(key, object)
+    const current = parseServiceStatus(object)
+    const isOverwritten = cached !== undefined && service.type === 'LoadBalancer' && isReplaced(cached, current)
+    const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
+    const entry: CachedService = {
+      object,
+      service: withAssignedAddresses(service, pending ?? current),
+      current,
+      pending,
+      base: cached?.base ?? null,
+      previousPending: cached?.previousPending ?? null,
+      readable,
+      lastEvents: cached?.lastEvents ?? null,
+      pendingAnnounced: cached?.pendingAnnounced ?? null,
+      isWritten: cached?.isWritten === true && !isOverwritten,
+    }
+    this.#entries.set(key, entry)
+    this.#foreign.delete(key)
+    return {
+      key,
+      type: cached && isWriteEcho(cached, entry) ? 'same' : 'changed',
+      ...(isOverwritten && { isOverwritten }),
+    }
+  }
+
+  /** Returns the cached entry, or undefined if the Service was recreated with a new UID. */
+  #findSameObject(key: string, { metadata }: KubeObject): CachedService | undefined {
+    const cached = this.#entries.get(key)
+    return cached?.object.metadata.uid === metadata.uid ? cached : undefined
+  }
+
+  #remove(key: string): ServiceChange | null {
+    this.#problems.delete(key)
+    if (this.#foreign.delete(key)) return { key, type: 'foreign' }
+    return this.#entries.delete(key) ? { key, type: 'gone' } : null
+  }
+}
+
+type ClusterView = Readonly<{
+  services: Pick<ServiceCache, 'values'>
+  configuration: Pick<ConfigStore, 'objects' | 'namespace'>
+}>
+
+/**
+ * Returns the configuration objects and the handled Services with their addresses, for the webhook's impact warnings.
+ */
+export function snapshotRunningCluster({
+  services,
+  configuration: { objects, namespace },
+}: ClusterView): RunningCluster {
+  return { objects, namespace, services: Array.from(services.values(), ({ service }) => service) }
+}
+
+/**
+ * Returns whether an updated Service only repeats the stored or pending state, which makes it the watch echo of this
+ * controller's write.
+ */
+function isWriteEcho(before: CachedService, now: CachedService): boolean {
+  const { version } = before.service
+  // After a conflict, any event must trigger a reconcile.
+  const isAwaited = before.pending !== null && before.base === null
+  return (
+    !isAwaited &&
+    before.readable === now.readable &&
+    isDeepStrictEqual(now.current, before.pending ?? before.current) &&
+    isDeepStrictEqual({ ...now.service, version }, before.service)
+  )
+}
+
+/**
+ * Returns whether another writer, such as a paused former leader, assigned addresses to the Service while a write is
+ * pending. Clients may already have seen those addresses, so the next reconcile starts from them.
+ */
+function isSuperseded(entry: CachedService, now: ServiceStatusFields): boolean {
+  return entry.object.metadata.resourceVersion !== undefined && now.ips.length > 0 && !isExpected(entry, now)
+}
+
+/** Returns whether another writer has replaced or removed the addresses that this controller wrote or is writing. */
+function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
+  if (entry.isWritten && now.hasHostnameIngress) return true
+  return (entry.isWritten || entry.pending !== null) && !isExpected(entry, now)
+}
+
+function isExpected({ current, pending, previousPending }: CachedService, now: ServiceStatusFields): boolean {
+  return [current, pending, previousPending].some((cached) => cached !== null && cached.ips.join() === now.ips.join())
+}

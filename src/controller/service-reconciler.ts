@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles Services while this replica is the leader. A new instance is created for each leadership term. It starts
+ * from the addresses in the Service statuses, as after a restart, and drops its pending writes when the term ends.
+ *
+ * All allocation decisions are made synchronously in ipam/allocator.ts. The status writer applies them and never delays
+ * them. If a write fails with a conflict, the newer object is reconciled again.
+ */
+
+import { StatusWriteQueue } from '../daemon/write-queue.ts'
+import type { PoolCounters } from '../ipam/allocation-table.ts'
+import { type AllocationDecision, Allocator, type ConflictWarning } from '../ipam/allocator.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge.ts'
+import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import {
+  buildDesiredStatus,
+  parseServiceStatus,
+  type ServiceCondition,
+  type ServiceStatusFields,
+} from '../ipam/service-status.ts'
+import { createWarningEvent, type ServiceEvent } from '../ipam/validate-existing.ts'
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import type { LogFields } from '../lib/log-fields.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Service } from '../model/service.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
+import { isIntentionallyNotAnnounced } from '../plan/not-announced.ts'
+import type { AllocationCounters } from './allocation-counters.ts'
+import { CompetingControllerGuard } from './guards/competing-controller.ts'
+import { MissingPoolGrace } from './guards/missing-pool-grace.ts'
+import { PoolChangeGrace } from './guards/pool-change-grace.ts'
+import type { ControllerOptions } from './options.ts'
+import { ReservationReconciler } from './reservation-reconciler.ts'
+import type { ReservationChange, ReservationStore } from './reservation-store.ts'
+import type { CachedService, ForeignService, ServiceCache, ServiceChange } from './service-cache.ts'
+import { ConfigErrorEventRecorder } from './status/config-error-events.ts'
+import { writeConfigurationState } from './status/configuration-status.ts'
+import { buildPoolStatuses, type DesiredObjectStatus, RateLimitedStatusWriter } from './status/rate-limited-writer.ts'
+import { ServiceEventLogger } from './status/service-log.ts'
+import { ServiceStatusWriter } from './status/service-status-writer.ts'
+import type { StatusCache } from './status-cache.ts'
+
+export type ServiceReconcilerOptions = Pick<
+  ControllerOptions,
+  'sink' | 'log' | 'clock' | 'namespace' | 'installation' | 'findWriter'
+> &
+  Readonly<{
+    services: ServiceCache
+    statuses: StatusCache
+    reservationStore: ReservationStore
+    /** Metric counters that record every allocation result. */
+    allocations: AllocationCounters
+    /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
+    listPeerStatuses(): Iterable<DesiredObjectStatus>
+    /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
+    getUid(object: ObjectRef): string | undefined
+    /** Schedules a sync of the controller. */
+    trigger(): void
+  }>
+
+/** Reason of the event that is recorded when a Service loses its addresses. */
+const CLEAR_ASSIGNMENT = 'ClearAssignment'
+
+/** Reconciles Services, reservations and status counters for the duration of one leadership term. */
+export class ServiceReconciler {
+  readonly #options: ServiceReconcilerOptions
+  readonly #allocator: Allocator<CachedService>
+  readonly #writer: StatusWriteQueue
+  readonly #statusWriter: ServiceStatusWriter
+  readonly #reservationReconciler: ReservationReconciler
+  readonly #counterWriter: RateLimitedStatusWriter
+  readonly #configErrorEvents: ConfigErrorEventRecorder
+  readonly #missingPoolGrace: MissingPoolGrace | null
+  readonly #competingControllerGuard: CompetingControllerGuard | null
+  readonly #poolChangeGrace: PoolChangeGrace | null
+  readonly #log: ServiceEventLogger
+  #isClosed = false
+
+  constructor(options: ServiceReconcilerOptions) {
+    const { services, statuses, sink, log, clock, namespace, installation } = options
+    this.#options = options
+    this.#log = new ServiceEventLogger(log, clock)
+    const shouldDefer = (service: Service) =>
+      this.#competingControllerGuard?.isYielded(service.key) ||
+      this.#missingPoolGrace?.shouldDefer(service) ||
+      this.#poolChangeGrace?.shouldDefer(service) ||
+      false
+    this.#allocator = new Allocator(services, shouldDefer)
+    for (const { service } of services.foreign.values()) this.#allocator.onForeignService(service)
+    this.#reservationReconciler = new ReservationReconciler(this.#allocator, options)
+    const { table } = this.#allocator
+    const requeueAll = (keys: Iterable<string>) => {
+      for (const key of keys) this.requeue(key)
+    }
+    this.#missingPoolGrace = installation
+      ? new MissingPoolGrace({ table, installation, clock, log, requeue: requeueAll })
+      : null
+    this.#poolChangeGrace = installation
+      ? new PoolChangeGrace({ table, clock, requeue: (key) => this.requeue(key) })
+      : null
+    this.#writer = new StatusWriteQueue(sink, log, clock)
+    this.#statusWriter = new ServiceStatusWriter({
+      services,
+      writer: this.#writer,
+      clock,
+      isClosed: () => this.#isClosed,
+      requeue: (key) => this.requeue(key),
+      onWritten: (key) => this.#reservationReconciler.onServiceWritten(key),
+    })
+    const common = { statuses, writer: this.#writer, clock, namespace }
+    const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
+    this.#counterWriter = new RateLimitedStatusWriter({ ...common, listDesired })
+    const event = this.#writer.enqueueEvent.bind(this.#writer)
+    this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent: event, getUid: options.getUid })
+    const writeCondition = (key: string, condition: ServiceCondition) => this.#writeYieldedCondition(key, condition)
+    const { findWriter } = options
+    const guardOptions = { clock, log, recordEvent: event, writeCondition, requeue: (key: string) => this.requeue(key) }
+    this.#competingControllerGuard = findWriter ? new CompetingControllerGuard({ ...guardOptions, findWriter }) : null
+  }
+
+  /** Returns the address counters of each pool. */
+  getPoolCounters(): readonly PoolCounters[] {
+    return this.#allocator.table.getCounters()
+  }
+
+  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip> {
+    const { table } = this.#allocator
+    return table.pool(pool) ? table.listFree(pool, family) : []
+  }
+
+  /** Handles a change of a cached Service. */
+  onServiceChange({ key, type, isOverwritten }: ServiceChange, object: KubeObject): void {
+    if (isOverwritten) this.#competingControllerGuard?.onOverwritten(key, object)
+    if (type === 'changed') this.#allocator.onServiceChanged(key)
+    this.#allocator.reservations.onServiceStored(key)
+    if (type === 'gone') this.#onServiceRemoved(key, object)
+    const foreign = this.#options.services.foreign.get(key)
+    if (foreign) this.#allocator.onForeignService(foreign.service)
+    else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
+  }
+
+  /** Handles a change of an AddressReservation. */
+  onReservationChange(change: ReservationChange): void {
+    this.#reservationReconciler.onChange(change)
+  }
+
+  #onServiceRemoved(key: string, object: KubeObject): void {
+    this.#reservationReconciler.advanceClock()
+    this.#competingControllerGuard?.forget(key)
+    this.#poolChangeGrace?.forget(key)
+    this.#allocator.onServiceDeleted(key)
+    this.#log.logRelease(key, parseServiceStatus(object))
+    this.#options.allocations.onServiceRemoved(key)
+    this.#writer.forget(toObjectRef(object))
+  }
+
+  /** Schedules a write of the Service's new metallb.io/Announced condition, and records an event if it is False. */
+  setAnnouncedCondition(key: string, condition: ServiceCondition): void {
+    const entry = this.#options.services.get(key)
+    if (!entry) return
+    const { status, reason, message } = condition
+    // The watch event of an earlier write can arrive while this condition is pending, which causes it to be set a
+    // second time.
+    const isRepeated = entry.pendingAnnounced?.reason === reason && entry.pendingAnnounced.message === message
+    entry.pendingAnnounced = condition
+    if (status === 'False' && !isRepeated) {
+      const event = createWarningEvent('notAnnounced', `${message} (${reason})`)
+      this.#recordEvent(entry, isIntentionallyNotAnnounced(reason) ? { ...event, type: 'Normal' } : event, {
+        code: reason,
+      })
+    }
+    this.requeue(key)
+  }
+
+  /** Requeues the Service because a part of its status other than the addresses must change. */
+  requeue(key: string): void {
+    this.#allocator.requeue(key)
+    this.#options.trigger()
+  }
+
+  /**
+   * Sets the configuration in use, and requeues all Services if its pools have changed. `error` is the configuration
+   * error that blocks pool changes, or '' if there is none.
+   */
+  configure(model: Pick<ConfigModel, 'pools' | 'heldPools'>, error: string): void {
+    if (!this.#allocator.configure(model, error)) return
+    this.#missingPoolGrace?.onPoolsChanged()
+    const { services, log } = this.#options
+    log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
+  }
+
+  /**
+   * Sets the addresses that are excluded from allocation, and the pools whose free addresses are still being probed.
+   */
+  setExcludedAddresses(excluded: ExcludedAddresses, probingPools: ReadonlySet<string>): void {
+    this.#allocator.setExcludedAddresses(excluded)
+    this.#allocator.setProbingPools(probingPools)
+  }
+
+  /** Reports the blocking error to the pending Services while there is no valid configuration. */
+  *reportBlocked(blockingError: string): Generator<void> {
+    yield* this.#applyAll(this.#allocator.reportNotConfigured(blockingError))
+    this.#counterWriter.trigger()
+  }
+
+  /**
+   * Reports configuration problems: all of them as events, and `controllerProblems` in the controller's
+   * ConfigurationState.
+   */
+  reportProblems(problems: readonly Problem[], controllerProblems: readonly Problem[]): void {
+    writeConfigurationState(controllerProblems, { ...this.#options, writer: this.#writer })
+    this.#configErrorEvents.report(problems)
+  }
+
+  /** Reconciles all queued Services and reservations. May be interrupted at each yield. */
+  *reconcile(): Generator<void> {
+    this.#reservationReconciler.advanceClock()
+    yield* this.#applyAll(this.#allocator.reconcile())
+    if (!this.#isClosed) yield* this.#reservationReconciler.write()
+    for (const notice of this.#allocator.reportConflicts()) {
+      if (this.#isClosed) break
+      if (notice) this.#warn(notice)
+      yield
+    }
+    if (!this.#isClosed) this.#missingPoolGrace?.onPassComplete()
+    this.#counterWriter.trigger()
+  }
+
+  /** Resolves when all pending writes have completed. */
+  async flushed(): Promise<void> {
+    await Promise.all([this.#writer.waitForFlush(), this.#reservationReconciler.flushed()])
+  }
+
+  /** Flushes the pending writes and ends the leadership term. */
+  async close(): Promise<void> {
+    this.#counterWriter.close()
+    await this.flushed()
+    this.abort()
+  }
+
+  /**
+   * Ends the leadership term immediately and drops pending writes, because another replica may already be the leader.
+   */
+  abort(): void {
+    this.#isClosed = true
+    this.#missingPoolGrace?.close()
+    this.#poolChangeGrace?.close()
+    this.#configErrorEvents.close()
+    this.#competingControllerGuard?.close()
+    this.#options.allocations.onTermEnd()
+    this.#counterWriter.drop()
+    this.#reservationReconciler.close()
+    this.#writer.close()
+  }
+
+  *#applyAll(decisions: Iterable<AllocationDecision<CachedService> | null>): Generator<void> {
+    for (const decision of decisions) {
+      if (decision) this.#apply(decision)
+      yield
+      if (this.#isClosed) return
+    }
+  }
+
+  #apply({ entry, service, result, newEvents, isFirst }: AllocationDecision<CachedService>): void {
+    this.#options.allocations.recordResult(service, result, this.#allocator.table)
+    if (!result.allocation) entry.pendingAnnounced = null
+    const isChanged = this.#statusWriter.sync(
+      entry,
+      buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced),
+    )
+    // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
+    // this replica has a separate log.
+    const isAlreadyRecorded = isFirst && !isChanged
+    const released = getReleasedAddresses(service, result)
+    if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT))
+      this.#log.logRelease(service.key, released)
+    for (const event of newEvents) {
+      const logFields = event.reason === CLEAR_ASSIGNMENT ? released : toLogFields(result)
+      if (!isAlreadyRecorded) this.#recordEvent(entry, event, logFields)
+      else if (event.type === 'Warning') this.#log.logEvent(event, service.key, logFields)
+    }
+  }
+
+  #warn({ key, event }: ConflictWarning): void {
+    const { services } = this.#options
+    const [handled, foreign] = [services.get(key), services.foreign.get(key)]
+    if (handled) this.#recordEvent(handled, event, {})
+    else if (foreign) this.#emitEvent(foreign, event, {})
+  }
+
+  #recordEvent({ object, service }: CachedService, event: ServiceEvent, logFields: LogFields): void {
+    this.#emitEvent({ service, uid: object.metadata.uid }, event, logFields)
+  }
+
+  #emitEvent({ service, uid }: ForeignService, event: ServiceEvent, logFields: LogFields): void {
+    const object = { kind: 'Service', namespace: service.namespace, name: service.name }
+    this.#writer.enqueueEvent({ object, ...event, ...(uid === undefined ? {} : { uid }) })
+    this.#log.logEvent(event, service.key, logFields)
+  }
+
+  /**
+   * Writes the condition that explains why the Service is yielded to a competing controller, without changing its
+   * addresses.
+   */
+  #writeYieldedCondition(key: string, condition: ServiceCondition): void {
+    const entry = this.#options.services.get(key)
+    if (!entry) return
+    this.#statusWriter.write(entry, {
+      ips: entry.current.ips,
+      pool: null,
+      condition,
+      announced: null,
+      isExternallyManaged: true,
+    })
+  }
+}
+
+/** Returns the addresses that the Service had before the allocation result and does not keep, with their pool. */
+function getReleasedAddresses(
+  { ingress, annotations }: Service,
+  { allocation }: ConvergeResult,
+): Pick<ServiceStatusFields, 'ips' | 'pool'> {
+  const ips = ingress.flatMap(({ ip }) => (ip === '' || allocation?.ips.includes(ip) ? [] : [ip]))
+  return { ips, pool: annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null }
+}
+
+/** Returns the addresses, pool and error code of an allocation result as log fields. */
+function toLogFields({ allocation, error }: Pick<ConvergeResult, 'allocation' | 'error'>): LogFields {
+  return { ...(allocation && { ips: allocation.ips, pool: allocation.pool }), ...(error && { code: error.code }) }
+}

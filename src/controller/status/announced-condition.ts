@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Maintains the `metallb.io/Announced` condition of Services. It becomes False when no speaker status object has
+ * reported the Service as announced for 10 s and a reason is known, and True when a node announces it again. Status
+ * objects can lag by minutes, so their absence alone is not enough. A Service that has always been announced never gets
+ * the condition and causes no write.
+ */
+
+import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
+import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
+import type { ServiceCondition } from '../../ipam/service-status.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
+import { getTenant } from '../../lib/fair-share.ts'
+import type { Log } from '../../lib/log.ts'
+import { WorkQueue } from '../../lib/workqueue.ts'
+import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
+import type { AnnouncementHooks, AnnouncementWatch, DownBgpSessions } from './announcement-index.ts'
+import type { BgpSessionCount } from './bgp-session-index.ts'
+
+/**
+ * Grace period before a Service is reported as not announced. It covers a failover and the startup of a new Service's
+ * endpoints.
+ */
+export const NOT_ANNOUNCED_GRACE_MS = 10_000
+/**
+ * Interval at which the reason why a Service is not announced is looked up again. Polling is needed because no event
+ * reports changes of speakers or endpoints.
+ */
+export const REASON_REFRESH_INTERVAL_MS = 30_000
+/** Refresh interval added per unannounced Service, which limits the lookup rate when many Services are affected. */
+const REFRESH_INTERVAL_PER_SERVICE_MS = 1000
+/** Minimum interval between two passes over all unannounced Services. */
+const MIN_CHECK_INTERVAL_MS = 1000
+
+export type AnnouncedConditionOptions = Readonly<{
+  clock: Clock
+  log: Log
+  /** Starts watching the status objects of the speakers. */
+  startWatch(hooks: AnnouncementHooks): AnnouncementWatch
+  /**
+   * Resolves with the reason why no node announces the Service, or null if none is known. Rejects with an
+   * OperationalError if the lookup fails.
+   */
+  diagnose(service: string, sessions: DownBgpSessions): Promise<NotAnnouncedStatus | null>
+  /** Passes the condition to the Service status writer. */
+  write(service: string, condition: ServiceCondition): void
+  /** Called when the BGP session counts may have changed. */
+  onSessionsChanged(): void
+}>
+
+type TrackedService = {
+  /** The Announced condition as last observed in the API server. */
+  observed: ServiceCondition | null
+  /** The most recent Announced condition, including a write that is still in flight. */
+  lastWritten: ServiceCondition | null
+  isStrict: boolean
+}
+
+/**
+ * The state of a Service that affects its Announced condition. `isStrict` marks a single-active Service, which may be
+ * on standby for a long time; its reason then shows whether this cluster could take over.
+ */
+type ServiceUpdate = Readonly<{ hasAddress: boolean; condition: ServiceCondition | null; isStrict?: boolean }>
+
+const ANNOUNCED_AGAIN: ServiceCondition = { status: 'True', reason: 'Announced', message: '' }
+
+/** Maximum number of concurrent lookups of the reason why a Service is not announced. */
+const WORKER_COUNT = 4
+
+/** Reconciles the `metallb.io/Announced` condition of Services with the status objects that speakers write. */
+export class AnnouncedConditionReconciler {
+  readonly #options: AnnouncedConditionOptions
+  /** Services that have an address, keyed by `namespace/name`. */
+  readonly #services = new Map<string, TrackedService>()
+  /**
+   * Services without an effective speaker status object, with the end of their grace period and the time of their next
+   * reason lookup.
+   */
+  readonly #unannounced = new Map<string, { readonly graceEndMs: number; nextLookupMs: number }>()
+  readonly #queue: WorkQueue
+  /** Watch on the speaker status objects; runs only while this controller is the leader. */
+  #watch: AnnouncementWatch | null = null
+  #lostNodes: ReadonlySet<string> = new Set()
+  /** Whether the initial list of speaker status objects for this leadership term has been read. */
+  #hasSynced = false
+  /** Monotonic time of the most recently reserved write slot, used to rate-limit condition writes. */
+  #writeSlotMs = Number.NEGATIVE_INFINITY
+  /** Whether the next check must look up the reasons of all unannounced Services again. */
+  #isStale = false
+  #timer: Timer | undefined
+  #timerAtMs = Number.POSITIVE_INFINITY
+
+  constructor(options: AnnouncedConditionOptions) {
+    const { clock, log } = options
+    this.#options = options
+    this.#queue = new WorkQueue({
+      name: 'why nobody announces',
+      workers: WORKER_COUNT,
+      work: (key) => this.#reconcile(key),
+      onError: (service, error) =>
+        log.debug?.('cannot find out why nobody announces a Service', { service, error: error.message }),
+      clock,
+      random: Math.random,
+    })
+  }
+
+  /** Records the current state and Announced condition of the Service `key` (`namespace/name`). */
+  setService(key: string, { hasAddress, condition, isStrict = false }: ServiceUpdate): void {
+    if (!hasAddress) return this.forget(key)
+    this.#services.set(key, { observed: condition, lastWritten: condition, isStrict })
+    this.onServiceChanged(key)
+  }
+
+  /** Re-evaluates the Announced condition of a Service after one of its inputs has changed. */
+  onServiceChanged(key: string): void {
+    const tracked = this.#services.get(key)
+    if (!tracked || !this.#hasSynced) return
+    if (this.#watch?.isAnnounced(key)) {
+      this.#unannounced.delete(key)
+      if (tracked.lastWritten?.status === 'False') this.#queue.add(key)
+      return
+    }
+    const fromMs = this.#unannounced.get(key)?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
+    this.#unannounced.set(key, { graceEndMs: fromMs, nextLookupMs: fromMs })
+    this.#scheduleCheck(fromMs)
+  }
+
+  /** Sets the nodes that Kubernetes considers unreachable. Announcements reported by their speakers are ignored. */
+  setLostNodes(nodes: ReadonlySet<string>): void {
+    this.#lostNodes = nodes
+    this.#watch?.setLostNodes(nodes)
+  }
+
+  /** Returns whether the node is reachable, in which case the reports of its speaker are used. */
+  isNodeReachable(node: string): boolean {
+    return !this.#lostNodes.has(node)
+  }
+
+  /**
+   * Schedules a new reason lookup for all unannounced Services. Called after a configuration change, which may make the
+   * current reasons obsolete.
+   */
+  refreshReasons(): void {
+    if (this.#unannounced.size === 0) return
+    this.#isStale = true
+    this.#scheduleCheck(0)
+  }
+
+  /** Stops tracking a Service that was deleted or is no longer handled by this controller. */
+  forget(key: string): void {
+    this.#services.delete(key)
+    this.#unannounced.delete(key)
+  }
+
+  /**
+   * Returns the announcing nodes of each Service. Returns null on a follower, and on the leader until the status
+   * objects have been listed.
+   */
+  listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null {
+    return this.#hasSynced ? (this.#watch?.all() ?? null) : null
+  }
+
+  /** Returns the BGP session counts by BGPPeer name, or null until the status objects have been listed. */
+  getSessionCounts(): ReadonlyMap<string, BgpSessionCount> | null {
+    return this.#hasSynced ? (this.#watch?.getSessionCounts() ?? null) : null
+  }
+
+  /**
+   * Starts a leadership term. Conditions are reconciled only after the status objects of all speakers have been listed.
+   */
+  startLeading(): void {
+    const watch = this.#options.startWatch({
+      onChange: (service) => this.onServiceChanged(service),
+      onSessionsChanged: () => {
+        this.refreshReasons()
+        this.#options.onSessionsChanged()
+      },
+    })
+    this.#watch = watch
+    watch.setLostNodes(this.#lostNodes)
+    const onReady = () => {
+      if (this.#watch === watch) this.#onSynced()
+    }
+    runInBackground('hearing the speakers', watch.ready.then(onReady))
+  }
+
+  /** Ends the leadership term and stops writing conditions. */
+  stopLeading(): void {
+    this.#watch?.stop()
+    this.#watch = null
+    this.#hasSynced = false
+    this.#unannounced.clear()
+    this.#timer?.cancel()
+    this.#timerAtMs = Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * Starts reconciling after the initial list. Grace periods start now, and conditions that an earlier term did not
+   * manage to write are discarded.
+   */
+  #onSynced(): void {
+    this.#hasSynced = true
+    this.#options.onSessionsChanged()
+    for (const [key, tracked] of this.#services) {
+      tracked.lastWritten = tracked.observed
+      this.onServiceChanged(key)
+    }
+  }
+
+  /** Writes the Announced condition of a Service if it is out of date, subject to the write rate limit. */
+  async #reconcile(key: string): Promise<void> {
+    const { clock, write } = this.#options
+    const wasUnannounced = this.#unannounced.has(key)
+    const condition = await this.#computeConditionUpdate(key)
+    if (!condition) return
+    const nowMs = clock.monotonicMs()
+    this.#writeSlotMs = Math.max(nowMs, this.#writeSlotMs + 1000 / MAX_CONDITION_WRITES_PER_SECOND)
+    if (this.#writeSlotMs > nowMs) await sleep(clock, this.#writeSlotMs - nowMs)
+    const tracked = this.#services.get(key)
+    if (!tracked || !this.#hasSynced || wasUnannounced !== this.#unannounced.has(key)) return
+    tracked.lastWritten = condition
+    write(key, condition)
+  }
+
+  /**
+   * Returns the Announced condition to write for the Service, or null if the current one is correct or no reason is
+   * known.
+   */
+  async #computeConditionUpdate(key: string): Promise<ServiceCondition | null> {
+    const { clock, diagnose } = this.#options
+    const [unannounced, lastWritten] = [this.#unannounced.get(key), this.#services.get(key)?.lastWritten]
+    if (!this.#watch || !this.#hasSynced) return null
+    if (!unannounced) return lastWritten?.status === 'False' ? ANNOUNCED_AGAIN : null
+    const diagnosis =
+      clock.monotonicMs() < unannounced.graceEndMs ? null : await diagnose(key, this.#watch.getDownSessions(key))
+    if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message))
+      return null
+    return { status: 'False', reason: diagnosis.reason, message: diagnosis.message }
+  }
+
+  /** Schedules the next check. One timer serves all Services, and fires up to MIN_CHECK_INTERVAL_MS late. */
+  #scheduleCheck(exactMs: number): void {
+    const { clock } = this.#options
+    const nowMs = clock.monotonicMs()
+    const atMs = Math.ceil(Math.max(exactMs, nowMs + 1) / MIN_CHECK_INTERVAL_MS) * MIN_CHECK_INTERVAL_MS
+    if (atMs >= this.#timerAtMs) return
+    this.#timer?.cancel()
+    this.#timerAtMs = atMs
+    this.#timer = clock.after(atMs - nowMs, () => this.#check())
+  }
+
+  #check(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    const isStale = this.#isStale
+    this.#isStale = false
+    this.#timerAtMs = Number.POSITIVE_INFINITY
+    const namespaces = Map.groupBy(this.#unannounced.keys(), getTenant)
+    for (const [key, unannounced] of this.#unannounced) {
+      if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {
+        const isStrict = this.#services.get(key)?.isStrict
+        // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
+        const lookups = Math.min(
+          this.#unannounced.size,
+          (namespaces.get(getTenant(key))?.length ?? 0) * namespaces.size,
+        )
+        unannounced.nextLookupMs =
+          nowMs +
+          (isStrict
+            ? NOT_ANNOUNCED_GRACE_MS
+            : Math.max(REASON_REFRESH_INTERVAL_MS, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
+        this.#queue.add(key)
+      }
+      this.#scheduleCheck(unannounced.nextLookupMs)
+    }
+  }
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Index of the Services that at least one speaker announces. Speakers write one ServiceL2Status per Service, and one
+ * ServiceBGPStatus per Service and node, which lists the BGPPeers that should receive its routes. A status object is
+ * active unless its node is unreachable or none of those BGPPeers has a session with the node. This is evaluated once
+ * per group of objects (service-status-index.ts), so a session that goes down updates each Service once.
+ */
+import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { EventBatcher } from '../../kube/event-batcher.ts'
+import { Reflector } from '../../kube/reflector.ts'
+import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
+import type { ObjectStore } from '../../kube/store.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type { DownBgpSession } from '../../plan/not-announced.ts'
+import { type BgpSessionCount, BgpSessionIndex } from './bgp-session-index.ts'
+import { type ServiceStatusCount, ServiceStatusIndex, type StatusGroup } from './service-status-index.ts'
+
+export type AnnouncementHooks = Readonly<{
+  /** Called when the Service (`namespace/name`) gains its first announcing speaker or loses its last one. */
+  onChange(service: string): void
+  /** Called when the BGP session counts may have changed. */
+  onSessionsChanged(): void
+}>
+
+/** The configured BGP sessions that are not established, and their effect on one Service. */
+export type DownBgpSessions = Readonly<{
+  all: readonly DownBgpSession[]
+  /** Whether the Service has speaker status objects and all of them are inactive. */
+  hasOnlyInactiveStatuses: boolean
+}>
+
+/** A running watch on the speaker status objects. It ends when `stop` is called. */
+export type AnnouncementWatch = Pick<
+  AnnouncementIndex,
+  'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'all' | 'setLostNodes'
+> &
+  Readonly<{
+    /** Resolves when the initial list of status objects has been read. */
+    ready: Promise<unknown>
+    stop(): void
+  }>
+
+export type AnnouncementWatchOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
+
+/** Starts watching the ServiceL2Status, ServiceBGPStatus and BGPSessionState objects of all speakers. */
+export function watchAnnouncements(
+  { api, namespace, clock, log }: AnnouncementWatchOptions,
+  hooks: AnnouncementHooks,
+): AnnouncementWatch {
+  const index = new AnnouncementIndex(hooks)
+  const slicer = new TimeSlicer()
+  const resources = [
+    // MetalLB's CRDs do not include this kind.
+    { known: index.sessions, resource: BGP_SESSION_STATES, optional: true },
+    { known: index.createStatusStore('layer2'), resource: SERVICE_L2_STATUSES },
+    { known: index.createStatusStore('bgp'), resource: SERVICE_BGP_STATUSES },
+  ]
+  const reflectors = resources.map(
+    ({ known, ...wanted }) =>
+      new Reflector({
+        api,
+        watched: { ...wanted, namespace },
+        store: known,
+        slicer,
+        batcher: new EventBatcher(clock),
+        isKnown: () => false,
+        log,
+        clock,
+        random: Math.random,
+        initialDelivery: Promise.resolve(),
+        onEvents: () => {},
+        onUp: () => {},
+        onDown: () => {},
+      }),
+  )
+  for (const reflector of reflectors) runInBackground('following what speakers say', reflector.run())
+  return Object.assign(index, {
+    ready: Promise.all(reflectors.map(({ ready }) => ready)),
+    stop() {
+      for (const reflector of reflectors) reflector.stop()
+    },
+  })
+}
+
+/** Tracks which Services are announced, based on the status objects and BGP session states that speakers write. */
+export class AnnouncementIndex {
+  /** The reflector store for BGPSessionState objects. */
+  readonly sessions: ObjectStore
+  readonly #hooks: AnnouncementHooks
+  readonly #tallies = new Map<string, ServiceStatusCount>()
+  readonly #statuses: ServiceStatusIndex[] = []
+  readonly #sessions: BgpSessionIndex
+  #lostNodes: ReadonlySet<string> = new Set()
+
+  constructor(hooks: AnnouncementHooks) {
+    this.#hooks = hooks
+    this.#sessions = new BgpSessionIndex({
+      onChange: (node) => this.#recount(node),
+      onCountsChanged: () => hooks.onSessionsChanged(),
+    })
+    this.sessions = this.#sessions
+  }
+
+  /** Returns whether at least one speaker announces the Service (`namespace/name`). */
+  isAnnounced(service: string): boolean {
+    return (this.#tallies.get(service)?.active ?? 0) > 0
+  }
+
+  /** Returns the announcing nodes of each Service. The map is rebuilt on every call, so use it only for diagnostics. */
+  all(): ReadonlyMap<string, readonly ServiceAnnouncer[]> {
+    const all = new Map<string, ServiceAnnouncer[]>()
+    for (const store of this.#statuses) {
+      for (const [service, node] of store.listAnnounced()) {
+        const nodes = all.get(service)
+        if (nodes) nodes.push({ node, protocol: store.protocol })
+        else all.set(service, [{ node, protocol: store.protocol }])
+      }
+    }
+    return all
+  }
+
+  /**
+   * Returns the BGP sessions of reachable nodes that are down, and whether the Service has only inactive status
+   * objects.
+   */
+  getDownSessions(service: string): DownBgpSessions {
+    const all = [...this.#sessions.listDown()].filter(({ node }) => !this.#lostNodes.has(node))
+    return { all, hasOnlyInactiveStatuses: this.#tallies.get(service)?.active === 0 }
+  }
+
+  /** Returns the number of established and configured sessions by BGPPeer name. */
+  getSessionCounts(): ReadonlyMap<string, BgpSessionCount> {
+    return this.#sessions.countByPeer(this.#lostNodes)
+  }
+
+  /** Sets the unreachable nodes. The status objects of their speakers are inactive until they leave this set. */
+  setLostNodes(nodes: ReadonlySet<string>): void {
+    const changed = this.#lostNodes.symmetricDifference(nodes)
+    this.#lostNodes = nodes
+    for (const node of changed) this.#recount(node)
+  }
+
+  /**
+   * Creates the reflector store for the status objects of one protocol. The store updates this index and emits no
+   * events.
+   */
+  createStatusStore(protocol: 'layer2' | 'bgp'): ObjectStore {
+    const store = new ServiceStatusIndex(protocol, {
+      isActive: (node, peers) => this.#isActive(node, peers),
+      onAdded: (service, group) => this.#onStatusAdded(service, group),
+      onRemoved: (tally, group) => this.#onStatusRemoved(tally, group),
+    })
+    this.#statuses.push(store)
+    return store
+  }
+
+  #isActive(node: string, peers: readonly string[]): boolean {
+    return (
+      !this.#lostNodes.has(node) && (peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer)))
+    )
+  }
+
+  #onStatusAdded(service: string, { isActive }: StatusGroup): ServiceStatusCount {
+    const tally = this.#tallies.get(service) ?? { service, total: 0, active: 0 }
+    if (tally.total++ === 0) this.#tallies.set(service, tally)
+    if (isActive) this.#adjustCount(tally, 1)
+    return tally
+  }
+
+  #onStatusRemoved(tally: ServiceStatusCount, { isActive }: StatusGroup): void {
+    if (--tally.total === 0) this.#tallies.delete(tally.service)
+    if (isActive) this.#adjustCount(tally, -1)
+  }
+
+  /** Re-evaluates which status groups of the node are active, and updates the counts of their Services. */
+  #recount(node: string): void {
+    for (const group of this.#statuses.flatMap((store) => [...store.listGroups(node)])) {
+      const isActive = this.#isActive(node, group.peers)
+      if (isActive === group.isActive) continue
+      group.isActive = isActive
+      for (const tally of group.tallies.values()) this.#adjustCount(tally, isActive ? 1 : -1)
+    }
+  }
+
+  #adjustCount(tally: ServiceStatusCount, delta: number): void {
+    const before = tally.active
+    tally.active += delta
+    if (before === 0 || tally.active === 0) this.#hooks.onChange(tally.service)
+  }
+}

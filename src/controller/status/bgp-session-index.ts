@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Index of the BGP sessions between nodes and routers, built from the BGPSessionStates that speakers write. MetalLB's
+ * speakers write none.
+ */
+import type { ObjectStore } from '../../kube/store.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import type { DownBgpSession } from '../../plan/not-announced.ts'
+
+const NONE = Object.freeze({})
+
+/** The number of established and of configured sessions of one BGPPeer. */
+export type BgpSessionCount = Readonly<{ up: number; configured: number }>
+
+type Session = DownBgpSession & Readonly<{ isDown: boolean }>
+
+export type BgpSessionIndexHooks = Readonly<{
+  /** Called when a BGP session of the node goes down or comes up. */
+  onChange(node: string): void
+  /** Called when the session counts may have changed. */
+  onCountsChanged(): void
+}>
+
+/** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
+export class BgpSessionIndex implements ObjectStore {
+  /** All sessions, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
+  readonly #all = new Map<string, Session>()
+  /** The sessions that are not established, keyed by BGPSessionState name. */
+  readonly #down = new Map<string, DownBgpSession>()
+  readonly #hooks: BgpSessionIndexHooks
+
+  constructor(hooks: BgpSessionIndexHooks) {
+    this.#hooks = hooks
+  }
+
+  /** Returns whether the session between the node and the BGPPeer is known to be down. */
+  isDown(node: string, peer: string): boolean {
+    return this.#down.values().some((session) => session.node === node && session.peer === peer)
+  }
+
+  listDown(): Iterable<DownBgpSession> {
+    return this.#down.values()
+  }
+
+  /**
+   * Returns the session counts by BGPPeer name. Sessions of unreachable nodes are treated as down regardless of their
+   * last report.
+   */
+  countByPeer(lostNodes: ReadonlySet<string>): ReadonlyMap<string, BgpSessionCount> {
+    const counts = new Map<string, BgpSessionCount>()
+    for (const { node, peer, isDown } of this.#all.values()) {
+      const { up, configured } = counts.get(peer) ?? { up: 0, configured: 0 }
+      counts.set(peer, { up: up + Number(!isDown && !lostNodes.has(node)), configured: configured + 1 })
+    }
+    return counts
+  }
+
+  /**
+   * Reduces a BGPSessionState to its name and the fields `node`, `peer`, `why` and `isDown`. Returns null if it has no
+   * name.
+   */
+  trim(object: unknown): KubeObject | null {
+    const name = getNestedString(object, 'metadata', 'name')
+    if (name === '') return null
+    const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
+    const status = getNestedField(object, 'status')
+    const [node, peer] = [getNestedString(status, 'node'), getNestedString(status, 'bgpPeer')]
+    const isDown = getNestedString(status, 'bgpStatus') !== 'Established'
+    return { apiVersion: '', kind: '', metadata, node, peer, why: getNestedString(status, 'message'), isDown }
+  }
+
+  *replace(objects: readonly KubeObject[]): Generator<null> {
+    const removed = new Set(this.#all.keys()).difference(new Set(objects.map(({ metadata }) => metadata.name)))
+    for (const name of removed) yield this.#set(name, null)
+    for (const object of objects) yield this.apply(object)
+  }
+
+  apply(object: KubeObject): null {
+    const [node, peer] = [getNestedString(object, 'node'), getNestedString(object, 'peer')]
+    const session = { node, peer, reason: getNestedString(object, 'why'), isDown: object['isDown'] === true }
+    // A newly created object has no status yet.
+    return this.#set(object.metadata.name, node !== '' && peer !== '' ? session : null)
+  }
+
+  delete(object: KubeObject): null {
+    return this.#set(object.metadata.name, null)
+  }
+
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
+  resetVersions(): void {}
+
+  #set(name: string, session: Session | null): null {
+    const before = this.#down.get(name)
+    const after = session?.isDown ? session : undefined
+    if (session) this.#all.set(name, session)
+    else this.#all.delete(name)
+    if (after) this.#down.set(name, after)
+    else this.#down.delete(name)
+    for (const node of new Set([before?.node, after?.node])) if (node !== undefined) this.#hooks.onChange(node)
+    this.#hooks.onCountsChanged()
+    return null
+  }
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
+import { formatErrorSummary } from '../../daemon/problem-logger.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { RateLimitedStatusWriterOptions } from './rate-limited-writer.ts'
+
+/**
+ * Writes the complete list of configuration problems to the status of the ConfigurationState `controller`
+ * (metallb-crds: ConfigurationState). Skips the write if the status is unchanged.
+ */
+export function writeConfigurationState(
+  problems: readonly Problem[],
+  { statuses, writer, clock, namespace }: Omit<RateLimitedStatusWriterOptions, 'listDesired'>,
+): void {
+  const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
+  const current = statuses.get(object.kind, object.name) ?? null
+  const summary = formatErrorSummary(problems)
+  const status = buildConfigurationStateStatus({
+    type: 'poolReconcilerValid',
+    summary,
+    currentStatus: current,
+    wallMs: clock.wallMs(),
+  })
+  if (!status) return
+  statuses.set(object.kind, object.name, status)
+  writer.enqueueStatus({ object, status, annotations: {} })
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Collects the node networks that speakers report in their ConfigurationStates, and derives the addresses that are
+ * excluded from allocation.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { buildExcludedAddresses, type ConfiguredHosts, type ExcludedAddresses } from '../../ipam/excluded-addresses.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { ObjectEvent } from '../../lib/kube-object.ts'
+import {
+  type InterfaceAddress,
+  type NodeNetworkInfo,
+  parseExternalHosts,
+  parseInterfaceAddresses,
+  parseProbeProgress,
+  parseReportedNetworks,
+  type ReportedNetwork,
+} from '../../model/node-network.ts'
+
+/**
+ * Time for which a network is remembered after its last report. No speaker reports it during a handover or a Pod
+ * replacement, but its gateway still exists.
+ */
+export const NETWORK_RETENTION_MS = 120_000
+/**
+ * Maximum number of speakers whose network reports are cached; one speaker reports each network. Further reports are
+ * ignored, because a compromised speaker can create objects with arbitrary names.
+ */
+export const MAX_NETWORK_REPORTERS = 256
+/**
+ * Maximum number of interface addresses cached for all nodes together. Every speaker reports its interfaces, so
+ * MAX_NETWORK_REPORTERS does not apply.
+ */
+export const MAX_TOTAL_INTERFACE_ADDRESSES = 20_000
+const SPEAKER_PREFIX = 'speaker-'
+
+/** The report of the speaker that is elected to report a network. */
+type NetworkReport = Omit<NodeNetworkInfo, 'interfaceAddresses'>
+
+/** The networks in which the speaker of `node` probes new pools, and the pools that it has probed. */
+export type ProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> & Readonly<{ node: string }>
+
+type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
+
+const EMPTY_REPORT: NetworkReport = { networks: [], strangers: [], probedNetworks: [], probedPools: [] }
+
+/** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
+export class NodeNetworkIndex {
+  readonly #options: Options
+  /** Non-empty network reports, keyed by ConfigurationState name. */
+  readonly #reports = new Map<string, NetworkReport>()
+  /** Networks that a speaker has recently stopped reporting, keyed by ConfigurationState name. */
+  readonly #retained = new Map<string, Readonly<{ networks: readonly ReportedNetwork[]; timer: Timer }>>()
+  /** Interface addresses by node name, for the nodes that report any. */
+  readonly #interfaces = new Map<string, readonly InterfaceAddress[]>()
+  #interfaceAddressCount = 0
+  #cached: Readonly<{ model: ConfiguredHosts | null; excluded: ExcludedAddresses }> | null = null
+
+  /** Creates an empty index. `onChange` is called when the excluded addresses change without a watch event. */
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  /** Handles a watch event. Ignores all objects except ConfigurationStates. */
+  onEvent({ type, object: { kind, metadata, status } }: ObjectEvent): void {
+    const { name, namespace } = metadata
+    if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
+    if (name.startsWith(SPEAKER_PREFIX))
+      this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), type === 'applied' ? parseInterfaceAddresses(status) : [])
+    const isKnown = this.#reports.has(name) || this.#retained.has(name)
+    if (!isKnown && this.#reports.size + this.#retained.size >= MAX_NETWORK_REPORTERS) return
+    const before = this.#reports.get(name) ?? EMPTY_REPORT
+    const current =
+      type === 'applied'
+        ? {
+            networks: parseReportedNetworks(status),
+            strangers: parseExternalHosts(status),
+            ...parseProbeProgress(status),
+          }
+        : EMPTY_REPORT
+    if (isDeepStrictEqual(before, current)) return
+    if (isDeepStrictEqual(current, EMPTY_REPORT)) this.#reports.delete(name)
+    else this.#reports.set(name, current)
+    const removed = before.networks.filter(({ prefix }) => !current.networks.some((one) => one.prefix === prefix))
+    if (removed.length > 0) this.#retain(name, removed)
+    this.#cached = null
+  }
+
+  /**
+   * Returns the addresses excluded from allocation, including those of the Nodes and BGPPeers in `model`. Returns the
+   * same map instance until something changes.
+   */
+  getExcludedAddresses(model: ConfiguredHosts | null): ExcludedAddresses {
+    if (this.#cached && this.#cached.model === model) return this.#cached.excluded
+    const reports = [...this.#reports.values()]
+    const networks = [...reports, ...this.#retained.values()].flatMap((one) => one.networks)
+    const answers = reports.flatMap((one) => one.strangers)
+    const interfaces = this.#interfaces.entries().filter(([node]) => model?.nodes.has(node))
+    this.#cached = { model, excluded: buildExcludedAddresses(model, networks, { replies: answers, interfaces }) }
+    return this.#cached.excluded
+  }
+
+  /** Returns the probe progress of each speaker that probes new pools. */
+  listProbeProgress(): readonly ProbeProgress[] {
+    return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) =>
+      probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },
+    )
+  }
+
+  close(): void {
+    for (const { timer } of this.#retained.values()) timer.cancel()
+  }
+
+  #setInterfaces(node: string, addresses: readonly InterfaceAddress[]): void {
+    const before = this.#interfaces.get(node) ?? []
+    const count = this.#interfaceAddressCount - before.length + addresses.length
+    if (count > MAX_TOTAL_INTERFACE_ADDRESSES || isDeepStrictEqual(before, addresses)) return
+    this.#interfaceAddressCount = count
+    if (addresses.length === 0) this.#interfaces.delete(node)
+    else this.#interfaces.set(node, addresses)
+    this.#cached = null
+  }
+
+  #retain(name: string, networks: readonly ReportedNetwork[]): void {
+    this.#retained.get(name)?.timer.cancel()
+    const timer = this.#options.clock.after(NETWORK_RETENTION_MS, () => {
+      this.#retained.delete(name)
+      this.#cached = null
+      this.#options.onChange()
+    })
+    this.#retained.set(name, { networks, timer })
+  }
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Determines why no node announces a Service, from the speakers' reports or from causes that no speaker can report. A
+ * missing report is never treated as a reason.
+ */
+
+import type { ConfigStore } from '../../daemon/config-store.ts'
+import { formatBlockingError } from '../../daemon/stale-config-messages.ts'
+import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, ENDPOINT_SLICES } from '../../kube/resource.ts'
+import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
+import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
+import { needsPermit } from '../../model/fleet-annotations.ts'
+import type { Service } from '../../model/service.ts'
+import type { ClusterState } from '../../plan/cluster-state.ts'
+import {
+  buildNoSpeakerStatus,
+  checkAdvertised,
+  checkSessionsEstablished,
+  type NotAnnouncedStatus,
+} from '../../plan/not-announced.ts'
+import type { DownBgpSessions } from './announcement-index.ts'
+import type { PodSecurityCheck } from './pod-security-check.ts'
+import type { RunningSpeakers, SpeakerInventory } from './speaker-inventory.ts'
+
+const SERVICE_LABEL = 'kubernetes.io/service-name'
+/**
+ * Maximum age of the cached speaker Pod list when a speaker has reported a reason. A Service may lack Pods for months,
+ * and must not cause frequent lists.
+ */
+const MAX_SPEAKER_LIST_AGE_MS = 300_000
+
+/**
+ * What the speakers report about a Service. `getReportedReason` returns the reason given by a speaker whose node
+ * satisfies `isRunning`.
+ */
+export type SpeakerReports = Readonly<{
+  getReportedReason(isRunning: (node: string) => boolean): NotAnnouncedStatus | null
+  sessions: DownBgpSessions
+}>
+
+type DiagnosisDeps = SpeakerReports &
+  Readonly<{
+    api: Pick<KubeApi, 'request'>
+    speakers: Pick<SpeakerInventory, 'listRunning'>
+    podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
+    /** Planner input in which every reachable node is assumed to run a speaker. */
+    clusterState: ClusterState
+  }>
+
+/**
+ * Returns the reason why no node announces the Service, or null if none is known, because a status object may still be
+ * in flight. Throws KubeError.
+ */
+export async function findNotAnnouncedReason(
+  service: Service,
+  deps: DiagnosisDeps,
+): Promise<NotAnnouncedStatus | null> {
+  const { speakers, podSecurityCheck, sessions, clusterState } = deps
+  // Ignore reports from speakers that no longer run and so cannot retract them. With no speaker Pods at all, speakers
+  // may run outside Kubernetes.
+  const findReported = (running: RunningSpeakers) =>
+    deps.getReportedReason((node) => running.size === 0 || running.has(node))
+  const reported =
+    findReported(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findReported(await speakers.listRunning())
+  const unadvertised = checkAdvertised(service, clusterState)
+  // A single-active Service on standby can only take over with a BGP session, so check the sessions first.
+  const isWaiting =
+    needsPermit(service) && (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'speakerSilent')
+  if (reported && !unadvertised && !(isWaiting && sessions.all.length > 0)) return reported
+  const creationFailure = await podSecurityCheck.getCreationFailure()
+  if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }
+  if (unadvertised) return appendRemediation(unadvertised)
+  const speakerNodes = new Set([...(await speakers.listRunning()).keys(), ...sessions.all.map(({ node }) => node)])
+  // If all nodes appear unreachable, the problem is in the control plane.
+  const live = {
+    ...clusterState,
+    speakers: clusterState.speakers.size === 0 ? speakerNodes : clusterState.speakers.intersection(speakerNodes),
+  }
+  if (live.speakers.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
+  const noSession = await checkBgpSessions(service, { ...deps, clusterState: live })
+  return noSession ? appendRemediation(noSession) : reported
+}
+
+/**
+ * Returns a reason if the Service is not announced because BGP sessions are down, or null. Fetches endpoints only when
+ * they matter, because the API server scans all EndpointSlices to find those of one Service.
+ */
+async function checkBgpSessions(
+  service: Service,
+  { api, sessions, clusterState }: DiagnosisDeps,
+): Promise<NotAnnouncedStatus | null> {
+  if (sessions.all.length === 0) return null
+  const down = { ...clusterState, sessionsDown: sessions.all }
+  const everywhere = [...clusterState.speakers].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+  const regardlessOfEndpoints = checkSessionsEstablished(service, everywhere, down)
+  const isLocal =
+    service.externalTrafficPolicy === 'Local' && (sessions.hasOnlyInactiveStatuses || needsPermit(service))
+  return (
+    regardlessOfEndpoints ??
+    (isLocal ? checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), down) : null)
+  )
+}
+
+/**
+ * Replaces the message of a "no advertisement" or "no BGPPeer" reason with the configuration error, if an error may be
+ * keeping the missing object from taking effect. That error is what the user needs to fix.
+ */
+export function attributeToConfigError(
+  diagnosis: NotAnnouncedStatus | null,
+  { key }: Pick<Service, 'key'>,
+  { staleParts, problems }: Pick<ConfigStore, 'staleParts' | 'problems'>,
+): NotAnnouncedStatus | null {
+  const found = staleParts.find(({ part }) => part !== 'pools')
+  if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
+  const error = formatBlockingError(found.part, problems)
+  const message = `no advertisement or BGPPeer in use is for ${key}, and an error holds back changes of them: ${error}`
+  return { ...diagnosis, message }
+}
+
+/** Fetches the endpoints of a Service by listing its EndpointSlices. Throws KubeError. */
+export async function fetchServiceEndpoints(
+  api: Pick<KubeApi, 'request'>,
+  service: Pick<Service, 'namespace' | 'name'>,
+): Promise<readonly Endpoint[]> {
+  const path = buildResourcePath(ENDPOINT_SLICES, { namespace: service.namespace })
+  const query = { labelSelector: `${SERVICE_LABEL}=${service.name}` }
+  const response = await api.request({ method: 'GET', path, query })
+  return getNestedList(response, 'items').flatMap((slice) => parseSliceEndpoints(slice, service))
+}
+
+/**
+ * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the request already selected it by label.
+ */
+function parseSliceEndpoints(
+  slice: unknown,
+  { name, namespace }: Pick<Service, 'namespace' | 'name'>,
+): readonly Endpoint[] {
+  const metadata = { name: '', namespace, labels: { [SERVICE_LABEL]: name }, annotations: {} }
+  const endpoints = getNestedField(slice, 'endpoints')
+  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints }
+  return parseEndpointSlice(object)?.endpoints ?? []
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { systemClock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { createLog } from '../../lib/log.ts'
+import { findSpeakerCreationFailure, PodSecurityCheck } from './pod-security-check.ts'
+
+const buildEvent = (name: string, message: string) => ({ involvedObject: { name, uid: 'u' }, message })
+const SECURITY =
+  'Error creating: pods "speaker-x" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)'
+const QUOTA = 'Error creating: pods "speaker-x" is forbidden: exceeded quota: small'
+
+const CASES: readonly (readonly [name: string, events: readonly unknown[], message: RegExp | null])[] = [
+  ['nothing', [], null],
+  ['ignores an event of another DaemonSet', [buildEvent('metallb-frr-k8s', SECURITY)], null],
+  [
+    'suggests the namespace label for a Pod Security violation',
+    [buildEvent('speaker', SECURITY)],
+    /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged$/,
+  ],
+  [
+    'recognizes the DaemonSet name of the Helm chart',
+    [buildEvent('metallb-speaker', SECURITY)],
+    /^Pod Security forbids the speakers/,
+  ],
+  ['quotes the Kubernetes message for any other failure', [buildEvent('speaker', QUOTA)], /exceeded quota: small$/],
+  ['uses the latest event', [buildEvent('speaker', QUOTA), buildEvent('speaker', SECURITY)], /^Pod Security/],
+  ['nonsense', [null, 7, { involvedObject: 'speaker' }], null],
+]
+for (const [name, events, message] of CASES) {
+  test(`findSpeakerCreationFailure: ${name}`, () => {
+    const found = findSpeakerCreationFailure(events, 'here')
+    if (message === null) assert.equal(found, null)
+    else assert.match(found?.message ?? '', message)
+  })
+}
+
+test('PodSecurityCheck does not cache a failed request', async () => {
+  const responses = [
+    () => Promise.reject(new OperationalError({ code: 'timeout' }, 'late')),
+    () => Promise.resolve({ items: [{}] }),
+  ]
+  const api = { request: () => responses.shift()?.() ?? Promise.resolve({ items: [] }) }
+  const check = new PodSecurityCheck({ api, namespace: 'metallb-system', clock: systemClock, log: createLog('none') })
+  await assert.rejects(check.getCreationFailure(), /late/)
+  assert.equal(await check.getCreationFailure(), null)
+})

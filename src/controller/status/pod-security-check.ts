@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects that the speaker DaemonSet cannot create its Pods. On Talos and in hardened clusters, Pod Security admission
+ * rejects them unless the namespace is labelled. Kubernetes reports this only in an event on the DaemonSet, which is
+ * easy to miss.
+ */
+
+import { SPEAKER_SELECTORS } from '../../daemon/speaker-pods.ts'
+import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, EVENTS, PODS } from '../../kube/resource.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
+
+/** Time for which the result is cached, because thousands of Services can become unannounced at once. */
+const CACHE_TTL_MS = 10_000
+/** Interval between checks while no speaker Pod exists. A replica without the Lease sends no requests. */
+const POLL_INTERVAL_MS = 30_000
+const FOLLOWER_POLL_INTERVAL_MS = 1000
+
+export type PodSecurityCheckOptions = Readonly<{
+  api: Pick<KubeApi, 'request'>
+  namespace: string
+  clock: Clock
+  log: Log
+}>
+
+type PodCreationFailure = NotAnnouncedStatus & Readonly<{ remedy?: Remediation; daemonSet: string; uid: string }>
+
+type EventReporter = Readonly<{ mayWrite(): boolean; writeEvent(event: EventWrite): Promise<void> }>
+
+/** Detects and reports that speaker Pods cannot be created, typically because Pod Security admission rejects them. */
+export class PodSecurityCheck {
+  readonly #options: PodSecurityCheckOptions
+  #cached: Readonly<{ failure: Promise<PodCreationFailure | null>; untilMs: number }> | null = null
+
+  constructor(options: PodSecurityCheckOptions) {
+    this.#options = options
+  }
+
+  /** Returns why speaker Pods cannot be created, or null if one exists or no creation has failed. Throws KubeError. */
+  getCreationFailure(): Promise<PodCreationFailure | null> {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (!this.#cached || nowMs >= this.#cached.untilMs) {
+      const cached = { failure: this.#find(), untilMs: nowMs + CACHE_TTL_MS }
+      this.#cached = cached
+      cached.failure.catch(() => (cached.untilMs = 0)) // Do not cache a failed request.
+    }
+    return this.#cached.failure
+  }
+
+  /**
+   * Logs the Pod creation failure and records an event on the DaemonSet while this replica is the leader. Resolves when
+   * a speaker Pod exists or `signal` aborts.
+   */
+  async report({ mayWrite, writeEvent }: EventReporter, signal: AbortSignal): Promise<void> {
+    const { namespace, clock, log } = this.#options
+    let [logged, recorded] = ['', '']
+    for (; !signal.aborted; await sleep(clock, mayWrite() ? POLL_INTERVAL_MS : FOLLOWER_POLL_INTERVAL_MS, signal)) {
+      if (!mayWrite()) continue
+      try {
+        const failure = await this.getCreationFailure()
+        if (!failure && (await this.#hasSpeaker())) return
+        if (!failure || failure.message === recorded) continue
+        const { daemonSet: name, uid, message } = failure
+        if (message !== logged)
+          log.error(message, { event: 'speakersForbidden', object: `DaemonSet/${namespace}/${name}` })
+        logged = message
+        const event = { type: 'Warning', reason: 'speakersForbidden', message } as const
+        await writeEvent({ object: { kind: 'DaemonSet', namespace, name }, uid, ...event })
+        recorded = message
+      } catch (error) {
+        if (!(error instanceof OperationalError)) throw error
+        log.debug?.('whether speakers may run is not known', { error: error.message })
+      }
+    }
+  }
+
+  async #find(): Promise<PodCreationFailure | null> {
+    if (await this.#hasSpeaker()) return null
+    const query = { fieldSelector: 'reason=FailedCreate,involvedObject.kind=DaemonSet' }
+    const events = getNestedList(await this.#list(EVENTS, query), 'items')
+    return findSpeakerCreationFailure(events, this.#options.namespace)
+  }
+
+  async #hasSpeaker(): Promise<boolean> {
+    for (const labelSelector of SPEAKER_SELECTORS) {
+      if (getNestedList(await this.#list(PODS, { labelSelector, limit: '1' }), 'items').length > 0) return true
+    }
+    return false
+  }
+
+  #list(resource: typeof PODS, query: Readonly<Record<string, string>>): Promise<unknown> {
+    const { api, namespace } = this.#options
+    return api.request({ method: 'GET', path: buildResourcePath(resource, { namespace }), query })
+  }
+}
+
+/**
+ * Returns the latest failure to create a speaker Pod from the `FailedCreate` events of the DaemonSets in `namespace`,
+ * or null if no event concerns a speaker.
+ */
+export function findSpeakerCreationFailure(events: readonly unknown[], namespace: string): PodCreationFailure | null {
+  const event = events.findLast((one) => getNestedString(one, 'involvedObject', 'name').endsWith('speaker'))
+  if (event === undefined) return null
+  const [eventMessage, daemonSet] = [
+    getNestedString(event, 'message'),
+    getNestedString(event, 'involvedObject', 'name'),
+  ]
+  const isPodSecurity = eventMessage.includes('PodSecurity')
+  const remediation = {
+    message: 'Pod Security forbids the speakers, so nobody announces anything',
+    fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged`,
+  }
+  const message = isPodSecurity
+    ? formatRemediation(remediation)
+    : `no speaker can be created, so nobody announces anything: ${eventMessage}`
+  return {
+    reason: 'speakersForbidden',
+    message,
+    ...(isPodSecurity && { remedy: remediation }),
+    daemonSet,
+    uid: getNestedString(event, 'involvedObject', 'uid'),
+  }
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 of them for 2,000
+ * Services on 100 nodes, so only the name and Service of each are stored, grouped by node and BGPPeers.
+ */
+import type { ObjectStore } from '../../kube/store.ts'
+import { StringInterner } from '../../kube/string-interner.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+/**
+ * The number of speaker status objects that report one Service as announced: in total, and those that are currently
+ * active.
+ */
+export type ServiceStatusCount = {
+  readonly service: string
+  total: number
+  active: number
+}
+
+/** The status objects of one node that list the same BGPPeers. They become active or inactive together. */
+export type StatusGroup = {
+  /** Names of the BGPPeers; empty for Layer 2. */
+  readonly peers: readonly string[]
+  isActive: boolean
+  /** The counter of the announced Service, keyed by status object name. */
+  readonly tallies: Map<string, ServiceStatusCount>
+}
+
+type StatusIndexHooks = Readonly<{
+  /** Returns whether a new group with this node and these BGPPeers is active. */
+  isActive(node: string, peers: StatusGroup['peers']): boolean
+  onAdded(service: string, group: StatusGroup): ServiceStatusCount
+  onRemoved(tally: ServiceStatusCount, group: StatusGroup): void
+}>
+
+const NONE = Object.freeze({})
+/** Separator for joined BGPPeer names, which cannot contain a comma. */
+const PEER_SEPARATOR = ','
+
+/**
+ * Reflector store for the ServiceL2Status or ServiceBGPStatus objects of all speakers, grouped by node and BGPPeers.
+ */
+export class ServiceStatusIndex implements ObjectStore {
+  readonly protocol: 'layer2' | 'bgp'
+  readonly #hooks: StatusIndexHooks
+  readonly #strings = new StringInterner()
+  /** Status groups keyed by node, then by the joined BGPPeer names. */
+  #groups = new Map<string, Map<string, StatusGroup>>()
+  /** The groups from before a relist that is in progress. Their objects stay counted until they are removed. */
+  #previousGroups = new Map<string, Map<string, StatusGroup>>()
+
+  constructor(protocol: 'layer2' | 'bgp', hooks: StatusIndexHooks) {
+    this.protocol = protocol
+    this.#hooks = hooks
+  }
+
+  /** Yields the status groups of one node. */
+  *listGroups(node: string): Generator<StatusGroup> {
+    for (const groups of [this.#groups, this.#previousGroups]) yield* groups.get(node)?.values() ?? []
+  }
+
+  /** Yields a pair of Service and node for each active status object. */
+  *listAnnounced(): Generator<readonly [service: string, node: string]> {
+    for (const [node, groups] of this.#groups) {
+      for (const { isActive, tallies } of groups.values()) {
+        if (isActive) for (const { service } of tallies.values()) yield [service, node]
+      }
+    }
+  }
+
+  /**
+   * Reduces a status object to its name and the fields `node`, `peers` and `service`. `service` is '' if the object
+   * announces nothing.
+   */
+  trim(object: unknown): KubeObject | null {
+    const name = getNestedString(object, 'metadata', 'name')
+    if (name === '') return null
+    const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
+    const node = this.#strings.intern(getNestedString(object, 'metadata', 'labels', 'metallb.io/node'))
+    const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
+    const isEmpty = this.protocol === 'bgp' && peers === ''
+    return {
+      apiVersion: '',
+      kind: '',
+      metadata,
+      node,
+      peers,
+      service: isEmpty ? '' : this.#strings.intern(parseServiceKey(object)),
+    }
+  }
+
+  *replace(objects: readonly KubeObject[]): Generator<null> {
+    this.#previousGroups = this.#groups
+    this.#groups = new Map()
+    for (const object of objects) yield this.apply(object)
+    for (const groups of this.#previousGroups.values()) {
+      for (const group of groups.values()) {
+        for (const [name, tally] of group.tallies) {
+          group.tallies.delete(name)
+          this.#hooks.onRemoved(tally, group)
+          yield null
+        }
+      }
+    }
+  }
+
+  apply(object: KubeObject): null {
+    return this.#set(object, getNestedString(object, 'service'))
+  }
+
+  /** Removes a status object. All nodes are searched if its labels were removed before the deletion. */
+  delete(object: KubeObject): null {
+    const { name } = object.metadata
+    const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
+    const labelled = getNestedString(object, 'node')
+    const node = isOnNode(labelled) ? labelled : (this.#groups.keys().find(isOnNode) ?? labelled)
+    return this.#set({ ...object, node }, '')
+  }
+
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
+  resetVersions(): void {}
+
+  #set(object: KubeObject, service: string): null {
+    const { name } = object.metadata
+    const [node, peers] = [getNestedString(object, 'node'), getNestedString(object, 'peers')]
+    const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusGroup>()
+    const before = findGroup(name, nodeGroups)
+    const tally = before?.tallies.get(name)
+    if (service === '' && !tally) return null
+    if (tally?.service === service && before === nodeGroups.get(peers)) return null
+    before?.tallies.delete(name)
+    if (service !== '') {
+      const group = nodeGroups.get(peers) ?? this.#createGroup(node, peers)
+      nodeGroups.set(peers, group)
+      group.tallies.set(name, this.#hooks.onAdded(service, group))
+    }
+    for (const [key, { tallies }] of nodeGroups) if (tallies.size === 0) nodeGroups.delete(key)
+    if (nodeGroups.size === 0) this.#groups.delete(node)
+    else this.#groups.set(node, nodeGroups)
+    if (tally && before) this.#hooks.onRemoved(tally, before)
+    return null
+  }
+
+  #createGroup(node: string, names: string): StatusGroup {
+    const peers = names === '' ? [] : names.split(PEER_SEPARATOR)
+    return { peers, isActive: this.#hooks.isActive(node, peers), tallies: new Map() }
+  }
+}
+
+/**
+ * Returns the group that contains the named status object. A linear search suffices, because a node has only one group
+ * per distinct list of BGPPeers.
+ */
+function findGroup(name: string, groups: ReadonlyMap<string, StatusGroup> | undefined): StatusGroup | undefined {
+  return groups?.values().find(({ tallies }) => tallies.has(name))
+}
+
+/** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */
+function parsePeerNames(object: unknown): string {
+  return getNestedList(object, 'status', 'peers')
+    .filter((peer) => typeof peer === 'string')
+    .join(PEER_SEPARATOR)
+}
+
+function parseServiceKey(object: unknown): string {
+  const labels = getNestedField(object, 'metadata', 'labels')
+  const [name, namespace] = [
+    getNestedString(labels, 'metallb.io/service-name'),
+    getNestedString(labels, 'metallb.io/service-namespace'),
+  ]
+  return name === '' || namespace === '' ? '' : `${namespace}/${name}`
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
+
+import { isSpeakerPod, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
+import {
+  CONDITION_TYPE_PREFIX,
+  GOSSIP_BLOCKED_CODES,
+  type SpeakerFindingCode,
+} from '../../diagnostics/speaker-finding-codes.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../../kube/resource.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+/** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
+const CACHE_TTL_MS = 10_000
+const SPEAKER = 'speaker'
+const RUNNING = 'Running'
+const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
+const DRAIN_ON_CORDON = '--drain-on-cordon'
+
+export type SpeakerInventoryOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
+
+/**
+ * Codes of the problems that only a speaker can observe: those that lower its rank in the Layer 2 election, and blocked
+ * paths to other speakers.
+ */
+const LINK_CODES = [
+  'noCarrier',
+  'interfaceMissing',
+  'poolOutsideNetworks',
+  ...GOSSIP_BLOCKED_CODES,
+] as const satisfies readonly SpeakerFindingCode[]
+const MAX_FINDING_CHARS = 500
+
+/** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
+export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
+
+/**
+ * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
+ * controller does not have. `failbackFlag`: the flag that lets a node other than the hash winner announce. `links`: the
+ * interface problems that it reports, if any. `treatsTerminatingAsReady`: it is MetalLB's speaker or runs with
+ * --prefer-ready-endpoints=false.
+ */
+export type RunningSpeakers = ReadonlyMap<
+  string,
+  Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true; links?: LinkFindings }>
+>
+
+type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string> }>
+
+/** Lists the speaker Pods and their ConfigurationStates on demand, and caches the result briefly. */
+export class SpeakerInventory {
+  readonly #options: SpeakerInventoryOptions
+  readonly #slicer = new TimeSlicer()
+  #cached: Promise<Inventory> | null = null
+  #fetchedAtMs = 0
+  #hasResult = false
+
+  constructor(options: SpeakerInventoryOptions) {
+    this.#options = options
+  }
+
+  /** Returns the nodes with a running speaker, from a list that is at most `maxAgeMs` old. Throws KubeError. */
+  async listRunning(maxAgeMs = CACHE_TTL_MS): Promise<RunningSpeakers> {
+    return (await this.#get(this.#hasResult ? maxAgeMs : CACHE_TTL_MS)).running
+  }
+
+  /**
+   * Returns the Pod state, such as CrashLoopBackOff, for each node whose speaker Pod is not running. Throws KubeError.
+   */
+  async listNotRunning(): Promise<ReadonlyMap<string, string>> {
+    return (await this.#get(CACHE_TTL_MS)).notRunning
+  }
+
+  #get(maxAgeMs: number): Promise<Inventory> {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (!this.#cached || nowMs - this.#fetchedAtMs >= maxAgeMs) {
+      this.#hasResult = false
+      this.#fetchedAtMs = nowMs
+      this.#cached = this.#fetch()
+    }
+    return this.#cached
+  }
+
+  async #fetch(): Promise<Inventory> {
+    const notRunning = new Map<string, string>()
+    const [pods, states] = await Promise.all([
+      this.#collect(PODS, (pod) => {
+        const [node, state] = [isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : '', getPodState(pod)]
+        if (state !== RUNNING) notRunning.set(node, state)
+        return [state === RUNNING ? node : '', parseSpeakerFlags(pod)]
+      }),
+      this.#collect(CONFIGURATION_STATES, (state) => [
+        getNestedString(state, 'metadata', 'name'),
+        parseLinkFindings(state),
+      ]),
+    ])
+    const running: RunningSpeakers = new Map(
+      [...pods].map(([node, pod]) => {
+        const links = states.get(`${SPEAKER}-${node}`)
+        return [node, links ? { ...pod, links } : pod]
+      }),
+    )
+    for (const node of ['', ...running.keys()]) notRunning.delete(node)
+    this.#hasResult = true
+    return { running, notRunning }
+  }
+
+  /**
+   * Lists a resource in MetalLB's namespace and returns the key-value pairs that `read` extracts, without retaining the
+   * objects.
+   */
+  async #collect<T>(
+    resource: ApiResource,
+    read: (object: unknown) => readonly [name: string, found: T],
+  ): Promise<ReadonlyMap<string, T>> {
+    const { api, namespace } = this.#options
+    const found = new Map<string, T>()
+    await listAllObjects({
+      api,
+      slicer: this.#slicer,
+      signal: new AbortController().signal, // Closing the API client aborts the request.
+      path: buildResourcePath(resource, { namespace }),
+      query: {},
+      transform(object) {
+        found.set(...read(object))
+        return null
+      },
+    })
+    found.delete('')
+    return found
+  }
+}
+
+function parseLinkFindings(state: unknown): LinkFindings | null {
+  const conditions = getNestedList(state, 'status', 'conditions')
+  const found = LINK_CODES.flatMap((code) => {
+    const condition = conditions.find((one) => getNestedString(one, 'type') === `${CONDITION_TYPE_PREFIX}${code}`)
+    return condition ? [[code, getNestedString(condition, 'message').slice(0, MAX_FINDING_CHARS)] as const] : []
+  })
+  return found.length === 0 ? null : Object.fromEntries(found)
+}
+
+/**
+ * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
+ * node can write any text there.
+ */
+function getPodState(pod: unknown): string {
+  const container = getNestedList(pod, 'status', 'containerStatuses').find(
+    (one) => getNestedString(one, 'name') === SPEAKER,
+  )
+  const isDown = container !== undefined && getNestedField(container, 'state', 'running') === undefined
+  const phase = getNestedString(pod, 'status', 'phase')
+  if (!isDown && phase === RUNNING) return RUNNING
+  const candidates = [
+    getNestedString(container, 'state', 'waiting', 'reason'),
+    getNestedString(container, 'state', 'terminated', 'reason'),
+    phase,
+  ]
+  return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
+}
+
+function parseSpeakerFlags(
+  pod: unknown,
+): Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true }> {
+  const speaker = getNestedList(pod, 'spec', 'containers').find((one) => getNestedString(one, 'name') === SPEAKER)
+  const args = getNestedList(speaker, 'args').map(String)
+  const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
+  const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
+  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || listUpstreamSpeakerNodes([pod]).length > 0
+  return {
+    drainsOnCordon: isOn(DRAIN_ON_CORDON),
+    ...(delaysFailback && { failbackFlag: '--l2-failback' }),
+    ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
+  }
+}

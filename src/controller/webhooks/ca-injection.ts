@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Injects the CA bundle and a secret URL path into the objects from which the API server learns how to call the
+ * webhooks. The path authenticates the caller as an API server, because only administrators may read webhook
+ * configurations.
+ */
+import { randomBytes } from 'node:crypto'
+import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../kube/resource.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { bundleContains } from './certificate-state.ts'
+
+export const WEBHOOK_CONFIGURATIONS: ApiResource = {
+  ...defineResource(
+    'admissionregistration.k8s.io/v1',
+    'validatingwebhookconfigurations',
+    'ValidatingWebhookConfiguration',
+  ),
+  namespaced: false,
+}
+/** Names of the webhook configuration and the CRD with a conversion webhook, the same as in MetalLB. */
+export const WEBHOOK_CONFIGURATION_NAME = 'metallb-webhook-configuration'
+export const BGP_PEER_CRD_NAME = 'bgppeers.metallb.io'
+/**
+ * The webhook whose URL path is secret. It has `failurePolicy: Ignore`, because with any other policy an error message
+ * would reveal the path.
+ */
+const COMPARISON_WEBHOOK_NAME = 'comparisonwebhook.metallb.io'
+
+/**
+ * Returns the secret URL path in the webhook configuration, which only API servers and administrators know, or null if
+ * none is set.
+ */
+export function parseSecretPath(configuration: KubeObject | undefined): string | null {
+  const comparison = getNestedList(configuration, 'webhooks').find(
+    (webhook) => getNestedString(webhook, 'name') === COMPARISON_WEBHOOK_NAME,
+  )
+  const path = getNestedString(comparison, 'clientConfig', 'service', 'path')
+  return /^\/[0-9a-f]{32}$/.test(path) ? path : null
+}
+
+/** Returns whether the caBundle of every webhook in a webhook configuration or CRD contains the given CA. */
+export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
+  const bundles = listWebhooks(object).map((webhook) => getNestedString(webhook, 'clientConfig', 'caBundle'))
+  return bundles.every((caBundle) => bundleContains(Buffer.from(caBundle, 'base64').toString(), ca))
+}
+
+/**
+ * Builds a strategic merge patch that sets `bundle` wherever the caBundle differs, together with a new secret path.
+ * Returns null if nothing needs to change. Pass '' if the bundles are managed externally.
+ */
+export function buildCaInjectionPatch(object: KubeObject, bundle: string): object | null {
+  const caBundle = Buffer.from(bundle).toString('base64')
+  const changes = listWebhooks(object).flatMap((webhook) => {
+    const name = getNestedString(webhook, 'name')
+    const isNew = bundle !== '' && getNestedString(webhook, 'clientConfig', 'caBundle') !== caBundle
+    const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseSecretPath(object) === null)
+    const path = needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }
+    return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
+  })
+  if (changes.length === 0) return null
+  const { resourceVersion } = object.metadata
+  const isConversion = object.kind === CUSTOM_RESOURCE_DEFINITIONS.kind
+  const content = isConversion ? { spec: { conversion: { webhook: changes[0] } } } : { webhooks: changes }
+  return { metadata: { resourceVersion }, ...content }
+}
+
+/** Returns the webhooks of a webhook configuration or CRD. A CRD has one only if its conversion strategy is Webhook. */
+function listWebhooks({ kind, spec, ...object }: KubeObject): readonly unknown[] {
+  if (kind !== CUSTOM_RESOURCE_DEFINITIONS.kind) return getNestedList(object, 'webhooks')
+  const isWebhook = getNestedField(spec, 'conversion', 'strategy') === 'Webhook'
+  return isWebhook ? [getNestedField(spec, 'conversion', 'webhook')] : []
+}
+
+/** Name of the invalid object that the controller creates as a dry run to probe the webhooks. */
+export const WEBHOOK_PROBE_OBJECT_NAME = 'metallb-doctor'

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Rotates the webhook certificate. It is stored in a Secret that all replicas read, served by the webhook server, and
+ * its CA is injected into the webhook configuration and the BGPPeer CRD together with the secret URL path. A reconcile
+ * runs after every change to one of these three objects and every 12 hours, and performs the missing steps in this
+ * order:
+ *
+ *   Secret ──expires soon──► create and write a certificate   (the first replica wins by resourceVersion)
+ *     └──usable──► caBundle of the webhooks or the CRD differs──► patch it
+ *          └──► serve the certificate
+ */
+
+import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
+import { hasKubeErrorCode, type KubeApi, MERGE_PATCH, STRATEGIC_MERGE_PATCH } from '../../kube/api.ts'
+import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
+import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/resource.ts'
+import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { WorkQueue } from '../../lib/workqueue.ts'
+import {
+  BGP_PEER_CRD_NAME,
+  buildCaInjectionPatch,
+  hasCaInAllBundles,
+  parseSecretPath,
+  WEBHOOK_CONFIGURATION_NAME,
+  WEBHOOK_CONFIGURATIONS,
+} from './ca-injection.ts'
+import {
+  buildCaBundle,
+  CERT_BACKDATE_MS,
+  findServingCertificate,
+  needsRenewal,
+  SECRET_KEYS,
+  type ServingCertificate,
+  type StoredCertificate,
+} from './certificate-state.ts'
+
+const RESYNC_INTERVAL_MS = 12 * 3_600_000
+/** The only key in the work queue. */
+const QUEUE_KEY = 'the webhooks'
+/** The same field manager as MetalLB's, so that this controller owns the fields that MetalLB wrote. */
+const FIELD_MANAGER = 'MetalLB'
+const EMPTY: StoredCertificate = { 'ca.crt': '', 'ca.key': '', 'tls.crt': '', 'tls.key': '' }
+
+const DAY_MS = 86_400_000
+/** Validity of a new certificate, the same as that of MetalLB's CA. */
+const CERT_VALIDITY_MS = 3650 * DAY_MS
+
+export type CertRotatorOptions = Readonly<{
+  api: KubeApi
+  clock: Clock
+  random(): number
+  log: Log
+  namespace: string
+  /**
+   * Name of the certificate Secret, or '' if the certificate is managed externally and only the secret path is
+   * maintained.
+   */
+  secretName: string
+  /** The hostname that the API server calls: SERVICE.NAMESPACE.svc. */
+  host: string
+  /** Called with the certificate and key to serve from now on. */
+  onIdentity(identity: ServingCertificate['identity']): void
+  /** Called with null when the API server trusts the certificate, and otherwise with the reason why it does not. */
+  onState(notReadyReason: string | null): void
+  /** Called with the secret URL path that only API servers and administrators know, or null while there is none. */
+  onSecretPath(path: string | null): void
+}>
+
+/** Creates and renews the webhook serving certificate and injects its CA bundle. */
+export class CertRotator {
+  readonly #options: CertRotatorOptions
+  readonly #source: KubeInformerSet
+  /** The three watched objects, keyed by kind. An absent entry means that the object does not exist. */
+  readonly #objects = new Map<string, KubeObject>()
+  /**
+   * Labels and annotations of the deleted Secret, restored when it is recreated. Helm refuses to install a release over
+   * an object that lacks them.
+   */
+  #deletedSecretMetadata: Pick<KubeObject['metadata'], 'labels' | 'annotations'> = { labels: {}, annotations: {} }
+  #serving: ServingCertificate | null = null
+  readonly #queue: WorkQueue
+  #timer: Timer | null = null
+
+  constructor(options: CertRotatorOptions) {
+    const { api, clock, random, log, namespace, secretName } = options
+    this.#options = options
+    const errorLog = new RetryErrorLogger(log, 'the certificate of the webhooks cannot be kept now')
+    this.#queue = new WorkQueue({
+      name: 'looking after the certificate',
+      workers: 1,
+      work: () => this.#reconcile(),
+      onError: (_, error) => {
+        errorLog.report(error)
+        // A certificate that is already served and trusted stays in use.
+        options.onState(this.#checkReadiness() === null ? null : error.message)
+      },
+      clock,
+      random,
+    })
+    this.#source = createInformerSet({
+      api,
+      clock,
+      random,
+      log,
+      versions: new ResourceVersionTracker(),
+      resources: [
+        ...(secretName === '' ? [] : [{ resource: SECRETS, namespace, fieldSelector: selectByName(secretName) }]),
+        { resource: WEBHOOK_CONFIGURATIONS, fieldSelector: selectByName(WEBHOOK_CONFIGURATION_NAME) },
+        { resource: CUSTOM_RESOURCE_DEFINITIONS, fieldSelector: selectByName(BGP_PEER_CRD_NAME) },
+      ],
+    })
+  }
+
+  /**
+   * Starts watching and schedules the first reconcile. Resolves once the three objects are listed, however long the API
+   * server is unavailable.
+   */
+  async start(): Promise<void> {
+    await this.#source.start({ onEvents: (events) => this.#onEvents(events), onProblems: () => undefined })
+    this.#queue.add(QUEUE_KEY)
+  }
+
+  async stop(): Promise<void> {
+    this.#queue.close()
+    this.#timer?.cancel()
+    await this.#source.stop()
+  }
+
+  #onEvents(events: readonly ObjectEvent[]): void {
+    for (const { type, object } of events) {
+      if (type === 'deleted') {
+        const { labels, annotations } = this.#objects.get(object.kind)?.metadata ?? this.#deletedSecretMetadata
+        if (object.kind === SECRETS.kind) this.#deletedSecretMetadata = { labels, annotations }
+        this.#objects.delete(object.kind)
+      } else this.#objects.set(object.kind, stripCrdSchema(object))
+    }
+    this.#options.onSecretPath(parseSecretPath(this.#objects.get(WEBHOOK_CONFIGURATIONS.kind)))
+    this.#queue.add(QUEUE_KEY)
+  }
+
+  async #reconcile(): Promise<void> {
+    const { clock, onState, secretName } = this.#options
+    this.#timer?.cancel()
+    this.#timer = clock.after(RESYNC_INTERVAL_MS, () => this.#queue.add(QUEUE_KEY))
+    try {
+      if (secretName !== '') await this.#refreshSecret()
+      // Inject the CA first, so that API servers trust the certificate before it is served.
+      await this.#injectCaBundle().finally(() => this.#serveCertificate())
+      onState(this.#checkReadiness())
+    } catch (error) {
+      // Another replica won the race. The watch will deliver its result.
+      if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists')) throw error
+    }
+  }
+
+  async #refreshSecret(): Promise<void> {
+    const { host, clock, log, namespace, secretName } = this.#options
+    const at = { nowMs: clock.wallMs(), host }
+    const before = this.#objects.get(SECRETS.kind)
+    const stored = this.#readSecret()
+    if (!needsRenewal(stored, at)) return
+    await this.#write(before, await renewCertificate(stored, at))
+    log.info('the webhooks have a new certificate', {
+      event: 'certificateRenewed',
+      object: `Secret/${namespace}/${secretName}`,
+    })
+  }
+
+  /**
+   * Writes the certificate to the Secret. `before` is the Secret from which `stored` was derived, and supplies the
+   * resourceVersion precondition. Throws KubeError with code `conflict` or `alreadyExists` if another writer came
+   * first.
+   */
+  async #write(before: KubeObject | undefined, stored: StoredCertificate): Promise<void> {
+    const { api, namespace, secretName } = this.#options
+    const data = Object.fromEntries(SECRET_KEYS.map((key) => [key, Buffer.from(stored[key]).toString('base64')]))
+    const ref = { namespace, name: secretName }
+    const created = {
+      apiVersion: 'v1',
+      kind: 'Secret',
+      type: 'Opaque',
+      metadata: { ...ref, ...this.#deletedSecretMetadata },
+      data,
+    }
+    const patch = { metadata: { resourceVersion: before?.metadata.resourceVersion }, data }
+    const query = { fieldManager: FIELD_MANAGER }
+    await api.request(
+      before
+        ? { method: 'PATCH', path: buildResourcePath(SECRETS, ref), query, body: patch, contentType: MERGE_PATCH }
+        : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), query, body: created },
+    )
+    // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
+    // has already arrived.
+    if (this.#objects.get(SECRETS.kind) !== before) return
+    this.#objects.set(SECRETS.kind, {
+      ...created,
+      metadata: { ...this.#deletedSecretMetadata, ...before?.metadata, ...ref },
+    })
+  }
+
+  #serveCertificate(): void {
+    const { host, clock, onIdentity } = this.#options
+    const serving = findServingCertificate(this.#readSecret(), { nowMs: clock.wallMs(), host })
+    if (serving && serving.identity.cert !== this.#serving?.identity.cert) onIdentity(serving.identity)
+    this.#serving = serving ?? this.#serving
+  }
+
+  async #injectCaBundle(): Promise<void> {
+    const { api, clock, log } = this.#options
+    const bundle = buildCaBundle(this.#readSecret(), clock.wallMs())
+    for (const resource of [WEBHOOK_CONFIGURATIONS, CUSTOM_RESOURCE_DEFINITIONS]) {
+      const object = this.#objects.get(resource.kind)
+      const patch = object ? buildCaInjectionPatch(object, bundle) : null
+      if (!object || patch === null) continue
+      const { name } = object.metadata
+      const path = buildResourcePath(resource, { name })
+      const query = { fieldManager: FIELD_MANAGER }
+      await api.request({ method: 'PATCH', path, query, body: patch, contentType: STRATEGIC_MERGE_PATCH })
+      log.debug?.('the API server knows the authority of the webhooks', { object: `${resource.kind}/${name}` })
+    }
+  }
+
+  #checkReadiness(): string | null {
+    const serving = this.#serving
+    if (serving === null) return 'there is no certificate yet'
+    for (const { kind } of [WEBHOOK_CONFIGURATIONS, CUSTOM_RESOURCE_DEFINITIONS]) {
+      const object = this.#objects.get(kind)
+      if (object && !hasCaInAllBundles(object, serving.issuer))
+        return `${kind} ${object.metadata.name} lacks the authority`
+    }
+    return null
+  }
+
+  #readSecret(): StoredCertificate {
+    const secret = this.#objects.get(SECRETS.kind)
+    const data: unknown = secret?.data
+    if (typeof data !== 'object' || data === null) return EMPTY
+    const entries = SECRET_KEYS.map((key): [string, string] => {
+      const value: unknown = Object.hasOwn(data, key) ? Reflect.get(data, key) : ''
+      return [key, typeof value === 'string' ? Buffer.from(value, 'base64').toString() : '']
+    })
+    return { ...EMPTY, ...Object.fromEntries(entries) }
+  }
+}
+
+/**
+ * Creates a self-signed webhook certificate for `host` and returns the new Secret content, whose CA bundle keeps the
+ * previous valid CAs.
+ */
+export async function renewCertificate(
+  stored: StoredCertificate,
+  { nowMs, host }: { nowMs: number; host: string },
+): Promise<StoredCertificate> {
+  // Imported lazily, because a certificate is created only about once in ten years.
+  const { createSelfSignedCertificate } = await import('../../lib/x509.ts')
+  const validity = { notBeforeMs: nowMs - CERT_BACKDATE_MS, notAfterMs: nowMs + CERT_VALIDITY_MS }
+  const { cert, key } = await createSelfSignedCertificate(
+    { commonName: 'cert', dnsNames: [host, `${host}.cluster.local`] },
+    validity,
+  )
+  return { 'ca.crt': cert + buildCaBundle(stored, nowMs), 'ca.key': key, 'tls.crt': cert, 'tls.key': key }
+}
+
+const selectByName = (name: string) => `metadata.name=${name}`
+
+/** Reduces a CRD's spec to its conversion settings. Most of a CRD is its schema, which is not needed here. */
+function stripCrdSchema(object: KubeObject): KubeObject {
+  const { spec } = object
+  if (object.kind !== CUSTOM_RESOURCE_DEFINITIONS.kind || typeof spec !== 'object' || spec === null) return object
+  return { ...object, spec: 'conversion' in spec ? { conversion: spec.conversion } : {} }
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { renewCertificate } from './cert-rotator.ts'
+import {
+  buildCaBundle,
+  bundleContains,
+  findServingCertificate,
+  needsRenewal,
+  type StoredCertificate,
+} from './certificate-state.ts'
+
+const HOST = 'metallb-webhook-service.metallb-system.svc'
+const DAY_MS = 86_400_000
+const START = Date.now()
+const EMPTY: StoredCertificate = { 'ca.crt': '', 'ca.key': '', 'tls.crt': '', 'tls.key': '' }
+const at = (days: number, host = HOST) => ({ nowMs: START + days * DAY_MS, host })
+
+const fresh = await renewCertificate(EMPTY, at(0))
+const other = await renewCertificate(EMPTY, at(0))
+
+const newKeyArgs = (file: string) => ['-newkey', 'rsa:2048', '-nodes', '-keyout', file]
+
+/**
+ * Creates the Secret content that MetalLB stores: a CA valid for ten years, and a certificate valid for one year that
+ * it signed.
+ */
+function createMetallbCertificate(): StoredCertificate {
+  const directory = mkdtempSync(join(tmpdir(), 'certificate-state-'))
+  const run = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' })
+  try {
+    run('req', '-x509', ...newKeyArgs('ca.key'), '-out', 'ca.crt', '-subj', '/O=metallb/CN=cert', '-days', '3650')
+    run('req', ...newKeyArgs('tls.key'), '-out', 'request', '-subj', '/O=metallb/CN=cert')
+    writeFileSync(join(directory, 'names'), `subjectAltName=DNS:${HOST}\n`)
+    const signed = ['-CA', 'ca.crt', '-CAkey', 'ca.key', '-CAcreateserial', '-extfile', 'names', '-days', '365']
+    run('x509', '-req', '-in', 'request', '-out', 'tls.crt', ...signed)
+    const read = (file: string) => readFileSync(join(directory, file), 'utf8')
+    return {
+      'ca.crt': read('ca.crt'),
+      'ca.key': read('ca.key'),
+      'tls.crt': read('tls.crt'),
+      'tls.key': read('tls.key'),
+    }
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+const metallbCertificate = createMetallbCertificate()
+
+/** Each case has a description, the Secret's content, the current day, and whether renewal is expected. */
+const CASES: readonly (readonly [string, StoredCertificate, number, boolean])[] = [
+  ['no data', EMPTY, 0, true],
+  ['a new certificate', fresh, 0, false],
+  ['a certificate with 91 days left', fresh, 3650 - 91, false],
+  ['a certificate with 89 days left', fresh, 3650 - 89, true],
+  ['a certificate that has expired', fresh, 3651, true],
+  ['a certificate that is not valid yet', fresh, -1, true],
+  ['no certificate', { ...fresh, 'tls.crt': '' }, 0, true],
+  ['a certificate with a mismatched key', { ...fresh, 'tls.key': other['tls.key'] }, 0, true],
+  ['a certificate from an unknown CA', { ...fresh, 'ca.crt': other['ca.crt'] }, 0, true],
+  ['no CA', { ...fresh, 'ca.crt': '' }, 0, true],
+  ['nonsense', { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' }, 0, true],
+  ['a certificate created by MetalLB', metallbCertificate, 1, false],
+  ['a certificate created by MetalLB with 89 days left', metallbCertificate, 365 - 89, true],
+]
+for (const [name, stored, days, due] of CASES) {
+  test(`certificate renewal is ${due ? 'due' : 'not due'} if the Secret holds ${name}`, () => {
+    assert.equal(needsRenewal(stored, at(days)), due)
+  })
+}
+
+test('needsRenewal is true if the certificate is for a different Service name', () => {
+  assert.equal(needsRenewal(fresh, at(0, 'other.metallb-system.svc')), true)
+  assert.equal(findServingCertificate(fresh, at(0, 'other.metallb-system.svc')), null)
+})
+
+test('a renewed CA bundle keeps the previous CA until it expires, because other replicas may still serve the old certificate', async () => {
+  const day = 365 - 89
+  const renewed = await renewCertificate(metallbCertificate, at(day))
+  assert.ok(bundleContains(buildCaBundle(renewed, at(day).nowMs), metallbCertificate['ca.crt']))
+  assert.equal(findServingCertificate(renewed, at(day))?.identity.cert, renewed['tls.crt'])
+  assert.equal(new X509Certificate(renewed['tls.crt']).subjectAltName, `DNS:${HOST}, DNS:${HOST}.cluster.local`)
+  assert.equal(bundleContains(buildCaBundle(renewed, at(3655).nowMs), metallbCertificate['ca.crt']), false)
+})

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ConfigObjectChange } from '../../admission/impact-warnings.ts'
+import { ADMISSION_RULES, type AdmissionRule } from '../../admission/rules.ts'
+import { formatAdmissionProblem, reviewAdmissionRequest } from '../../admission/validate.ts'
+import { type InfrastructureAddresses, lintPoolOverlaps } from '../../diagnostics/lint/pool-overlaps.ts'
+import type {
+  AdmissionDecision,
+  AdmissionRequest,
+  ConversionRequest,
+  ConversionResult,
+} from '../../kube/admission-review.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { IP_ADDRESS_POOLS, SERVICES } from '../../kube/resource.ts'
+import type { WebhookRoute } from '../../kube/webhook-server.ts'
+import type { ScheduleWork } from '../../lib/fair-scheduler.ts'
+import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { validateStructure } from '../../manifests/schema.ts'
+import { findUnknownAnnotations } from '../../model/annotations.ts'
+import { convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../model/convert-peer.ts'
+import { WEBHOOK_PROBE_OBJECT_NAME } from './ca-injection.ts'
+
+type WebhookRouteDeps = Readonly<{
+  api: KubeApi
+  namespace: string
+  log: Log
+  getImpactWarnings(change: ConfigObjectChange): readonly string[]
+  validateReservation?: (object: KubeObject) => AdmissionDecision
+  getExcludedAddresses?: () => Promise<InfrastructureAddresses>
+}>
+
+/**
+ * Returns the webhook handler for a URL path. On the secret path, which only API servers know, objects are validated
+ * against other objects. Any other path, including MetalLB's, validates an object only in isolation.
+ */
+export function createWebhookRoute(path: string, isSecretPath: boolean, context: WebhookRouteDeps): WebhookRoute {
+  if (path === '/convert') return { review: 'conversion', decide: convertBgpPeers }
+  const { api, namespace, log } = context
+  const decide = async (request: AdmissionRequest, compute: ScheduleWork): Promise<AdmissionDecision> => {
+    const { object, oldObject } = request
+    const kind = (object ?? oldObject)?.kind
+    if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
+    const { validateReservation } = context
+    if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation)
+      return await compute(() => validateReservation(object))
+    const rule = ADMISSION_RULES.find(({ resource }) => resource.kind === kind)
+    if (!rule) return { denial: null, warnings: [] }
+    const { denial, warnings } = await reviewAdmissionRequest(rule, request, {
+      api: isSecretPath ? api : null,
+      namespace,
+      compute,
+    })
+    if (!isSecretPath) return { denial, warnings }
+    const overlaps = denial ? [] : await listOverlapWarnings(request, context, compute)
+    const impacts = denial ? [] : await compute(() => listImpactWarnings(request, context))
+    const decision = { denial, warnings: [...warnings, ...overlaps, ...impacts] }
+    logDecision(log, { rule, request, decision })
+    return decision
+  }
+  return { review: 'admission', decide }
+}
+
+/**
+ * Returns warnings about unknown annotations and never denies a Service. The API server calls this only for Services
+ * that have such an annotation.
+ */
+async function checkServiceAnnotations({ metadata }: KubeObject, compute: ScheduleWork): Promise<AdmissionDecision> {
+  const unknown = await compute(() => findUnknownAnnotations(metadata, MAX_WARNINGS))
+  return { denial: null, warnings: unknown.map(({ message }) => message) }
+}
+
+/** Returns warnings for the addresses of a pool that something else uses. The pool is still admitted. */
+async function listOverlapWarnings(
+  { object }: AdmissionRequest,
+  { namespace, getExcludedAddresses }: WebhookRouteDeps,
+  compute: ScheduleWork,
+): Promise<readonly string[]> {
+  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses)
+    return []
+  const excluded = await getExcludedAddresses()
+  return await compute(() => {
+    const structure = validateStructure(object)
+    return structure.ok
+      ? Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
+      : []
+  })
+}
+
+function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
+  const [old, updated] = [oldObject, object].map((one) => one && validateStructure(one))
+  if (!old?.ok || updated?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+  return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
+}
+
+/** Maximum number of warnings of one kind; further ones usually have the same cause. */
+const MAX_WARNINGS = 10
+
+/** Converts BGPPeers between v1beta1 and v1beta2. */
+function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): ConversionResult {
+  const version = VERSIONS.find((known) => known === desiredApiVersion)
+  if (version === undefined) {
+    return {
+      ok: false,
+      message: `BGPPeer has no version ${desiredApiVersion.slice(0, 64)}, only ${VERSIONS.join(', ')}`,
+    }
+  }
+  const unsupported = objects.find(({ apiVersion, kind }) => {
+    return kind !== 'BGPPeer' || !VERSIONS.some((known) => known === apiVersion)
+  })
+  if (unsupported) return { ok: false, message: `only BGPPeers of ${VERSIONS.join(', ')} are converted` }
+  return { ok: true, objects: objects.map((object) => convertBgpPeer(object, version)) }
+}
+
+const VERSIONS = [PEER_V1BETA1, PEER_V1BETA2] as const
+
+type ReviewRecord = Readonly<{ rule: AdmissionRule; request: AdmissionRequest; decision: AdmissionDecision }>
+
+/**
+ * Logs an admission decision. Denials and all decisions on BGP objects are logged, because users search for them; the
+ * rest only at debug level.
+ */
+function logDecision(log: Log, { rule, request, decision }: ReviewRecord): void {
+  const { object, oldObject, operation } = request
+  const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
+  // The webhook probe runs every 10 s while the UI is open.
+  if (name === WEBHOOK_PROBE_OBJECT_NAME && rule.resource.kind === 'Community') return
+  const fields = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
+  const subject = rule.isBgp ? 'bgp object' : 'object'
+  if (decision.denial) log.warn(`${subject} refused`, { ...fields, error: decision.denial.message })
+  else if (rule.isBgp) log.info(`${subject} admitted`, fields)
+  else log.debug?.(`${subject} admitted`, fields)
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs the admission and conversion webhooks of one replica: the HTTPS server, its certificate and its readiness. */
+
+import { X509Certificate } from 'node:crypto'
+import type { ConfigObjectChange } from '../../admission/impact-warnings.ts'
+import type { InfrastructureAddresses } from '../../diagnostics/lint/pool-overlaps.ts'
+import type { AdmissionDecision } from '../../kube/admission-review.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { WebhookServer } from '../../kube/webhook-server.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { limitAcceptRate } from '../../os/accept-rate-limit.ts'
+import type { ReadinessChecks } from '../../server/readiness.ts'
+import { watchCertificateDirectory } from '../../server/serving-certificate.ts'
+import type { TlsSettings } from '../../server/tls-settings.ts'
+import { CertRotator } from './cert-rotator.ts'
+import type { ServingCertificate } from './certificate-state.ts'
+import { createWebhookRoute } from './routes.ts'
+
+/** Port of the webhook server, to which the webhook Service in the manifests forwards. */
+export const WEBHOOK_PORT = 9443
+const READINESS_CONDITION = 'webhooks'
+
+export type WebhooksOptions = Readonly<{
+  api: KubeApi
+  log: Log
+  clock: Clock
+  /** Returns a random number in [0, 1), used for jitter. */
+  random(): number
+  /** The namespace in which MetalLB is installed. */
+  namespace: string
+  /**
+   * Source of the serving certificate: either a self-managed one in a Secret (--webhook-secret) for the webhook Service
+   * (--cert-service-name), or an external one in a directory (--disable-cert-rotation, --cert-dir), whose owner also
+   * injects its CA.
+   */
+  certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
+  tls: TlsSettings
+  /** Port to listen on; 0 selects any free port. */
+  port: number
+  /** Address to listen on; defaults to all addresses. */
+  host?: string
+  /** The readiness check to which the condition `webhooks` is added. */
+  readiness: ReadinessChecks
+  /** Returns warnings about what running Services would lose through a change. */
+  getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
+  /** Returns the admission decision for an AddressReservation. */
+  validateReservation?: (object: KubeObject) => AdmissionDecision
+  /** Returns the addresses and networks that no pool should contain. */
+  getExcludedAddresses?: () => Promise<InfrastructureAddresses>
+}>
+
+export interface Webhooks {
+  readonly port: number
+  /** Returns whether the webhooks are serving a certificate that the API server trusts. */
+  isReady(): boolean
+  /**
+   * Returns the expiry of the serving certificate in milliseconds since the Unix epoch, or null while there is none.
+   */
+  expiresAtMs(): number | null
+  /** Stops accepting webhook calls and waits for those in progress. */
+  close(): Promise<void>
+}
+
+/**
+ * Starts the webhook server and resolves when its port is open. It becomes ready later, because setting up the
+ * certificate needs the API server. Throws OperationalError if the port is in use.
+ */
+export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks> {
+  const { tls, port, host, readiness, log } = options
+  readiness.markNotReady(READINESS_CONDITION, 'there is no certificate yet')
+  let secretPath: string | null = null
+  const server = new WebhookServer({
+    getRoute: (path) => createWebhookRoute(path, path === secretPath, options),
+    identity: null,
+    tls,
+    port,
+    ...(host !== undefined && { host }),
+    prepare: limitAcceptRate,
+    onFailure: ({ status, message }) => {
+      // Client errors are logged at debug level, because any client can send an invalid request.
+      const logAtLevel = status < 500 ? log.debug : log.warn
+      logAtLevel?.(`a webhook call was answered with status ${status}`, { error: message })
+    },
+  })
+  let isReady = false
+  const reportReadiness = (notReadyReason: string | null) => {
+    if (isReady !== (notReadyReason === null))
+      log.info(notReadyReason === null ? 'webhooks are ready' : 'webhooks are not ready', {})
+    isReady = notReadyReason === null
+    if (notReadyReason === null) readiness.markReady(READINESS_CONDITION)
+    else readiness.markNotReady(READINESS_CONDITION, notReadyReason)
+  }
+  const boundPort = await server.listen()
+  let expiresAtMs: number | null = null
+  const onIdentity = (identity: ServingCertificate['identity']) => {
+    server.setCertificate(identity)
+    expiresAtMs = new X509Certificate(identity.cert).validToDate.getTime()
+  }
+  const onSecretPath = (path: string | null) => void (secretPath = path)
+  const certificateSource = startCertificateSource(options, { onIdentity, reportReadiness, onSecretPath })
+  log.debug?.(`webhooks listen on port ${boundPort}`)
+  const close = async () => {
+    await certificateSource.stop()
+    await server.close()
+  }
+  return { port: boundPort, isReady: () => isReady, expiresAtMs: () => expiresAtMs, close }
+}
+
+type Listeners = Readonly<{
+  onIdentity(identity: ServingCertificate['identity']): void
+  onSecretPath(path: string | null): void
+  reportReadiness(notReadyReason: string | null): void
+}>
+
+type CertificateSource = Readonly<{ stop(): Promise<void> }>
+
+function startCertificateSource(options: WebhooksOptions, listeners: Listeners): CertificateSource {
+  const { certificate, namespace } = options
+  const { onIdentity, onSecretPath, reportReadiness } = listeners
+  const isExternal = 'directory' in certificate
+  const watcher = isExternal
+    ? watchCertificateDirectory({
+        ...options,
+        directory: certificate.directory,
+        onChange: onIdentity,
+        onState: reportReadiness,
+      })
+    : null
+  const rotator = new CertRotator({
+    ...options,
+    secretName: isExternal ? '' : certificate.secretName,
+    host: isExternal ? '' : `${certificate.serviceName}.${namespace}.svc`,
+    onIdentity,
+    onState: isExternal ? () => undefined : reportReadiness,
+    onSecretPath,
+  })
+  runInBackground('following the certificate of the webhooks', rotator.start())
+  const stop = async () => {
+    watcher?.close()
+    await rotator.stop()
+  }
+  return { stop }
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests admission warnings, with which an object is admitted and its author is informed of the consequences. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBfdProfile,
+  buildBgpAdvertisement,
+  buildPeerObject,
+  NAMESPACE,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { createWebhookRoute } from './routes.ts'
+
+const PLURALS: Readonly<Record<string, string>> = { BFDProfile: 'bfdprofiles', Secret: 'secrets' }
+
+/**
+ * Creates the authenticated webhook route for a cluster with these objects. `requests` records the resources that it
+ * lists.
+ */
+function createRoute(objects: readonly KubeObject[], requests: string[] = []) {
+  const api = {
+    async request({ path }: Readonly<{ path: string }>) {
+      const plural = path.split('/').at(-1) ?? ''
+      requests.push(plural)
+      return { metadata: {}, items: objects.filter(({ kind }) => PLURALS[kind] === plural) }
+    },
+    async *stream() {},
+    close() {},
+  }
+  const route = createWebhookRoute('/secret', true, {
+    api,
+    namespace: NAMESPACE,
+    log: createLog('none'),
+    getImpactWarnings: () => [],
+  })
+  assert.ok(route.review === 'admission')
+  return route
+}
+
+const secret: KubeObject = {
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name: 's', namespace: NAMESPACE, labels: {}, annotations: {} },
+  data: { password: 'eA==' },
+}
+const REFERENCE_CASES: [
+  name: string,
+  objects: readonly KubeObject[],
+  object: KubeObject,
+  code: string | null,
+  asked: string,
+][] = [
+  ['a missing BFD profile', [], buildPeerObject('p', { bfdProfile: 'fast' }), 'unknownBfdProfile', 'bfdprofiles'],
+  [
+    'an existing BFD profile',
+    [buildBfdProfile('fast')],
+    buildPeerObject('p', { bfdProfile: 'fast' }),
+    null,
+    'bfdprofiles',
+  ],
+  ['a missing Secret', [], buildPeerObject('p', { passwordSecret: { name: 's' } }), 'unknownSecret', 'secrets'],
+  ['an existing Secret', [secret], buildPeerObject('p', { passwordSecret: { name: 's' } }), null, 'secrets'],
+  [
+    'a missing key of a Secret',
+    [secret],
+    buildPeerObject('p', { passwordSecret: { name: 's', key: 'x' } }),
+    'invalidSecret',
+    'secrets',
+  ],
+  [
+    'a missing community alias',
+    [],
+    buildBgpAdvertisement('x', { communities: ['red'] }),
+    'unknownCommunity',
+    'communities',
+  ],
+]
+for (const [name, objects, object, code, last] of REFERENCE_CASES) {
+  test(`webhook admits an object that references ${name}, and warns only if the reference is unresolved`, async () => {
+    const requests: string[] = []
+    const route = createRoute(objects, requests)
+    const request = { uid: 'u', operation: 'CREATE', object, oldObject: null } as const
+    const { denial, warnings } = await route.decide(request, async (work) => work())
+    assert.equal(denial, null)
+    const codes = warnings.map((warning) => /\((\w+)\); until then BGP stays as it was/.exec(warning)?.[1])
+    assert.deepEqual(codes, code === null ? [] : [code])
+    assert.ok(warnings.every(({ length }) => length <= 256))
+    assert.equal(requests.at(-1), last)
+  })
+}

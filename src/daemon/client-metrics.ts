@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Exports the metallb_k8s_client_* metrics of the controller and the speaker under MetalLB's names. They describe the
+ * Kubernetes objects that the daemon receives.
+ */
+import type { MetricRegistry } from '../lib/metric-registry.ts'
+import type { ConfigStore } from './config-store.ts'
+
+export type ClientMetricsSource = Readonly<{
+  /** Returns the cumulative number of errors in the received objects. Each error is counted when it first appears. */
+  getErrorCount(): number
+  configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
+  /**
+   * The node name, for a speaker, which reports only the errors of its ConfigurationState. The controller omits it and
+   * reports all errors, so that the alert covers them.
+   */
+  node?: string
+}>
+
+/**
+ * Registers the metallb_k8s_client_* metrics. An alert on `config_stale_bool` fires while the last valid configuration
+ * is used instead of an invalid one.
+ */
+export function registerClientMetrics(
+  metrics: MetricRegistry,
+  { getErrorCount, configuration, node }: ClientMetricsSource,
+): void {
+  const listProblems = () => (node === undefined ? configuration.problems : configuration.listReportedProblems(node))
+  metrics
+    .counter('metallb_k8s_client_updates_total', 'Changes of Kubernetes objects that were taken.')
+    .setCollector(() => [[{}, configuration.updates]])
+  metrics
+    .counter('metallb_k8s_client_update_errors_total', 'Errors that changes of Kubernetes objects brought.')
+    .setCollector(() => [[{}, getErrorCount()]])
+  metrics
+    .gauge('metallb_k8s_client_config_loaded_bool', '1 once a valid configuration was loaded.')
+    .setCollector(() => [[{}, Number(configuration.model !== null)]])
+  metrics
+    .gauge('metallb_k8s_client_config_stale_bool', '1 while the configuration there is has errors and is not in use.')
+    .setCollector(() => [[{}, Number(listProblems().some(({ severity }) => severity === 'error'))]])
+}

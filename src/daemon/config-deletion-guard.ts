@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Protects the configuration from cascading deletion. Uninstalling, deleting the daemon's namespace or upgrading an old
+ * chart deletes the metallb.io objects one by one, and every Service would lose its address. This object source
+ * therefore checks the CRD and the namespace of each deleted object. It forwards the deletion if both still exist.
+ * Otherwise the object stays in use until a user creates a configuration again.
+ */
+
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import { getObjectKey, type ObjectEvent, type ObjectListener, type ObjectSource } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import type { Problem } from '../lib/problem.ts'
+import { type CrdPresenceChecker, isConfigCrdKind } from './crd-presence.ts'
+
+/**
+ * Time in milliseconds after the last new object at which a recreated configuration is considered complete. Objects
+ * that are still missing then are dropped.
+ */
+const RECREATE_GRACE_MS = 10_000
+
+export type ConfigDeletionGuardOptions = Readonly<{
+  crdPresence: Pick<CrdPresenceChecker, 'start' | 'check'>
+  clock: Clock
+  log: Log
+}>
+
+/**
+ * Wraps an object source and suppresses the delete events that result from deleting a CRD or the daemon's namespace.
+ */
+export class ConfigDeletionGuard implements ObjectSource {
+  readonly #source: ObjectSource
+  readonly #options: ConfigDeletionGuardOptions
+  /** The creationTimestamp of each configuration object, by key. */
+  readonly #createdAt = new Map<string, string>()
+  /** Delete events whose CRD and namespace have not been checked yet. */
+  readonly #pendingDeletions = new Map<string, ObjectEvent>()
+  /** Delete events caused by the deletion of a CRD or the namespace. Their objects stay in use. */
+  readonly #suppressedDeletions = new Map<string, ObjectEvent>()
+  #isChecking = false
+  #timer: Timer | null = null
+  #listener: ObjectListener | null = null
+
+  constructor(source: ObjectSource, options: ConfigDeletionGuardOptions) {
+    this.#source = source
+    this.#options = options
+  }
+
+  start(listener: ObjectListener): Promise<void> {
+    this.#listener = listener
+    this.#options.crdPresence.start()
+    return this.#source.start({
+      onEvents: (events) => {
+        const forwarded = events.filter((event) => this.#shouldForward(event))
+        if (forwarded.length > 0 || events.length === 0) listener.onEvents(forwarded)
+      },
+      onProblems: (problems) => listener.onProblems(problems),
+    })
+  }
+
+  refresh(): Promise<void> {
+    return this.#source.refresh()
+  }
+
+  locate(problem: Problem): Problem {
+    return this.#source.locate(problem)
+  }
+
+  stop(): Promise<void> {
+    this.#listener = null
+    this.#timer?.cancel()
+    return this.#source.stop()
+  }
+
+  /**
+   * Records a watch event and returns whether it can be forwarded immediately. Deletions of configuration objects are
+   * deferred until they are checked.
+   */
+  #shouldForward(event: ObjectEvent): boolean {
+    const { type, object } = event
+    if (!isConfigCrdKind(object.kind)) return true
+    const key = getObjectKey(object)
+    if (type === 'applied') {
+      const isNew = this.#suppressedDeletions.delete(key) || !this.#createdAt.has(key)
+      this.#pendingDeletions.delete(key)
+      this.#createdAt.set(key, object.metadata.creationTimestamp ?? '')
+      if (isNew && this.#suppressedDeletions.size > 0) this.#restartGraceTimer()
+      return true
+    }
+    this.#pendingDeletions.set(key, event)
+    if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
+    return false
+  }
+
+  async #checkPendingDeletions(): Promise<void> {
+    this.#isChecking = true
+    while (this.#pendingDeletions.size > 0) {
+      const batch = new Map(this.#pendingDeletions)
+      const lookUpCause = await this.#options.crdPresence.check([...batch.values()].map(({ object }) => object.kind))
+      const forwarded: ObjectEvent[] = []
+      for (const [key, event] of batch) {
+        if (this.#pendingDeletions.get(key) !== event) continue // The object was recreated in the meantime.
+        this.#pendingDeletions.delete(key)
+        const cause = lookUpCause(event.object.kind, this.#createdAt.get(key) ?? '')
+        if (cause === null) forwarded.push(event)
+        else this.#suppressDeletion(key, event, cause)
+      }
+      for (const { object } of forwarded) this.#createdAt.delete(getObjectKey(object))
+      if (forwarded.length > 0) this.#listener?.onEvents(forwarded)
+    }
+    this.#isChecking = false
+  }
+
+  #suppressDeletion(key: string, event: ObjectEvent, cause: string): void {
+    if (this.#suppressedDeletions.size === 0) {
+      this.#options.log.warn('the configuration vanishes, which nobody decided: it stays in use as it was', {
+        error: cause,
+      })
+    }
+    this.#suppressedDeletions.set(key, event)
+  }
+
+  #restartGraceTimer(): void {
+    this.#timer?.cancel()
+    this.#timer = this.#options.clock.after(RECREATE_GRACE_MS, () => {
+      this.#options.log.info('the configuration was made anew; what it lacks is given up')
+      for (const [key, event] of this.#suppressedDeletions) {
+        this.#createdAt.delete(key) // The creation time under the previous CRD no longer applies.
+        this.#pendingDeletions.set(key, event)
+      }
+      this.#suppressedDeletions.clear()
+      if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
+    })
+  }
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+import { isDeepStrictEqual } from 'node:util'
+import { buildObjectKey, getObjectKey, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
+import { type SchemaValidationResult, validateStructure } from '../manifests/schema.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import {
+  CONFIG_PARTS,
+  type ConfigPart,
+  getAffectedNodes,
+  getConfigPart,
+  type StaleConfigPart,
+} from '../model/error-scope.ts'
+import { isConfigObject } from '../model/group-by-kind.ts'
+import type { LoadConfigOptions } from '../model/load-config.ts'
+import { EMPTY_MERGED_CONFIG, type LastGoodConfig, type MergedConfig, mergeLastGood } from '../model/merge-last-good.ts'
+import { parseNode } from '../model/node.ts'
+import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
+import { parseLastGoodConfig } from './last-good-codec.ts'
+import { STALE_CONFIG_CODE } from './problem-logger.ts'
+import { buildStaleConfigWarnings, formatBlockingError } from './stale-config-messages.ts'
+
+/**
+ * Stores the configuration objects and builds the model that is in use. An error affects only the part of the
+ * configuration (pools, Layer 2 or BGP) to which its object belongs: that part keeps its last valid version, while the
+ * other parts are updated (model/merge-last-good.ts).
+ *
+ * Objects in an API server were validated by the CRDs that were installed when they were written, which may be
+ * MetalLB's, or not at all. This class therefore validates every object against the schema regardless of its source,
+ * and the model relies on that.
+ */
+export class ConfigStore {
+  readonly #objects = new Map<string, SchemaValidationResult>()
+  readonly #loadOptions: LoadConfigOptions
+  #needsReload = true
+  #merged: MergedConfig = EMPTY_MERGED_CONFIG
+  #problems: readonly Problem[] = []
+  /** The cached result of `listReportedProblems`, which a daemon calls on every sync. */
+  #cachedProblems: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
+  #updates = 0
+
+  /**
+   * Creates an empty store. Only metallb.io objects in `namespace`, usually metallb-system, take effect. `options` are
+   * the remaining options for loading the configuration.
+   */
+  constructor(namespace: string, options: Omit<LoadConfigOptions, 'namespace'> = {}) {
+    this.#loadOptions = { namespace, ...options }
+  }
+
+  /** Applies a watch event to the store. Returns false if the object is not part of the configuration. */
+  apply({ type, object }: ObjectEvent): boolean {
+    this.#updates++
+    if (!isConfigObject(object, this.#loadOptions.namespace)) return false
+    const key = getObjectKey(object)
+    const before = this.#objects.get(key)
+    const after = type === 'deleted' ? undefined : this.#validate(object)
+    if (after) this.#objects.set(key, after)
+    else this.#objects.delete(key)
+    if (before && after && isDeepStrictEqual(extractRelevantFields(before), extractRelevantFields(after))) return true
+    this.#needsReload = true
+    return true
+  }
+
+  /** The number of watch events received so far, for objects of any kind. */
+  get updates(): number {
+    return this.#updates
+  }
+
+  /** Whether a field that the model reads has changed since the last reload. */
+  get needsReload(): boolean {
+    return this.#needsReload
+  }
+
+  /** The current configuration objects that pass schema validation. */
+  get objects(): readonly KubeObject[] {
+    return [...this.#objects.values()].flatMap((result) => (result.ok ? result.object : []))
+  }
+
+  /**
+   * The problems of the current objects, plus a warning for each part of the configuration that is stale because of
+   * them.
+   */
+  get problems(): readonly Problem[] {
+    return this.#problems
+  }
+
+  /**
+   * Returns the problems to report in the ConfigurationState of the speaker on `node`, or of the controller if `node`
+   * is null. As in MetalLB, a speaker omits errors in BGP objects that select only other nodes, and the controller
+   * reports only on pools and Communities.
+   */
+  listReportedProblems(node: string | null): readonly Problem[] {
+    if (this.#cachedProblems?.node === node) return this.#cachedProblems.problems
+    const staleParts = this.staleParts.filter(({ part, nodes }) =>
+      node === null ? part === 'pools' : (nodes?.includes(node) ?? true),
+    )
+    const others = this.#problems.filter(
+      ({ code, object }) => code !== STALE_CONFIG_CODE && this.#isRelevant(object, node),
+    )
+    this.#cachedProblems = { node, problems: [...buildStaleConfigWarnings(staleParts), ...others] }
+    return this.#cachedProblems.problems
+  }
+
+  #isRelevant(ref: ObjectRef, node: string | null): boolean {
+    const part = getConfigPart(ref)
+    if (node === null) return part === null || part === 'pools' || ref.kind === 'Community'
+    const [object, nodeObject] = [this.#findObject(ref), this.#findObject({ kind: 'Node', namespace: '', name: node })]
+    return (
+      part !== 'bgp' ||
+      !object ||
+      !nodeObject ||
+      getAffectedNodes(object, new Map([[node, parseNode(nodeObject)]])).has(node)
+    )
+  }
+
+  /** Returns the current object, or its readable remainder if it failed schema validation. */
+  #findObject({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
+    const result = this.#objects.get(buildObjectKey(kind, namespace, name))
+    return result && (result.ok ? result.object : result.rest)
+  }
+
+  /** The configuration model in use; null until the pools have been valid once. */
+  get model(): ConfigModel | null {
+    return this.#merged.model
+  }
+
+  /** The parts of the configuration that do not reflect the current objects because of errors. */
+  get staleParts(): readonly StaleConfigPart[] {
+    return this.#merged.staleParts
+  }
+
+  /** The last valid version of each part of the configuration. */
+  get lastGood(): LastGoodConfig {
+    return this.#merged.lastGood
+  }
+
+  /**
+   * Returns the error that leaves one of `parts` without any usable configuration on `node` (null: on any node). The
+   * result is the message of the first error, or '' before the first load. Returns null if every part has a usable
+   * version, which may be its last valid one.
+   */
+  getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_PARTS): string | null {
+    const unavailable = this.#merged.staleParts.find(({ part, nodes, hasStandIn }) => {
+      return !hasStandIn && parts.includes(part) && (nodes === null || node === null || nodes.includes(node))
+    })
+    return unavailable ? formatBlockingError(unavailable.part, this.#problems) : null
+  }
+
+  /** The namespace whose metallb.io objects take effect. */
+  get namespace(): string {
+    return this.#loadOptions.namespace
+  }
+
+  /**
+   * Returns the configuration that would be in use if the `changed` objects were created or updated. Does not modify
+   * the store.
+   */
+  previewMerge(changed: readonly KubeObject[]): MergedConfig {
+    const keys = new Set(changed.map(getObjectKey))
+    const unchanged = this.objects.filter((object) => !keys.has(getObjectKey(object)))
+    const unusable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))
+    return mergeLastGood({ objects: [...unchanged, ...changed], unusable }, this.#merged.lastGood, this.#loadOptions)
+  }
+
+  /** Returns the uid of a configuration object, or undefined if it does not exist or was loaded from a file. */
+  getUid(ref: ObjectRef): string | undefined {
+    return this.#findObject(ref)?.metadata.uid
+  }
+
+  /**
+   * Restores the last valid configuration that an earlier process saved with `serializeLastGoodConfig`. It applies only
+   * to parts that have not been valid since this process started. Call it after the initial sync of all objects.
+   */
+  restoreLastGood(text: string): void {
+    const saved = parseLastGoodConfig(text, this.objects, this.#loadOptions)
+    const { pools, layer2, bgp } = this.#merged.lastGood
+    const lastGood = {
+      pools: pools ?? saved.pools,
+      layer2: layer2 ?? saved.layer2,
+      bgp: bgp.sound ? bgp : { newer: [...bgp.newer, ...saved.bgp.newer], sound: saved.bgp.sound },
+    }
+    this.#merged = { ...this.#merged, lastGood }
+    this.#needsReload = true
+  }
+
+  /** Rebuilds the model from all current objects and returns the model in use. */
+  reload(): ConfigModel | null {
+    const results = [...this.#objects.values()]
+    this.#merged = this.previewMerge([])
+    const { model, problems, staleParts } = this.#merged
+    this.#needsReload = false
+    this.#cachedProblems = null
+    this.#problems = [
+      ...buildStaleConfigWarnings(staleParts),
+      ...results.flatMap((result) => result.problems),
+      ...problems,
+    ]
+    return model
+  }
+
+  /**
+   * Validates an object against its schema. Ignores the status, which the daemons write, and the errors of objects in
+   * the wrong namespace.
+   */
+  #validate(object: KubeObject): SchemaValidationResult {
+    if (!object.apiVersion.startsWith('metallb.io/')) return { ok: true, object, problems: [] }
+    const { status: _, ...withoutStatus } = object
+    const result = validateStructure(withoutStatus)
+    if (object.metadata.namespace === this.#loadOptions.namespace) return result.ok ? result : attachUid(result, object)
+    return { ok: true, object: result.ok ? result.object : result.rest, problems: [] }
+  }
+}
+
+/** Copies the uid into an invalid object, so that an Event can refer to it. */
+function attachUid(
+  result: SchemaValidationResult & { ok: false },
+  { metadata: { uid } }: KubeObject,
+): SchemaValidationResult {
+  const { rest } = result
+  return uid === undefined ? result : { ...result, rest: { ...rest, metadata: { ...rest.metadata, uid } } }
+}
+
+/**
+ * Extracts the fields of an object that the model reads. Every pool counter that the controller writes and every
+ * kubelet heartbeat comes back as a watch event, and those events must not make a daemon reconcile all Services again.
+ */
+function extractRelevantFields(result: SchemaValidationResult): unknown {
+  if (!result.ok) return [result.problems, result.rest]
+  if (result.object.kind === 'Node') return parseNode(result.object)
+  const { metadata, ...sections } = result.object
+  return {
+    labels: metadata.labels,
+    truncated: metadata.truncated,
+    annotations: pickConfigAnnotations(metadata.annotations),
+    problems: result.problems,
+    ...sections,
+  }
+}

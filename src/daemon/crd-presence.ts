@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that the CRDs of the configuration objects and the daemon's namespace still exist. Deleting one of them
+ * cascades to its objects one by one, although no user chose to delete those objects.
+ */
+import { type KubeApi, KubeError } from '../kube/api.ts'
+import {
+  type ApiResource,
+  buildResourcePath,
+  CONFIG_RESOURCES,
+  CUSTOM_RESOURCE_DEFINITIONS,
+  GLOBAL_SERVICES,
+  IP_ADDRESS_POOLS,
+  NAMESPACES,
+} from '../kube/resource.ts'
+import { pauseMs } from '../kube/retry-backoff.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import { getNestedString } from '../lib/unstructured.ts'
+
+export type CrdPresenceOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  clock: Clock
+  /** Aborts all requests. */
+  signal: AbortSignal
+}>
+
+/**
+ * Returns the cause of a cascading deletion of an object of this kind, or null if the object was deleted deliberately.
+ * `encodeCacheInfo` is the object's creationTimestamp, or '' if unknown.
+ */
+export type DeletionCauseLookup = (kind: string, createdAt: string) => string | null
+
+/** A CRD or namespace whose deletion cascades to configuration objects. */
+type Dependency = Readonly<{ description: string; path: string }>
+/**
+ * The observed state of a CRD or namespace. `reason` describes why it is no longer usable, or is null if it is intact.
+ */
+type DependencyState = Readonly<{ description: string; reason: string | null; creationTimestamp: string }>
+
+const POOLS_CRD = buildCrdDependency(IP_ADDRESS_POOLS)
+const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
+  [...CONFIG_RESOURCES, GLOBAL_SERVICES].map((resource) => [resource.kind, buildCrdDependency(resource)]),
+)
+/** Timeout of one API request in milliseconds. */
+const REQUEST_TIMEOUT_MS = 2000
+/**
+ * Number of consecutive denials after which a permission is considered missing. An API server that has just started
+ * denies all requests for a second or two.
+ */
+const MAX_TRANSIENT_DENIALS = 5
+const DENIAL_RETRY_MS = 1000
+/**
+ * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
+ * older than that.
+ */
+const MAX_CLOCK_SKEW_MS = 60_000
+const FORBIDDEN_REASON = 'may not be read any more'
+const REASON_BY_ERROR_CODE: Readonly<Record<string, string>> = {
+  notFound: 'is gone',
+  forbidden: FORBIDDEN_REASON,
+  unauthorized: FORBIDDEN_REASON,
+}
+
+/** Returns whether objects of this kind are part of the configuration and are deleted together with their CRD. */
+export function isConfigCrdKind(kind: string): boolean {
+  return CRDS_BY_KIND.has(kind)
+}
+
+/** Determines whether configuration objects disappeared because their CRD or namespace was deleted. */
+export class CrdPresenceChecker {
+  readonly #options: CrdPresenceOptions
+  readonly #namespaceDependency: Dependency
+  /**
+   * The dependencies that this daemon never had permission to read. A later denial for one of them does not indicate an
+   * uninstallation.
+   */
+  #forbidden: Promise<ReadonlySet<Dependency>> | null = null
+
+  constructor(options: CrdPresenceOptions) {
+    const { namespace } = options
+    this.#options = options
+    this.#namespaceDependency = {
+      description: `the namespace ${namespace}`,
+      path: buildResourcePath(NAMESPACES, { name: namespace }),
+    }
+  }
+
+  /** Starts determining which CRDs and namespace this daemon has permission to read. */
+  start(): void {
+    this.#forbidden ??= this.#findForbidden()
+  }
+
+  /**
+   * Reads the namespace and the CRDs of the given kinds once, and returns a function that classifies deletions based on
+   * that snapshot. Retries while the API server is unavailable.
+   */
+  async check(kinds: Iterable<string>): Promise<DeletionCauseLookup> {
+    const forbidden = await (this.#forbidden ??= this.#findForbidden())
+    const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
+    const dependencies = [
+      ...(forbidden.has(POOLS_CRD) ? [] : crds),
+      ...(forbidden.has(this.#namespaceDependency) ? [] : [this.#namespaceDependency]),
+    ]
+    const states = new Map(
+      await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
+    )
+    return (kind, createdAt) => {
+      const crd = CRDS_BY_KIND.get(kind)
+      return (
+        getDeletionCause(states.get(this.#namespaceDependency), createdAt) ??
+        getDeletionCause(crd && states.get(crd), createdAt)
+      )
+    }
+  }
+
+  async #findForbidden(): Promise<ReadonlySet<Dependency>> {
+    const dependencies = [POOLS_CRD, this.#namespaceDependency] // One RBAC rule covers all CRDs.
+    const results = await Promise.all(dependencies.map((dependency) => this.#isForbidden(dependency)))
+    return new Set(dependencies.filter((_, index) => results[index]))
+  }
+
+  async #isForbidden(dependency: Dependency): Promise<boolean> {
+    const { clock, signal } = this.#options
+    for (let attempt = 0; attempt < MAX_TRANSIENT_DENIALS; attempt++) {
+      if ((await this.#read(dependency)).reason !== FORBIDDEN_REASON) return false
+      await sleep(clock, DENIAL_RETRY_MS, signal)
+    }
+    return true
+  }
+
+  async #read({ description, path }: Dependency): Promise<DependencyState> {
+    const { api, clock, signal } = this.#options
+    for (let failures = 1; !signal.aborted; failures++) {
+      try {
+        const object = await api.request({ method: 'GET', path, timeoutMs: REQUEST_TIMEOUT_MS, signal })
+        const isTerminating = getNestedString(object, 'metadata', 'deletionTimestamp') !== ''
+        return {
+          description,
+          reason: isTerminating ? 'is being deleted' : null,
+          creationTimestamp: getNestedString(object, 'metadata', 'creationTimestamp'),
+        }
+      } catch (error) {
+        if (!(error instanceof KubeError)) throw error
+        const reason = REASON_BY_ERROR_CODE[error.kind.code]
+        if (reason !== undefined) return { description, reason, creationTimestamp: '' }
+        await sleep(clock, pauseMs(failures, error.kind.retryAfterMs, Math.random()), signal)
+      }
+    }
+    return { description, reason: 'is not looked at any more', creationTimestamp: '' }
+  }
+}
+
+function getDeletionCause(state: DependencyState | undefined, createdAt: string): string | null {
+  if (!state) return null
+  const { description, reason, creationTimestamp } = state
+  if (reason !== null) return `${description} ${reason}`
+  return Date.parse(creationTimestamp) - Date.parse(createdAt) > MAX_CLOCK_SKEW_MS
+    ? `${description} was made anew`
+    : null
+}
+
+function buildCrdDependency({ plural, group }: ApiResource): Dependency {
+  const name = `${plural}.${group}`
+  return { description: `the definition ${name}`, path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
+}

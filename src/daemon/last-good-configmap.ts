@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Persists the last valid configuration (last-good-codec.ts) in a ConfigMap. The leading controller writes it, and a daemon
+ * that starts while the configuration has an error reads it once.
+ */
+import { promisify } from 'node:util'
+import { gunzip, gzip } from 'node:zlib'
+import { APPLY_PATCH, ignoreNotFound, type KubeApi } from '../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../kube/resource.ts'
+import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import { getNestedString } from '../lib/unstructured.ts'
+
+export type NamespacedApi = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
+
+export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
+
+const CONFIG_MAP_NAME = 'metallb-last-valid'
+const DATA_KEY = 'configuration.json.gz'
+/**
+ * Maximum size of the decompressed configuration in bytes. A user who can write the ConfigMap must not be able to
+ * exhaust the daemon's memory.
+ */
+const MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024
+
+/**
+ * Reads the serialized last valid configuration from its ConfigMap. Returns null if the ConfigMap does not exist.
+ * Throws a KubeError if the request fails, or an OperationalError with code `unreadableConfiguration` if the content
+ * cannot be decompressed.
+ */
+export async function readLastGoodConfigMap(
+  { api, namespace }: NamespacedApi,
+  timeoutMs?: number,
+): Promise<string | null> {
+  const path = buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME })
+  const configMap = await ignoreNotFound(
+    api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }),
+  )
+  if (configMap === null) return null
+  try {
+    const bytes = Buffer.from(getNestedString(configMap, 'binaryData', DATA_KEY), 'base64')
+    return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()
+  } catch (error) {
+    const message = `the ConfigMap ${CONFIG_MAP_NAME} cannot be read: ${getErrorMessage(error)}`
+    throw new OperationalError<UnreadableConfigErrorDetails>({ code: 'unreadableConfiguration' }, message, error)
+  }
+}
+
+/**
+ * Compresses the serialized last valid configuration and applies it to its ConfigMap. Throws a KubeError on failure,
+ * including when the data exceeds the API server's limit of 1 MiB (roughly ten thousand objects).
+ */
+export async function writeLastGoodConfigMap({ api, namespace }: NamespacedApi, text: string): Promise<void> {
+  const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
+  await api.request({
+    method: 'PATCH',
+    path: buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME }),
+    query: { fieldManager: 'metallb-controller', force: 'true' },
+    contentType: APPLY_PATCH,
+    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: CONFIG_MAP_NAME, namespace }, binaryData },
+  })
+}

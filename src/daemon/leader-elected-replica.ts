@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Wires leader election, informers and the status writer for one replica of the controller or fleet controller. All
+ * replicas watch the objects, and only the holder of the Lease writes.
+ */
+import { hostname } from 'node:os'
+import type { CommonFlags } from '../flags/daemon-flags.ts'
+import { createInformerSet, type WatchedResource } from '../kube/informer-set.ts'
+import { LeaderElection } from '../kube/leader-election.ts'
+import { ResourceVersionTracker } from '../kube/resource-versions.ts'
+import { createStatusWriter, type KubeStatusWriter, type OwnerReference } from '../kube/status-writer.ts'
+import { type Clock, getBootTimeMs, withTimeout } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+import { ConfigDeletionGuard } from './config-deletion-guard.ts'
+import { CrdPresenceChecker } from './crd-presence.ts'
+import type { DaemonKubeClient } from './kube-client.ts'
+import { RetryErrorLogger } from './retry-error-logger.ts'
+import { buildElectionCandidate, findSelfPod, getLeaderPodName } from './self-pod.ts'
+
+/**
+ * Timeout in milliseconds for in-flight writes at shutdown. Letting the Lease expire instead would delay the next
+ * leader even longer.
+ */
+const IN_FLIGHT_WRITES_TIMEOUT_MS = 5000
+
+/** Messages that are logged when another replica is the leader. */
+const FOLLOWER_MESSAGES = {
+  controller: 'another controller leads; its log says why a Service has no address',
+  fleet: 'another fleet controller leads',
+}
+
+export type LeaderElectedReplicaOptions = DaemonKubeClient &
+  Readonly<{
+    component: 'controller' | 'fleet'
+    /** The name of the leader election Lease. */
+    lease: string
+    flags: Pick<CommonFlags, 'pod-name' | 'kubeconfig'>
+    /** The resources that `source` watches. */
+    resources: readonly WatchedResource[]
+    clock: Clock
+    log: Log
+  }>
+
+/** Callbacks that run when this replica becomes the leader and when another replica is the leader. */
+export type ReplicaCallbacks = Readonly<{ onStartedLeading(): void; onStoppedLeading(): void }>
+
+/**
+ * One replica of a leader-elected daemon, with its object source and a sink that writes only while the replica is the
+ * leader.
+ */
+export class LeaderElectedReplica {
+  readonly source: ConfigDeletionGuard
+  readonly sink: KubeStatusWriter
+  readonly crdPresence: CrdPresenceChecker
+  readonly #options: LeaderElectedReplicaOptions
+  readonly #election: LeaderElection
+  readonly #stopping = new AbortController()
+  #owner: OwnerReference | null = null
+  #isResigning = false
+
+  /** Creates the replica. No request is sent until `joinElection` is called and the source is started. */
+  constructor(options: LeaderElectedReplicaOptions) {
+    const { component, lease, resources, clock, log } = options
+    this.#options = options
+    const common = { ...options, versions: new ResourceVersionTracker(), random: Math.random }
+    this.#election = new LeaderElection({ ...common, name: lease, bootMs: getBootTimeMs })
+    this.sink = createStatusWriter({
+      ...common,
+      component,
+      mayWrite: () => this.mayWrite(),
+      getOwner: () => this.#owner,
+    })
+    this.crdPresence = new CrdPresenceChecker({ ...options, signal: this.signal })
+    this.source = new ConfigDeletionGuard(createInformerSet({ ...common, resources }), {
+      crdPresence: this.crdPresence,
+      clock,
+      log,
+    })
+  }
+
+  /** A signal that aborts when this replica begins to shut down. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  /** The identity of the current leader; '' if there is none. */
+  get leader(): string {
+    return this.#election.holder
+  }
+
+  /** The time at which the current leader acquired the Lease (spec.acquireTime). */
+  get leaderSince(): string {
+    return this.#election.acquireTime
+  }
+
+  /** Returns whether this replica is the leader, within its renew deadline, and has not begun to resign. */
+  mayWrite(): boolean {
+    return !this.#isResigning && this.#election.mayWrite()
+  }
+
+  /**
+   * Whether the Lease named this replica as its holder when it was last read, even if the renew deadline has passed.
+   */
+  get isNamedHolder(): boolean {
+    return this.#election.isNamedHolder
+  }
+
+  /** Returns whether another replica is known to be the leader. Returns false while the API server is unavailable. */
+  isFollower(): boolean {
+    return this.#election.isHeldByAnother()
+  }
+
+  /**
+   * Joins the leader election. Resolves when the leader is known, however long the API server is unavailable. Start the
+   * source afterwards, so that its initial lists include the previous leader's writes and nothing is read twice.
+   */
+  async joinElection({ onStartedLeading, onStoppedLeading }: ReplicaCallbacks): Promise<void> {
+    const { flags, component, log } = this.#options
+    // The hostname of a Pod is its name, unless the Pod uses the host network.
+    const podName = flags['pod-name'] || (flags.kubeconfig === '' ? hostname() : '')
+    this.#owner = await findSelfPod({ ...this.#options, podName }, this.signal)
+    if (this.signal.aborted) return
+    const errorLogger = new RetryErrorLogger(log, 'the Lease could not be read or written')
+    await this.#election.start(buildElectionCandidate(podName, this.#owner), {
+      onStartedLeading: () => {
+        errorLogger.reset()
+        onStartedLeading()
+      },
+      onStoppedLeading: () => {
+        onStoppedLeading()
+        log.info('following', { leader: getLeaderPodName(this.leader) })
+      },
+      onNewLeader: (identity) => log.info(FOLLOWER_MESSAGES[component], { leader: getLeaderPodName(identity) }),
+      onError: (error) => errorLogger.report(error),
+    })
+  }
+
+  /** Aborts the operations that are waiting for the API server. Writes are still sent. */
+  beginShutdown(): void {
+    this.#stopping.abort()
+  }
+
+  /** Stops sending writes, waits for the in-flight writes, and releases the Lease. The API client stays open. */
+  async resign(): Promise<void> {
+    this.#isResigning = true
+    await withTimeout(this.#options.clock, IN_FLIGHT_WRITES_TIMEOUT_MS, this.sink.waitForInFlightWrites())
+    await this.#election.stop()
+  }
+}

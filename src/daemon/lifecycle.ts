@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the startup and shutdown steps that all daemons share. Each daemon wires its specific components in its
+ * main.ts.
+ */
+import { once } from 'node:events'
+import { setFlagsFromString } from 'node:v8'
+import type { CommonFlags } from '../flags/daemon-flags.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { type Clock, systemClock as clock, withTimeout } from '../lib/clock.ts'
+import { createLog, type Log } from '../lib/log.ts'
+import { MetricRegistry } from '../lib/metric-registry.ts'
+import { VERSION } from '../lib/version.ts'
+import type { AdminCommands } from '../server/admin-commands.ts'
+import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
+import { startDaemonServers } from '../server/daemon-servers.ts'
+import { FlightRecorder } from '../server/flight-recorder.ts'
+import { registerProcessMetrics } from '../server/process-metrics.ts'
+import { ReadinessChecks } from '../server/readiness.ts'
+import { prepareRunDirectory, type RunDirectory } from '../server/run-directory.ts'
+
+/** The name of a daemon, as used in socket names, metrics and Kubernetes objects. `fleet` is the fleet controller. */
+export type DaemonName = 'controller' | 'speaker' | 'fleet'
+
+/** The namespace whose metallb.io objects take effect in a directory of manifests, unless a flag specifies another. */
+export const DEFAULT_NAMESPACE = 'metallb-system'
+/**
+ * Timeout in milliseconds for the whole shutdown of a daemon, even if the API server is unavailable. The Pod's
+ * termination grace period is 10 s.
+ */
+export const SHUTDOWN_TIMEOUT_MS = 8000
+
+/**
+ * Warm-up time of each daemon in milliseconds, after which low-memory mode is enabled. By then the daemon has read and
+ * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
+ * uses a third less CPU time.
+ */
+const WARM_UP_MS: Readonly<Record<DaemonName, number>> = { controller: 5000, speaker: 5000, fleet: 30_000 }
+
+/** The shared infrastructure of a daemon: logging, metrics, readiness and HTTP servers. */
+export type DaemonContext = Readonly<{
+  clock: Clock
+  /** The logger. Its entries are also written to the flight recorder. */
+  log: Log
+  flightRecorder: FlightRecorder
+  metrics: MetricRegistry
+  readiness: ReadinessChecks
+  directory: RunDirectory
+  /** False if the daemon reads a directory of manifests instead of an API server. */
+  isInCluster: boolean
+  /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
+  exposed: { adminHandlers: AdminApiHandlers | null; adminCommands: AdminCommands | null; api: KubeApi | null }
+  /** Returns one message for each TCP port of a speaker that another process is using. */
+  portConflicts: () => readonly string[]
+  /** Resolves on the first SIGTERM or SIGINT. */
+  stopped: Promise<void>
+  /** Closes the HTTP servers and the flight recorder. */
+  close(): Promise<void>
+}>
+
+/** A component with asynchronous start and stop methods. */
+export type Startable = Readonly<{ start(): Promise<void>; stop(): Promise<void> }>
+
+/**
+ * Sets up logging, metrics and the HTTP servers of a daemon. The servers start first, because the kubelet probes the
+ * daemon even while a required file is unusable. Throws an OperationalError for an invalid flag, for a port in use
+ * (except in a speaker), or with code `noAddon`.
+ */
+export async function initializeDaemon(
+  component: DaemonName,
+  flags: CommonFlags & Readonly<{ manifests?: string }>,
+  warnings: readonly string[],
+): Promise<DaemonContext> {
+  const plainLog = createLog(flags['log-level'])
+  plainLog.info('starting', { program: component, version: VERSION })
+  for (const warning of warnings) plainLog.warn(warning)
+  logProcessWarnings(plainLog)
+  const stopped = waitForStopSignal(plainLog)
+  const directory = prepareRunDirectory(flags['run-dir'])
+  if (!directory.usable) plainLog.info(`what happens is kept in memory alone: ${directory.reason}`)
+  const flightRecorder = new FlightRecorder({ component, directory, clock })
+  const metrics = new MetricRegistry()
+  registerProcessMetrics(metrics, component, clock)
+  clock.after(WARM_UP_MS[component], enableLowMemoryMode)
+  const readiness = new ReadinessChecks()
+  readiness.markNotReady('files', 'are being read')
+  const isInCluster = (flags.manifests ?? '') === ''
+  const base = { clock, log: flightRecorder.wrapLog(plainLog), metrics, readiness, directory }
+  const exposed: DaemonContext['exposed'] = { adminHandlers: null, adminCommands: null, api: null }
+  const servers = await startDaemonServers({
+    ...base,
+    component,
+    flags,
+    adminHandlers: () => exposed.adminHandlers,
+    adminCommands: () => exposed.adminCommands,
+    api: isInCluster ? () => exposed.api : null,
+  })
+  const close = async () => {
+    await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
+    await flightRecorder.close()
+  }
+  return { ...base, flightRecorder, isInCluster, exposed, portConflicts: servers.portConflicts, stopped, close }
+}
+
+/**
+ * Redirects Node.js process warnings to the log. Node.js prints them as plain text, which log pipelines that expect
+ * JSON lines cannot parse.
+ */
+function logProcessWarnings(log: Log): void {
+  process.removeAllListeners('warning')
+  process.on('warning', ({ name, message }) => log.warn(`Node.js ${name}: ${message}`))
+}
+
+/**
+ * Starts a daemon's main component and stops it on SIGTERM or SIGINT. A signal also interrupts a start that is still
+ * waiting for the API server.
+ */
+export async function runUntilStopped({ stopped, readiness }: DaemonContext, service: Startable): Promise<void> {
+  await Promise.race([service.start(), stopped])
+  await stopped
+  readiness.markNotReady('running', 'is stopping')
+  await service.stop()
+}
+
+/**
+ * Resolves on the first SIGTERM or SIGINT and removes the handlers, so that a second signal terminates the process
+ * immediately.
+ */
+async function waitForStopSignal(log: Log): Promise<void> {
+  const abort = new AbortController()
+  const signalWaits = (['SIGTERM', 'SIGINT'] as const).map(async (name) => {
+    await once(process, name, { signal: abort.signal })
+    return name
+  })
+  const signal = await Promise.race(signalWaits)
+  abort.abort()
+  await Promise.allSettled(signalWaits)
+  log.info(`stopping, after ${signal}`)
+}
+
+/**
+ * Disables V8's optimizing compilers and makes it collect garbage sooner. Code that is already compiled stays
+ * optimized. A daemon that keeps compiling uses more memory every hour.
+ */
+export function enableLowMemoryMode(): void {
+  for (const compiler of ['turbofan', 'maglev']) setFlagsFromString(`--no-${compiler}`)
+  setFlagsFromString('--optimize-for-size')
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../kube/api.ts'
+import { systemClock } from '../lib/clock.ts'
+import { createLog } from '../lib/log.ts'
+import { findSelfPod } from './self-pod.ts'
+
+const buildPod = (name: string, more: object = {}) => ({
+  metadata: { name, uid: `uid-${name}`, labels: { component: 'speaker' }, ...more },
+})
+const buildTerminatedPod = (name: string, phase: string) => ({ ...buildPod(name), status: { phase } })
+const buildOwnerReference = (name: string) => ({ apiVersion: 'v1', kind: 'Pod', name, uid: `uid-${name}` })
+const TERMINATING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
+
+/** Runs `findSelfPod` against an API server that returns `responses` in order and repeats the last one. */
+async function runLookup(
+  responses: readonly unknown[],
+  overrides: Readonly<{ podName?: string; labels?: string }> = {},
+) {
+  const requests: KubeRequest[] = []
+  const lines: string[] = []
+  const api: KubeApi = {
+    request: async (request) => {
+      const response = responses[Math.min(requests.push(request), responses.length) - 1]
+      if (response instanceof Error) throw response
+      return response
+    },
+    stream: () => assert.fail('no watch is expected'),
+    close: () => {},
+  }
+  const log = createLog('info', (line) => lines.push(line))
+  const { podName = '', labels = '' } = overrides
+  const options = { api, namespace: 'metallb-system', podName, search: { node: 'node-1', labels } }
+  const found = await findSelfPod({ ...options, log, clock: systemClock }, new AbortController().signal)
+  return { found, requests, lines }
+}
+
+const POD_LIST_CASES: [string, unknown, ReturnType<typeof buildOwnerReference> | null][] = [
+  ['one', { items: [buildPod('a')] }, buildOwnerReference('a')],
+  [
+    'one, plus its terminating predecessor',
+    { items: [buildPod('a', TERMINATING), buildPod('b')] },
+    buildOwnerReference('b'),
+  ],
+  [
+    'one, plus a failed and a succeeded Pod',
+    { items: [buildTerminatedPod('a', 'Failed'), buildPod('b'), buildTerminatedPod('c', 'Succeeded')] },
+    buildOwnerReference('b'),
+  ],
+  [
+    'one, plus a Pod of another application',
+    { items: [buildPod('a', { labels: { app: 'web' } }), buildPod('b')] },
+    buildOwnerReference('b'),
+  ],
+  ['none', { items: [] }, null],
+  ['two, which is ambiguous', { items: [buildPod('a'), buildPod('b')] }, null],
+  ['unknown, because the response is malformed', 'x', null],
+]
+for (const [name, response, expected] of POD_LIST_CASES) {
+  test(`findSelfPod searches the node if no Pod name is set; speaker Pods on the node: ${name}`, async () => {
+    const { found, requests, lines } = await runLookup([response])
+    assert.deepEqual(found, expected)
+    assert.deepEqual(requests[0]?.query, { fieldSelector: 'spec.nodeName=node-1' })
+    assert.equal(lines.length, expected ? 0 : 1)
+  })
+}
+
+test('findSelfPod looks up the Pod by name or by the given label selector', async () => {
+  const named = await runLookup([buildPod('a')], { podName: 'a' })
+  assert.deepEqual(
+    [named.found, named.requests[0]?.path],
+    [buildOwnerReference('a'), '/api/v1/namespaces/metallb-system/pods/a'],
+  )
+  const labelled = await runLookup([{ items: [buildPod('a')] }], { labels: 'app=mine' })
+  assert.equal(labelled.requests[0]?.query?.['labelSelector'], 'app=mine')
+})
+
+const buildKubeError = (code: KubeErrorCode) => new KubeError({ code, status: 0, retryAfterMs: null }, code)
+test('findSelfPod returns null and logs a warning if access is forbidden or the Pod does not exist', async () => {
+  for (const code of ['forbidden', 'notFound'] as const) {
+    const { found, lines } = await runLookup([buildKubeError(code)], { podName: 'a' })
+    assert.deepEqual([found, lines.length], [null, 1])
+  }
+})
+
+test('findSelfPod retries while the API server is unavailable', async () => {
+  const { found, requests, lines } = await runLookup(
+    [buildKubeError('unavailable'), buildKubeError('timeout'), buildPod('a')],
+    { podName: 'a' },
+  )
+  assert.deepEqual([found, requests.length, lines.length], [buildOwnerReference('a'), 3, 1])
+})

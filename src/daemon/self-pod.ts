@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Looks up the Pod in which the daemon runs. That Pod is the owner of the objects that the daemon writes, and after a
+ * container restart the daemon keeps what the same Pod held before.
+ */
+import { randomUUID } from 'node:crypto'
+import { hostname } from 'node:os'
+import { type KubeApi, KubeError } from '../kube/api.ts'
+import type { LeaseCandidate } from '../kube/leader-election-fsm.ts'
+import { buildResourcePath, PODS } from '../kube/resource.ts'
+import { pauseMs } from '../kube/retry-backoff.ts'
+import type { OwnerReference } from '../kube/status-writer.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { isSpeakerPod } from './speaker-pods.ts'
+
+export type SelfPodOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  /**
+   * The name of the Pod, or '' if it is not configured. With hostNetwork, HOSTNAME is the name of the node and not of
+   * the Pod.
+   */
+  podName: string
+  /**
+   * Used if the name is unknown: finds the only Pod on `node` that matches the label selector, or the only speaker Pod
+   * if `labels` is ''.
+   */
+  search?: Readonly<{ node: string; labels: string }>
+  clock: Clock
+  log: Log
+}>
+
+/** API error codes for which a retry would fail in the same way. */
+const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
+/**
+ * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
+ * this lookup.
+ */
+const MAX_BACKOFF_STEP = 4
+
+/**
+ * Returns an owner reference to the Pod in which this daemon runs, retrying until the API server responds or the signal
+ * aborts. If the Pod cannot be found, returns null and warns that the objects this daemon writes will not be garbage
+ * collected with the Pod.
+ */
+export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal): Promise<OwnerReference | null> {
+  const { podName, search, clock, log } = options
+  if (podName === '' && !search) return null
+  for (let failures = 1; !signal.aborted; failures++) {
+    try {
+      const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
+      if (!pod) log.warn(`${POD_NOT_FOUND_MESSAGE}: none, or more than one, has the labels`, { details: { ...search } })
+      return pod
+    } catch (thrown) {
+      if (!(thrown instanceof KubeError)) throw thrown
+      if (signal.aborted) break
+      const { message: error, kind } = thrown
+      if (PERMANENT_ERROR_CODES.has(kind.code)) {
+        log.warn(POD_NOT_FOUND_MESSAGE, { object: `Pod/${podName}`, error })
+        return null
+      }
+      if (failures === 1) log.warn('the API server does not answer yet', { error })
+      await sleep(clock, pauseMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()), signal)
+    }
+  }
+  return null
+}
+
+const POD_NOT_FOUND_MESSAGE =
+  'the Pod of this process was not found, so objects written here will not be deleted with it'
+
+function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
+  return api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name }), signal })
+}
+
+/**
+ * Returns the only matching Pod on the node, or null. Ignores a terminating Pod, which is this Pod's predecessor, and
+ * evicted Pods, which remain for some time.
+ */
+async function searchPod({ api, namespace, search }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
+  const labelSelector = search?.labels ?? ''
+  const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
+  const response = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace }), query, signal })
+  const running = getNestedList(response, 'items').filter((pod) => {
+    const hasEnded = ['Failed', 'Succeeded'].includes(getNestedString(pod, 'status', 'phase'))
+    const isMatch = labelSelector !== '' || isSpeakerPod(pod)
+    return isMatch && !hasEnded && getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
+  })
+  return running.length === 1 ? running[0] : null
+}
+
+function toOwnerReference(pod: unknown): OwnerReference | null {
+  const [name, uid] = [getNestedString(pod, 'metadata', 'name'), getNestedString(pod, 'metadata', 'uid')]
+  return name === '' || uid === '' ? null : { apiVersion: 'v1', kind: 'Pod', name, uid }
+}
+
+/**
+ * Builds the leader election identity of this process. The identity is unique per process, and starts with the name and
+ * uid of the Pod if the Pod is known.
+ */
+export function buildElectionCandidate(podName: string, pod: OwnerReference | null): LeaseCandidate {
+  const podPrefix = pod ? `${pod.name}_${pod.uid}_` : ''
+  return { identity: `${podPrefix || `${podName || hostname()}_`}${randomUUID()}`, pod: podPrefix }
+}
+
+/** Extracts the Pod name from a leader election identity. Returns null if there is no leader. */
+export function getLeaderPodName(leader: string | null): string | null {
+  return leader?.split('_', 1)[0] || null
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the messages that describe which parts of the configuration are stale because of an error. */
+import { createGeneralProblem, type Problem } from '../lib/problem.ts'
+import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../model/error-scope.ts'
+import { formatList } from '../model/message-format.ts'
+import { formatFirstError, STALE_CONFIG_CODE } from './problem-logger.ts'
+
+/** Messages for a part whose last valid version stays in use. `nodeSuffix` is ` on node-1`, or '' for all nodes. */
+const LAST_GOOD_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
+  pools: () => 'the pools stay as they were',
+  layer2: () => 'Layer 2 stays as it was',
+  bgp: (nodeSuffix) => `BGP${nodeSuffix} stays as it was`,
+}
+/** Messages for a part that has never had a valid version. */
+const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
+  pools: () => 'no pools are in use',
+  layer2: () => 'nothing is announced on Layer 2',
+  bgp: (nodeSuffix) => `nothing is announced by BGP${nodeSuffix}`,
+}
+
+/**
+ * Returns one warning for each part of the configuration that is stale. The warnings are shown wherever the errors are.
+ */
+export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[]): readonly Problem[] {
+  return staleParts.map(({ part, nodes, hasStandIn }) => {
+    const effect = (hasStandIn ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
+      nodes === null ? '' : ` on ${formatList(nodes)}`,
+    )
+    return createGeneralProblem('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)
+  })
+}
+
+/**
+ * Returns the message of the first error in the given part of the configuration, or of the first error overall if that
+ * part has none. Selector details are redacted, because tenants read the result in the Events and conditions of their
+ * Services.
+ */
+export function formatBlockingError(part: ConfigPart, problems: readonly Problem[]): string {
+  const redacted = problems.map(redactLabels)
+  return formatFirstError(redacted.filter(({ object }) => getConfigPart(object) === part)) || formatFirstError(redacted)
+}
+
+/**
+ * Reduces an error in a Service or namespace selector to its location. Otherwise a tenant could copy the labels that
+ * grant access to a pool or an advertisement.
+ */
+function redactLabels(problem: Problem): Problem {
+  const [field] = /^.*?\b(?:service|namespace)Selectors\[\d+\](?=\.)/.exec(problem.field) ?? []
+  if (field === undefined) return problem
+  return {
+    ...problem,
+    field,
+    message: 'this selector is invalid; an administrator sees why with: kubectl metallb status',
+  }
+}

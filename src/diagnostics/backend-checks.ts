@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
+import { getNestedField, getNestedList, getNestedString, toStringMap } from '../lib/unstructured.ts'
+import type { Labels } from '../model/label-selector.ts'
+import { formatList, quote, truncateName } from '../model/message-format.ts'
+import type { Node } from '../model/node.ts'
+import type { ExplainFact } from './explain-response.ts'
+import { type Finding, formatRemediation, type Remediation } from './finding.ts'
+import type { ServiceStatusRow } from './status-response.ts'
+
+/** The subset of a Pod's fields that backend diagnostics need. */
+export type PodSummary = Readonly<{
+  name: string
+  /** The Pod IP as reported by the kubelet, or '' if it has none. */
+  address: string
+  isReady: boolean
+  /** Reason why a container is waiting, such as `ImagePullBackOff`, or '' if all containers are running. */
+  waitingReason: string
+  /** The scheduler's message if the Pod is unschedulable, and '' otherwise. */
+  schedulingError: string
+  nodeSelector: Labels
+  /** The TCP ports that the Pod's containers declare. */
+  ports: readonly Readonly<{ name: string; port: number }>[]
+}>
+
+/**
+ * Result of a TCP probe of a targetPort on the ready Pods of a Service. `undeclared` means that no container has a port
+ * with this name. `silent` (timeout) is inconclusive, because a NetworkPolicy may drop the probe. `openPort` is another
+ * port on which a refusing Pod accepts connections.
+ */
+export type TargetPortProbe = Readonly<{
+  target: number | string
+  result: 'open' | 'refused' | 'undeclared' | 'silent'
+  openPort?: number
+}>
+
+/**
+ * The Pods that a Service selects, and the probe results of its target ports. `isComplete` is true if the selector
+ * matches no further Pods.
+ */
+export type ServiceBackends = Readonly<{
+  selector: Labels
+  pods: readonly PodSummary[]
+  isComplete: boolean
+  ports: readonly TargetPortProbe[]
+}>
+
+const MAX_PORTS = 16
+const MAX_REASON_LENGTH = 200
+
+/** Extracts a PodSummary from an unstructured Pod object. */
+export function parsePodSummary(pod: unknown): PodSummary {
+  const findCondition = (type: string) =>
+    getNestedList(pod, 'status', 'conditions').find((item) => getNestedString(item, 'type') === type)
+  const states = ['initContainerStatuses', 'containerStatuses'].flatMap((field) => getNestedList(pod, 'status', field))
+  const containers = ['containers', 'initContainers'].flatMap((field) => getNestedList(pod, 'spec', field))
+  const ports = containers
+    .flatMap((container) => getNestedList(container, 'ports'))
+    .filter((port) => getNestedString(port, 'protocol') === 'TCP')
+  const scheduled = findCondition('PodScheduled')
+  return {
+    name: getNestedString(pod, 'metadata', 'name'),
+    address: getNestedString(pod, 'status', 'podIP'),
+    isReady:
+      getNestedString(findCondition('Ready'), 'status') === 'True' &&
+      getNestedString(pod, 'metadata', 'deletionTimestamp') === '',
+    waitingReason:
+      states.map((item) => /^\w{0,40}/.exec(getNestedString(item, 'state', 'waiting', 'reason'))?.[0]).find(Boolean) ??
+      '',
+    schedulingError:
+      getNestedString(scheduled, 'status') === 'False'
+        ? getNestedString(scheduled, 'message').slice(0, MAX_REASON_LENGTH)
+        : '',
+    nodeSelector: Object.fromEntries(
+      Object.entries(toStringMap(getNestedField(pod, 'spec', 'nodeSelector'))).slice(0, 8),
+    ),
+    ports: ports
+      .slice(0, MAX_PORTS)
+      .map((item) => ({ name: getNestedString(item, 'name'), port: Number(getNestedField(item, 'containerPort')) })),
+  }
+}
+
+/**
+ * Explains why a Service has no ready Pod, and how to fix that. The message is '' if a Pod is ready or the Pod list is
+ * incomplete.
+ */
+export function diagnoseUnreadyPods(
+  { selector, pods, isComplete }: ServiceBackends,
+  nodes: Iterable<Node>,
+): Remediation {
+  if (!isComplete || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
+  const pod = pods.find(({ schedulingError, waitingReason }) => schedulingError + waitingReason !== '') ?? pods[0]
+  if (!pod) {
+    const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
+    return { message: `no Pod has the labels ${labels}: start one, or correct spec.selector`, fix: '' }
+  }
+  const name = `its Pod ${truncateName(pod.name)}`
+  if (pod.schedulingError === '') {
+    return {
+      message: `${name} is ${pod.waitingReason === '' ? 'not ready' : `in ${pod.waitingReason}`}: kubectl describe pod says why`,
+      fix: '',
+    }
+  }
+  const requiredLabels = Object.entries(pod.nodeSelector)
+  const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
+    return isCordoned && requiredLabels.every(([key, value]) => labels[key] === value) ? node : []
+  })
+  if (cordoned.length === 0 || !pod.schedulingError.includes('unschedulable')) {
+    return { message: `${name} is Pending, and the scheduler says ${JSON.stringify(pod.schedulingError)}`, fix: '' }
+  }
+  const verb = cordoned.length === 1 ? 'is' : 'are'
+  return {
+    message: `${name} is Pending: ${formatList(cordoned)} ${verb} cordoned`,
+    fix: `kubectl uncordon ${cordoned[0]}`,
+  }
+}
+
+/**
+ * Replaces the generic hint in the status row of a Service without endpoints by the reason why its Pods are not ready.
+ */
+export function addPodDiagnosis(
+  row: ServiceStatusRow,
+  backends: ServiceBackends | undefined,
+  nodes: Iterable<Node>,
+): ServiceStatusRow {
+  const diagnosis =
+    backends && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints')
+      ? diagnoseUnreadyPods(backends, nodes)
+      : null
+  if (!diagnosis || diagnosis.message === '') return row
+  const remedy = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
+  return { ...row, message: formatRemediation(remedy), ...(remedy.fix !== '' && { remedy }) }
+}
+
+function buildFact(holds: boolean | null, text: string): ExplainFact {
+  return { holds, about: '', text }
+}
+
+function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFact {
+  if (result === 'open') return buildFact(true, `a Pod answers on port ${target}`)
+  if (result === 'silent')
+    return buildFact(null, `port ${target} is not checked: the controller does not reach the Pods`)
+  if (result === 'undeclared')
+    return buildFact(false, `no Pod has a port with the name ${quote(String(target))}: correct the targetPort`)
+  if (openPort !== undefined)
+    return buildFact(false, `no Pod answers on port ${target}, but on port ${openPort}: correct the targetPort`)
+  return buildFact(
+    null,
+    `no Pod answers on port ${target}: correct the targetPort, unless a NetworkPolicy rejects the controller`,
+  )
+}
+
+/** Returns a finding for each targetPort of a Service on which definitely no Pod accepts connections. */
+export function findClosedTargetPorts(service: string, { ports }: ServiceBackends): readonly Finding[] {
+  return ports.map(buildPortFact).flatMap(({ holds, text: message }) => {
+    const concerns = [`Service ${service}`]
+    return holds === false ? { code: 'targetPortClosed', severity: 'error', message, fix: '', concerns } : []
+  })
+}
+
+/**
+ * Returns informational messages about settings that block clients but may be intentional: loadBalancerSourceRanges and
+ * refused target ports. `spec` is the Service's spec.
+ */
+export function listAccessRestrictions(spec: unknown, backends: ServiceBackends | undefined): readonly string[] {
+  const ranges = getNestedList(spec, 'loadBalancerSourceRanges').map((range) => String(range).trim())
+  const isLimited = ranges.length > 0 && !ranges.some((range) => range.endsWith('/0'))
+  const refusedPorts =
+    backends?.ports.filter(({ result, openPort }) => result === 'refused' && openPort === undefined) ?? []
+  return [
+    ...(isLimited
+      ? [`only clients from ${formatList(ranges)} get in: others need an entry in loadBalancerSourceRanges`]
+      : []),
+    ...refusedPorts.map((port) => buildPortFact(port).text),
+  ]
+}
+
+/**
+ * Returns the `explain` facts about a Service's backends: the number of ready Pods, and the probe result of each target
+ * port.
+ */
+export function explainBackendPods(backends: ServiceBackends, nodes: Iterable<Node>): readonly ExplainFact[] {
+  const { pods, isComplete, ports } = backends
+  const ready = pods.filter(({ isReady }) => isReady).length
+  const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes))
+  const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
+  return [buildFact(diagnosis === '' ? ready > 0 || null : false, diagnosis || count), ...ports.map(buildPortFact)]
+}

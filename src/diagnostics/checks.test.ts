@@ -1,0 +1,354 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { buildExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { loadConfig } from '../model/load-config.ts'
+import { type ClusterSnapshot, DOCTOR_CHECKS } from './checks.ts'
+import { runChecks } from './run-checks.ts'
+import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
+
+const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>
+  buildNodeObject(name, labels, { addresses: [{ type: 'InternalIP', address }] })
+const N1 = buildNode('n1', '192.168.1.11', { rack: 'r1' })
+const N2 = buildNode('n2', '192.168.1.12', { rack: 'r2' })
+const HEALTHY = [N1, N2, buildPoolObject('lan', ['192.168.1.100-192.168.1.110']), buildL2Advertisement('lan')]
+const NOW_MS = Date.UTC(2026, 0, 1)
+const DAY_MS = 86_400_000
+
+const WEB: ServiceStatusRow = {
+  service: 'default/web',
+  state: 'announced',
+  addresses: ['192.168.1.100'],
+  pool: 'lan',
+  code: null,
+  message: '',
+  since: null,
+  announcers: null,
+}
+const OVERVIEW_DEFAULTS = { at: '', version: '', leads: true, leader: null, configured: true, globalServices: [] }
+
+type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
+
+function buildSnapshot(
+  objects: readonly KubeObject[],
+  { services = [WEB], ...fields }: SnapshotOverrides = {},
+): ClusterSnapshot {
+  const draft = loadConfig(objects, { namespace: NAMESPACE })
+  const taken = [...buildExcludedAddresses(draft.model).values()]
+  return {
+    nowMs: NOW_MS,
+    namespace: NAMESPACE,
+    overview: {
+      ...OVERVIEW_DEFAULTS,
+      heldBack: [],
+      warnings: draft.problems,
+      nodes: [],
+      pools: [],
+      services,
+      sessions: [],
+      conflicts: [],
+    },
+    lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
+    addressConflicts: [],
+    unknownAnnotations: [],
+    backends: new Map(),
+    speakerCreationError: () => null,
+    states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
+    kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',
+    obsoleteKinds: () => [],
+    webhookError: () => null,
+    certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
+    ...fields,
+  }
+}
+
+const withServiceState = (state: ServiceStatusRow['state'], code: string, message: string): SnapshotOverrides => ({
+  services: [{ ...WEB, state, code, message }],
+})
+const withSpeakerFinding = (code: string, message: string, command = '') => ({
+  states: [
+    {
+      metadata: { name: 'speaker-n1' },
+      status: {
+        conditions: [{ type: `metallb.io/${code}`, status: 'True', reason: code, message }],
+        findings: [{ code, message, command }],
+      },
+    },
+  ],
+})
+const excluded = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
+const buildNotInSelector = (value: string) => ({
+  matchExpressions: [{ key: 'rack', operator: 'NotIn', values: [value] }],
+})
+const LABEL = 'kubectl label namespace metallb-system pod-security.kubernetes.io/enforce=privileged'
+const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP: false\nmode: "ipvs"\n'
+
+/**
+ * Case name, cluster objects, snapshot overrides, and the expected findings as code, subject, and a pattern for the
+ * command or message.
+ */
+type Case = readonly [string, readonly KubeObject[], SnapshotOverrides, readonly (readonly [string, string, RegExp])[]]
+const CASES: readonly Case[] = [
+  ['reports nothing for a healthy cluster', HEALTHY, {}, []],
+  [
+    'reports that Pod Security forbids the speaker Pods',
+    HEALTHY,
+    {
+      speakerCreationError: () => ({
+        reason: 'speakersForbidden',
+        message: '',
+        remedy: { message: 'Pod Security forbids them', fix: LABEL },
+      }),
+    },
+    [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
+  ],
+  [
+    'reports that all Nodes are excluded from load balancers',
+    [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
+    {},
+    [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
+  ],
+  [
+    'ignores the exclude label if all Nodes are control plane nodes',
+    [
+      buildNode('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }),
+      ...HEALTHY.slice(2),
+    ],
+    {},
+    [],
+  ],
+  [
+    "reports a speaker's finding about its node with the fix command",
+    HEALTHY,
+    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
+    [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
+  ],
+  [
+    'reports a BGP session conflict with another daemon',
+    HEALTHY,
+    withSpeakerFinding(
+      'bgpSessionConflict',
+      'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress',
+    ),
+    [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
+  ],
+  [
+    'reports that connection forwarding is disabled on a node',
+    HEALTHY,
+    withSpeakerFinding('connectionsOff', 'IPVS'),
+    [['connectionsOff', 'Node n1', /^IPVS$/]],
+  ],
+  [
+    'reports a missing connection forwarding agent',
+    HEALTHY,
+    withSpeakerFinding('connectionsProgramMissing', 'no answer'),
+    [['connectionsProgramMissing', 'Node n1', /^no answer$/]],
+  ],
+  [
+    "drops an injected shell command from a compromised speaker's finding",
+    HEALTHY,
+    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
+    [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
+  ],
+  [
+    'does not suggest a command that a tenant embedded in a pool name',
+    HEALTHY,
+    withServiceState('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
+    [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
+  ],
+  [
+    'reports another load balancer that writes the same Services',
+    HEALTHY,
+    withServiceState('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
+    [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
+  ],
+  [
+    'reports a Service whose allocation failed',
+    HEALTHY,
+    withServiceState('pending', 'poolExhausted', 'pool lan is full'),
+    [['poolExhausted', 'Service default/web', /full/]],
+  ],
+  [
+    'reports externalTrafficPolicy Local without local endpoints',
+    HEALTHY,
+    withServiceState('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
+    [['noLocalEndpoints', 'Service default/web', /on n1/]],
+  ],
+  [
+    'reports kube-proxy in IPVS mode with strictARP disabled',
+    HEALTHY,
+    { kubeProxy: () => IPVS },
+    [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
+  ],
+  [
+    'accepts kube-proxy in IPVS mode with strictARP enabled',
+    HEALTHY,
+    { kubeProxy: () => IPVS.replace('false', 'true') },
+    [],
+  ],
+  [
+    'reports kube-proxy in IPVS mode with strictARP unset',
+    HEALTHY,
+    { kubeProxy: () => 'mode: ipvs\n' },
+    [['strictArpOff', '', /set ipvs\.strictARP to true/]],
+  ],
+  [
+    'ignores strictARP if kube-proxy is in nftables mode',
+    HEALTHY,
+    { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
+    [],
+  ],
+  [
+    'reports an obsolete CRD from MetalLB 0.12',
+    HEALTHY,
+    {
+      obsoleteKinds: () => [
+        { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
+      ],
+    },
+    [['oldKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
+  ],
+  [
+    'reports that the API server cannot call the webhooks',
+    HEALTHY,
+    { webhookError: () => 'connection refused' },
+    [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
+  ],
+  [
+    'reports an expiring self-managed webhook certificate',
+    HEALTHY,
+    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
+    [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
+  ],
+  [
+    'reports an expiring externally managed webhook certificate',
+    HEALTHY,
+    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
+    [['certificateExpires', '', /ends on 2026-01-06 .* renew the files in --cert-dir$/]],
+  ],
+  [
+    'reports a pool that contains Node addresses',
+    [
+      N1,
+      N2,
+      buildPoolObject('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']),
+      buildL2Advertisement('lan'),
+    ],
+    {},
+    [
+      [
+        'poolOverlapsNode',
+        'IPAddressPool lan',
+        /patch ipaddresspool lan .*{"addresses":\["192\.168\.1\.13-192\.168\.1\.20","10\.0\.0\.0\/24"\]}/,
+      ],
+      ['poolOverlapsNode', 'IPAddressPool lan', /^kubectl -n metallb-system patch/],
+    ],
+  ],
+  [
+    'reports a node selector that selects a Node that another selector excludes',
+    [
+      ...HEALTHY.slice(0, 3),
+      buildL2Advertisement('lan', {
+        nodeSelectors: [buildNotInSelector('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }],
+      }),
+    ],
+    {},
+    [
+      [
+        'exclusionUndone',
+        'L2Advertisement lan',
+        /{"nodeSelectors":\[{"matchLabels":{[^}]*},"matchExpressions":\[{"key":"rack",[^\]]*\]}\]}\]}}'$/,
+      ],
+    ],
+  ],
+  [
+    'reports a BGPPeer without a BGPAdvertisement',
+    [...HEALTHY, buildPeerObject('tor')],
+    {},
+    [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
+  ],
+  [
+    'reports a BGPAdvertisement without a BGPPeer',
+    [...HEALTHY, buildBgpAdvertisement('all')],
+    {},
+    [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
+  ],
+]
+for (const [name, objects, fields, expected] of CASES) {
+  test(`doctor ${name}`, () => {
+    const { checks, findings: all } = runChecks(buildSnapshot(objects, fields))
+    assert.deepEqual(
+      all.map(({ code, concerns }) => [code, concerns?.join()]),
+      expected.map(([code, subject]) => [code, subject]),
+    )
+    for (const [index, { message, fix }] of all.entries()) assert.match(fix || message, expected[index]?.[2] ?? /^$/)
+    assert.deepEqual([...new Set(checks.map(({ unknown }) => unknown))], [''])
+  })
+}
+
+const throwForbidden = () => {
+  throw new OperationalError({ code: 'forbidden' }, 'kube-proxy is not to be read')
+}
+
+test('runChecks marks only the affected check as unknown when its input cannot be read', () => {
+  const { checks } = runChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
+  assert.deepEqual(
+    checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
+    ['kube-proxy is not to be read'],
+  )
+})
+
+test('runChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
+  const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
+    const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
+    const message = `n1 should answer for ${ip} of ${key}: it does not`
+    return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'speakerSilent', message }
+  })
+  assert.deepEqual(
+    runChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
+      message,
+      concerns?.length,
+    ]),
+    [['n1 should answer for its address of the Service: it does not', 2000]],
+  )
+})
+
+test('DOCTOR_CHECKS lists the checks of each group contiguously', () => {
+  const groups = DOCTOR_CHECKS.map(({ group }) => group)
+  assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
+})
+
+test('doctor qualifies the proxy ARP and probe check titles while a speaker sends no probes', () => {
+  const { checks, findings } = runChecks(
+    buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
+  )
+  assert.deepEqual(findings, [])
+  assert.deepEqual(
+    checks.map(({ title }) => title).filter((title) => /proxy ARP|wrong answer/.test(title)),
+    [
+      'no wrong answer is known; not checked: 1 speaker sends no probes',
+      'no proxy ARP is known; not checked: 1 speaker sends no probes',
+    ],
+  )
+})
+
+test('doctor recommends a CRD update and marks the probe check as unknown if status fields are pruned', () => {
+  const { checks, findings } = runChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
+  assert.deepEqual(
+    findings.map(({ code }) => code),
+    ['crdOutdated'],
+  )
+  assert.match(findings[0]?.message ?? '', /update the CRDs/)
+  assert.match(checks.find(({ title }) => /wrong answer/.test(title))?.unknown ?? '', /CRD is outdated/)
+})

@@ -1,0 +1,355 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the checks that `metallb doctor` runs against a live cluster, in output order. */
+
+import { OperationalError } from '../lib/errors.ts'
+import { findCondition } from '../lib/kube-object.ts'
+import { findClosedTargetPorts, type ServiceBackends } from './backend-checks.ts'
+import { configProblemsToFindings } from './config-findings.ts'
+import { findSpeakersWithoutForwarding } from './conn-forwarding-status.ts'
+import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
+import type { Finding, Remediation } from './finding.ts'
+import { checkStrictArp } from './kube-proxy-strict-arp.ts'
+import { PROBES_SKIPPED } from './l2-probe-report.ts'
+import { lintAdvertisements } from './lint/advertisements.ts'
+import type { LintContext, LintRule } from './lint/lint-context.ts'
+import { lintNodeSelectors } from './lint/node-selectors.ts'
+import { lintPools } from './lint/pools.ts'
+import { CONDITION_TYPE_PREFIX, GOSSIP_BLOCKED_CODES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
+import { hasOutdatedCrd, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
+import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
+import { buildServiceFinding, checkBgpSession, checkNodeStatus } from './status-findings.ts'
+import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
+
+/**
+ * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
+ * failed.
+ */
+export type DeferredResult<T> = () => T
+
+/** Installation state that the doctor checks read from the API server. */
+export type InstallationState = Readonly<{
+  /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
+  speakerCreationError: DeferredResult<Readonly<{ reason: string; message: string; remedy?: Remediation }> | null>
+  /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
+  kubeProxy: DeferredResult<string>
+  /** Remediations for obsolete resource kinds that earlier installations left behind. */
+  obsoleteKinds: DeferredResult<readonly Remediation[]>
+  /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
+  webhookError: DeferredResult<string | null>
+}>
+
+/** Point-in-time view of the cluster that is the input of all doctor checks. */
+export type ClusterSnapshot = InstallationState &
+  Readonly<{
+    nowMs: number
+    namespace: string
+    /** The rows that `metallb status` and the web UI display. */
+    overview: ClusterOverview
+    /** The configuration objects, as input for the lint rules. */
+    lintContext: LintContext
+    /** The ConfigurationState objects, or null if they could not be read. */
+    states: readonly unknown[] | null
+    /** Findings about Services that use a pool address that the controller did not allocate to them. */
+    addressConflicts: readonly Finding[]
+    /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
+    unknownAnnotations: readonly Finding[]
+    /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
+    backends: ReadonlyMap<string, ServiceBackends>
+    /**
+     * The webhook serving certificate, or null without webhooks. `secret` is '' if the certificate files are managed
+     * externally.
+     */
+    certificate: Readonly<{ endMs: number; secret: string }> | null
+  }>
+
+/** One check of `metallb doctor`: an expected state, and the function that finds violations of it. */
+export type DoctorCheck = Readonly<{
+  group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
+  /** Describes the expected, healthy state. */
+  title: string | ((snapshot: ClusterSnapshot) => string)
+  /** Returns the violations of the expected state. Throws an OperationalError if the check's input is unavailable. */
+  find(snapshot: ClusterSnapshot): readonly Finding[]
+}>
+
+const DAY_MS = 86_400_000
+/**
+ * Remaining validity below which the webhook certificate is reported. The controller renews its certificate 90 days
+ * before expiry, and cert-manager usually 30 days before.
+ */
+const CERT_EXPIRY_THRESHOLD_MS = 14 * DAY_MS
+
+/** All checks of `metallb doctor`, in output order. */
+export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
+  {
+    group: 'speakers',
+    title: 'Kubernetes creates the speakers',
+    find({ speakerCreationError }) {
+      const creationError = speakerCreationError()
+      if (!creationError) return []
+      const { reason: code, message, remedy } = creationError
+      return [{ code, severity: 'error', message, fix: '', ...remedy }]
+    },
+  },
+  createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreached', ...GOSSIP_BLOCKED_CODES),
+  createSpeakerCheck('speakers', 'all speakers watch each other', 'speakerUnwatched'),
+  {
+    group: 'cluster',
+    title: 'only the node that owns an address answers ARP requests for it',
+    find({ kubeProxy }) {
+      const problem = checkStrictArp(kubeProxy())
+      return problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : []
+    },
+  },
+  { group: 'cluster', title: 'the API server reaches the webhooks', find: findUnreachableWebhook },
+  { group: 'cluster', title: 'the certificate of the webhooks is valid for a while', find: findExpiringCertificate },
+  {
+    group: 'cluster',
+    title: 'no kind of an earlier installation is left',
+    find: ({ obsoleteKinds }) => obsoleteKinds().map((remedy) => ({ ...remedy, code: 'oldKind', severity: 'warning' })),
+  },
+  { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
+  {
+    group: 'nodes',
+    title: 'all nodes are alive, and a speaker runs on each',
+    find({ overview: { nodes }, lintContext: { draft } }) {
+      const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
+      // A node that no advertisement selects does not need a speaker Pod.
+      const expectedNodes = nodes.filter(
+        ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
+      )
+      const found = expectedNodes.flatMap((node) => checkNodeStatus(node) ?? [])
+      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError('Pods')
+    },
+  },
+  createSpeakerCheck('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
+  createSpeakerCheck('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
+  createSpeakerCheck(
+    'nodes',
+    'no other program has a BGP session that a speaker needs',
+    'bgpSessionConflict',
+    'bgpSessionsNotChecked',
+  ),
+  createSpeakerCheck('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
+  createSpeakerCheck('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
+  createSpeakerCheck('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
+  createSpeakerCheck('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
+  createSpeakerCheck('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
+  createSpeakerCheck(
+    'nodes',
+    'nothing hinders the search for open connections',
+    'connectionsOff',
+    'connectionsResetRisk',
+  ),
+  {
+    group: 'nodes',
+    title: 'no node lacks the program that keeps connections',
+    find: (snapshot) => [
+      ...createSpeakerCheck('nodes', '', 'connectionsProgramMissing').find(snapshot),
+      ...findSpeakersWithoutForwarding(snapshot.overview.connections),
+    ],
+  },
+  { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
+  {
+    group: 'configuration',
+    title: 'the objects of metallb.io are valid',
+    find: ({ overview: { heldBack, warnings }, lintContext }) =>
+      configProblemsToFindings([...heldBack.flatMap(({ errors }) => errors), ...warnings], lintContext),
+  },
+  createLintCheck('pools have addresses that nobody else uses, and are advertised', lintPools),
+  createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
+  createSpeakerCheck('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
+  { group: 'configuration', title: 'all AddressReservations can be used', find: findInvalidReservations },
+  createLintCheck('advertisements have pools and peers', lintAdvertisements),
+  createLintCheck('selectors match the Nodes that they are meant for', lintNodeSelectors),
+  createServiceCheck(
+    'no other load balancer writes the same Services',
+    ({ code }) => code === OTHER_LOAD_BALANCER_REASON,
+  ),
+  createServiceCheck('all Services have the address that they ask for', ({ state, code }) => {
+    return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER_REASON
+  }),
+  {
+    group: 'services',
+    title: 'no annotation of a Service is misspelt',
+    find: ({ unknownAnnotations }) => unknownAnnotations,
+  },
+  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
+  {
+    group: 'services',
+    title: 'Services use addresses of the pools only as permitted',
+    find: ({ addressConflicts }) => addressConflicts,
+  },
+  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'silent'),
+  {
+    group: 'services',
+    title: 'no Pod that was probed refuses the targetPort of its Service',
+    find: ({ backends: behind }) =>
+      [...behind].flatMap(([service, backends]) => findClosedTargetPorts(service, backends)),
+  },
+  requireCurrentCrd(
+    createServiceCheck(
+      qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
+      ({ state }) => state === 'disputed',
+    ),
+  ),
+  { group: 'services', title: 'no other machine claims an address', find: findConflicts },
+  createSpeakerCheck('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
+  createSpeakerCheck(
+    'services',
+    qualifyIfUnprobed('no router answers for our addresses by proxy ARP', 'no proxy ARP is known'),
+    'proxyArp',
+  ),
+]
+
+function throwReadError(what: string): never {
+  throw new OperationalError({ code: 'unread' }, `the ${what} of the cluster could not be read`)
+}
+
+/**
+ * Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers.
+ */
+function createSpeakerCheck(
+  group: DoctorCheck['group'],
+  title: DoctorCheck['title'],
+  ...codes: readonly SpeakerFindingCode[]
+): DoctorCheck {
+  const find = ({ states, overview }: ClusterSnapshot): readonly Finding[] => {
+    const dead = findNodesWithDeadSpeaker(overview.nodes)
+    return (states ?? throwReadError('ConfigurationStates')).flatMap((state) => {
+      const node = getSpeakerNodeName(state)
+      return (dead.has(node) ? [] : codes).flatMap((code) => {
+        const finding = parseSpeakerFinding(state, code)
+        const unreachableNodes =
+          finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
+        const isComplete = unreachableNodes.length > 0 && unreachableNodes.length < MAX_FINDING_NAMES
+        // Unreachable speakers that are all known to be down are a symptom, not a separate cause.
+        if (!finding || (isComplete && unreachableNodes.every((item) => dead.has(item)))) return []
+        return { concerns: [`Node ${node}`], ...finding }
+      })
+    })
+  }
+  return { group, title, find }
+}
+
+function findOutdatedCrd({ states, overview }: ClusterSnapshot): readonly Finding[] {
+  const dead = findNodesWithDeadSpeaker(overview.nodes)
+  if (
+    !(states ?? throwReadError('ConfigurationStates')).some(
+      (state) => hasOutdatedCrd(state) && !dead.has(getSpeakerNodeName(state)),
+    )
+  )
+    return []
+  const message =
+    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing; update the CRDs, then restart the speakers'
+  return [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }]
+}
+
+/** Wraps a check whose input an outdated CRD prunes, so that it is reported as unknown instead of passing. */
+function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
+  const find = (snapshot: ClusterSnapshot) => {
+    const findings = check.find(snapshot)
+    if (findings.length > 0 || !snapshot.states || findOutdatedCrd(snapshot).length === 0) return findings
+    throw new OperationalError({ code: 'unread' }, 'the ConfigurationState CRD is outdated')
+  }
+  return { ...check, find }
+}
+
+/**
+ * Returns the title of the announcement check. The title is qualified while Services are unconfirmed, because the
+ * absence of findings does not prove that all are announced.
+ */
+function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): string {
+  const unconfirmed = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
+  if (unconfirmed === 0) return 'all addresses are announced'
+  return `no Service is known to be unannounced; ${unconfirmed} ${unconfirmed === 1 ? 'is' : 'are'} not confirmed yet`
+}
+
+/**
+ * Returns a check title that falls back to `weakerTitle` while a speaker sends no L2 probes. Such a speaker finds
+ * nothing, so the title must not claim success.
+ */
+function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['title'] {
+  return ({ states, overview }) => {
+    const dead = findNodesWithDeadSpeaker(overview.nodes)
+    const { length } = (states ?? []).filter(
+      (state) =>
+        findCondition(state, `${CONDITION_TYPE_PREFIX}${PROBES_SKIPPED}`)['status'] === 'True' &&
+        !dead.has(getSpeakerNodeName(state)),
+    )
+    return length === 0
+      ? title
+      : `${weakerTitle}; not checked: ${length} ${length === 1 ? 'speaker sends' : 'speakers send'} no probes`
+  }
+}
+
+function createServiceCheck(title: DoctorCheck['title'], predicate: (row: ServiceStatusRow) => boolean): DoctorCheck {
+  return {
+    group: 'services',
+    title,
+    find: ({ overview }) => overview.services.filter(predicate).map(buildServiceFinding),
+  }
+}
+
+function createLintCheck(title: string, rule: LintRule): DoctorCheck {
+  return {
+    group: 'configuration',
+    title,
+    find: ({ lintContext }) => configProblemsToFindings(rule(lintContext), lintContext),
+  }
+}
+
+function findInvalidReservations({ overview: { promised: reservations = [] } }: ClusterSnapshot): readonly Finding[] {
+  return reservations.flatMap(({ name, refusal: error }) => {
+    const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
+    return error === '' ? [] : { ...base, message: error, fix: '' }
+  })
+}
+
+function findSessionsDown({ overview, lintContext }: ClusterSnapshot): readonly Finding[] {
+  const sessions =
+    overview.sessions ?? (lintContext.draft.model.peers.length === 0 ? [] : throwReadError('BGPSessionStates'))
+  const nodeFindings = new Map(overview.nodes.map((node) => [node.name, checkNodeStatus(node)]))
+  return sessions.flatMap((row) => checkBgpSession(row, nodeFindings.get(row.node) ?? null) ?? [])
+}
+
+/**
+ * Returns address conflict findings from L2 probe results and Events. Events are skipped for Services that already have
+ * a probe finding, because they repeat it.
+ */
+function findConflicts({ overview: { conflicts, services } }: ClusterSnapshot): readonly Finding[] {
+  const code = 'addressConflict'
+  const fromProbes = new Map(
+    services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),
+  )
+  const fromEvents = (conflicts ?? throwReadError('events')).filter(({ service }) => !fromProbes.has(service))
+  return [
+    ...fromProbes.values(),
+    ...fromEvents.map(
+      ({ service, message }): Finding => ({
+        code,
+        severity: 'error',
+        message,
+        fix: '',
+        concerns: [`Service ${service}`],
+      }),
+    ),
+  ]
+}
+
+function findUnreachableWebhook({ webhookError }: ClusterSnapshot): readonly Finding[] {
+  const reason = webhookError()
+  if (reason === null) return []
+  const message = `the API server cannot call the webhooks, so it does not refuse mistakes (${reason}); let it reach port 9443 of the controllers`
+  return [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }]
+}
+
+function findExpiringCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): readonly Finding[] {
+  if (!certificate || certificate.endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return []
+  const { endMs, secret } = certificate
+  const day = new Date(endMs).toISOString().slice(0, 10)
+  const hint =
+    secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
+  const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${hint}`
+  const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
+  return [{ code: 'certificateExpires', severity: 'error', message, fix }]
+}

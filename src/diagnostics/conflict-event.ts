@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes and reads the Event `addressConflict`. Tenants can create Events about their Services, so the reader uses only
+ * validated annotations and builds the message itself.
+ */
+import { getNestedString } from '../lib/unstructured.ts'
+
+/**
+ * An address conflict: the external host that claims a Service address, and the node and interface that observed it.
+ */
+export type ObservedConflict = Readonly<Record<'address' | 'mac' | 'interface' | 'node', string>>
+
+const ANNOTATION_PREFIX = 'metallb.io/conflict-'
+
+/** Returns the human-readable description of a Layer 2 address conflict. */
+export function formatConflict({ address, mac, interface: link, node }: ObservedConflict): string {
+  return `station ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
+}
+
+/** Returns the annotations of an `addressConflict` Event, such as `metallb.io/conflict-mac`. */
+export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${ANNOTATION_PREFIX}${field}`, value]))
+}
+
+/**
+ * Parses an address conflict from the annotations of an untrusted Event. Returns null if an annotation is missing or
+ * invalid.
+ */
+export function parseConflictEvent(event: unknown): ObservedConflict | null {
+  const read = (field: keyof ObservedConflict, pattern: RegExp) =>
+    pattern.exec(getNestedString(event, 'metadata', 'annotations', `${ANNOTATION_PREFIX}${field}`))?.[0]
+  const [address, mac] = [read('address', /^[\da-f.:]{2,45}$/), read('mac', /^[\da-f:]{17}$/)]
+  const [link, node] = [read('interface', /^\S{1,15}$/), read('node', /^[\w.-]{1,253}$/)]
+  return address && mac && link && node ? { address, mac, interface: link, node } : null
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import type { Service } from '../model/service.ts'
+import {
+  explainConnectionForwarding,
+  findSpeakersWithoutForwarding,
+  summarizeConnectionForwarding,
+} from './conn-forwarding-status.ts'
+import { type ConnectionForwardingSummary, formatForwardingSummary } from './status-response.ts'
+
+const NAMES = ['a', 'b', 'c', 'd', 'e']
+const ROWS = NAMES.map((name) => ({ name, ready: name !== 'e', speaker: true }))
+const buildConditionState = (name: string, code: string, message: string) => ({
+  metadata: { name: `speaker-${name}` },
+  status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
+})
+
+const buildCounterState = (name: string, forwardedConnections: unknown) => ({
+  metadata: { name: `speaker-${name}` },
+  status: { forwardedConnections },
+})
+
+test('summarizeConnectionForwarding adds up the counts of live speakers and flags a speaker that reports nothing', () => {
+  const counts = ['a', 'b', 'e'].map((name) => buildCounterState(name, 6))
+  const summary = summarizeConnectionForwarding([...counts, buildConditionState('c', 'connectionsOff', 'IPVS')], ROWS)
+  assert(summary)
+  assert.equal(formatForwardingSummary(summary), 'kept on 2 of 4 nodes, 12 found on another node')
+  assert.deepEqual(
+    findSpeakersWithoutForwarding(summary).map(({ concerns }) => concerns),
+    [['Node d']],
+  )
+})
+
+test('summarizeConnectionForwarding treats a node whose firewall drops forwarded packets as not forwarding', () => {
+  const [count, off] = [buildCounterState('a', 6), buildConditionState('a', 'connectionsOff', 'OUTPUT')]
+  const summary = summarizeConnectionForwarding(
+    [{ ...count, status: { ...count.status, ...off.status } }],
+    ROWS.slice(0, 1),
+  )
+  assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
+})
+
+test('summarizeConnectionForwarding returns null if no speaker reports a numeric count', () => {
+  assert.equal(summarizeConnectionForwarding([buildCounterState('a', '6')], ROWS), null)
+})
+
+const ALL: ConnectionForwardingSummary = { found: 0, searching: 5, without: [], unaware: [] }
+const UDP = { protocol: 'UDP', port: 443 }
+const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
+const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
+const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
+  ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
+  ['l2', {}, ALL, /^kept for TCP: a node asks the former owners of the address[^;]*$/],
+  ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
+  ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
+  ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
+  ['l2', { ingress: [IPV4, IPV6] }, ALL, /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/],
+  ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
+  ['l2', {}, { ...ALL, without: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
+  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, without: ['b'] }, /^kept for TCP[^;]*$/],
+  ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node asks the others that announce/],
+  ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
+]
+for (const [protocol, fields, summary, expected] of CASES) {
+  test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {
+    const ads =
+      protocol === 'l2'
+        ? { l2: [buildL2Advertisement(NAMES)] }
+        : { bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
+    const context = {
+      endpoints: [buildReadyEndpoint('a')],
+      clusterState: buildClusterState({
+        nodes: NAMES.map((name) => buildNode(name, { addresses: [{ family: 'ipv4', bits: 1n }] })),
+        ...ads,
+      }),
+      summary,
+    }
+    assert.match(
+      explainConnectionForwarding(buildService(fields), context)
+        .map(({ text }) => text)
+        .join(';'),
+      expected,
+    )
+  })
+}

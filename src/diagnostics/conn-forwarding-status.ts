@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Summarizes the connection forwarding status that speakers report, and explains its effect on a Service. A speaker
+ * with connection forwarding enabled sets `status.forwardedConnections` in its ConfigurationState.
+ */
+import { findCondition } from '../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { formatList } from '../model/message-format.ts'
+import { type AnnouncedService, MAX_FORWARDED_PORTS, type ServicePort } from '../model/service.ts'
+import type { ClusterState } from '../plan/cluster-state.ts'
+import { findServiceAdvertisements, MAX_FORWARDING_NODES } from '../plan/conn-forwarding.ts'
+import { resolveAssignedAddresses } from '../plan/eligibility.ts'
+import type { ExplainFact } from './explain-response.ts'
+import type { Finding } from './finding.ts'
+import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from './speaker-finding-codes.ts'
+import { hasOutdatedCrd } from './speaker-findings.ts'
+import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
+
+const DISABLED_CODE = 'connectionsOff' satisfies SpeakerFindingCode
+const AGENT_MISSING_CODE = 'connectionsProgramMissing' satisfies SpeakerFindingCode
+
+/**
+ * Aggregates the connection forwarding status from the ConfigurationStates of running speakers. Returns null if no
+ * speaker has forwarding configured.
+ */
+export function summarizeConnectionForwarding(
+  states: readonly unknown[],
+  nodes: readonly Pick<NodeStatusRow, 'name' | 'ready' | 'speaker'>[],
+): ConnectionForwardingSummary | null {
+  const byName = new Map(states.map((state) => [getNestedString(state, 'metadata', 'name'), state]))
+  const reports = nodes.flatMap(({ name, ready, speaker }) => {
+    const state = byName.get(`speaker-${name}`)
+    const has = (code: string) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
+    const count = getNestedField(state, 'status', 'forwardedConnections')
+    const found = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
+    return ready && speaker !== false
+      ? {
+          name,
+          found,
+          isOff: has(DISABLED_CODE),
+          isAgentMissing: has(AGENT_MISSING_CODE),
+          isPruned: hasOutdatedCrd(state),
+        }
+      : []
+  })
+  if (reports.every(({ found, isOff }) => found === undefined && !isOff)) return null
+  const without = reports.filter(({ found, isOff }) => found === undefined || isOff)
+  return {
+    found: reports.reduce((sum, { found = 0 }) => sum + found, 0),
+    searching: reports.length - without.length,
+    without: without.map(({ name }) => name),
+    unaware: without.flatMap(({ name, isOff, isAgentMissing, isPruned }) =>
+      isOff || isAgentMissing || isPruned ? [] : name,
+    ),
+  }
+}
+
+/**
+ * Returns a finding for each speaker that is not configured for connection forwarding while others are. Such a speaker
+ * cannot report the missing agent itself.
+ */
+export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
+  const message =
+    'the speaker runs without the program "connections", which other speakers have; finish the rollout of the speakers'
+  return (summary?.unaware ?? []).map((node) => {
+    return { code: AGENT_MISSING_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
+  })
+}
+
+type ForwardingContext = Readonly<{
+  endpoints: readonly Endpoint[]
+  clusterState: ClusterState
+  summary: ConnectionForwardingSummary | undefined
+}>
+
+/**
+ * Explains how connection forwarding preserves a Service's established connections, and where it does not. Returns an
+ * empty list if no advertisement selects the Service.
+ */
+export function explainConnectionForwarding(
+  service: AnnouncedService,
+  { endpoints, clusterState, summary }: ForwardingContext,
+): readonly ExplainFact[] {
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  if (!assigned.ok) return []
+  const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
+  if (l2.length + bgp.length === 0) return []
+  if (!summary)
+    return [buildInfoFact('they break when they reach another node; speaker.connections=find in the chart keeps them')]
+  const hasPods = (node: string) =>
+    service.externalTrafficPolicy === 'Cluster' || endpoints.some(({ nodeName }) => nodeName === node)
+  const eligibleNodes = [...clusterState.speakers].filter(
+    (node) => [...l2, ...bgp].some(({ nodes }) => nodes.has(node)) && hasPods(node),
+  )
+  const without = eligibleNodes.filter((node) => summary.without.includes(node))
+  const forwardingNodes = eligibleNodes.filter((node) => !without.includes(node))
+  const addresses = [...assigned.ips].map(([text, { family }]) => {
+    const isMissingFamily = (node: string) =>
+      clusterState.model.nodes.get(node)?.addresses.every((ip) => ip.family !== family)
+    return {
+      text,
+      family: family === 'ipv4' ? 'IPv4' : 'IPv6',
+      nodesWithoutFamily: forwardingNodes.filter(isMissingFamily),
+    }
+  })
+  const { tcp = [], others = [] } = Object.groupBy(service.ports, (item) =>
+    item.protocol === 'TCP' ? 'tcp' : 'others',
+  )
+  const excessPorts = tcp.slice(MAX_FORWARDED_PORTS)
+  const isForwarded =
+    tcp.length > 0 && addresses.some(({ nodesWithoutFamily }) => nodesWithoutFamily.length < forwardingNodes.length)
+  return [
+    ...(isForwarded ? [describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)] : []),
+    ...(without.length > 0
+      ? [buildInfoFact(`not kept if they reach ${formatList(without)}, where the search is off`)]
+      : []),
+    ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
+      const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
+      return nodesWithoutFamily.length > 0 ? buildInfoFact(`not kept for ${text} ${where}`) : []
+    }),
+    ...(others.length > 0 ? [buildInfoFact(`not kept on ${formatPorts(others)}`)] : []),
+    ...(excessPorts.length > 0
+      ? [
+          buildInfoFact(
+            `not kept on ${formatPorts(excessPorts)}: only the first ${MAX_FORWARDED_PORTS} TCP ports of a Service are kept`,
+          ),
+        ]
+      : []),
+  ]
+}
+
+function formatPorts(ports: readonly ServicePort[]): string {
+  return formatList(ports.map(({ protocol, port }) => `${port}/${protocol}`))
+}
+
+/**
+ * Describes where packets of unknown connections are forwarded. `routes` is the number of nodes that may announce the
+ * Service over BGP, or null for Layer 2 only.
+ */
+function describeForwarding(routes: number | null): ExplainFact {
+  if (routes !== null && routes > MAX_FORWARDING_NODES) {
+    return buildInfoFact(
+      `kept only in part: ${routes} nodes announce, and a packet is tried on ${MAX_FORWARDING_NODES}`,
+    )
+  }
+  const targets = routes === null ? 'the former owners of the address' : 'the others that announce'
+  return { holds: true, about: '', text: `kept for TCP: a node asks ${targets}, within its own network` }
+}
+
+function buildInfoFact(text: string): ExplainFact {
+  return { holds: null, about: '', text }
+}

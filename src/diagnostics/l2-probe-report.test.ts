@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
+import {
+  buildL2ProbeFindings,
+  buildL2ProbeStatus,
+  type L2ProbeFailure,
+  type L2ProbeReport,
+  parseL2ProbeReport,
+} from './l2-probe-report.ts'
+
+const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }
+const UNRESPONSIVE: L2ProbeFailure = { code: 'addressDark', message: 'a: b' }
+
+function buildConfigurationState(report: L2ProbeReport): unknown {
+  const findings = buildL2ProbeFindings(report)
+  return {
+    status: buildConfigurationStateStatus({
+      type: 'valid',
+      summary: '',
+      findings,
+      fields: { l2Probe: buildL2ProbeStatus(report) },
+      currentStatus: null,
+      wallMs: 0,
+    }),
+  }
+}
+
+test('parseL2ProbeReport round-trips the status that a speaker writes', () => {
+  const failures = new Map<string, L2ProbeFailure>([
+    ['192.0.2.1', UNRESPONSIVE],
+    ['2001:db8::', UNRESPONSIVE],
+    ['192.0.2.2', { code: 'otherNodeAnswers', message: 'c' }],
+  ])
+  const report = {
+    progress,
+    failures,
+    checked: new Map([['192.0.2.3', { result: 'OK', node: 'a' } as const]]),
+    proxyArpMessage: 'a router',
+  }
+  assert.deepEqual(parseL2ProbeReport(buildConfigurationState(report)), report)
+})
+
+test('buildL2ProbeStatus truncates thousands of failures to the limits of the CRD', () => {
+  const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
+  const failures = new Map(ips.map((ip, at) => [ip, { ...UNRESPONSIVE, message: String(at % 20).repeat(900) }]))
+  const read = parseL2ProbeReport(
+    buildConfigurationState({ progress, failures, checked: new Map(), proxyArpMessage: '' }),
+  ).failures
+  assert.equal(read.size, 500)
+  assert.ok(read.values().every(({ message }) => message.length === 500))
+})
+
+test('an L2 probe report without addresses produces no findings and no status', () => {
+  const emptyReport = parseL2ProbeReport({ status: { l2Probe: { ok: -1 } } })
+  assert.deepEqual([buildL2ProbeFindings(emptyReport), buildL2ProbeStatus(emptyReport)], [[], null])
+})

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes and reads the results of a speaker's Layer 2 probes: `status.l2Probe` of its ConfigurationState, and the conditions
+ * `metallb.io/proxyArp` and `metallb.io/probesSkipped`.
+ */
+import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/group-names-by-value.ts'
+import { findCondition } from '../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { Finding } from './finding.ts'
+import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
+
+/** Codes of the ways in which the L2 probe of an address can fail, most severe first. */
+export const PROBE_FAILURE_CODES = [
+  'otherNodeAnswers',
+  'addressDark',
+  'addressConflict',
+] as const satisfies readonly SpeakerFindingCode[]
+
+/** A failed L2 probe of one address. The message omits the address so that many addresses can share it. */
+export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[number]; message: string }>
+
+/**
+ * Number of addresses per L2 probe result. `inside` means unverified: only the owner sent a probe, or the probing node
+ * gets no replies from the owner's node.
+ */
+export type L2ProbeCounts = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
+
+export type L2ProbeReport = Readonly<{
+  progress: L2ProbeCounts
+  /** Failed probes, keyed by IP address. */
+  failures: ReadonlyMap<string, L2ProbeFailure>
+  /** Results of the probes that did not fail, keyed by IP address. */
+  checked: ReadonlyMap<string, L2ProbeResult>
+  /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
+  proxyArpMessage: string
+  /**
+   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `inside` count.
+   */
+  skipped?: string
+}>
+
+/**
+ * L2 probe result for an address while `node` owns it. The result no longer applies once the address moves to another
+ * node.
+ */
+export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
+
+/** Code of the condition that a speaker sets while it skips the L2 probes for some of its addresses. */
+export const PROBES_SKIPPED = 'probesSkipped'
+/** Size limits of `status.l2Probe.failures`, per failure code. */
+const MAX_FAILED_ADDRESSES = 500
+const MAX_FAILURE_GROUPS = 20
+const MAX_MESSAGE_LENGTH = 500
+
+/** Returns the `proxyArp` and `probesSkipped` findings of an L2 probe report. They are published as conditions. */
+export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeReport): readonly Finding[] {
+  const all = [
+    { code: 'proxyArp', severity: SPEAKER_FINDING_SEVERITIES.proxyArp, message: proxyArpMessage },
+    { code: PROBES_SKIPPED, severity: 'warning', message: skipped },
+  ] as const
+  return all.flatMap((item) => (item.message === '' ? [] : [{ ...item, fix: '' }]))
+}
+
+/** Builds `status.l2Probe`. Returns null if the speaker has no address to probe. */
+export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport): UnstructuredObject | null {
+  if (Object.values(progress).every((count) => count === 0)) return null
+  const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => {
+    const matching = [...failures]
+      .filter(([, failure]) => failure.code === code)
+      .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    const groups = [...Map.groupBy(matching.slice(0, MAX_FAILED_ADDRESSES), ([, { message }]) => message)].slice(
+      0,
+      MAX_FAILURE_GROUPS,
+    )
+    return groups.map(([text, all]) => ({
+      code,
+      message: sanitizeMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
+      addresses: all.map(([ip]) => ip),
+    }))
+  })
+  const { seen: ok, wrong: failed, unchecked: pending, inside: unverified } = progress
+  return { ok, failed, pending, unverified, failureGroups, results: groupNames(checked, 'addresses') }
+}
+
+/**
+ * Parses the L2 probe report in a ConfigurationState, which may come from a compromised node. Invalid entries are
+ * skipped.
+ */
+export function parseL2ProbeReport(state: unknown): L2ProbeReport {
+  const probe = getNestedField(state, 'status', 'l2Probe')
+  const readCount = (field: string) => {
+    const count = getNestedField(probe, field)
+    return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0
+  }
+  const checked = parseNameGroups(getNestedList(probe, 'results'), 'addresses', (group): L2ProbeResult | null => {
+    const result = getNestedString(group, 'result')
+    return result === 'OK' || result === 'Unverified' ? { result, node: getNestedString(group, 'node') } : null
+  })
+  return {
+    progress: {
+      seen: readCount('ok'),
+      wrong: readCount('failed'),
+      unchecked: readCount('pending'),
+      inside: readCount('unverified'),
+    },
+    failures: parseFailures(getNestedList(probe, 'failures')),
+    checked,
+    proxyArpMessage: getNestedString(findCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`), 'message').slice(
+      0,
+      MAX_MESSAGE_LENGTH,
+    ),
+  }
+}
+
+/**
+ * Returns the failure message, keyed by IP address, for each address in `status.l2Probe.failures` whose owner does not
+ * reply.
+ */
+export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
+  return new Map(
+    [...parseFailures(failures)].flatMap(([ip, { code, message }]) => (code === 'addressDark' ? [[ip, message]] : [])),
+  )
+}
+
+function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2ProbeFailure> {
+  return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), 'addresses', (group) => {
+    const code = PROBE_FAILURE_CODES.find((item) => item === getNestedString(group, 'code'))
+    return code
+      ? { code, message: sanitizeMessage(getNestedString(group, 'message').slice(0, MAX_MESSAGE_LENGTH)) }
+      : null
+  })
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { L2ProbeFailure, L2ProbeResult } from './l2-probe-report.ts'
+import { createProbeResultMerger, type L2ProbeReportsByNode, summarizeL2Probes } from './l2-probe-summary.ts'
+import type { ServiceState, ServiceStatusRow } from './status-response.ts'
+
+const buildServiceRow = (ip: string, state: ServiceState = 'announced'): ServiceStatusRow => {
+  const announcers = [{ node: 'a', protocol: 'layer2' }] as const
+  return { service: `a/${ip}`, state, addresses: [ip], pool: 'a', code: null, message: '', since: null, announcers }
+}
+
+function buildReports(...codes: readonly L2ProbeFailure['code'][]): L2ProbeReportsByNode {
+  const checked = new Map<string, L2ProbeResult>([
+    ['::2', { result: 'OK', node: 'a' }],
+    ['::3', { result: 'Unverified', node: 'a' }],
+    ['::4', { result: 'OK', node: 'b' }],
+  ])
+  const progress = { seen: 5, wrong: 1, unchecked: 0, inside: 1 }
+  return new Map(
+    codes.map((code) => [
+      code,
+      { progress, checked, failures: new Map([['::1', { code, message: '' }]]), proxyArpMessage: '' },
+    ]),
+  )
+}
+
+const CASES: [name: string, L2ProbeReportsByNode, ServiceStatusRow, expected: string][] = [
+  [
+    'marks a Service as not announced if no node replies',
+    buildReports('addressDark'),
+    buildServiceRow('::1'),
+    'silent addressDark',
+  ],
+  [
+    'uses the more severe of two probe failures',
+    buildReports('otherNodeAnswers', 'addressDark'),
+    buildServiceRow('::1'),
+    'disputed otherNodeAnswers',
+  ],
+  ['ignores a failure of another address', buildReports('addressConflict'), buildServiceRow('::2'), 'announced null'],
+  [
+    'keeps an existing reason why the Service is not announced',
+    buildReports('addressDark'),
+    buildServiceRow('::1', 'silent'),
+    'silent null',
+  ],
+]
+
+for (const [name, reports, row, expected] of CASES) {
+  test(`createProbeResultMerger ${name}`, () => {
+    const { state, code } = createProbeResultMerger(reports)(row)
+    assert.equal(`${state} ${code}`, expected)
+  })
+}
+
+test('createProbeResultMerger marks an address as verified only if its current owner replied', () => {
+  const reports = buildReports('addressDark')
+  const rows = ['::1', '::2', '::3', '::4', '::5']
+    .map((ip) => buildServiceRow(ip))
+    .map(createProbeResultMerger(reports))
+  assert.deepEqual(
+    rows.map(({ check }) => check),
+    [undefined, 'seen', 'inside', 'unchecked', 'unchecked'],
+  )
+  assert.deepEqual(summarizeL2Probes(reports, rows), { seen: 1, wrong: 1, inside: 1, unchecked: 2, warnings: [] })
+})

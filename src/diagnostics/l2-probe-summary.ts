@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the speakers' L2 probe results into the controller's view of Services. */
+import { getNestedString } from '../lib/unstructured.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './l2-probe-report.ts'
+import type { L2ProbeSummary, ServiceStatusRow } from './status-response.ts'
+
+const RESULTS_BY_SEVERITY = ['unchecked', 'inside'] as const
+
+/** L2 probe reports, keyed by the name of the reporting node. */
+export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
+
+/** Parses the L2 probe report of each speaker's ConfigurationState, keyed by node name. */
+export function parseL2ProbeReports(states: readonly unknown[]): L2ProbeReportsByNode {
+  return new Map(
+    states.flatMap((state) => {
+      const [, node] = /^speaker-(.+)/.exec(getNestedString(state, 'metadata', 'name')) ?? []
+      return node === undefined ? [] : [[node, parseL2ProbeReport(state)] as const]
+    }),
+  )
+}
+
+/**
+ * Returns the L2 probe reports of the speakers that are still running. A dead speaker cannot retract its stale report.
+ */
+export function filterLiveProbeReports(
+  reports: L2ProbeReportsByNode | null,
+  { model, speakers }: Readonly<{ model: ConfigModel | null; speakers: ReadonlyMap<string, unknown> | null }>,
+): L2ProbeReportsByNode {
+  const isLive = (node: string) => model?.nodes.get(node)?.isUnreachable === false && speakers?.has(node) !== false
+  return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))
+}
+
+/**
+ * Returns a function that merges L2 probe results into a Service's status row. A failed probe of one of its addresses
+ * marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a failure gets the
+ * probe result in `check`.
+ */
+export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: ServiceStatusRow) => ServiceStatusRow {
+  const failures = new Map<string, L2ProbeFailure>()
+  for (const report of reports.values()) {
+    for (const [ip, failure] of report.failures)
+      if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
+  }
+  const results = new Set(
+    [...reports.values()].flatMap(({ checked }) =>
+      [...checked].map(([ip, { result, node }]) => `${ip} ${result} ${node}`),
+    ),
+  )
+  const getProbeResult = ({ addresses, announcers }: ServiceStatusRow): Pick<ServiceStatusRow, 'check'> => {
+    const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
+    if (owner === undefined) return {}
+    const all = new Set(
+      addresses.map((ip) => {
+        if (results.has(`${ip} OK ${owner}`)) return 'seen'
+        return results.has(`${ip} Unverified ${owner}`) ? 'inside' : 'unchecked'
+      }),
+    )
+    return { check: RESULTS_BY_SEVERITY.find((result) => all.has(result)) ?? 'seen' }
+  }
+  return (row) => {
+    const ip = row.addresses.find((item) => failures.has(item))
+    const failure = failures.get(ip ?? '')
+    if (!failure) return { ...row, ...getProbeResult(row) }
+    if (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused') return row
+    const state = failure.code === 'addressDark' ? 'silent' : 'disputed'
+    return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
+  }
+}
+
+function getSeverityRank(failure: L2ProbeFailure | undefined): number {
+  return failure ? PROBE_FAILURE_CODES.indexOf(failure.code) : PROBE_FAILURE_CODES.length
+}
+
+/**
+ * Counts the Layer 2 addresses per probe result, from rows that `createProbeResultMerger` has processed. Returns null
+ * if no address is announced on Layer 2.
+ */
+export function summarizeL2Probes(
+  reports: L2ProbeReportsByNode,
+  services: readonly ServiceStatusRow[],
+): L2ProbeSummary | null {
+  const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
+  const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
+  if (checks.size === 0) return null
+  const counts = { seen: 0, wrong: 0, inside: 0, unchecked: 0 }
+  for (const check of checks.values()) counts[check ?? 'wrong']++
+  const all = [...reports.values()]
+  const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
+  return { ...counts, warnings }
+}

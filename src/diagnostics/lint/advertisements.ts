@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lint rules for advertisements that match no pool or peer, and for BGPPeers that no advertisement uses. */
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { BgpAdvertisement } from '../../model/advertisement.ts'
+import { formatList } from '../../model/message-format.ts'
+import { haveCommonNode } from '../../model/node.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
+import { buildWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
+
+type PoolSelection = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
+
+/**
+ * Yields warnings about advertisements without a pool, ordered by kind and name, followed by warnings about BGP peers.
+ */
+export function* lintAdvertisements(context: LintContext): Generator<Problem> {
+  const { l2, bgp } = context.draft
+  for (const [kind, attachments] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
+    const idle = new Set(attachments.filter(({ pools }) => pools.length === 0).map((at) => at.advertisement.name))
+    for (const object of listMetallbObjects(context, kind)) {
+      if (idle.has(object.metadata.name)) yield* warnNoPool(object, context)
+    }
+  }
+  yield* lintPeers(context)
+}
+
+/**
+ * Yields a warning for an advertisement that matches no pool. Unknown pool names are skipped because they were reported
+ * when the configuration was loaded.
+ */
+function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): Generator<Problem> {
+  if (invalidKinds.has('IPAddressPool')) return
+  const { ipAddressPools = [], ipAddressPoolSelectors = [] } = (object.spec ?? {}) as PoolSelection
+  const code = 'advertisesNoPool'
+  if (ipAddressPoolSelectors.length > 0) {
+    const pools = draft.model.pools.map(({ name }) => name)
+    const existing = pools.length === 0 ? 'there is none' : `the IPAddressPools there are: ${formatList(pools)}`
+    const message = `these labels are on no IPAddressPool, so nothing is advertised; ${existing}`
+    yield buildWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
+  } else if (ipAddressPools.length === 0) {
+    const message = 'this is for all pools, but there is no IPAddressPool; create one'
+    yield buildWarning(object, { field: 'metadata.name', code, message })
+  }
+}
+
+function* lintPeers(context: LintContext): Generator<Problem> {
+  if (context.invalidKinds.has('BGPPeer')) return
+  const { draft } = context
+  const advertisements = new Map(draft.bgp.map(({ advertisement }) => [advertisement.name, advertisement]))
+  const used = new Set<Peer>()
+  for (const object of listMetallbObjects(context, 'BGPAdvertisement')) {
+    const advertisement = advertisements.get(object.metadata.name)
+    if (!advertisement) continue
+    const reached = findReachedPeers(advertisement, context)
+    for (const peer of reached) used.add(peer)
+    if (reached.length === 0 && !selectsNoNode(advertisement, context)) yield* warnNoPeer(object, context)
+  }
+  if (context.invalidKinds.has('BGPAdvertisement')) return
+  const idle = draft.model.peers.filter((peer) => !used.has(peer) && !selectsNoNode(peer, context))
+  const unused = new Set(idle.map(({ name }) => name))
+  for (const object of listMetallbObjects(context, 'BGPPeer')) {
+    const { name } = object.metadata
+    if (!unused.has(name)) continue
+    const message = `no BGPAdvertisement goes to BGPPeer ${name}, so it hears no route; name it in spec.peers of one`
+    yield buildWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
+  }
+}
+
+/** Reports whether a peer or advertisement selects no Node. The selector rules in node-selectors.ts warn about that case. */
+function selectsNoNode({ nodes }: Peer | BgpAdvertisement, { draft: { model } }: LintContext): boolean {
+  return model.nodes.size > 0 && nodes.size === 0
+}
+
+function findReachedPeers({ peers, nodes }: BgpAdvertisement, { draft: { model } }: LintContext): readonly Peer[] {
+  const named = model.peers.filter(({ name }) => peers.size === 0 || peers.has(name))
+  return named.filter((peer) => haveCommonNode(peer.nodes, nodes, model.nodes))
+}
+
+/**
+ * Yields a warning for a BGPAdvertisement whose peers are all on other nodes, or if no BGPPeer exists. Unknown names
+ * and invalid peers were already reported.
+ */
+function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Problem> {
+  const { peers = [] } = (object.spec ?? {}) as BGPAdvertisementSpec
+  const existing = listMetallbObjects(context, 'BGPPeer').map(({ metadata }) => metadata.name)
+  const targeted = peers.length === 0 ? existing : existing.filter((name) => peers.includes(name))
+  const readable = context.draft.model.peers.filter(
+    (peer) => targeted.includes(peer.name) && !selectsNoNode(peer, context),
+  )
+  const code = 'reachesNoPeer'
+  if (peers.length === 0 && existing.length === 0) {
+    const message = 'this goes to all peers, but there is no BGPPeer; create one'
+    yield buildWarning(object, { field: 'metadata.name', code, message })
+  } else if (targeted.length > 0 && readable.length === targeted.length) {
+    const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
+    const message = `no node that this selects has a session with BGPPeer ${formatList(targeted)}; make their nodeSelectors meet`
+    yield buildWarning(object, { field, code, message })
+  }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+
+/** Warning codes that only `metallb check` produces. See docs/errors.md. */
+export const LINT_CODES = [
+  'poolOverlapsNode',
+  'poolOverlapsNetwork',
+  'poolOverlapsCluster',
+  'poolHasForbiddenAddresses',
+  'largeL2Pool',
+  'unadvertisedPool',
+  'advertisesNoPool',
+  'reachesNoPeer',
+  'unusedPeer',
+  'unknownLabel',
+  'selectsNoNode',
+  'exclusionUndone',
+  'poolNotShared',
+  'sharedPoolAssigns',
+  'needsBgp',
+  'deprecatedAnnotation',
+  'unknownAnnotation',
+  'deprecatedVersion',
+  'oldConfiguration',
+  'addressAskedTwice',
+  'healthChecksDiffer',
+  'inUse',
+  'otherClass',
+  ...ADDRESS_CONFLICT_CODES,
+  'nothingFound',
+] as const
+
+export type LintCode = (typeof LINT_CODES)[number]

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Lint rules for node selectors that match no Node or more Nodes than intended. Nothing is reported if the input
+ * contains no Node.
+ */
+
+import { compareStrings } from '../../lib/compare.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { formatFieldPath } from '../../lib/problem.ts'
+import { matchesSelector, type Selector } from '../../model/label-selector.ts'
+import { formatList, suggestAlternatives } from '../../model/message-format.ts'
+import type { Node } from '../../model/node.ts'
+import { parseLabelSelectors } from '../../model/parse-selector.ts'
+import { selectNodes } from '../../model/resolve-selectors.ts'
+import type { L2AdvertisementSpec, LabelSelector } from '../../model/resources.generated.ts'
+import {
+  buildWarning,
+  type LintContext,
+  listMetallbObjects,
+  NOOP_REPORTER,
+  type WarningDetails,
+} from './lint-context.ts'
+
+type Spec = Pick<L2AdvertisementSpec, 'nodeSelectors' | 'preferredNodeSelectors'>
+type Path = readonly (string | number)[]
+/** The values of each label key across all Nodes. Keys and values are sorted alphabetically for use in messages. */
+type LabelValues = ReadonlyMap<string, ReadonlySet<string>>
+
+/** Yields the lint warnings for node selectors, ordered by kind and then by input order. */
+export function* lintNodeSelectors(context: LintContext): Generator<Problem> {
+  const { nodes } = context.draft.model
+  if (nodes.size === 0 || context.invalidKinds.has('Node')) return
+  const labels = collectLabelValues(nodes)
+  for (const kind of ['L2Advertisement', 'BGPAdvertisement', 'BGPPeer']) {
+    for (const object of listMetallbObjects(context, kind)) {
+      const found = [...findUnknownLabels(object, labels)]
+      yield* found.map((details) => buildWarning(object, details))
+      if (found.length > 0) continue
+      yield* warnEmptySelection(object, nodes)
+      yield* warnIneffectiveExclusions(object, nodes)
+    }
+  }
+}
+
+function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
+  const all = [...nodes.values()].flatMap(({ labels }) => Object.entries(labels))
+  const sorted = all.toSorted(([a, value1], [b, value2]) => compareStrings(a, b) || compareStrings(value1, value2))
+  const byKey = Map.groupBy(sorted, ([key]) => key)
+  return new Map(Array.from(byKey, ([key, pairs]) => [key, new Set(pairs.map(([, value]) => value))]))
+}
+
+function* findUnknownLabels({ spec }: KubeObject, labels: LabelValues): Generator<WarningDetails> {
+  const { nodeSelectors = [], preferredNodeSelectors = [] } = (spec ?? {}) as Spec
+  for (const [index, selector] of nodeSelectors.entries()) {
+    yield* findUnknownLabelsInSelector(selector, ['spec', 'nodeSelectors', index], labels)
+  }
+  for (const [index, { preference }] of preferredNodeSelectors.entries()) {
+    yield* findUnknownLabelsInSelector(preference, ['spec', 'preferredNodeSelectors', index, 'preference'], labels)
+  }
+}
+
+function* findUnknownLabelsInSelector(
+  selector: LabelSelector,
+  path: Path,
+  labels: LabelValues,
+): Generator<WarningDetails> {
+  for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
+    const message = checkLabelExists(key, [value], labels)
+    if (message) yield { field: formatFieldPath([...path, 'matchLabels', key]), code: 'unknownLabel', message }
+  }
+  for (const [index, { key, operator, values = [] }] of (selector.matchExpressions ?? []).entries()) {
+    const wanted = operator === 'Exists' ? null : operator === 'In' && values.length > 0 ? values : undefined
+    const message = wanted === undefined ? null : checkLabelExists(key, wanted, labels)
+    if (message) yield { field: formatFieldPath([...path, 'matchExpressions', index]), code: 'unknownLabel', message }
+  }
+}
+
+/**
+ * Returns a message if no Node has the label with one of the wanted values, and null otherwise. If `wanted` is null,
+ * any value matches.
+ */
+function checkLabelExists(key: string, wanted: readonly string[] | null, labels: LabelValues): string | null {
+  const existing = labels.get(key)
+  if (!existing) return `no Node has a label ${key}; ${suggestAlternatives(key, [...labels.keys()], 'labels')}`
+  if (wanted === null || wanted.some((value) => existing.has(value))) return null
+  const [only = ''] = wanted
+  if (wanted.length === 1)
+    return `no Node has label ${key}=${only}; ${suggestAlternatives(only, [...existing], 'values')}`
+  return `no Node has label ${key} in (${formatList(wanted)}); the values there are: ${formatList([...existing])}`
+}
+
+function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
+  const { nodeSelectors = [] } = (object.spec ?? {}) as Spec
+  const field = 'spec.nodeSelectors'
+  if (
+    nodeSelectors.length === 0 ||
+    selectNodes(parseLabelSelectors(nodeSelectors, field, NOOP_REPORTER), nodes).size > 0
+  )
+    return
+  const message = `no Node meets all of any one selector here, so this ${object.kind} has no effect; the Nodes there are: ${formatList([...nodes.keys()])}`
+  yield buildWarning(object, { field, code: 'selectsNoNode', message })
+}
+
+const EXCLUSION_OPERATORS: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
+
+/**
+ * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
+ */
+function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
+  const selectors = parseLabelSelectors(
+    ((object.spec ?? {}) as Spec).nodeSelectors,
+    'spec.nodeSelectors',
+    NOOP_REPORTER,
+  )
+  if (selectors.length < 2) return
+  for (const [index, selector] of selectors.entries()) {
+    const others = selectors.filter((other) => other !== selector)
+    const reselected = isExclusionOnly(selector)
+      ? [...nodes.values()].filter(createReselectedPredicate(selector, others)).map(({ name }) => name)
+      : []
+    if (reselected.length === 0) continue
+    const still = `${formatList(reselected)} ${reselected.length === 1 ? 'is' : 'are'} still selected`
+    const message = `this excludes ${formatList(reselected)}, but a node needs to match only one selector, so ${still}; write all conditions into one selector`
+    const field = `spec.nodeSelectors[${index}]`
+    yield buildWarning(object, { field, code: 'exclusionUndone', message })
+  }
+}
+
+function isExclusionOnly({ requirements }: Selector): boolean {
+  return requirements.length > 0 && requirements.every(({ operator }) => EXCLUSION_OPERATORS.has(operator))
+}
+
+function createReselectedPredicate(selector: Selector, others: readonly Selector[]): (node: Node) => boolean {
+  return ({ labels }) => !matchesSelector(selector, labels) && others.some((other) => matchesSelector(other, labels))
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lint rules for pools that overlap node addresses, gateways, the Pod network or the Service network. */
+
+import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/excluded-addresses.ts'
+import { isBuggyIp } from '../../ipam/free-ranges.ts'
+import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatList, joinClauses, quote } from '../../model/message-format.ts'
+import { parsePool } from '../../model/parse-pool.ts'
+import type { AddressBlock, Pool } from '../../model/pool.ts'
+import { ProblemCollector } from '../../model/problem-collector.ts'
+import { compareIp } from '../../net/ip.ts'
+import {
+  cidrToRange,
+  formatRange,
+  type IpRange,
+  ipToRange,
+  parseCidr,
+  rangesOverlap,
+  subtractRanges,
+} from '../../net/prefix.ts'
+import { buildWarning, type ClusterNetwork } from './lint-context.ts'
+
+/** Addresses and networks that the cluster's infrastructure uses, and that pools must not overlap. */
+export type InfrastructureAddresses = Readonly<{
+  taken: readonly ExcludedAddress[]
+  networks: readonly ClusterNetwork[]
+}>
+
+/**
+ * Maximum number of replacement ranges suggested for one pool entry. Nodes scattered over the entry can split it into
+ * more.
+ */
+const MAX_SUGGESTED_RANGES = 12
+
+/**
+ * Yields warnings for an IPAddressPool that overlaps infrastructure addresses or cluster networks. `pool` is the
+ * effective pool, and defaults to the result of parsing `object` alone.
+ */
+export function* lintPoolOverlaps(
+  object: KubeObject,
+  { taken, networks }: InfrastructureAddresses,
+  pool: Pool = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object))).pool,
+): Generator<Problem> {
+  for (const block of pool.blocks) {
+    const field = getAddressFieldPath(block, object)
+    const inside = findUsedAddresses(block, pool, taken)
+    if (inside.length > 0)
+      yield buildWarning(object, { field, code: 'poolOverlapsNode', message: formatOverlapMessage(block, inside) })
+    const overlapping = networks.filter(({ range }) => rangesOverlap(block.range, range))
+    for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
+      const texts = formatList([...new Set(group.map(({ text }) => text))])
+      const message = `${quote(block.text)} overlaps the ${use} network ${texts}; take addresses that nothing in the cluster uses`
+      yield buildWarning(object, { field, code: 'poolOverlapsNetwork', message })
+    }
+  }
+}
+
+/**
+ * Returns the field path (`spec.addresses[i]`) of an address block. The index is looked up in the object, because the
+ * parsed pool omits invalid entries.
+ */
+export function getAddressFieldPath({ entry, text }: AddressBlock, { spec }: KubeObject): string {
+  return `spec.addresses[${Math.max(0, getNestedList(spec, 'addresses').lastIndexOf(entry ?? text))}]`
+}
+
+/** Returns a pool's spec.addresses entries with the addresses that infrastructure uses removed. */
+export function excludeInfrastructureAddresses(pool: Pool, taken: readonly ExcludedAddress[]): readonly string[] {
+  return pool.blocks.flatMap((block) => {
+    const inside = findUsedAddresses(block, pool, taken)
+    return inside.length === 0 ? [block.text] : splitRangeAround(block.range, inside)
+  })
+}
+
+/** Returns the Pod networks from the Nodes' podCIDRs and the Service networks from ServiceCIDR objects. */
+export function findClusterNetworks(objects: readonly KubeObject[]): readonly ClusterNetwork[] {
+  return objects.flatMap(({ kind, spec }) => {
+    if (kind === 'ServiceCIDR') return parseNetworks('Service', getNestedList(spec, 'cidrs'))
+    return kind === 'Node'
+      ? parseNetworks('Pod', [getNestedString(spec, 'podCIDR'), ...getNestedList(spec, 'podCIDRs')])
+      : []
+  })
+}
+
+function parseNetworks(use: ClusterNetwork['use'], texts: readonly unknown[]): readonly ClusterNetwork[] {
+  return texts.map(String).flatMap((text) => {
+    const cidr = parseCidr(text)
+    return cidr ? { use, text, range: cidrToRange(cidr) } : []
+  })
+}
+
+/**
+ * Returns the infrastructure addresses inside an address block, sorted. With avoidBuggyIPs, .0 and .255 are omitted
+ * because the pool already skips them.
+ */
+function findUsedAddresses(
+  { range }: AddressBlock,
+  { avoidBuggyIps }: Pool,
+  taken: readonly ExcludedAddress[],
+): readonly ExcludedAddress[] {
+  const inside = taken.filter(({ ip }) => rangesOverlap(range, ipToRange(ip)) && !(avoidBuggyIps && isBuggyIp(ip)))
+  return inside.toSorted((a, b) => compareIp(a.ip, b.ip))
+}
+
+function splitRangeAround(range: IpRange, inside: readonly ExcludedAddress[]): readonly string[] {
+  const holes = inside.map(({ ip }) => ipToRange(ip))
+  return subtractRanges(range, holes).map(formatRange)
+}
+
+function formatOverlapMessage({ text, range }: AddressBlock, inside: readonly ExcludedAddress[]): string {
+  const machinesFirst = inside.toSorted((a, b) => Number(a.kind === 'network') - Number(b.kind === 'network'))
+  const ranges = splitRangeAround(range, inside)
+  const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
+  const hint =
+    ranges.length === 0 ? 'take other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
+  const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
+  return `${quote(text)} contains taken addresses, which a Service only gets if it asks for them (${details}); ${hint} instead`
+}

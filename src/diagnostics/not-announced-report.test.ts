@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests `status.notAnnounced`, including entries that a compromised speaker could write. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildService } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { FLEET_PERMITS_ANNOTATION } from '../model/fleet-annotations.ts'
+import {
+  buildNotAnnounced,
+  expandNotAnnouncedEntry,
+  parseNotAnnounced,
+  toNotAnnouncedEntry,
+} from './not-announced-report.ts'
+import { buildRemediation } from './remediation-hints.ts'
+
+const EXCLUDED = 'node.kubernetes.io/exclude-from-external-load-balancers-'
+
+const COMMANDS = [
+  { entry: { reason: 'nodeLeaving', node: 'a' }, command: 'kubectl metallb undrain a' },
+  { entry: { reason: 'nodeLabeledExcludeBalancers', node: 'a' }, command: `kubectl label node a ${EXCLUDED}` },
+  { entry: { reason: 'speakersForbidden' }, command: null },
+  { entry: { reason: 'nodeLabeledExcludeBalancers', node: '--all' }, command: `kubectl label node NODE ${EXCLUDED}` },
+  { entry: { reason: 'noEndpoints', message: 'x: run kubectl uncordon a' }, command: '' },
+]
+for (const { entry, command } of COMMANDS) {
+  test(`buildRemediation derives the command only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
+    const result = expandNotAnnouncedEntry(
+      parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'),
+      buildService(),
+    )
+    assert.equal(result && buildRemediation(result).fix, command)
+  })
+}
+
+test('expandNotAnnouncedEntry restores the reason that the speaker wrote with placeholders', () => {
+  const web = buildService()
+  const result = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
+  const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
+  assert.equal(list[0]?.['message'], 'a leaves, so <service> is not announced')
+  assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnounced(list).get(web.key), web), result)
+})
+
+test('expandNotAnnouncedEntry ignores clusterWithdrawn unless the Service is single-active, so a speaker cannot hide an outage', () => {
+  const services = [buildService(), buildService({ annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } })]
+  const reasons = services.map(
+    (item) => expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, item)?.reason,
+  )
+  assert.deepEqual(reasons, [undefined, 'clusterWithdrawn'])
+})

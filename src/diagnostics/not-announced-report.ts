@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes and reads `ConfigurationState.status.notAnnounced`, in which a speaker reports why no node announces a Service.
+ * The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one entry.
+ */
+import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/group-names-by-value.ts'
+import { getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import { needsPermit } from '../model/fleet-annotations.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced.ts'
+import { SKIP_REASONS } from '../plan/skip-reason.ts'
+
+/**
+ * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
+ * command makes a namespace privileged.
+ */
+const SPEAKER_REASONS = [...SKIP_REASONS, 'speakerSilent'] as const
+/** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
+const NODE_NAME = /^\w[\w.-]{0,252}$/
+
+type ServiceIdentity = Pick<AnnouncedService, 'key' | 'ingress'>
+
+/**
+ * An entry of `status.notAnnounced` without its list of Services. `node` is the first node that the reason applies to.
+ */
+export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
+
+/**
+ * Converts the reason why a Service is not announced to a `status.notAnnounced` entry, with placeholders for the
+ * Service's name and address.
+ */
+export function toNotAnnouncedEntry(
+  { reason, message, nodes: [node] = [] }: NotAnnouncedStatus,
+  service: ServiceIdentity,
+): NotAnnouncedEntry {
+  const template = message.replaceAll(service.key, '<service>').replaceAll(getFirstAddress(service), '<address>')
+  return { reason, message: sanitizeMessage(template), ...(node !== undefined && { node }) }
+}
+
+/** Builds `status.notAnnounced` from entries keyed by Service, grouping Services with identical entries. */
+export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry>): readonly UnstructuredObject[] {
+  return groupNames(entries, 'services')
+}
+
+/**
+ * Parses an untrusted `status.notAnnounced` into entries keyed by Service. Skips reasons that speakers are not allowed
+ * to report.
+ */
+export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
+  return parseNameGroups(groups, 'services', (group) => {
+    const reason = SPEAKER_REASONS.find((item) => item === getNestedString(group, 'reason'))
+    const [message, node] = [sanitizeMessage(getNestedString(group, 'message')), getNestedString(group, 'node')]
+    return reason ? { reason, message, ...(NODE_NAME.test(node) && { node }) } : null
+  })
+}
+
+/**
+ * Substitutes a Service's name and address into a `status.notAnnounced` entry. Returns null if there is no entry, or if
+ * a well-behaved speaker would never report its reason for this Service.
+ */
+export function expandNotAnnouncedEntry(
+  entry: NotAnnouncedEntry | undefined,
+  service: AnnouncedService,
+): NotAnnouncedStatus | null {
+  if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsPermit(service))) return null
+  const { reason, node } = entry
+  const values = { '<service>': service.key, '<address>': getFirstAddress(service) }
+  const message = entry.message.replaceAll(
+    /<service>|<address>/g,
+    (placeholder) => values[placeholder === '<service>' ? placeholder : '<address>'],
+  )
+  return { reason, message, ...(node !== undefined && { nodes: [node] }) }
+}
+
+function getFirstAddress({ ingress }: ServiceIdentity): string {
+  return ingress[0]?.ip || '<address>'
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Represents a suggested change to a Kubernetes object. The same value is applied in memory for a dry run and formatted
+ * as a kubectl command, so every printed command has been tested.
+ */
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+
+/**
+ * A change to a Kubernetes object: a JSON merge patch (as in `kubectl patch --type merge`, where null removes a field),
+ * or with `isNew` the creation of the object.
+ */
+export type ObjectEdit =
+  | Readonly<{ object: KubeObject; patch: UnstructuredObject }>
+  | Readonly<{ object: KubeObject; isNew: true }>
+
+/** Returns the Kubernetes object with the edit applied, without modifying the original. */
+export function applyObjectEdit(edit: ObjectEdit): KubeObject {
+  if ('isNew' in edit) return edit.object
+  return applyMergePatch(edit.object, edit.patch)
+}
+
+function applyMergePatch<T extends UnstructuredObject>(target: T, patch: UnstructuredObject): T {
+  const entries = Object.entries(patch).map(([key, value]) => {
+    const before = target[key]
+    return [key, isRecord(value) ? applyMergePatch(isRecord(before) ? before : {}, value) : value]
+  })
+  const changed: T = { ...target, ...Object.fromEntries(entries) }
+  for (const [key, value] of Object.entries(patch)) if (value === null) Reflect.deleteProperty(changed, key)
+  return changed
+}
+
+/** Formats an object edit as a shell command: `kubectl apply`, `annotate`, `label` or `patch`. */
+export function formatKubectlCommand(edit: ObjectEdit): string {
+  const { kind, metadata } = edit.object
+  if ('isNew' in edit) return `kubectl apply -f - <<'END'\n${formatManifest(edit.object)}END`
+  const namespaceFlag = metadata.namespace === '' ? '' : ` -n ${metadata.namespace}`
+  const resource = `${kind.toLowerCase()} ${metadata.name}`
+  const metadataPatch =
+    Object.keys(edit.patch).length === 1 && isRecord(edit.patch['metadata']) ? edit.patch['metadata'] : null
+  for (const [field, verb] of [
+    ['annotations', 'annotate'],
+    ['labels', 'label'],
+  ] as const) {
+    const changes = metadataPatch && Object.keys(metadataPatch).length === 1 ? metadataPatch[field] : null
+    if (!isRecord(changes)) continue
+    const args = Object.entries(changes).map(([key, value]) =>
+      value === null ? `${key}-` : `${key}=${shellQuote(getNestedString(changes, key))}`,
+    )
+    return `kubectl ${verb}${namespaceFlag} ${resource} --overwrite ${args.join(' ')}`
+  }
+  return `kubectl patch${namespaceFlag} ${resource} --type merge -p ${shellQuote(JSON.stringify(edit.patch))}`
+}
+
+/** Quotes an argument for a POSIX shell if it contains special characters. */
+export function shellQuote(word: string): string {
+  return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
+}
+
+/** Formats a Kubernetes object as YAML. Strings in the spec are quoted so that they are not parsed as another type. */
+function formatManifest({ apiVersion, kind, metadata: { name, namespace }, spec }: KubeObject): string {
+  const lines = [`apiVersion: ${apiVersion}`, `kind: ${kind}`, `metadata: {name: ${name}, namespace: ${namespace}}`]
+  return `${[...lines, `spec: ${JSON.stringify(spec)}`].join('\n')}\n`
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
+import type { Finding } from './finding.ts'
+import { buildFindingDetails, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
+
+const buildStatus = (finding: Finding) =>
+  buildConfigurationStateStatus({ type: 'valid', summary: '', findings: [finding], currentStatus: null, wallMs: 0 })
+const WARNING = { severity: 'warning', message: 'any wording', fix: '' } as const
+
+const CASES = [
+  { ...WARNING, code: 'mtuDiffers', fix: 'ip link set dev eth0 mtu 1500' },
+  { ...WARNING, code: 'poolInsideNetwork', pools: ['a', 'b', 'c', 'd'] },
+  { ...WARNING, code: 'healthCheckNeverPassed', concerns: ['Service shop/web'] },
+  { ...WARNING, code: 'speakerUnreached', severity: 'error', peerNodes: ['n2', 'fd00::1'], cause: 'KeyMismatch' },
+  { ...WARNING, code: 'noCarrier' },
+] as const
+for (const finding of CASES) {
+  test(`parseSpeakerFinding returns what the speaker wrote: ${finding.code}`, () => {
+    assert.deepEqual(parseSpeakerFinding({ status: buildStatus(finding) }, finding.code), finding)
+  })
+}
+
+test('parseSpeakerFinding still reports a finding whose details are pruned', () => {
+  const status = { ...buildStatus(CASES[0]), findings: undefined }
+  const { message, fix } = parseSpeakerFinding({ status }, 'mtuDiffers') ?? {}
+  assert.deepEqual([message, fix], ['any wording: run ip link set dev eth0 mtu 1500', ''])
+})
+
+test('buildFindingDetails stays within the limits of the CRD', () => {
+  const pools = Array.from({ length: 1000 }, (_, at) => `p${at}`)
+  const huge = { ...WARNING, code: 'poolInsideNetwork', message: 'x'.repeat(5000), fix: 'y'.repeat(5000), pools }
+  assert.deepEqual(buildFindingDetails([huge]), [
+    { code: huge.code, message: 'x'.repeat(1000), pools: pools.slice(0, MAX_FINDING_NAMES) },
+  ])
+})

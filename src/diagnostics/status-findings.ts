@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives findings from the Service, node and BGP session rows of the status response. */
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import type { Finding } from './finding.ts'
+import { formatSpeakerPodHint } from './remediation-hints.ts'
+import {
+  type BgpSessionStatusRow,
+  type NodeStatusRow,
+  type ServiceStatusRow,
+  UNKNOWN_SESSION_STATE,
+} from './status-response.ts'
+
+/** Builds the finding for an unhealthy Service. The code and message are those of the Service's condition. */
+export function buildServiceFinding({ service, code, message, remedy }: ServiceStatusRow): Finding {
+  const base = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
+  return { ...base, message: message || 'the leading controller has not given it an address yet', fix: '', ...remedy }
+}
+
+/**
+ * Removes the fix command from the message of a Service's status row, because word wrapping would break the command.
+ * The finding still contains it.
+ */
+export function stripFixCommand(row: ServiceStatusRow): ServiceStatusRow {
+  return row.message === '' ? row : { ...row, message: buildServiceFinding(row).message }
+}
+
+/**
+ * Returns a finding if a node that should announce addresses cannot. Returns null if it can, or if it is intentionally
+ * excluded.
+ */
+export function checkNodeStatus(node: NodeStatusRow): Finding | null {
+  const buildFinding = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
+    return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
+  }
+  if (!node.ready)
+    return buildFinding(
+      'nodeLost',
+      'Kubernetes does not hear from the node; check its power, its cable and its kubelet',
+    )
+  if (node.pod !== undefined)
+    return buildFinding('speakerMissing', `no speaker runs: ${formatSpeakerPodHint(node.pod, node.name)}`)
+  if (node.networkUnavailable)
+    return buildFinding(
+      'nodeNetworkUnavailable',
+      'the node has the condition NetworkUnavailable; repair its network plugin',
+    )
+  if (node.speaker !== false || node.excluded || node.leaving !== null) return null
+  const hint = `check the nodeSelector and the tolerations of the DaemonSet, or give the node the label ${EXCLUDE_FROM_LB_LABEL}`
+  return buildFinding('speakerMissing', `no speaker runs, and the node has no Pod for one; ${hint}`, 'warning')
+}
+
+/**
+ * Returns a finding for a BGP session that is not established, and null otherwise. `nodeFinding` is the finding about
+ * the session's node, which is reported as the cause if the session state is unknown.
+ */
+export function checkBgpSession(row: BgpSessionStatusRow, nodeFinding: Finding | null): Finding | null {
+  const { node, peer, router, vrf, state, message } = row
+  if (state === 'Established') return null
+  const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
+  if (state === UNKNOWN_SESSION_STATE && nodeFinding) return { ...nodeFinding, concerns }
+  // The message omits the session state, which changes between connection attempts.
+  const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_SESSION_STATE ? 'in an unknown state' : 'down'}`
+  const detail = message === '' ? 'check the BGPPeer, and the configuration of the router' : message
+  return { code: 'noSession', severity: 'error', message: `${down}: ${detail}`, fix: '', concerns }
+}
+
+/** Returns the intentional reasons why a node announces nothing: it is excluded by label, being removed, or drained. */
+export function listNodeOptOutReasons({ excluded, leaving, drained }: NodeStatusRow): readonly string[] {
+  return [
+    ...(excluded ? ['is excluded by its label'] : []),
+    ...(leaving === null ? [] : ['is about to leave']),
+    ...(drained === null ? [] : [`is drained (${drained})`]),
+  ]
+}
+
+/** Reports whether nothing prevents a node from announcing addresses. */
+export function canNodeAnnounce(row: NodeStatusRow): boolean {
+  return row.ready && row.speaker !== false && !row.networkUnavailable && listNodeOptOutReasons(row).length === 0
+}

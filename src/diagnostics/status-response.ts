@@ -1,0 +1,334 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the JSON response of `/api/v1/status`: the state of the whole cluster as seen by the controller that serves
+ * the request. `metallb status` prints it, and the web UI renders it. Times are ISO 8601, and `null` always means that
+ * this controller does not know the value.
+ *
+ * Lists are sorted with unhealthy entries first, then by name.
+ */
+
+import type { Problem } from '../lib/problem.ts'
+import type { ConfigPart } from '../model/error-scope.ts'
+import type { Finding, Remediation } from './finding.ts'
+
+export type StatusResponse = ClusterOverview &
+  Readonly<{
+    /** All problems, deduplicated by root cause. `doctor` and `explain` show the same findings. */
+    findings: readonly Finding[]
+    /** Reasons why some checks could not run. */
+    unchecked: readonly string[]
+  }>
+
+/** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
+export type ClusterOverview = Readonly<{
+  /** Time at which the response was generated. */
+  at: string
+  /** Version of the controller that served the request. */
+  version: string
+  /**
+   * Whether the controller that served the request is the leader. Other replicas do not know which nodes announce which
+   * Services.
+   */
+  leads: boolean
+  /**
+   * Pod name or host name of the leading controller. It is null if there is no leader, or when running without
+   * Kubernetes.
+   */
+  leader: string | null
+  /** Whether valid pools exist. Without them the controller makes no allocation decisions. */
+  configured: boolean
+  /** Configuration sections for which the last valid version stays in use because of an error. */
+  heldBack: readonly StaleConfigSection[]
+  /** Configuration warnings, and errors that do not make a section stale. */
+  warnings: readonly Problem[]
+  nodes: readonly NodeStatusRow[]
+  pools: readonly PoolStatusRow[]
+  /** Reserved addresses followed by retained addresses; absent if there are none. */
+  promised?: readonly ReservationStatusRow[]
+  /** All Services of type LoadBalancer that this load balancer handles. */
+  services: readonly ServiceStatusRow[]
+  /** BGP sessions, as the speakers report them. */
+  sessions: readonly BgpSessionStatusRow[] | null
+  /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
+  conflicts: readonly AddressConflictRow[] | null
+  /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
+  look?: L2ProbeSummary
+  /** Connection forwarding status; absent if the feature is disabled. */
+  connections?: ConnectionForwardingSummary
+  /** Services that span several clusters; empty if no Service in this cluster does. */
+  globalServices: readonly GlobalServiceStatusRow[] | null
+}>
+
+/**
+ * Number of addresses per L2 probe result. The counts may be up to five minutes old, but failures are reported
+ * immediately.
+ */
+export type L2ProbeSummary = Readonly<{
+  /** Addresses for which another node received a reply from the owner and from no other host. */
+  seen: number
+  wrong: number
+  unchecked: number
+  /**
+   * Addresses whose owner's node no other speaker receives replies from, so the probe only checked for external hosts.
+   */
+  inside: number
+  /** Messages about hosts that reply for many addresses (proxy ARP). */
+  warnings: readonly string[]
+}>
+
+/** Human-readable labels of the L2 probe results. */
+export const PROBE_RESULT_LABELS = {
+  seen: 'seen from outside',
+  unchecked: 'not checked yet',
+  inside: 'not checked from outside',
+} as const
+
+/** Formats the L2 probe counts, such as `3 seen from outside, 1 not checked yet`. */
+export function formatL2ProbeSummary({ seen, wrong, unchecked, inside }: L2ProbeSummary): string {
+  const parts = {
+    [PROBE_RESULT_LABELS.seen]: seen,
+    wrong,
+    [PROBE_RESULT_LABELS.unchecked]: unchecked,
+    [PROBE_RESULT_LABELS.inside]: inside,
+  }
+  return Object.entries(parts)
+    .flatMap(([label, count]) => (count === 0 ? [] : `${count} ${label}`))
+    .join(', ')
+}
+
+export type ConnectionForwardingSummary = Readonly<{
+  /**
+   * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
+   * old.
+   */
+  found: number
+  /** Number of nodes with connection forwarding enabled. */
+  searching: number
+  /** Nodes that run a speaker but do not forward connections. */
+  without: readonly string[]
+  /** The subset of `without` whose speaker is not configured for connection forwarding. */
+  unaware: readonly string[]
+}>
+
+/** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
+export function formatForwardingSummary({ found, searching, without }: ConnectionForwardingSummary): string {
+  return `kept on ${searching} of ${searching + without.length} nodes, ${found} found on another node`
+}
+
+export type StaleConfigSection = Readonly<{
+  part: ConfigPart
+  /** The nodes on which the section is stale, or null for all nodes. */
+  nodes: readonly string[] | null
+  /** Human-readable summary of which section is stale because of an error. */
+  message: string
+  /** The errors that prevent the section from being applied. */
+  errors: readonly Problem[]
+}>
+
+export type NodeStatusRow = Readonly<{
+  name: string
+  /** Whether the node still reports to Kubernetes. */
+  ready: boolean
+  /** Whether a speaker runs on the node. */
+  speaker: boolean | null
+  /** State of the speaker Pod, such as `ImagePullBackOff`. Present only if the Pod is not running. */
+  pod?: string
+  /** Whether the node has the exclude-from-external-load-balancers label, and the label is honored. */
+  excluded: boolean
+  /** Set if the node is being deleted or shut down, in which case its routes are drained. */
+  leaving: 'deleted' | 'shuttingDown' | null
+  /**
+   * Why the node is handing over its announcements: the value of its metallb.io/drain annotation, or `cordoned`. It is
+   * null if the node is not drained.
+   */
+  drained: string | null
+  /** Whether the node has the NetworkUnavailable condition. */
+  networkUnavailable: boolean
+  /** Present if the node is not ready and has the taint out-of-service. */
+  outOfService?: true
+  /** The internal addresses of the node. */
+  addresses: readonly string[]
+  /** Number of Services that the node announces, per protocol. */
+  announces: Readonly<Record<ServiceAnnouncer['protocol'], number>> | null
+}>
+
+export type PoolStatusRow = Readonly<{
+  name: string
+  /** Ranges and CIDRs as written in the IPAddressPool. */
+  addresses: readonly string[]
+  /** Whether Services that request no pool can get addresses from this pool. */
+  autoAssign: boolean
+  /** IPv4 addresses that end with .0 and .255 are never assigned. */
+  avoidBuggyIps: boolean
+  /** IPv4 utilization, or null if the pool has no addresses of this family. */
+  ipv4: PoolUtilization | null
+  ipv6: PoolUtilization | null
+  /** The next addresses to be allocated, up to three per family. Only the leader knows them. */
+  next?: readonly string[]
+}>
+
+/** Status row for an AddressReservation, or for the addresses retained for a deleted Service. */
+export type ReservationStatusRow = Readonly<{
+  /** Name of the AddressReservation. */
+  name: string
+  addresses: readonly string[]
+  /** Describes which Service the addresses are held for, and until when. */
+  description: string
+  /** Why the reservation cannot be used, or '' if it is valid. */
+  refusal: string
+}>
+
+export type PoolUtilization = Readonly<{
+  /** Number of addresses in use. A shared address is counted once. */
+  used: number
+  /** Number of addresses in the pool, or null if there are more than can ever be used. */
+  total: number | null
+}>
+
+/** Formats a pool's utilization, such as `3 of 10 IPv4 addresses in use`. */
+export function formatPoolUtilization({ used, total }: PoolUtilization, family: string): string {
+  return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use`
+}
+
+/** Formats a pool's next free addresses as `the next free addresses are …`. Returns '' if none is known. */
+export function formatNextFreeAddresses({ next = [] }: Pick<PoolStatusRow, 'next'>): string {
+  return next.length === 0 ? '' : `the next free address${next.length === 1 ? ' is' : 'es are'} ${next.join(', ')}`
+}
+
+/** The states of a Service in the status response, unhealthy states first. */
+export const SERVICE_STATES = [
+  'pending',
+  'taken',
+  'silent',
+  'disputed',
+  'refused',
+  'elsewhere',
+  'assigned',
+  'announced',
+] as const
+
+/**
+ * State of a Service in the status response.
+ * - `pending`: it has no address.
+ * - `taken`: its address belongs to a node, a gateway, a name server or a network.
+ * - `silent`: it has an address, but no node announces it.
+ * - `disputed`: another node or an external host replies for its address on Layer 2.
+ * - `elsewhere`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
+ * - `refused`: it keeps its address, but its current request was rejected.
+ * - `assigned`: it has an address, and it is not known (yet) whether a node announces it.
+ * - `announced`: at least one node announces it.
+ */
+export type ServiceState = (typeof SERVICE_STATES)[number]
+
+export type ServiceStatusRow = Readonly<{
+  /** The Service's `namespace/name`. */
+  service: string
+  state: ServiceState
+  addresses: readonly string[]
+  pool: string | null
+  /** Error code (see docs/errors.md), or null if the Service is healthy. */
+  code: string | null
+  /** The message for `code`, as in the Service's conditions, or '' if the Service is healthy. */
+  message: string
+  /** `message` without the remediation hint. Present if a speaker reported the problem. */
+  cause?: string
+  /** `message` split into text and fix command; absent if it contains no command. */
+  remedy?: Remediation
+  /** Time at which the Service entered this state, if its conditions record it. */
+  since: string | null
+  /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
+  remarks?: readonly string[]
+  /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
+  check?: 'seen' | 'unchecked' | 'inside'
+  /** The speakers that announce the Service; empty if none does. */
+  announcers: readonly ServiceAnnouncer[] | null
+}>
+
+const MAX_REMARKS = 8
+
+/**
+ * Returns the deduplicated informational notes of the given Services, each prefixed with the Services it applies to.
+ */
+export function formatServiceRemarks(rows: readonly ServiceStatusRow[]): readonly string[] {
+  const all = rows.flatMap(({ service, remarks = [] }) => remarks.map((remark) => ({ service, remark })))
+  const lines = Array.from(
+    Map.groupBy(all, ({ remark }) => remark),
+    ([remark, [first, ...others]]) => {
+      return `${first?.service}${others.length > 0 ? ` and ${others.length} more` : ''}: ${remark}`
+    },
+  )
+  const remaining = lines.length - MAX_REMARKS
+  return remaining > 0
+    ? [...lines.slice(0, MAX_REMARKS), `and ${remaining} more remarks: status -o json has all`]
+    : lines
+}
+
+/** Reports whether a Service is in a state that requires user action. */
+export function isUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
+  return ['pending', 'taken', 'silent', 'disputed', 'refused'].includes(state)
+}
+
+/** Status row for a GlobalService, as seen by this cluster's fleet controller. */
+export type GlobalServiceStatusRow = Readonly<{
+  /** The GlobalService's `namespace/name`. */
+  service: string
+  /** The address that the clusters share, or '' if each cluster has a separate one. */
+  address: string
+  /**
+   * Comma-separated names of the clusters that receive traffic, or '' if none does or no fleet controller reports it.
+   */
+  traffic: string
+  /** Explains why these clusters receive the traffic, or '' if no fleet controller reports it. */
+  message: string
+}>
+
+/** State shown for a BGP session whose speaker can no longer report it. */
+export const UNKNOWN_SESSION_STATE = 'Unknown'
+
+export type BgpSessionStatusRow = Readonly<{
+  node: string
+  /** Name of the BGPPeer. */
+  peer: string
+  /** Address of the router, or the interface to it. */
+  router: string
+  /** Name of the VRF, or '' for the default VRF. */
+  vrf: string
+  /** BGP session state, such as `Established`. */
+  state: string
+  /** BFD state: `up`, `down`, or `N/A` without BFD. */
+  bfd: string
+  /**
+   * Why the session is down, as far as the speaker knows. For an established session, it describes anything omitted or
+   * missing, or is ''.
+   */
+  message: string
+}>
+
+export type AddressConflictRow = Readonly<{
+  /** `namespace/name` of the Service that owns the address. */
+  service: string
+  /** The address that another host claims. */
+  address: string
+  /** Describes which host claims which address, and the node and interface that observed it. */
+  message: string
+  since: string | null
+  lastSeen: string | null
+}>
+
+/** Response of `/api/v1/moves`: which nodes started to announce which Services, newest first. */
+export type AddressMovesResponse = Readonly<{
+  at: string
+  version: string
+  /** The moves within the API server's Event retention period, which is one hour by default. */
+  moves: readonly AddressMoveRow[] | null
+}>
+
+export type AddressMoveRow = Readonly<{
+  at: string
+  service: string
+  node: string
+  protocol: ServiceAnnouncer['protocol']
+}>
+
+/** A node whose speaker reports that it announces a Service, and the protocol it uses. */
+export type ServiceAnnouncer = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>

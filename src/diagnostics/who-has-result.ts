@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `metallb who-has`, and `explain
+ * address` evaluates the replies.
+ */
+import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { ExplainFact, ExplainStep } from './explain-response.ts'
+import type { ServiceStatusRow } from './status-response.ts'
+
+export type WhoHasResult = Readonly<{
+  /**
+   * The node that sent the probe, and its interface. `link` is '' if the node has no interface in the address's subnet.
+   */
+  node: string
+  link: string
+  /** Whether the probing node announces the address itself. It does not receive its own reply. */
+  isOwner: boolean
+  /** No probe was sent: probes are turned off, or the interface has no permanent address. */
+  isSkipped?: boolean
+  nodes: readonly string[]
+  /** MAC addresses of responders that are not cluster nodes. */
+  strangers: readonly string[]
+}>
+
+const NAME_PATTERN = /^[\w.:@-]{1,253}$/
+const MAX_RESPONDERS = 8
+
+/**
+ * Parses the JSON output of `metallb who-has`, which may come from a compromised speaker. Returns null if it is
+ * invalid.
+ */
+export function parseWhoHasResult(json: string): WhoHasResult | null {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(json)
+  } catch {
+    return null
+  }
+  const [node, link] = [getNestedString(parsed, 'node'), getNestedString(parsed, 'link')]
+  const readNames = (field: string) =>
+    getNestedList(parsed, field)
+      .slice(0, MAX_RESPONDERS)
+      .flatMap((item) => (typeof item === 'string' && NAME_PATTERN.test(item) ? item : []))
+  if (!NAME_PATTERN.test(node) || (link !== '' && !NAME_PATTERN.test(link))) return null
+  const isOwner = getNestedField(parsed, 'isOwner') === true
+  const skipped = getNestedField(parsed, 'isSkipped') === true && { isSkipped: true }
+  return { node, link, isOwner, ...skipped, nodes: readNames('nodes'), strangers: readNames('strangers') }
+}
+
+/**
+ * Builds the `explain address` step that lists the hosts that replied to an ARP/NDP probe. `users` are the Services
+ * that have the address.
+ */
+export function explainWhoHasResult(
+  result: WhoHasResult,
+  users: readonly Pick<ServiceStatusRow, 'announcers'>[],
+): ExplainStep {
+  const { node, link, isOwner, nodes, strangers } = result
+  const title = 'On the network, just now'
+  if (link === '')
+    return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so nobody was asked')] }
+  if (result.isSkipped) {
+    const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
+    return { title, facts: [buildFact(null, node, text)] }
+  }
+  const announcers = users.flatMap((row) => row.announcers ?? [])
+  const owners = new Set(announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])))
+  const replies = [
+    ...nodes.map((name) => {
+      if (owners.size === 0) return buildFact(null, name, 'answers')
+      return owners.has(name)
+        ? buildFact(true, name, 'answers')
+        : buildFact(false, name, 'answers, and is not the owner')
+    }),
+    ...strangers.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
+  ]
+  const none = isOwner ? 'nobody else answers' : 'nobody answers'
+  const probeText = `has asked on interface ${link}${isOwner ? ', and does not hear its own answer' : ''}`
+  return {
+    title,
+    facts: [buildFact(null, node, probeText), ...(replies.length > 0 ? replies : [buildFact(null, '', none)])],
+  }
+}
+
+function buildFact(holds: boolean | null, about: string, text: string): ExplainFact {
+  return { holds, about, text }
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { FleetFlags } from '../../flags/daemon-flags.ts'
+import { type AddressAllowlist, filterAllowedAddresses } from '../../fleet/address-allowlist.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
+import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
+import { type FleetDnsConfig, mergeJoinedNameServers } from '../../fleet/name-servers.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import type { LocalClusterCache } from '../local-cluster-cache.ts'
+import type { RemoteClusterManager } from '../remote/remote-cluster-manager.ts'
+import { ExternalDnsPublisher } from './external-dns-publisher.ts'
+import { HaproxyPublisher } from './haproxy-publisher.ts'
+import { PowerDnsPublisher } from './powerdns-publisher.ts'
+import type { TrafficPublisher } from './publisher.ts'
+import type { ServerPod } from './server-pod-cache.ts'
+
+export type PublishersOptions = Readonly<{
+  /** Name of the local cluster. */
+  self: string
+  api: KubeApi
+  local: LocalClusterCache
+  remotes: Pick<RemoteClusterManager, 'get' | 'names'>
+  /** DNS configuration, or null if this cluster has no DNS server. */
+  dns: FleetDnsConfig | null
+  /** Returns whether this replica is the leader. */
+  isLeader(): boolean
+  /** Returns the PowerDNS or HAProxy Pods, or null if another replica configures them or they are not known yet. */
+  listServerPods(server: 'dns' | 'balancer'): readonly ServerPod[] | null
+  clock: Clock
+  log: Log
+  /**
+   * Called when the result of `getProblem` changes for the GlobalService `namespace/name`, or with null if it may have
+   * changed for any.
+   */
+  onChange(service: string | null): void
+}>
+
+/**
+ * Creates the publishers that the flags enable: PowerDNS, ExternalDNS and HAProxy. Throws OperationalError for
+ * conflicting flags.
+ */
+export function createTrafficPublishers(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
+  return [
+    ...createDnsPublisher(flags, options),
+    ...createExternalDnsPublisher(flags, options),
+    ...createHaproxyPublisher(flags, options),
+  ]
+}
+
+function createExternalDnsPublisher(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
+  if (!flags['external-dns']) return []
+  const annotationPrefix = flags['external-dns-annotation-prefix']
+  return [new ExternalDnsPublisher({ ...options, annotationPrefix, hasWitness: flags.witness !== null })]
+}
+
+function createHaproxyPublisher(
+  flags: FleetFlags,
+  { listServerPods, clock, log, onChange }: PublishersOptions,
+): readonly TrafficPublisher[] {
+  const servers = { pods: () => listServerPods('balancer'), keyDirectory: flags['control-keys'] }
+  return flags.balancer ? [new HaproxyPublisher({ servers, clock, log, onChange: () => onChange(null) })] : []
+}
+
+function createDnsPublisher(flags: FleetFlags, common: PublishersOptions): readonly TrafficPublisher[] {
+  const setup = common.dns
+  if (!setup) return flags['external-dns'] ? [] : [new MissingDnsPublisher()]
+  const resolverAddress = flags['dns-resolver']
+  const resolver =
+    resolverAddress &&
+    (resolverAddress.address.family === 'ipv6'
+      ? `[${formatIp(resolverAddress.address)}]`
+      : formatIp(resolverAddress.address))
+  const isRead = (cluster: string) => cluster === common.self || common.remotes.get(cluster)?.isFullyRead === true
+  const publisher = new PowerDnsPublisher({
+    ...common,
+    config: setup,
+    servers: { pods: () => common.listServerPods('dns'), keyDirectory: flags['control-keys'] },
+    isEveryClusterRead: () =>
+      [...common.remotes.names, ...setup.nameServers.map(({ cluster }) => cluster)].every(isRead),
+    resolver: resolverAddress && `${resolver}:${resolverAddress.port}`,
+    hasExternalDns: flags['external-dns'],
+    random: Math.random,
+  })
+  return [publisher]
+}
+
+/**
+ * Builds the DNS configuration from the flags, or returns null if this cluster has no DNS server. Its name servers are
+ * updated as clusters join and leave. Throws OperationalError if zones are set without name servers.
+ */
+export function buildFleetDnsConfig(
+  flags: Pick<FleetFlags, 'dns-zones' | 'dns-name-servers'>,
+  {
+    remotes,
+    allowlist,
+    log,
+  }: Readonly<{ remotes: Pick<RemoteClusterManager, 'nameServers'>; allowlist: AddressAllowlist; log: Log }>,
+): FleetDnsConfig | null {
+  const zones = flags['dns-zones']
+  if (zones.length === 0) return null
+  const byCluster = Map.groupBy(flags['dns-name-servers'], ({ name }) => name)
+  if (byCluster.size === 0) {
+    const message = 'the zones of --dns-zones need name servers; give their addresses with --dns-name-servers'
+    throw new OperationalError({ code: 'badFlag' }, message)
+  }
+  const configured = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
+  const logged = new Set<string>()
+  const isAllowed = (cluster: string, ip: Ip) => {
+    const { violation } = filterAllowedAddresses(
+      { cluster, addresses: [ip], probeAddresses: [], shared: [] },
+      allowlist,
+    )
+    if (violation && !logged.has(violation.message)) {
+      logged.add(violation.message)
+      log.warn(`a DNS server is left out of our zones: ${violation.message}`, {
+        code: violation.code,
+        details: { cluster },
+      })
+    }
+    return violation === null
+  }
+  return {
+    zones,
+    get nameServers() {
+      return mergeJoinedNameServers(configured, remotes.nameServers, isAllowed)
+    },
+  }
+}
+
+/**
+ * Placeholder publisher for a cluster without a DNS server. It reports a problem for each GlobalService that has
+ * hostnames.
+ */
+class MissingDnsPublisher implements TrafficPublisher {
+  /** The first hostname of each GlobalService that has any. */
+  readonly #names = new Map<string, string>()
+
+  publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    const [name] = evaluation?.service.hostnames ?? []
+    if (name === undefined) this.#names.delete(key)
+    else this.#names.set(key, name)
+  }
+
+  getProblem(key: string): GlobalServiceProblem | null {
+    const name = this.#names.get(key)
+    if (name === undefined) return null
+    const message = `nothing answers for ${name}: switch on fleet.dns or fleet.externalDNS in the values of the chart, or remove spec.hostnames`
+    return { code: 'noDnsServer', message }
+  }
+
+  close(): void {
+    this.#names.clear()
+  }
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { PodSyncerSet } from './pod-syncers.ts'
+import { SERVER_POD_LABEL, ServerPodCache } from './server-pod-cache.ts'
+
+const READY = { podIP: '10.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
+const UNREADY = { podIP: '10.0.0.1' }
+
+type Pod = readonly [status: object, failure: string]
+
+function createFixture(...initialPods: readonly Pod[]) {
+  const [clock, pods] = [new SimClock(), new ServerPodCache()]
+  const set = (type: 'applied' | 'deleted', name: string, status: object) => {
+    const metadata = { name, namespace: 'metallb-system', labels: { [SERVER_POD_LABEL]: 'dns' }, annotations: {} }
+    pods.applyEvents([{ type, object: { apiVersion: 'v1', kind: 'Pod', metadata, status } }])
+  }
+  for (const [index, [status]] of initialPods.entries()) set('applied', `p${index}`, status)
+  const state = { opened: 0, closed: 0, follows: false }
+  const syncers = new PodSyncerSet({
+    servers: { pods: () => (state.follows ? null : pods.list('dns')), keyDirectory: '' },
+    createSyncer: () => ({ failure: initialPods[state.opened++]?.[1] ?? '', close: () => void state.closed++ }),
+    clock,
+    onChange: () => {},
+  })
+  return { clock, set, state, syncers }
+}
+
+const NONE = 'none of its Pods runs'
+const CASES: readonly (readonly [name: string, complaint: string, ...pods: Pod[]])[] = [
+  ['reports no failure if all Pods work', '', [READY, ''], [UNREADY, '']],
+  ['reports the failure of a ready Pod', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],
+  ['ignores the failure of an unready Pod while another Pod works', '', [READY, ''], [UNREADY, 'no']],
+  ['reports the failure of the only Pod even if it is unready', 'Pod p0 (10.0.0.1): no', [UNREADY, 'no']],
+  ['reports a failure if no Pod has an IP address', NONE, [{}, '']],
+  ['reports a failure if the only Pod has terminated', NONE, [{ ...UNREADY, phase: 'Failed' }, '']],
+]
+for (const [name, failure, ...pods] of CASES) {
+  test(`PodSyncerSet ${name}`, async () => {
+    const { clock, syncers } = createFixture(...pods)
+    await clock.advance(2900)
+    assert.equal(syncers.persistentFailure, '')
+    await clock.advance(2000)
+    assert.equal(syncers.persistentFailure, failure)
+  })
+}
+
+test('PodSyncerSet creates and closes syncers as Pods and their IPs change, and has none on a follower replica', async () => {
+  const { clock, set, state, syncers } = createFixture([READY, ''], [READY, ''])
+  const observeAfter = async (change: () => void) => {
+    change()
+    await clock.advance(5000)
+    return [state.opened, state.closed, syncers.persistentFailure]
+  }
+  assert.deepEqual(await observeAfter(() => {}), [2, 0, ''])
+  assert.deepEqual(await observeAfter(() => set('applied', 'p0', { podIP: '10.0.0.2' })), [3, 1, ''])
+  assert.deepEqual(await observeAfter(() => set('deleted', 'p1', READY)), [3, 2, ''])
+  assert.deepEqual(await observeAfter(() => (state.follows = true)), [3, 3, ''])
+  assert.deepEqual(await observeAfter(() => (state.follows = false)), [4, 3, ''])
+})

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Caches the addresses of the PowerDNS and HAProxy Pods. The last known state is kept while the API server is
+ * unavailable.
+ */
+
+import { findCondition, type ObjectEvent } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { parseIp } from '../../net/ip.ts'
+
+/** Label that identifies PowerDNS Pods (value `dns`) and HAProxy Pods (value `balancer`). */
+export const SERVER_POD_LABEL = 'fleet.metallb.io/server'
+
+export type ServerPod = Readonly<{
+  name: string
+  /** IP address of the Pod. */
+  host: string
+  /** Whether the Pod is ready and not terminating. */
+  isReady: boolean
+}>
+
+/** Phases of terminated Pods, whose IP address may already belong to another Pod. */
+const TERMINAL_PHASES: ReadonlySet<string> = new Set(['Succeeded', 'Failed'])
+
+/** Cache of the running PowerDNS and HAProxy Pods. */
+export class ServerPodCache {
+  readonly #pods = new Map<string, ServerPod & Readonly<{ server: string }>>()
+
+  /** Applies watch events, ignoring kinds other than Pod. */
+  applyEvents(events: readonly ObjectEvent[]): void {
+    for (const { type, object } of events) {
+      if (object.kind !== 'Pod') continue
+      const { name, labels, deletionTimestamp } = object.metadata
+      const host = getNestedString(object, 'status', 'podIP')
+      const isReady =
+        getNestedString(findCondition(object, 'Ready'), 'status') === 'True' && deletionTimestamp === undefined
+      const isRunning =
+        type === 'applied' && parseIp(host) && !TERMINAL_PHASES.has(getNestedString(object, 'status', 'phase'))
+      if (isRunning) this.#pods.set(name, { name, host, isReady, server: labels[SERVER_POD_LABEL] ?? '' })
+      else this.#pods.delete(name)
+    }
+  }
+
+  /**
+   * Returns the PowerDNS or HAProxy Pods. Unready Pods are included, because a Pod becomes ready only after it is
+   * configured.
+   */
+  list(server: 'dns' | 'balancer'): readonly ServerPod[] {
+    return [...this.#pods.values()].filter((pod) => pod.server === server)
+  }
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Schedules the refresh of `status.lastHeartbeatTime` for GlobalServices whose status does not change, so that readers
+ * can distinguish a current status from one that a dead or frozen fleet controller left behind.
+ */
+import type { Clock, Timer } from '../lib/clock.ts'
+
+const PERIOD_MS = 30_000
+/**
+ * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
+ * load.
+ */
+const MIN_GAP_MS = 1000
+
+/**
+ * Returns the age in ms at which a GlobalService status is considered stale: three heartbeat periods, which depend on
+ * the number of GlobalServices.
+ */
+export function computeStatusStaleAfterMs(globalServices: number): number {
+  return 3 * Math.max(PERIOD_MS, globalServices * MIN_GAP_MS)
+}
+
+/** Rate-limited scheduler of heartbeat writes for unchanged GlobalService statuses. */
+export class StatusHeartbeat {
+  readonly #clock: Clock
+  readonly #onDue: (key: string) => void
+  /** Monotonic time at which each status was last written or became due, keyed by `namespace/name`, oldest first. */
+  readonly #writtenMs = new Map<string, number>()
+  readonly #due = new Set<string>()
+  #timer: Timer | null = null
+
+  /** `onDue` requests a reconcile of the GlobalService `namespace/name`. */
+  constructor(clock: Clock, onDue: (key: string) => void) {
+    this.#clock = clock
+    this.#onDue = onDue
+  }
+
+  /**
+   * Returns whether a status must be written for its heartbeat although it has not changed. The first call for a key
+   * starts its schedule.
+   */
+  isDue(key: string): boolean {
+    if (!this.#writtenMs.has(key)) this.#schedule(key)
+    return this.#due.has(key)
+  }
+
+  recordWrite(key: string): void {
+    this.#due.delete(key)
+    this.#schedule(key)
+  }
+
+  forget(key: string): void {
+    this.#writtenMs.delete(key)
+    this.#due.delete(key)
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  #schedule(key: string): void {
+    this.#writtenMs.delete(key)
+    this.#writtenMs.set(key, this.#clock.monotonicMs())
+    this.#timer ??= this.#clock.after(MIN_GAP_MS, () => this.#tick())
+  }
+
+  #tick(): void {
+    const [oldest] = this.#writtenMs
+    this.#timer = oldest ? this.#clock.after(MIN_GAP_MS, () => this.#tick()) : null
+    if (!oldest || this.#clock.monotonicMs() - oldest[1] < PERIOD_MS) return
+    const [key] = oldest
+    this.#schedule(key)
+    this.#due.add(key)
+    this.#onDue(key)
+  }
+}

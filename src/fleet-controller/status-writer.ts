@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the status of each GlobalService and the fleet annotations of its Service. Only changes are written. Changes
+ * that affect only messages have a stricter rate limit, because each failed probe may have a different error. An
+ * unchanged status is rewritten only for its heartbeat.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
+import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
+import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
+import { serializeGlobalServiceStatus } from '../fleet/member-status.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { formatProblem } from '../lib/problem.ts'
+import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  FLEET_PERMITS_ANNOTATION,
+  FLEET_RANK_ANNOTATION,
+  formatFleetRank,
+  parseFleetRoute,
+} from '../model/fleet-annotations.ts'
+import { formatIp } from '../net/ip.ts'
+import { StatusHeartbeat } from './status-heartbeat.ts'
+
+export type GlobalServiceStatusWriterOptions = Readonly<{
+  writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
+  /** Returns whether this replica is the leader and may write. */
+  isLeader(): boolean
+  clock: Clock
+  /** Requests another reconcile of the GlobalService `namespace/name`, because a write is pending. */
+  onDue(key: string): void
+}>
+
+export type GlobalServiceReconcileResult = Readonly<{
+  evaluation: GlobalServiceEvaluation
+  /** The GlobalService object. */
+  object: KubeObject
+  service: KubeObject | null
+  /** Validation errors of the GlobalService. */
+  problems: readonly Problem[]
+  /** Problems that keep DNS or the balancer from publishing the result. */
+  publishProblems: readonly GlobalServiceProblem[]
+  /**
+   * Whether this process has determined the local member's health itself, instead of repeating what a previous process
+   * wrote.
+   */
+  isConfirmed?: boolean
+}>
+
+type StatusProblem = Problem | MemberProblem | GlobalServiceProblem
+
+type StatusContent = Readonly<{
+  fields: UnstructuredObject
+  problems: readonly StatusProblem[]
+  warnings: readonly StatusProblem[]
+}>
+
+/** The value last queued for writing to an object, and the object's resourceVersion at that time. */
+type QueuedWrite = Readonly<{ value: UnstructuredObject; version: string; atMs: number }>
+
+const MIN_WRITE_INTERVAL_MS = 200
+const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
+
+/** Rate-limited writer of GlobalService statuses and of the fleet annotations on their Services. */
+export class GlobalServiceStatusWriter {
+  readonly #options: GlobalServiceStatusWriterOptions
+  readonly #statuses = new Map<string, QueuedWrite>()
+  readonly #annotations = new Map<string, QueuedWrite>()
+  /** Timers of the GlobalServices whose next write is delayed by the rate limit. */
+  readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
+  readonly #heartbeat: StatusHeartbeat
+  #leaderSince = ''
+
+  constructor(options: GlobalServiceStatusWriterOptions) {
+    this.#options = options
+    this.#heartbeat = new StatusHeartbeat(options.clock, options.onDue)
+  }
+
+  close(): void {
+    this.#heartbeat.close()
+  }
+
+  /** Forgets the queued writes, which may never have been sent. Call it when this replica becomes the leader. */
+  onStartedLeading(): void {
+    this.#statuses.clear()
+    this.#annotations.clear()
+    this.#leaderSince = ''
+  }
+
+  /** Sets the `leaderSince` field of subsequent statuses to the `acquireTime` of this leader's Lease. */
+  confirmLeadership(leaderSince: string): void {
+    this.#leaderSince = leaderSince
+  }
+
+  /**
+   * Writes the Service annotations and the GlobalService status for one reconcile result. Does nothing unless this
+   * replica is the leader.
+   */
+  write(
+    key: string,
+    { evaluation, object, service, problems, publishProblems, isConfirmed }: GlobalServiceReconcileResult,
+  ): void {
+    const { route, hasService, service: wanted } = evaluation
+    const address = hasService && wanted.address ? formatIp(wanted.address) : null
+    const isStrict = hasService && wanted.isStrict
+    this.#annotate(key, service, {
+      [FLEET_ADDRESS_ANNOTATION]: address,
+      [FLEET_RANK_ANNOTATION]: address !== null || isStrict ? formatFleetRank(route) : null,
+      [FLEET_PERMITS_ANNOTATION]: isStrict ? 'required' : null,
+    })
+    const worst = findWorstClusterProblem(evaluation.status.problems)
+    const { isServed, warnings, status } = evaluation
+    const notServing: readonly GlobalServiceProblem[] = isServed
+      ? []
+      : [{ code: 'noClusterServes', message: status.message }]
+    const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
+    const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
+    this.#writeStatus(key, object, {
+      fields: { ...serializeGlobalServiceStatus(status), leaderSince },
+      problems: allProblems,
+      warnings,
+    })
+  }
+
+  /** Writes the validation errors of a GlobalService that has never had a valid version to its Ready condition. */
+  writeInvalid(key: string, object: KubeObject, problems: readonly Problem[]): void {
+    this.#writeStatus(key, object, { fields: {}, problems, warnings: [] })
+  }
+
+  /**
+   * Removes the fleet annotations from the Service of a deleted GlobalService. A Service that has withdrawn the shared
+   * address keeps them, so that it does not announce that address again.
+   */
+  release(key: string, service: KubeObject | null): void {
+    this.#statuses.delete(key)
+    this.#heartbeat.forget(key)
+    if (service && mustStayWithdrawn(service)) return
+    this.#annotate(key, service, {
+      [FLEET_ADDRESS_ANNOTATION]: null,
+      [FLEET_RANK_ANNOTATION]: null,
+      [FLEET_PERMITS_ANNOTATION]: null,
+    })
+    if (!service) this.#annotations.delete(key)
+  }
+
+  #annotate(key: string, service: KubeObject | null, annotations: Readonly<Record<string, string | null>>): void {
+    if (!service || !this.#options.isLeader()) return
+    const queued = this.#annotations.get(key)
+    const version = service.metadata.resourceVersion ?? ''
+    const current = Object.fromEntries(
+      Object.keys(annotations).map((name) => [name, service.metadata.annotations[name] ?? null]),
+    )
+    if (isDeepStrictEqual(queued?.version === version ? queued.value : current, annotations)) return
+    this.#annotations.set(key, { value: annotations, version, atMs: 0 })
+    this.#options.writer.enqueueStatus({ object: toObjectRef(service), status: {}, annotations })
+  }
+
+  /**
+   * Writes the status of a GlobalService if it has changed and the rate limit allows. The problems are ordered most
+   * severe first.
+   */
+  #writeStatus(key: string, object: KubeObject, { fields, problems, warnings }: StatusContent): void {
+    const { isLeader, clock, writer } = this.#options
+    if (!isLeader()) return
+    const queued = this.#statuses.get(key)
+    const version = object.metadata.resourceVersion ?? ''
+    const stored = { ...asRecord(object['status']), lastHeartbeatTime: null }
+    const current = queued?.version === version ? queued.value : stored
+    const ready = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
+    const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', problems: warnings }] : []
+    const status = {
+      ...fields,
+      conditions: [ready, ...warning].map((one) => buildCondition(current, one, clock.wallMs())),
+    }
+    // Only the conditions of an invalid GlobalService are written, so its heartbeat must not make the other fields
+    // appear current.
+    const isComplete = Object.keys(fields).length > 0
+    const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
+    if (!isHeartbeatDue && isDeepStrictEqual(omitNullFields(current), omitNullFields(status))) return
+    const isSignificant = isHeartbeatDue || !isDeepStrictEqual(omitFailureDetails(current), omitFailureDetails(status))
+    const nowMs = clock.monotonicMs()
+    const waitMs =
+      (queued?.atMs ?? Number.NEGATIVE_INFINITY) +
+      (isSignificant ? MIN_WRITE_INTERVAL_MS : MIN_MESSAGE_WRITE_INTERVAL_MS) -
+      nowMs
+    if (waitMs > 0) return this.#requeueAfter(key, waitMs)
+    this.#statuses.set(key, { value: status, version, atMs: nowMs })
+    if (isComplete) this.#heartbeat.recordWrite(key)
+    const heartbeat = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
+    writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
+  }
+
+  #requeueAfter(key: string, waitMs: number): void {
+    const { clock, onDue } = this.#options
+    const atMs = clock.monotonicMs() + waitMs
+    const due = this.#due.get(key)
+    if (due && due.atMs <= atMs) return
+    due?.timer.cancel()
+    const timer = clock.after(waitMs, () => {
+      this.#due.delete(key)
+      onDue(key)
+    })
+    this.#due.set(key, { atMs, timer })
+  }
+}
+
+function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
+  const isShared = (entry: unknown) => getNestedString(entry, 'ip') === metadata.annotations[FLEET_ADDRESS_ANNOTATION]
+  return !parseFleetRoute(metadata).announces && getNestedList(status, 'loadBalancer', 'ingress').some(isShared)
+}
+
+type ConditionInput = Readonly<{ type: string; status: string; problems: readonly StatusProblem[] }>
+
+/**
+ * Builds a status condition, keeping the `lastTransitionTime` in `currentStatus` if its value is unchanged. The message
+ * has one line per problem, and the code of the first problem is the reason.
+ */
+function buildCondition(
+  currentStatus: UnstructuredObject,
+  { type, status, problems }: ConditionInput,
+  wallMs: number,
+): UnstructuredObject {
+  const before = getNestedList(currentStatus, 'conditions').find((one) => getNestedString(one, 'type') === type)
+  const since = getNestedString(before, 'status') === status ? getNestedString(before, 'lastTransitionTime') : ''
+  return {
+    type,
+    status,
+    reason: problems[0]?.code ?? 'Ready',
+    message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
+    lastTransitionTime: since || formatTimestamp(wallMs),
+  }
+}
+
+/** Formats a time as RFC 3339 in whole seconds, as Kubernetes does. */
+function formatTimestamp(wallMs: number): string {
+  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+}
+
+/** Returns the fields without the null values, which a write removes. */
+function omitNullFields(fields: UnstructuredObject): UnstructuredObject {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
+}
+
+/**
+ * Returns a status without failure details: the messages of members and conditions, and the parenthesized parts of the
+ * summary message.
+ */
+function omitFailureDetails({ message, ...fields }: UnstructuredObject): UnstructuredObject {
+  return { ...omitMessages(fields), message: String(message).replace(/\(.*?\)/g, '') }
+}
+
+function omitMessages(fields: UnstructuredObject): UnstructuredObject {
+  const kept = Object.entries(fields).filter(([key, value]) => key !== 'message' && value !== null)
+  return Object.fromEntries(
+    kept.map(([key, value]) => [
+      key,
+      Array.isArray(value) ? value.map((one) => (isRecord(one) ? omitMessages(one) : one)) : value,
+    ]),
+  )
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildCoreObject, buildNodeObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
+import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { parseCidr } from '../net/prefix.ts'
+import { type AddressAllowlist, filterAllowedAddresses } from './address-allowlist.ts'
+import { extractLocalNetworks, findProtectedNetworks } from './protected-networks.ts'
+
+const LOCAL_NETWORKS = [
+  {
+    ...buildNodeObject('n1', {}, { addresses: ['10.0.0.1', '2001:db8:a::1', 'n1'].map((address) => ({ address })) }),
+    spec: { podCIDRs: ['10.244.0.0/24', 'fd00::/64'] },
+  },
+  buildCoreObject('ServiceCIDR', 'kubernetes', { spec: { cidrs: ['10.96.0.0/16'] } }),
+  buildPoolObject('lan', ['192.0.2.0/28', '192.0.2.100-192.0.2.110']),
+].flatMap(extractLocalNetworks)
+
+const parseIps = (text: string): readonly Ip[] => text.split(' ').flatMap((one) => parseIp(one) ?? [])
+const parseNetworks = (text: string) => {
+  return text.split(' ').flatMap((one) => {
+    const value = parseCidr(one)
+    return value ? { name: 'b', value } : []
+  })
+}
+
+function buildAllowlist(services = '', nodes = ''): AddressAllowlist {
+  return {
+    services: parseNetworks(services),
+    nodes: parseNetworks(nodes),
+    findProtectedNetworks: (ip) => findProtectedNetworks(ip, LOCAL_NETWORKS),
+  }
+}
+
+/** Returns which of these addresses are allowed as Service addresses and which as probe addresses. */
+function filterAddresses(text: string, allowlist: AddressAllowlist, shared = '') {
+  const addresses = parseIps(text)
+  const places = addresses.map((ip) => (ip.family === 'ipv4' ? `${formatIp(ip)}:80` : `[${formatIp(ip)}]:80`))
+  const allowed = filterAllowedAddresses(
+    { cluster: 'b', probeAddresses: places, addresses, shared: parseIps(shared) },
+    allowlist,
+  )
+  return {
+    ...allowed,
+    addresses: allowed.addresses.map(formatIp).join(' '),
+    probeAddresses: allowed.probeAddresses.join(' '),
+  }
+}
+
+/** Addresses that a compromised cluster might report, each with the description expected in the status. */
+const REJECTED: readonly (readonly [string, string])[] = [
+  ['127.0.0.9', 'a loopback address'],
+  ['::ffff:127.0.0.9', 'a loopback address'],
+  ['0.0.0.0', 'reserved'],
+  ['169.254.169.254', 'link-local'],
+  ['255.255.255.255', 'reserved'],
+  ['239.1.1.1', 'a multicast address'],
+  ['::', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['::1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['::127.0.0.1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['::ffff:0:127.0.0.1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['64:ff9b::a9fe:a9fe', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['64:ff9b:1::7f00:1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
+  ['2002:7f00:1::1', 'a 6to4 address'],
+  ['2001:0:53aa:64c::80ff:fffe', 'a Teredo address'],
+  ['fe80::1', 'link-local'],
+  ['ff02::1', 'a multicast address'],
+  ['fd00:ec2::254', 'a metadata server'],
+  ['10.0.0.1', 'an address of our Node n1'],
+  ['2001:db8:a::1', 'an address of our Node n1'],
+  ['10.244.0.7', 'in the network of the Pods of n1'],
+  ['fd00::7', 'in the network of the Pods of n1'],
+  ['10.96.0.1', 'in our network of cluster IPs'],
+  ['192.0.2.7', 'in our pool lan'],
+  ['192.0.2.105', 'in our pool lan'],
+]
+for (const [address, description] of REJECTED) {
+  test(`filterAllowedAddresses rejects ${address}, which is ${description}`, () => {
+    const { violation, ...others } = filterAddresses(address, buildAllowlist())
+    assert.deepEqual(others, { addresses: '', probeAddresses: '' })
+    assert.ok(
+      violation?.message.includes(`, which is ${description}, so nothing is sent there; if it is right, add it to `),
+    )
+    const wide = filterAddresses(address, buildAllowlist('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
+    assert.deepEqual(
+      [wide.addresses, wide.probeAddresses],
+      ['', ''],
+      'a wider allowed network must not cover the address',
+    )
+    const [text = ''] = parseIps(address).map((ip) => `${formatIp(ip)}/${ip.family === 'ipv4' ? 32 : 128}`)
+    assert.equal(
+      filterAddresses(address, buildAllowlist(text)).violation,
+      null,
+      'an explicit allowlist entry must override the protection',
+    )
+  })
+}
+
+/** Each case has a name, the reported addresses, the allowlist, and the expected Service and probe addresses. */
+const CASES: readonly (readonly [string, string, AddressAllowlist, string, string])[] = [
+  [
+    'filterAllowedAddresses allows any unprotected address if no network is configured',
+    '10.0.0.2 203.0.113.9',
+    buildAllowlist(),
+    '10.0.0.2 203.0.113.9',
+    '10.0.0.2:80 203.0.113.9:80',
+  ],
+  [
+    'filterAllowedAddresses allows only the configured Service network',
+    '10.0.0.2 203.0.113.9',
+    buildAllowlist('203.0.113.0/24'),
+    '203.0.113.9',
+    '203.0.113.9:80',
+  ],
+  [
+    "filterAllowedAddresses allows the cluster's node network for health checks only",
+    '10.0.0.2 203.0.113.9 8.8.8.8',
+    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
+    '203.0.113.9',
+    '10.0.0.2:80 203.0.113.9:80',
+  ],
+  [
+    'filterAllowedAddresses rejects a local Node address inside the remote node network',
+    '10.0.0.1',
+    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
+    '',
+    '',
+  ],
+]
+for (const [name, address, allowlist, addresses, places] of CASES) {
+  test(name, () => {
+    const found = filterAddresses(address, allowlist)
+    assert.deepEqual([found.addresses, found.probeAddresses], [addresses, places])
+  })
+}
+
+test('filterAllowedAddresses allows an address in a local pool if the clusters share it', () => {
+  const { addresses, probeAddresses, violation } = filterAddresses('192.0.2.7 192.0.2.8', buildAllowlist(), '192.0.2.7')
+  assert.deepEqual([addresses, probeAddresses], ['192.0.2.7', ''])
+  assert.match(
+    violation?.message ?? '',
+    /^cluster b names 192\.0\.2\.8, .* add it to fleet\.clusterNetworks\.b in the values/,
+  )
+})
+
+for (const [address, description] of REJECTED.filter(([, network]) => !network.includes('our pool'))) {
+  test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
+    assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
+  })
+}

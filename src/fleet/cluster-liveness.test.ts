@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  checkClusterAccess,
+  createClusterLiveness,
+  isApiServerResponding,
+  isClusterAlive,
+  type LeaseReadResult,
+  updateClusterLiveness,
+} from './cluster-liveness.ts'
+
+/**
+ * Each case has a name, one read per second, and the state after each read. Reads: `r` the Lease was renewed, `.` it
+ * was not, `0` it does not exist, `x` no response, `!` access denied. States: `+` alive, `?` not known yet, `c`
+ * clusterUnreachable, `r` credentialsRefused.
+ */
+const CASES: readonly (readonly [string, string, string])[] = [
+  ['considers a cluster alive once its renewTime changes', 'rrr', '?++'],
+  ['tolerates one failed read', 'rrxr', '?+++'],
+  ['requires a new renewal after two failed reads', 'rrxxrr', '?++c?+'],
+  ['reports a missing Lease immediately', '0', 'c'],
+  ['reports a Lease that is never renewed after 15 s', 'r...............', '???????????????c'],
+  ['keeps a cluster alive while its controller is replaced within 15 s', 'rr..............r', '?++++++++++++++++'],
+  ['reports a cluster 15 s after its last renewal', 'rr...............', '?+++++++++++++++c'],
+  ['reports an API server that never responds', 'xxx', '?cc'],
+  ['reports rejected credentials after two denied reads', 'rr!!', '?++r'],
+]
+for (const [name, reads, expected] of CASES) {
+  test(`updateClusterLiveness ${name} (${reads})`, () => {
+    let liveness = createClusterLiveness(0)
+    let renewals = 0
+    let observed = ''
+    for (const [second, letter] of reads.split('').entries()) {
+      const nowMs = second * 1000
+      if (letter === 'r') renewals++
+      const renewTime = letter === '0' ? '' : new Date(renewals * 1000).toISOString()
+      const result: LeaseReadResult =
+        letter === 'x' || letter === '!'
+          ? { ok: false, isDenied: letter === '!', reason: 'no' }
+          : { ok: true, renewTime, wallMs: renewals * 1000 }
+      liveness = updateClusterLiveness(liveness, result, nowMs)
+      const code = checkClusterAccess('b', liveness, nowMs)?.code
+      observed += isClusterAlive(liveness, nowMs)
+        ? '+'
+        : code === undefined
+          ? '?'
+          : code === 'credentialsRefused'
+            ? 'r'
+            : 'c'
+    }
+    assert.equal(observed, expected)
+  })
+}
+
+test('isApiServerResponding is true for an API server that denies access', () => {
+  const denied = updateClusterLiveness(createClusterLiveness(0), { ok: false, isDenied: true, reason: '' }, 0)
+  assert.equal(isApiServerResponding(denied), true)
+  assert.equal(
+    isApiServerResponding(
+      updateClusterLiveness(createClusterLiveness(0), { ok: false, isDenied: false, reason: '' }, 0),
+    ),
+    false,
+  )
+})
+
+const buildRenewal = (renewTime: string, wallMs: number): LeaseReadResult => ({ ok: true, renewTime, wallMs })
+
+test('updateClusterLiveness measures clock skew only from a newly observed renewal', () => {
+  const old = updateClusterLiveness(createClusterLiveness(0), buildRenewal('1970-01-01T00:00:01Z', 100_000), 0)
+  assert.equal(old.clockSkewMs, 0)
+  assert.equal(updateClusterLiveness(old, buildRenewal('1970-01-01T01:00:00Z', 100_000), 0).clockSkewMs, 3_500_000)
+})

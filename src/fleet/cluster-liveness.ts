@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Failure detector for the fleet controller of a remote cluster, based on polling its Lease every second. Times are on
+ * the local monotonic clock. Timestamps in the Lease are compared only with each other, because the clocks of clusters
+ * differ.
+ */
+import type { MemberProblem } from './member-problems.ts'
+
+/** Result of one attempt to read a remote cluster's Lease. `renewTime` is '' if the Lease does not exist. */
+export type LeaseReadResult =
+  | Readonly<{ ok: true; renewTime: string; wallMs: number }>
+  /** `isDenied` means that the API server responded but denied access. */
+  | Readonly<{ ok: false; isDenied: boolean; reason: string }>
+
+export type ClusterLiveness = Readonly<{
+  /** Number of consecutive failed reads. */
+  failures: number
+  isDenied: boolean
+  reason: string
+  /** Whether a read has ever succeeded. */
+  hasResponded: boolean
+  renewTime: string
+  /** Monotonic time at which a renewal was last observed, or null if none has been. */
+  renewedMs: number | null
+  /** Monotonic time at which the current observation began. */
+  sinceMs: number
+  /** Remote clock minus local clock, in ms. */
+  clockSkewMs: number
+}>
+
+/** Maximum number of consecutive failed reads that is tolerated. A single failure may be a lost packet. */
+const MAX_FAILURES = 1
+/**
+ * Time without a Lease renewal after which a remote fleet controller is considered dead. A standby replica takes over
+ * within seconds, but a new Pod may take longer, and the previous status stays valid meanwhile.
+ */
+export const CLUSTER_LIVENESS_TIMEOUT_MS = 15_000
+
+/** Returns the liveness state of a remote cluster whose Lease has not been read yet. */
+export function createClusterLiveness(nowMs: number): ClusterLiveness {
+  return {
+    failures: 0,
+    isDenied: false,
+    reason: '',
+    hasResponded: false,
+    renewTime: '',
+    renewedMs: null,
+    sinceMs: nowMs,
+    clockSkewMs: 0,
+  }
+}
+
+/** Returns the remote cluster's liveness state after one Lease read, successful or not. `nowMs` is monotonic. */
+export function updateClusterLiveness(
+  previous: ClusterLiveness,
+  result: LeaseReadResult,
+  nowMs: number,
+): ClusterLiveness {
+  if (!result.ok) {
+    const failures = previous.failures + 1
+    const failed = { ...previous, failures, isDenied: result.isDenied, reason: result.reason }
+    // When the cluster returns, its status is stale until its fleet controller rewrites it, which happens after it
+    // renews the Lease.
+    return failures > MAX_FAILURES ? { ...failed, renewTime: '', renewedMs: null, sinceMs: nowMs } : failed
+  }
+  const { renewTime, wallMs } = result
+  const reached = { ...previous, failures: 0, isDenied: false, reason: '', hasResponded: true, renewTime }
+  // The first renewTime observed may be old, so only a change proves that the controller is alive.
+  if (renewTime === previous.renewTime || previous.renewTime === '' || renewTime === '') return reached
+  return { ...reached, renewedMs: nowMs, clockSkewMs: (Date.parse(renewTime) || wallMs) - wallMs }
+}
+
+/** Returns whether a remote cluster's API server responds, even if only to deny access. */
+export function isApiServerResponding({ failures, isDenied, hasResponded }: ClusterLiveness): boolean {
+  return isDenied || (failures <= MAX_FAILURES && hasResponded)
+}
+
+/**
+ * Returns whether a remote cluster is reachable and has renewed its Lease recently, so that its statuses can be used.
+ */
+export function isClusterAlive({ failures, renewedMs }: ClusterLiveness, nowMs: number): boolean {
+  return failures <= MAX_FAILURES && renewedMs !== null && nowMs - renewedMs < CLUSTER_LIVENESS_TIMEOUT_MS
+}
+
+/** Returns why a remote cluster is not considered alive, or null if it is alive or its state is not known yet. */
+export function checkClusterAccess(cluster: string, liveness: ClusterLiveness, nowMs: number): MemberProblem | null {
+  const { failures, isDenied, reason, hasResponded, renewTime, renewedMs, sinceMs } = liveness
+  if (isClusterAlive(liveness, nowMs)) return null
+  if (failures > MAX_FAILURES) {
+    return isDenied
+      ? {
+          code: 'credentialsRefused',
+          message: `cluster ${cluster} refuses our credentials: ${reason}; renew the Secret with its kubeconfig`,
+        }
+      : { code: 'clusterUnreachable', message: `cluster ${cluster} cannot be reached: ${reason}` }
+  }
+  const isMissing = renewTime === ''
+  if (!hasResponded || (!isMissing && nowMs - (renewedMs ?? sinceMs) < CLUSTER_LIVENESS_TIMEOUT_MS)) return null
+  const lease = isMissing ? 'there is no Lease metallb-fleet' : 'nobody renews its Lease metallb-fleet'
+  return { code: 'clusterUnreachable', message: `the fleet controller of cluster ${cluster} does not run: ${lease}` }
+}

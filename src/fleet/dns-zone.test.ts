@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseIp } from '../net/ip.ts'
+import {
+  applyZoneContent,
+  buildHostnameRecords,
+  buildSoaRecord,
+  buildZoneContent,
+  type DnsRecordSet,
+  type DnsZoneContent,
+  diffZoneRecords,
+} from './dns-zone.ts'
+import type { TrafficTarget } from './traffic-targets.ts'
+
+const ZONE = 'lb.example.com'
+const parseIps = (text: string) => text.split(' ').flatMap((one) => parseIp(one) ?? [])
+const DNS_CONFIG = {
+  zones: [ZONE],
+  nameServers: [
+    { cluster: 'a', ips: parseIps('192.0.2.53') },
+    { cluster: 'b', ips: parseIps('198.51.100.53 2001:db8::53') },
+  ],
+}
+const buildTarget = (addresses: string, weight = 1, isServing = true): TrafficTarget => {
+  return { cluster: 'any', ips: parseIps(addresses), weight, isServing }
+}
+
+/** Returns a zone input with these hostnames and records, for a fleet in which every cluster is readable. */
+function buildCompleteInput(...names: readonly (readonly [string, readonly DnsRecordSet[]])[]) {
+  return { names: new Map(names), isComplete: true }
+}
+
+function formatRecordSets(sets: readonly DnsRecordSet[]): readonly string[] {
+  return sets.map(({ name, type, ttlSeconds, contents }) => `${name} ${ttlSeconds} ${type} ${contents.join(' & ')}`)
+}
+
+/** Replaces the Lua script of an NS record by the plain list of its name servers. */
+const simplifyNsScript = (line: string) =>
+  line.replace(/NS "[^"]*" (.*) "}"/, (_, names: string) => `NS ${names.replace(/[",']/g, '')}`)
+
+test('buildZoneContent and buildSoaRecord produce the NS, glue and SOA records of a zone', () => {
+  assert.deepEqual(
+    formatRecordSets(buildZoneContent(ZONE, DNS_CONFIG, buildCompleteInput()).sets).map(simplifyNsScript),
+    [
+      'lb.example.com. 3600 LUA NS ns-a.lb.example.com. ns-b.lb.example.com.',
+      'ns-a.lb.example.com. 3600 A 192.0.2.53',
+      'ns-b.lb.example.com. 3600 A 198.51.100.53',
+      'ns-b.lb.example.com. 3600 AAAA 2001:db8::53',
+    ],
+  )
+  assert.deepEqual(formatRecordSets([buildSoaRecord(ZONE, DNS_CONFIG)]), [
+    'lb.example.com. 3600 SOA ns-a.lb.example.com. hostmaster.lb.example.com. 0 3600 600 604800 10',
+  ])
+})
+
+const NAMES: readonly (readonly [string, readonly TrafficTarget[], readonly string[]])[] = [
+  [
+    'returns a plain A record for a single serving cluster',
+    [buildTarget('192.0.2.10'), buildTarget('192.0.2.60', 1, false)],
+    ['A 192.0.2.10'],
+  ],
+  [
+    'returns A and AAAA records for a dual-stack cluster',
+    [buildTarget('2001:db8::1 192.0.2.10')],
+    ['A 192.0.2.10', 'AAAA 2001:db8::1'],
+  ],
+  [
+    'picks among several serving clusters by weight',
+    [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20)],
+    [`LUA A "pickwrandom({{70,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
+  ],
+  [
+    'adds up the weights of clusters that share an address',
+    [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20), buildTarget('192.0.2.10', 5)],
+    [`LUA A "pickwrandom({{75,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
+  ],
+  [
+    'returns a plain AAAA record if only one cluster has IPv6',
+    [buildTarget('192.0.2.10'), buildTarget('192.0.2.60 2001:db8::1')],
+    ['AAAA 2001:db8::1', `LUA A "pickwrandom({{1,'192.0.2.10'}," "{1,'192.0.2.60'}})"`],
+  ],
+  [
+    'returns a plain A record if all clusters share one address',
+    [buildTarget('192.0.2.10'), buildTarget('192.0.2.10')],
+    ['A 192.0.2.10'],
+  ],
+]
+for (const [name, targets, expected] of NAMES) {
+  test(`buildHostnameRecords ${name}`, () => {
+    const hostnameRecords = formatRecordSets(buildHostnameRecords(`shop.${ZONE}`, { ttlSeconds: 10, targets }))
+    assert.deepEqual(
+      hostnameRecords,
+      expected.map((line) => `shop.lb.example.com. 10 ${line}`),
+    )
+  })
+}
+
+test('buildHostnameRecords splits the Lua script for many clusters into strings of at most 255 characters', () => {
+  const targets = Array.from({ length: 20 }, (_, index) =>
+    buildTarget(`2001:db8:aaaa:bbbb:cccc:dddd:eeee:${1000 + index}`, 1000),
+  )
+  const [script = ''] = buildHostnameRecords(`shop.${ZONE}`, { ttlSeconds: 10, targets }).flatMap(
+    ({ contents }) => contents,
+  )
+  const texts = script.split('"').filter((_, index) => index % 2 === 1)
+  assert.equal(texts.join('').match(/2001:/g)?.length, 20)
+  assert.ok(texts.every((text) => text.length <= 255))
+})
+
+test('buildZoneContent merges the LUA records of a hostname at the zone apex with the NS script', () => {
+  const hostnameRecords = buildHostnameRecords(ZONE, {
+    ttlSeconds: 10,
+    targets: [buildTarget('192.0.2.10'), buildTarget('192.0.2.60')],
+  })
+  const [first = ''] = formatRecordSets(
+    buildZoneContent(ZONE, DNS_CONFIG, buildCompleteInput([ZONE, hostnameRecords])).sets,
+  ).map(simplifyNsScript)
+  assert.match(first, /^lb\.example\.com\. 10 LUA NS ns-a\.lb\.example\.com\. .* & A "pickwrandom/)
+})
+
+test('buildZoneContent preserves the existing records of a hostname without a known address', () => {
+  const records = buildHostnameRecords(`shop.${ZONE}`, { ttlSeconds: 10, targets: [] })
+  const { preservedNames } = buildZoneContent(ZONE, DNS_CONFIG, buildCompleteInput([`shop.${ZONE}`, records]))
+  assert.deepEqual(preservedNames, new Set(['shop.lb.example.com.']))
+})
+
+test('buildZoneContent adds SERVFAIL wildcards for unknown names while a cluster is unreadable', () => {
+  const names = [`a.b.${ZONE}`, `*.c.${ZONE}`].map((name) => [name, []] as const)
+  const { sets } = buildZoneContent(ZONE, DNS_CONFIG, { names: new Map(names), isComplete: false })
+  const servfailSets = sets.filter(({ contents: [first = ''] }) => first.includes('cannot be read'))
+  assert.deepEqual(
+    servfailSets.map(({ name }) => name),
+    ['*.lb.example.com.', '*.b.lb.example.com.', '*.a.b.lb.example.com.'],
+  )
+})
+
+const buildRecordSet = (name: string, type: string, ...contents: readonly string[]): DnsRecordSet => ({
+  name,
+  type,
+  ttlSeconds: 10,
+  contents,
+})
+const CURRENT = [buildRecordSet('@', 'SOA', 'a'), buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'A', '1')]
+const CHANGES: readonly (readonly [string, Partial<DnsZoneContent>, readonly string[]])[] = [
+  ['ignores the order of records', { sets: [buildRecordSet('y', 'A', '1'), buildRecordSet('x', 'A', '2', '1')] }, []],
+  [
+    'replaces a changed address',
+    { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'A', '3')] },
+    ['y 10 A 3'],
+  ],
+  [
+    'replaces a set with a changed TTL',
+    { sets: [buildRecordSet('x', 'A', '1', '2'), { ...buildRecordSet('y', 'A', '1'), ttlSeconds: 5 }] },
+    ['y 5 A 1'],
+  ],
+  [
+    'deletes the old set when the type changes',
+    { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'LUA', 'A')] },
+    ['y 10 A ', 'y 10 LUA A'],
+  ],
+  ['deletes the records of a removed name', { sets: [buildRecordSet('x', 'A', '1', '2')] }, ['y 10 A ']],
+  [
+    'does not delete the records of a preserved name',
+    { sets: [buildRecordSet('x', 'A', '1', '2')], preservedNames: new Set(['y']) },
+    [],
+  ],
+]
+for (const [name, desired, expected] of CHANGES) {
+  test(`diffZoneRecords ${name}`, () => {
+    const content = { sets: [], preservedNames: new Set<string>(), ...desired }
+    const changes = diffZoneRecords(CURRENT, content)
+    assert.deepEqual(formatRecordSets(changes), expected)
+    assert.deepEqual(
+      diffZoneRecords(applyZoneContent(CURRENT, content), content),
+      [],
+      'no changes may remain after the update',
+    )
+  })
+}
+
+test('contentOf keeps a wildcard in effect for the parents and children of another name below it', () => {
+  const names = [`*.${ZONE}`, `a.b.${ZONE}`].map((name, index) => {
+    return [name, buildHostnameRecords(name, { ttlSeconds: 10, targets: [buildTarget(`192.0.2.${index}`)] })] as const
+  })
+  const lines = formatRecordSets(buildZoneContent(ZONE, DNS_CONFIG, buildCompleteInput(...names)).sets).filter((line) =>
+    line.includes(' 10 A '),
+  )
+  assert.deepEqual(lines.toSorted(), [
+    '*.a.b.lb.example.com. 10 A 192.0.2.0',
+    '*.b.lb.example.com. 10 A 192.0.2.0',
+    '*.lb.example.com. 10 A 192.0.2.0',
+    'a.b.lb.example.com. 10 A 192.0.2.1',
+    'b.lb.example.com. 10 A 192.0.2.0',
+  ])
+})
+
+test('contentOf adds no wildcard that is longer than a DNS name may be, which would make PowerDNS reject the zone', () => {
+  const name = `${`${'x'.repeat(58)}.`.repeat(4)}xx.${ZONE}`
+  assert.equal(name.length, 253)
+  const { sets } = buildZoneContent(ZONE, DNS_CONFIG, { names: new Map([[name, []]]), isComplete: false })
+  assert.ok(sets.every((one) => one.name.length <= 254))
+})
+
+test('applyZoneContent adds SERVFAIL for a hostname without a known address, unless the server has records for it', () => {
+  const content = buildZoneContent(ZONE, DNS_CONFIG, buildCompleteInput([`shop.${ZONE}`, []]))
+  const listShopRecords = (found: readonly DnsRecordSet[]) =>
+    formatRecordSets(applyZoneContent(found, content)).filter((line) => line.startsWith('shop.'))
+  assert.match(listShopRecords([]).join(), /^shop\S+ 10 LUA A "error\(/)
+  assert.deepEqual(listShopRecords([buildRecordSet(`shop.${ZONE}.`, 'A', '192.0.2.1')]), [
+    `shop.${ZONE}. 10 A 192.0.2.1`,
+  ])
+  assert.deepEqual(diffZoneRecords(applyZoneContent([], content), content), [])
+})

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { assignHostnames } from './hostname-ownership.ts'
+
+const DNS_CONFIG = { zones: ['lb.example.com', 'eu.lb.example.com'], nameServers: [{ cluster: 'a', ips: [] }] }
+
+/**
+ * Each case has a name, the creation time and hostnames of each GlobalService, the expected owners, and the expected
+ * problem codes.
+ */
+const CASES: readonly (readonly [string, Readonly<Record<string, readonly [number, string]>>, string, string])[] = [
+  [
+    'assignHostnames assigns a hostname to the only GlobalService that claims it',
+    { 'd/x': [1, 'shop.lb.example.com'] },
+    'shop.lb.example.com: d/x',
+    '',
+  ],
+  [
+    'assignHostnames accepts the zone apex and a wildcard',
+    { 'd/x': [1, 'lb.example.com *.lb.example.com'] },
+    'lb.example.com: d/x, *.lb.example.com: d/x',
+    '',
+  ],
+  [
+    'assignHostnames puts a hostname in the most specific zone',
+    { 'd/x': [1, 'shop.eu.lb.example.com'] },
+    'shop.eu.lb.example.com: d/x in eu',
+    '',
+  ],
+  [
+    'assignHostnames gives a conflicting hostname to the older GlobalService',
+    { 'd/new': [2, 'shop.lb.example.com new.lb.example.com'], 'd/old': [1, 'shop.lb.example.com'] },
+    'shop.lb.example.com: d/old, new.lb.example.com: d/new',
+    'd/new hostnameTaken',
+  ],
+  [
+    'assignHostnames breaks a tie in age by name',
+    { 'd/y': [1, 'shop.lb.example.com'], 'd/x': [1, 'shop.lb.example.com'] },
+    'shop.lb.example.com: d/x',
+    'd/y hostnameTaken',
+  ],
+  [
+    'assignHostnames rejects the hostname of a name server',
+    { 'd/x': [1, 'ns-a.lb.example.com'] },
+    '',
+    'd/x hostnameTaken',
+  ],
+  [
+    'assignHostnames reports hostnames outside all zones and still assigns the others',
+    { 'd/x': [1, 'shop.example.com lb.example.com.org shop.lb.example.com'] },
+    'shop.lb.example.com: d/x',
+    'd/x hostnameInNoZone',
+  ],
+]
+for (const [name, claims, expected, codes] of CASES) {
+  test(name, () => {
+    const entries = Object.entries(claims).map(([key, [createdMs, hostnames]]) => {
+      return [key, { createdMs, hostnames: hostnames.split(' ') }] as const
+    })
+    const { owners, problems } = assignHostnames(new Map(entries), DNS_CONFIG)
+    const assignments = [...owners].flatMap(([zone, names]) =>
+      [...names].map(([hostname, key]) => `${hostname}: ${key}${zone.startsWith('eu') ? ' in eu' : ''}`),
+    )
+    assert.equal(assignments.join(', '), expected)
+    assert.equal([...problems].map(([key, { code }]) => `${key} ${code}`).join(', '), codes)
+  })
+}
+
+test('assignHostnames includes a remediation in each problem message', () => {
+  const claims = new Map([
+    ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
+    ['d/old', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
+    ['d/out', { createdMs: 1, hostnames: ['shop.example.org'] }],
+  ])
+  const { problems } = assignHostnames(claims, DNS_CONFIG)
+  assert.equal(
+    problems.get('d/new')?.message,
+    'GlobalService d/old is older and has shop.lb.example.com; remove the name from one of the two',
+  )
+  assert.equal(
+    problems.get('d/out')?.message,
+    'shop.example.org is in no zone that our DNS servers answer (lb.example.com, eu.lb.example.com); choose a name in one of them, or add its zone to fleet.dns.zones of the chart',
+  )
+})
+
+test('assignHostnames does not reveal the name of a GlobalService in another namespace', () => {
+  const claims = new Map([
+    ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
+    ['dd/secret', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
+  ])
+  assert.equal(
+    assignHostnames(claims, DNS_CONFIG).problems.get('d/new')?.message,
+    'a GlobalService of another namespace is older and has shop.lb.example.com; remove the name from one of the two',
+  )
+})

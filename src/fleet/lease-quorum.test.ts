@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  computeQuorumDeadlineMs,
+  LEASE_DURATION_MS,
+  type LeaseIntent,
+  type ObservedLease,
+  RENEW_DEADLINE_MS,
+  recordLeaseRead,
+  selectLeasesToWrite,
+} from './lease-quorum.ts'
+
+const NOW_MS = 100_000
+const LOCAL_SERVERS = 'a,b,w'
+
+/**
+ * Parses Leases in shorthand: `b` is held by b, `b!` has expired, `b?` uses other API servers, `_` has no holder, and
+ * `-` is missing.
+ */
+function parseLeases(text: string): ObservedLease[] {
+  return text.split(' ').map((word, index) => {
+    const holder = word.replace(/[-_!?]/g, '')
+    const atMs = word.includes('!') ? NOW_MS - LEASE_DURATION_MS : NOW_MS - LEASE_DURATION_MS + 1
+    const id = word === '-' ? '' : String(index)
+    const apiServers = word.includes('?') ? 'a,b,x' : LOCAL_SERVERS
+    return { holder, uid: id, version: id, apiServers, notBeforeMs: atMs, notAfterMs: atMs, requestedMs: NOW_MS }
+  })
+}
+
+const WRITES: readonly [name: string, wish: LeaseIntent, found: string, written: readonly number[]][] = [
+  ['creates missing Leases', 'take', '- - -', [0, 1, 2]],
+  ['does not acquire newly created Leases', 'take', '_ _ _', []],
+  ['acquires Leases without a holder once they have expired', 'take', '_! _!', [0, 1]],
+  ['does not acquire free Leases if the intent is only to renew', 'keep', '_! _! _!', []],
+  ['renews the Leases that the cluster holds', 'keep', 'b b b', [0, 1, 2]],
+  ['renews two Leases while one API server is down', 'keep', 'b b', [0, 1]],
+  ['writes nothing if only one API server responds', 'take', 'b', []],
+  ['lets the Leases expire in favor of a better cluster', 'leave', 'b b b', []],
+  ['does not renew expired Leases if the intent is only to renew', 'keep', 'b! b! b!', []],
+  ['does not acquire the unexpired Leases of another cluster', 'take', 'a a a', []],
+  ['acquires the expired Leases of another cluster', 'take', 'a! a!', [0, 1]],
+  ['does not acquire an expired Lease while its holder still renews another', 'take', 'a! a', []],
+  ['stops renewing the third Lease if another cluster holds two', 'take', 'a a b', []],
+  ['acquires the expired third Lease if the cluster holds two', 'keep', 'b b a!', [0, 1, 2]],
+  ['yields to a more preferred cluster if each holds one Lease', 'take', 'a b', []],
+  ['keeps renewing against a less preferred cluster if each holds one Lease', 'take', 'c b', [1]],
+  ['does not acquire expired Leases whose holder uses other API servers', 'take', 'a!? a!?', []],
+  ['lets the holder change its set of API servers', 'keep', 'b? b? _!', [0, 1, 2]],
+]
+for (const [name, intent, found, written] of WRITES) {
+  test(`selectLeasesToWrite ${name}`, () => {
+    const leases = parseLeases(found)
+    const due = selectLeasesToWrite(
+      { members: ['a', 'b', 'c'], leases, nowMs: NOW_MS },
+      { self: 'b', intent, apiServers: LOCAL_SERVERS },
+    )
+    assert.deepEqual(
+      due.map((observed) => leases.indexOf(observed)),
+      written,
+    )
+  })
+}
+
+const buildLease = (version: string, uid = 'one') => ({ holder: 'a', uid, version, apiServers: LOCAL_SERVERS })
+const observeRenewal = (uid: string, atMs: number) => {
+  const read = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: atMs, receivedMs: atMs + 100 })
+  return recordLeaseRead(read, buildLease('2', uid), { sentMs: atMs + 100, receivedMs: atMs + 900 })
+}
+
+test('computeQuorumDeadlineMs starts at the read that preceded the second most recent renewal', () => {
+  const leases = [observeRenewal('one', 5000), observeRenewal('two', 1000), observeRenewal('three', 3000)]
+  assert.equal(computeQuorumDeadlineMs('a', leases), 3000 + RENEW_DEADLINE_MS)
+  assert.equal(computeQuorumDeadlineMs('b', leases), Number.NEGATIVE_INFINITY)
+})
+
+test('computeQuorumDeadlineMs counts an API server that is configured under two names once', () => {
+  assert.equal(
+    computeQuorumDeadlineMs('a', [observeRenewal('one', 0), observeRenewal('one', 0)]),
+    Number.NEGATIVE_INFINITY,
+  )
+})
+
+test('computeQuorumDeadlineMs does not rely on Leases of unknown age found at startup, however often they are read', () => {
+  const found = ['one', 'two'].map((uid) => {
+    const first = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: 0, receivedMs: 10 })
+    return recordLeaseRead(first, buildLease('1', uid), { sentMs: 2000, receivedMs: 2010 })
+  })
+  assert.equal(computeQuorumDeadlineMs('a', found), Number.NEGATIVE_INFINITY)
+  assert.equal(found[0]?.notAfterMs, 10)
+})

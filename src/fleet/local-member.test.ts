@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { parseIp } from '../net/ip.ts'
+import { buildLocalMember, countServingEndpoints } from './local-member.ts'
+
+const [IPV4, IPV6] = [parseIp('10.0.0.1'), parseIp('2001:db8::2')]
+assert.ok(IPV4 && IPV6)
+const NODES = new Map([
+  ['n1', IPV4],
+  ['n2', IPV6],
+])
+const buildEndpoint = (nodeName: string | null, fields: Partial<Endpoint> = {}): Endpoint => {
+  return { nodeName, canServe: true, addresses: 1, ...fields }
+}
+const PORTS = [
+  { port: 80, nodePort: 30080 },
+  { port: 8080, nodePort: 30081 },
+]
+
+function buildService(ports: readonly object[], status: object = {}): KubeObject {
+  const metadata = { name: 'demo', namespace: 'default', labels: {}, annotations: {} }
+  return { apiVersion: 'v1', kind: 'Service', metadata, spec: { type: 'LoadBalancer', ports }, status }
+}
+
+/** Each case has a name, the health check port, the Service ports, the endpoints, and the expected probe addresses. */
+const CASES: readonly (readonly [string, number | null, readonly object[], readonly Endpoint[], readonly string[]])[] =
+  [
+    ['uses the node port of the first Service port by default', null, PORTS, [buildEndpoint('n1')], ['10.0.0.1:30080']],
+    ['uses the node port of the configured Service port', 8080, PORTS, [buildEndpoint('n1')], ['10.0.0.1:30081']],
+    ['is empty if the Service does not have the configured port', 443, PORTS, [buildEndpoint('n1')], []],
+    ['is empty without node ports', null, [{ port: 80 }], [buildEndpoint('n1')], []],
+    [
+      'lists each node once, sorted by name',
+      null,
+      PORTS,
+      [buildEndpoint('n2'), buildEndpoint('n1'), buildEndpoint('n1')],
+      ['10.0.0.1:30080', '[2001:db8::2]:30080'],
+    ],
+    [
+      'omits nodes whose endpoints cannot serve',
+      null,
+      PORTS,
+      [buildEndpoint('n1', { canServe: false }), buildEndpoint('n2')],
+      ['[2001:db8::2]:30080'],
+    ],
+    ['omits endpoints that are not on a known node', null, PORTS, [buildEndpoint(null), buildEndpoint('n3')], []],
+  ]
+const SHARED = { isStrict: false, address: IPV4, healthCheck: null }
+for (const [name, port, ports, endpoints, expected] of CASES) {
+  test(`buildLocalMember: the probe address list ${name}`, () => {
+    const probe = { type: 'tcp', port } as const
+    const healthCheck = { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
+    const global = { ...SHARED, healthCheck }
+    assert.deepEqual(
+      buildLocalMember({ service: buildService(ports), endpoints, nodes: NODES, global })?.probeAt,
+      expected,
+    )
+  })
+}
+
+for (const [numbers, expected] of [
+  [[80, 443], 443],
+  [[8443, 80], 8443],
+] as const) {
+  test(`buildLocalMember defaults an HTTPS health check to port ${expected} of the ports ${numbers.join(' and ')}`, () => {
+    const probe = { type: 'https', path: '/', host: null, port: null } as const
+    const global = {
+      ...SHARED,
+      healthCheck: { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 },
+    }
+    const ports = numbers.map((port) => ({ port, nodePort: 30_000 + port }))
+    const local = buildLocalMember({
+      service: buildService(ports),
+      endpoints: [buildEndpoint('n1')],
+      nodes: NODES,
+      global,
+    })
+    assert.deepEqual(local?.probeAt, [`10.0.0.1:${30_000 + expected}`])
+  })
+}
+
+test('buildLocalMember uses the load balancer addresses for probes if each cluster has a separate address', () => {
+  const healthCheck = {
+    probe: { type: 'tcp', port: 8080 },
+    intervalMs: 5000,
+    timeoutMs: 1000,
+    successThreshold: 2,
+    failureThreshold: 3,
+  } as const
+  const served = buildService(PORTS, { loadBalancer: { ingress: [{ ip: '192.0.2.7' }, { ip: '2001:db8::7' }] } })
+  const local = buildLocalMember({
+    service: served,
+    endpoints: [],
+    nodes: NODES,
+    global: { isStrict: false, address: null, healthCheck },
+  })
+  assert.deepEqual(local?.probeAt, ['192.0.2.7:8080', '[2001:db8::7]:8080'])
+})
+
+test('buildLocalMember takes the allocation error from the AddressAssigned condition', () => {
+  const condition = { type: 'metallb.io/AddressAssigned', status: 'False', reason: 'addressInNoPool', message: 'no' }
+  const input = { endpoints: [], nodes: NODES, global: SHARED }
+  const unallocated = buildLocalMember({ ...input, service: buildService(PORTS, { conditions: [condition] }) })
+  assert.deepEqual(unallocated, {
+    type: 'LoadBalancer',
+    ips: [],
+    allocationError: { code: 'addressInNoPool', message: 'no' },
+    notAnnouncedReason: null,
+    ports: [80, 8080],
+    probeAt: [],
+  })
+  const served = buildLocalMember({
+    ...input,
+    service: buildService(PORTS, { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } }),
+  })
+  assert.deepEqual(served?.ips, [IPV4])
+})
+
+for (const [reason, expected] of [
+  ['noPeer', 'no session'],
+  ['clusterWithdrawn', null],
+] as const) {
+  test(`buildLocalMember reports Announced=False unless the cluster has withdrawn the address (reason ${reason})`, () => {
+    const condition = { type: 'metallb.io/Announced', status: 'False', reason, message: 'no session' }
+    const input = {
+      endpoints: [],
+      nodes: NODES,
+      global: SHARED,
+      service: buildService(PORTS, { conditions: [condition] }),
+    }
+    assert.equal(buildLocalMember(input)?.notAnnouncedReason, expected)
+  })
+}
+
+test('countServingEndpoints counts only endpoints that can serve and have an address', () => {
+  assert.equal(
+    countServingEndpoints([
+      buildEndpoint('n1'),
+      buildEndpoint('n1', { canServe: false }),
+      buildEndpoint('n2', { addresses: 0 }),
+    ]),
+    1,
+  )
+})

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Collects the networks whose addresses no remote cluster may report: those of the local cluster, and special-purpose
+ * networks.
+ */
+
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { parsePool } from '../model/parse-pool.ts'
+import { ProblemCollector } from '../model/problem-collector.ts'
+import { ADDRESS_BITS, type Ip, parseIp } from '../net/ip.ts'
+import { cidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
+import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
+
+/** A local or forbidden network. `description` completes the phrase "192.0.2.1 is". */
+export type ProtectedNetwork = Readonly<{ range: IpRange; description: string; isPool?: true }>
+
+/** The parsed form of FORBIDDEN_NETWORKS. */
+export const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, description]) =>
+  parseNetwork(text, description),
+)
+
+/** Returns the forbidden networks and the given local networks that contain an IP address. */
+export function findProtectedNetworks(ip: Ip, local: Iterable<ProtectedNetwork>): readonly ProtectedNetwork[] {
+  return [...FORBIDDEN_RANGES, ...local].filter(({ range }) => rangeContainsIp(range, ip))
+}
+
+/** Returns whether an IP address is within an address range. */
+export function rangeContainsIp({ family, first, last }: IpRange, ip: Ip): boolean {
+  return family === ip.family && first <= ip.bits && ip.bits <= last
+}
+
+/** Returns the local networks that a Node (Pod CIDRs and addresses), a ServiceCIDR or an IPAddressPool defines. */
+export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetwork[] {
+  const { kind, metadata, spec, status } = object
+  const { name } = metadata
+  if (kind === 'Node') {
+    const pods = getNestedList(spec, 'podCIDRs').flatMap((text) =>
+      parseNetwork(String(text), `in the network of the Pods of ${name}`),
+    )
+    const addresses = getNestedList(status, 'addresses').flatMap(
+      (one) => parseIp(getNestedString(one, 'address')) ?? [],
+    )
+    return [
+      ...pods,
+      ...addresses.map((ip) => ({ range: cidrToRange(toHostCidr(ip)), description: `an address of our Node ${name}` })),
+    ]
+  }
+  if (kind === 'ServiceCIDR') {
+    return getNestedList(spec, 'cidrs').flatMap((text) => parseNetwork(String(text), 'in our network of cluster IPs'))
+  }
+  const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
+  return pool.blocks.map(({ range }) => ({ range, description: `in our pool ${name}`, isPool: true }))
+}
+
+function toHostCidr({ family, bits }: Ip) {
+  return { family, first: bits, prefixBits: ADDRESS_BITS[family] }
+}
+
+function parseNetwork(text: string, description: string): readonly ProtectedNetwork[] {
+  const cidr = parseCidr(text)
+  return cidr ? [{ range: cidrToRange(cidr), description }] : []
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { applyFleetEvent, checkFleetFailoverHistories } from '../../test/framework/fake/fleet-failover-properties.ts'
+import { FleetModel } from '../../test/framework/fake/fleet-model.ts'
+import type { RouteRankInput } from './route-rank.ts'
+
+type Policy = RouteRankInput['service']
+const ANYCAST: Policy = { policy: 'all', failbackMs: 0 }
+const ORDERED: Policy = { policy: 'failover', failbackMs: 0 }
+const DELAYED: Policy = { policy: 'failover', failbackMs: 60_000 }
+const MANUAL: Policy = { policy: 'failover', failbackMs: 'manual' }
+
+/**
+ * A failover scenario. Steps use the notation of the fleet simulation in test/; `>ab` asserts that clients now reach
+ * clusters a and b.
+ */
+type Case = readonly [name: string, service: Policy, story: string]
+
+const CASES: readonly Case[] = [
+  ['anycast: all healthy clusters serve', ANYCAST, '>abc'],
+  ['anycast: a cluster that fails its health check stops serving until it recovers', ANYCAST, '-a >bc +a >abc'],
+  ['anycast: all clusters serve when all fail their health checks', ANYCAST, '-a >bc -b >c -c >abc +a >a'],
+  ['anycast: a cluster without endpoints does not serve', ANYCAST, '0a >bc 0b >c 0c > 1b >b'],
+  ['anycast: a drained cluster stops receiving traffic', ANYCAST, '~a >bc ~b >c'],
+  ['anycast: a drained cluster keeps serving if no other cluster can', ANYCAST, '~a -b 0c >a'],
+  ['anycast: a drained cluster does not resume serving when its Pods restart', ANYCAST, '~a 0a 1a >bc'],
+  [
+    'failover: a drained cluster does not take traffic back when it loses contact with the others',
+    ORDERED,
+    '~a >b a/b a/c >b',
+  ],
+  ['anycast: a drained cluster is preferred to a failing one', ANYCAST, '-b -c >a ~a >a'],
+  [
+    'failover: a drained cluster whose API server is down serves when the others are lost',
+    ORDERED,
+    '~a >b fa xb xc >a',
+  ],
+  [
+    'failover: the next cluster overrides a failing cluster that cannot update its rank, until that recovers',
+    ORDERED,
+    'fa -a >b +a >a',
+  ],
+  [
+    'failover: the third cluster overrides a stuck failing cluster only while the second is lost',
+    ORDERED,
+    'fa -a xb >c ob >b ta >b +a >a',
+  ],
+  [
+    'manual failback: traffic stays with the overriding cluster after the stuck cluster recovers',
+    MANUAL,
+    'fa -a >b +a >b ta >b',
+  ],
+  ['failover: the first healthy cluster in spec.clusters serves', ORDERED, '>a -a >b -b >c +a >a'],
+  ['failover: a lost cluster serves again when it returns', ORDERED, 'xa >b oa >a'],
+  ['failover: a partition between two clusters moves no traffic', ORDERED, 'a/b >a b/c >a a|b b|c >a'],
+  ['failover: isolating the serving cluster moves no traffic', ORDERED, 'a/b a/c >a'],
+  ['failover: an isolated cluster that fails its health check yields the traffic', ORDERED, 'a/b a/c -a >b +a >a'],
+  ['manual failback: traffic does not return to a recovered cluster', MANUAL, '>a -a >b +a >b 3600 >b'],
+  ['manual failback: traffic returns when the active cluster is drained', MANUAL, '-a +a >b ~b >a =b >a'],
+  ['manual failback: traffic returns when the active cluster fails', MANUAL, '-a +a >b -b >a +b >a'],
+  [
+    'manual failback: a lost preferred cluster does not take the traffic back when it returns',
+    MANUAL,
+    'xa 10 >b oa >b',
+  ],
+  [
+    'manual failback: a lost second cluster does not take the traffic back from the third',
+    MANUAL,
+    '-a >b xb 10 >c ob >c +a >c',
+  ],
+  [
+    'manual failback: traffic stays in place during partitions, even if the preferred cluster is isolated',
+    MANUAL,
+    '-a +a >b a/b >b a/c >b a|b a|c >b',
+  ],
+  ['delayed failback: traffic returns after one minute', DELAYED, '-a >b +a 30 >b 40 >a'],
+  ['delayed failback: each failure restarts the delay', DELAYED, '-a +a 50 -a +a 50 >b 20 >a'],
+]
+
+function runScenario(names: readonly string[], service: Policy, scenario: string): void {
+  const fleet = new FleetModel({ names, service })
+  fleet.settle()
+  for (const [index, step] of scenario.split(' ').entries()) {
+    if (step.startsWith('>')) assert.equal(fleet.serving, step.slice(1), `at step ${index}, ${step}`)
+    else applyFleetEvent(fleet, step)
+    fleet.settle()
+  }
+}
+
+for (const [name, service, scenario] of CASES) {
+  test(`${name} (${scenario})`, () => runScenario(['a', 'b', 'c'], service, scenario))
+}
+
+test('two clusters without a witness: a partition moves no traffic although it resembles a lost cluster', () => {
+  const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL })
+  fleet.settle()
+  applyFleetEvent(fleet, 'a/b')
+  fleet.settle()
+  assert.equal(fleet.serving, 'a')
+  applyFleetEvent(fleet, 'a|b')
+  fleet.settle()
+  assert.equal(fleet.serving, 'a')
+})
+
+const WITHOUT_WITNESS: readonly Case[] = [
+  ['a partition does not undo a failover', MANUAL, '-a +a >b a/b 10 >b 3600 >b a|b >b 60 >b'],
+  [
+    'restarting the preferred cluster during a partition does not undo a failover',
+    MANUAL,
+    '-a +a a/b 10 ra 10 >b a|b 10 >b',
+  ],
+  [
+    'recovery of the preferred cluster during a partition does not undo a failover',
+    MANUAL,
+    '-a >b a/b 10 +a 10 >b a|b 10 >b',
+  ],
+  ['a partition does not shorten the failback delay', DELAYED, '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a'],
+  ['a lost active cluster does not get the traffic back', MANUAL, '-a +a >b xb >a 10 >a ob >a 60 >a'],
+  ['an active cluster that fails during a partition yields', MANUAL, '-a +a a/b 10 -b >a a|b >a +b >a'],
+  ['an active cluster that is drained during a partition yields', MANUAL, '-a +a a/b 10 ~b >a a|b >a =b >a'],
+]
+for (const [name, service, scenario] of WITHOUT_WITNESS) {
+  test(`two clusters without a witness: ${name} (${scenario})`, () => runScenario(['a', 'b'], service, scenario))
+}
+
+test('two clusters with a witness: a partition between them moves no traffic', () => {
+  const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
+  fleet.settle()
+  applyFleetEvent(fleet, 'a/b')
+  fleet.settle()
+  assert.equal(fleet.serving, 'a')
+})
+
+test('two clusters with a witness: a cluster that reaches neither its peer nor the witness does not take traffic back', () => {
+  const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
+  for (const step of ['-a', '+a']) {
+    fleet.settle()
+    applyFleetEvent(fleet, step)
+  }
+  // Cluster a detects the two cuts one after the other, and reaches the witness again before it has read cluster b.
+  for (const step of ['a/b', 'a/*', '60', 'a|*', 'a|b']) {
+    fleet.settle()
+    assert.equal(fleet.serving, 'b', `before ${step}`)
+    applyFleetEvent(fleet, step)
+  }
+  fleet.settle()
+  assert.equal(fleet.serving, 'b')
+})
+
+test('manual failback: traffic stays moved even if the drain ends as soon as another cluster serves', () => {
+  // Cluster b learns of the drain several rounds later.
+  const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, delay: () => 3 })
+  fleet.settle()
+  applyFleetEvent(fleet, '~a')
+  for (let round = 0; fleet.serving !== 'b'; round++) {
+    assert.ok(round < 10)
+    fleet.runRound()
+  }
+  applyFleetEvent(fleet, '=a')
+  fleet.settle()
+  assert.equal(fleet.serving, 'b')
+})
+
+for (const service of [ANYCAST, ORDERED, MANUAL]) {
+  test(`policy ${service.policy}, failback ${service.failbackMs}: the address stays reachable when all clusters are drained at once`, () => {
+    const fleet = new FleetModel({ names: ['a', 'b'], service })
+    fleet.settle()
+    for (const step of ['~a', '~b']) applyFleetEvent(fleet, step)
+    for (let round = 0; round < 20; round++) {
+      fleet.runRound()
+      assert.notEqual(fleet.serving, '', `round ${round}`)
+    }
+  })
+}
+
+test('routes, DNS and the balancer all send clients to a serving cluster in random failure histories', () =>
+  checkFleetFailoverHistories(300, 1))

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildGlobalService } from '../../test/framework/builders/model/kube-objects.ts'
+import { parseIp } from '../net/ip.ts'
+import { buildHostnameRecords } from './dns-zone.ts'
+import { evaluateGlobalService } from './evaluate-global-service.ts'
+import type { GlobalServiceEvaluationInput, LeaseQuorumState } from './evaluation-types.ts'
+import { buildDeadlineCommands, buildHaproxyCommands } from './haproxy-backend.ts'
+import type { LeaseIntent } from './lease-quorum.ts'
+import { parseGlobalServiceStatus } from './member-status.ts'
+import { parseGlobalService } from './parse-global-service.ts'
+import { checkLeaseServers, decideLeaseIntent } from './single-active.ts'
+
+const requireIp = (text: string) => parseIp(text) ?? assert.fail(text)
+const [IP_A, IP_B] = [requireIp('192.0.2.1'), requireIp('192.0.2.2')]
+const buildHealth = (health: 'up' | 'down' | 'unknown') => ({ health, sinceMs: 0, reason: '' })
+const NOW_MS = 600_000
+const NO_HOLDER: LeaseQuorumState = { leadingHolder: null, validUntilWallMs: null, problem: null }
+const HELD_LOCALLY: LeaseQuorumState = { ...NO_HOLDER, leadingHolder: 'b', validUntilWallMs: 1_234_999 }
+
+type Case = Readonly<{
+  failback?: string
+  /** Status fields of cluster a, or null if it is unreadable. */
+  a?: object | null
+  b?: 'drained' | 'failing'
+  leases?: LeaseQuorumState
+}>
+
+/** Builds the evaluation input of cluster b, the less preferred of two clusters. */
+function buildInput({ failback = 'immediate', a = {}, b, leases = NO_HOLDER }: Case): GlobalServiceEvaluationInput {
+  const clusters = [{ name: 'a' }, { name: 'b' }]
+  const spec = { policy: 'failover', strict: true, clusters, failback, healthCheck: { tcp: {} } }
+  const parsed = parseGlobalService(buildGlobalService('shop', spec))
+  const statusOfA =
+    a && parseGlobalServiceStatus({ cluster: 'a', endpoints: 1, members: [{ cluster: 'a', health: 'Up' }], ...a })
+  const member = {
+    type: 'LoadBalancer',
+    ips: [IP_B],
+    allocationError: null,
+    notAnnouncedReason: null,
+    probeAt: ['10.0.0.2:30080'],
+    ports: [80],
+  }
+  return {
+    service: parsed.ok ? parsed.service : assert.fail('invalid'),
+    self: 'b',
+    members: ['a', 'b'],
+    local: { member, endpoints: 1, isDrained: b === 'drained' },
+    remoteStatuses: new Map(statusOfA ? [['a', statusOfA]] : []),
+    problems: new Map(),
+    observedHealth: new Map(
+      Object.entries({ a: buildHealth('unknown'), b: buildHealth(b === 'failing' ? 'down' : 'up') }),
+    ),
+    addresses: new Map(Object.entries({ a: [IP_A], b: [IP_B] })),
+    isConnected: true,
+    hasWitness: false,
+    leases,
+    previous: { route: { announces: false }, healthySinceMs: new Map([['a', NOW_MS - 120_000]]) },
+    nowMs: NOW_MS,
+  }
+}
+
+const buildProblemStatus = (code: string) => ({ members: [{ cluster: 'a', health: 'Up', code }] })
+const INTENT_CASES: readonly [string, Case, LeaseIntent][] = [
+  ['the preferred cluster is healthy', {}, 'leave'],
+  ['the preferred cluster is healthy and failback is manual', { failback: 'manual' }, 'keep'],
+  ['failback to the preferred cluster is not yet due', { failback: '5m' }, 'keep'],
+  ['failback to the preferred cluster is due', { failback: '1m' }, 'leave'],
+  ['the preferred cluster is unreadable', { a: null }, 'take'],
+  ['the preferred cluster is drained', { a: { drained: true } }, 'take'],
+  ['the preferred cluster has no endpoints', { a: { endpoints: 0 } }, 'take'],
+  ['the preferred cluster cannot reach a quorum', { a: buildProblemStatus('noQuorum') }, 'take'],
+  ['the preferred cluster cannot announce', { a: buildProblemStatus('memberNotAnnounced') }, 'take'],
+  ['the preferred cluster cannot reach one Lease', { a: buildProblemStatus('quorumAtRisk') }, 'leave'],
+  ['the preferred cluster only reports slow route withdrawal', { a: buildProblemStatus('slowWithdrawal') }, 'leave'],
+  ['the local cluster is drained', { b: 'drained', failback: 'manual' }, 'leave'],
+  ['the local cluster is drained and the other one is unreachable', { b: 'drained', a: null }, 'take'],
+  ['both clusters are drained', { b: 'drained', a: { drained: true } }, 'keep'],
+  ['the local cluster is failing and isolated', { b: 'failing', a: null }, 'leave'],
+]
+for (const [name, overrides, intent] of INTENT_CASES) {
+  test(`decideLeaseIntent returns ${intent} when ${name}`, () => {
+    const input = buildInput(overrides)
+    assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), intent)
+  })
+}
+
+test('decideLeaseIntent yields to a cluster with a different spec only if that cluster serves', () => {
+  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const inputs = [{}, { a: { traffic: 'a' } }].map((overrides) => ({ ...buildInput(overrides), problems }))
+  assert.deepEqual(
+    inputs.map((input) => decideLeaseIntent(evaluateGlobalService(input), input)),
+    ['take', 'leave'],
+  )
+})
+
+function summarizeRouting(overrides: Case) {
+  const evaluation = evaluateGlobalService(buildInput(overrides))
+  const slots = ['active1', 'backup1', 'own'].map((server) => ({
+    server,
+    ip: '',
+    port: 80,
+    weight: 1,
+    isEnabled: false,
+  }))
+  const port = { name: '80:default:shop', service: 'default/shop', targetPort: 80, slots }
+  const commands = [...buildDeadlineCommands(port, evaluation), ...buildHaproxyCommands(port, evaluation)]
+  return {
+    announces: evaluation.route.announces,
+    message: evaluation.status.message,
+    name: buildHostnameRecords('shop.example.com', { ttlSeconds: 1, targets: evaluation.targets })[0]?.contents[0],
+    balancer: commands
+      .flatMap((command) => /(\w+ addr \S+|own weight 0|int\(\d+\))/.exec(command)?.[0] ?? [])
+      .join(', '),
+  }
+}
+
+const LUA_ERROR = "error('no cluster is known to hold the Leases of this name')"
+
+test('single-active: the Lease holder announces, and its DNS and balancer point to it until a deadline', () => {
+  assert.deepEqual(summarizeRouting({ leases: HELD_LOCALLY, a: null }), {
+    announces: true,
+    message: 'b serves; a cannot be reached',
+    name: `A ";if os.time()<1234 then return '192.0.2.2' end ${LUA_ERROR}"`,
+    balancer: 'int(1234), backup1 addr 192.0.2.1, own addr 192.0.2.2, own weight 0',
+  })
+})
+
+test('single-active: the standby announces nothing, and its DNS and balancer point to the Lease holder', () => {
+  assert.deepEqual(summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'a' } }), {
+    announces: false,
+    message: 'a serves; b stands by',
+    name: '192.0.2.1',
+    balancer: 'int(0), active1 addr 192.0.2.1, own addr 192.0.2.2, own weight 0',
+  })
+})
+
+test('single-active: a returning preferred cluster does not acquire the Leases while a cluster with strict removed serves', () => {
+  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const input = { ...buildInput({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
+  assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'keep')
+})
+
+test('single-active: a cluster that cannot read the Leases points DNS to the member that reports serving', () => {
+  const { announces, message, name } = summarizeRouting({ a: { traffic: 'a' } })
+  assert.deepEqual([announces, message, name], [false, 'a serves; b stands by', '192.0.2.1'])
+})
+
+test('single-active: a cluster does not serve on Leases in its name whose renewal is unconfirmed', () => {
+  const { announces, message, name } = summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'b' } })
+  assert.deepEqual([announces, name], [false, `A "${LUA_ERROR}"`])
+  assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
+})
+
+test('single-active: a Lease holder without endpoints is not reported as serving', () => {
+  const holders = [HELD_LOCALLY, { ...NO_HOLDER, leadingHolder: 'a' }].map((leases) =>
+    buildInput({ leases, a: { endpoints: 0 } }),
+  )
+  for (const input of holders) {
+    const { isServed, status } = evaluateGlobalService({ ...input, local: { ...input.local, endpoints: 0 } })
+    assert.deepEqual([isServed, status.serving], [false, []])
+    assert.equal(status.message, 'no cluster serves; a and b have no endpoints')
+  }
+})
+
+const HEALTHY = { names: ['a', 'b', 'w'], failures: [], foreignLeases: [], hasDuplicateServer: false }
+const failServers = (...names: string[]) => ({ failures: names.map((name) => ({ name, reason: 'no answer' })) })
+const OTHER = { holder: 'a', apiServers: 'a,b,x' }
+const PROBLEMS: readonly [object, string][] = [
+  [{ names: [] }, 'noQuorum: strict needs the Leases of exactly three API servers, and this cluster has none;'],
+  [{ names: ['a', 'b', 'v', 'w'] }, 'noQuorum: strict needs the Leases of exactly three API servers'],
+  [failServers('a', 'w'), 'noQuorum: this cluster cannot serve, because it cannot use the Leases of a (no answer), w'],
+  [failServers('w'), 'quorumAtRisk: this cluster cannot use the Lease of w (no answer), so'],
+  [{ hasDuplicateServer: true }, 'quorumAtRisk: two of the Secrets'],
+  [{ foreignLeases: [OTHER] }, 'quorumAtRisk: cluster a has its Leases in a, b and x, and'],
+  [{ foreignLeases: [OTHER, OTHER] }, 'noQuorum: cluster a has its Leases in a, b and x, and'],
+  [{ foreignLeases: [OTHER], ...failServers('w') }, 'noQuorum: cluster a has its Leases'],
+]
+for (const [found, start] of PROBLEMS) {
+  test(start, () => {
+    const problem = checkLeaseServers({ ...HEALTHY, ...found })
+    assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, start.length), start)
+  })
+}

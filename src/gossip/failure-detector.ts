@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The SWIM failure detector, which runs one probe at a time. It sends a direct ping. Without an ack within
+ * `probeTimeoutMs`, it asks other members for indirect pings and tries TCP. A member that has not acked by the end of
+ * the probe interval becomes suspect. The interval, but not the timeout, grows with the local health score. Helpers
+ * send a nack if their ping fails, so missing nacks suggest that this member itself is partitioned.
+ */
+import type { LocalHealthAwareness } from './awareness.ts'
+import { getMaxProtocolVersion, type Member } from './member.ts'
+import type { MemberTable, RandomSource } from './member-table.ts'
+import type { IndirectPingMessage, PingMessage, SuspectMessage } from './messages.ts'
+
+export type SwimProbeConfig = Readonly<{
+  probeIntervalMs: number
+  probeTimeoutMs: number
+  indirectChecks: number
+  disableTcpPings: boolean
+  gossipToTheDeadTimeMs: number
+}>
+
+export type SwimProbeAction =
+  /**
+   * Sends a direct ping. A ping to a suspect piggybacks the suspect message, so that the member can refute it
+   * immediately.
+   */
+  | Readonly<{ type: 'ping'; to: Member; ping: PingMessage; suspectMessage: SuspectMessage | null }>
+  | Readonly<{ type: 'askToPing'; helpers: readonly Member[]; request: Omit<IndirectPingMessage, 'nack'> }>
+  | Readonly<{ type: 'pingStream'; to: Member; ping: PingMessage; withinMs: number }>
+  /** The member acked only over TCP. This is reported at the end of the probe interval. */
+  | Readonly<{ type: 'answered'; name: string }>
+  | Readonly<{ type: 'accuse'; name: string; incarnation: number }>
+
+export type SwimProberDeps = Readonly<{
+  members: MemberTable
+  awareness: LocalHealthAwareness
+  random: RandomSource
+  /** Returns the name of the suspect that is closest to being declared dead. */
+  findMostUrgentSuspect: () => string | undefined
+}>
+
+type ActiveProbe = {
+  readonly target: Member
+  readonly ping: PingMessage
+  readonly incarnation: number
+  readonly deadlineMs: number
+  readonly indirectAtMs: number
+  isIndirectSent: boolean
+  helpers: readonly Member[]
+  isAckedOverTcp: boolean
+  expectedNacks: number
+  nacks: number
+}
+
+/** The lowest memberlist protocol versions that support nacks and TCP pings. */
+const MIN_NACK_PROTOCOL_VERSION = 4
+const MIN_TCP_PING_PROTOCOL_VERSION = 3
+
+export class SwimFailureDetector {
+  readonly #deps: SwimProberDeps
+  readonly #config: SwimProbeConfig
+  #isRoundRobinNext = true
+  #sequence: number
+  #running: ActiveProbe | undefined
+  #nextStartMs: number
+
+  constructor(deps: SwimProberDeps, config: SwimProbeConfig, nowMs: number) {
+    this.#deps = deps
+    this.#config = config
+    // Start at a random sequence number, so that an off-path member cannot guess it and forge acks for others.
+    this.#sequence = Math.floor(deps.random() * 2 ** 32)
+    // Start at a random offset in the interval, so that members that start together do not probe in lockstep.
+    this.#nextStartMs = nowMs + deps.random() * config.probeIntervalMs
+  }
+
+  /** Returns when `advance` must be called next, in monotonic milliseconds. */
+  get nextMs(): number {
+    const running = this.#running
+    if (!running) return this.#nextStartMs
+    return running.isIndirectSent ? running.deadlineMs : running.indirectAtMs
+  }
+
+  /** Returns the members that were asked to send indirect pings for the current probe. */
+  get helpers(): readonly Member[] {
+    return this.#running?.helpers ?? []
+  }
+
+  nextSequence(): number {
+    this.#sequence = (this.#sequence + 1) >>> 0
+    return this.#sequence
+  }
+
+  advance(nowMs: number): SwimProbeAction[] {
+    const running = this.#running
+    const actions: SwimProbeAction[] = []
+    if (running && !running.isIndirectSent && nowMs >= running.indirectAtMs)
+      actions.push(...this.#startIndirectProbe(running, nowMs))
+    if (running && nowMs >= running.deadlineMs) actions.push(...this.#finishProbe(running))
+    if (!this.#running && nowMs >= this.#nextStartMs) actions.push(...this.#start(nowMs))
+    return actions
+  }
+
+  /**
+   * Handles an ack. Returns the name of the probed member, or undefined if the sequence number does not match the
+   * current probe.
+   */
+  ack(sequence: number): string | undefined {
+    const running = this.#running
+    if (running?.ping.sequence !== sequence) return undefined
+    this.#deps.awareness.applyDelta(-1)
+    this.#running = undefined
+    return running.target.name
+  }
+
+  nack(sequence: number): void {
+    if (this.#running?.ping.sequence === sequence) this.#running.nacks++
+  }
+
+  /**
+   * Records an ack received over TCP. It takes effect only at the end of the interval, because a UDP ack is preferred.
+   */
+  tcpAck(sequence: number): void {
+    if (this.#running?.ping.sequence === sequence) this.#running.isAckedOverTcp = true
+  }
+
+  /** Ends the current probe without a result, because this process was paused and may have missed the ack. */
+  abandon(nowMs: number): void {
+    if (!this.#running) return
+    this.#running = undefined
+    this.#nextStartMs = Math.max(this.#nextStartMs, nowMs)
+  }
+
+  #start(nowMs: number): SwimProbeAction[] {
+    const { probeIntervalMs, probeTimeoutMs, gossipToTheDeadTimeMs } = this.#config
+    // At most one probe starts per interval. If a probe takes longer, the next one starts immediately after it.
+    this.#nextStartMs = nowMs + probeIntervalMs
+    const target =
+      this.#pickSuspect() ?? this.#deps.members.nextToProbe(nowMs - gossipToTheDeadTimeMs, this.#deps.random)
+    if (!target) return []
+    const { self } = this.#deps.members
+    const from = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name }
+    const ping: PingMessage = { type: 'ping', sequence: this.nextSequence(), node: target.name, ...from }
+    const { incarnation } = target
+    const deadlineMs = nowMs + this.#deps.awareness.scaleTimeout(probeIntervalMs)
+    const indirectAtMs = Math.min(nowMs + probeTimeoutMs, deadlineMs)
+    const initialState = { isIndirectSent: false, helpers: [], isAckedOverTcp: false, expectedNacks: 0, nacks: 0 }
+    this.#running = { target, ping, incarnation, deadlineMs, indirectAtMs, ...initialState }
+    const suspectMessage = { type: 'suspect', incarnation, node: target.name, from: self.name } as const
+    return [{ type: 'ping', to: target, ping, suspectMessage: target.state === 'alive' ? null : suspectMessage }]
+  }
+
+  /**
+   * Returns the most urgent suspect on every second call. Probing it delivers the suspect message and may show that it
+   * is alive.
+   */
+  #pickSuspect(): Member | undefined {
+    const name = this.#isRoundRobinNext ? undefined : this.#deps.findMostUrgentSuspect()
+    this.#isRoundRobinNext = !this.#isRoundRobinNext
+    return name === undefined ? undefined : this.#deps.members.get(name)
+  }
+
+  #startIndirectProbe(running: ActiveProbe, nowMs: number): SwimProbeAction[] {
+    const { target, ping, deadlineMs } = running
+    running.isIndirectSent = true
+    const canHelp = (member: Member): boolean => member !== target && member.state === 'alive'
+    const helpers = this.#deps.members.pickRandom(this.#config.indirectChecks, this.#deps.random, canHelp)
+    running.helpers = helpers
+    running.expectedNacks = helpers.filter(supportsNacks).length
+    const { address, port } = target
+    const actions: SwimProbeAction[] = []
+    if (helpers.length > 0) {
+      actions.push({ type: 'askToPing', helpers, request: { ...ping, type: 'indirectPing', target: address, port } })
+    }
+    if (
+      !this.#config.disableTcpPings &&
+      getMaxProtocolVersion(target) >= MIN_TCP_PING_PROTOCOL_VERSION &&
+      deadlineMs > nowMs
+    ) {
+      actions.push({ type: 'pingStream', to: target, ping, withinMs: deadlineMs - nowMs })
+    }
+    return actions
+  }
+
+  #finishProbe({ target, incarnation, isAckedOverTcp, expectedNacks, nacks }: ActiveProbe): SwimProbeAction[] {
+    this.#running = undefined
+    if (isAckedOverTcp) {
+      this.#deps.awareness.applyDelta(-1)
+      return [{ type: 'answered', name: target.name }]
+    }
+    // If no helper supports nacks, each failed probe worsens the local health score by one.
+    this.#deps.awareness.applyDelta(expectedNacks > 0 ? Math.max(0, expectedNacks - nacks) : 1)
+    return [{ type: 'accuse', name: target.name, incarnation }]
+  }
+}
+
+/** Returns whether a member's protocol version supports nacks for indirect pings. */
+export function supportsNacks(member: Member): boolean {
+  return getMaxProtocolVersion(member) >= MIN_NACK_PROTOCOL_VERSION
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A gossip cluster member that implements the protocol of hashicorp/memberlist v0.5 (SWIM with Lifeguard), as used by
+ * MetalLB's speakers. This file owns the sockets and contains no protocol logic: `membership-state.ts` applies updates,
+ * `failure-detector.ts` probes the other members, and `broadcast-queue.ts` selects what to send.
+ *
+ * Differences from memberlist:
+ *
+ * - Updates that originate here (deaths, leaves, refutations, new metadata) are sent directly to all members.
+ * - A process that was paused suspects no member because of the pause.
+ * - A member that a faster failure detector (BFD) considers alive is not declared dead on a dead message alone.
+ * - A member with an incompatible protocol version is excluded without failing the whole push/pull.
+ * - A member that restarts in a large cluster does not rebroadcast the state list that it receives.
+ */
+import { OperationalError } from '../lib/errors.ts'
+import type { DatagramSocket, NetworkErrorDetails, SocketAddress, StreamServer } from '../net/sockets.ts'
+import { GossipDispatcher } from './dispatcher.ts'
+import {
+  isDeadOrLeft,
+  MEMBERLIST_VERSIONS,
+  type Member,
+  type MemberView,
+  parseMemberAddress,
+  toMemberView,
+  toSocketAddress,
+} from './member.ts'
+import type {
+  ConflictingNode,
+  Memberlist,
+  MemberlistCounters,
+  MemberlistListener,
+  MemberlistOptions,
+} from './memberlist-options.ts'
+
+export type { MemberView } from './member.ts'
+export type {
+  ConflictingNode,
+  Memberlist,
+  MemberlistCounters,
+  MemberlistListener,
+  MemberlistOptions,
+} from './memberlist-options.ts'
+
+/** Number of concurrent push/pulls in one `join`, and in one `resync`, which succeeds with the first response. */
+const MAX_CONCURRENT_JOINS = 8
+const RESYNC_PEER_COUNT = 3
+/** Time allowed for the kernel to accept the packets that were sent. */
+const FLUSH_MS = 5
+
+class SwimMemberlist implements Memberlist {
+  readonly local: SocketAddress
+  readonly #options: MemberlistOptions
+  readonly #dispatcher: GossipDispatcher
+  readonly #sockets: Sockets
+
+  constructor(options: MemberlistOptions, dispatcher: GossipDispatcher, sockets: Sockets) {
+    this.local = sockets.datagrams.local
+    this.#options = options
+    this.#dispatcher = dispatcher
+    this.#sockets = sockets
+  }
+
+  listen(listener: MemberlistListener): void {
+    this.#dispatcher.listener = listener
+  }
+
+  get isHidden(): boolean {
+    return this.#dispatcher.isHidden
+  }
+
+  get predecessor(): Uint8Array | null {
+    return this.#dispatcher.predecessor
+  }
+
+  broadcastAlive(): void {
+    this.#dispatcher.broadcastAlive()
+  }
+
+  async join(peers: readonly SocketAddress[]): Promise<number> {
+    const localAddress = toSocketAddress(this.#dispatcher.members.self)
+    const waiting = peers.filter(({ address, port }) => address !== localAddress.address || port !== localAddress.port)
+    let joined = 0
+    const work = async (): Promise<void> => {
+      for (let peer = waiting.shift(); peer; peer = waiting.shift()) {
+        if (await this.#dispatcher.transport.pushPull(peer, true)) joined++
+      }
+    }
+    await Promise.all(Array.from({ length: Math.min(MAX_CONCURRENT_JOINS, waiting.length) }, work))
+    return joined
+  }
+
+  async probeNameConflict(address: SocketAddress, timeoutMs: number): Promise<boolean> {
+    return await this.#ping(this.#dispatcher.members.self.name, address, timeoutMs)
+  }
+
+  async pingOverTcp(name: string, timeoutMs: number): Promise<boolean> {
+    const member = this.#dispatcher.members.get(name)
+    return member !== undefined && (await this.#ping(name, toSocketAddress(member), timeoutMs))
+  }
+
+  async #ping(node: string, address: SocketAddress, timeoutMs: number): Promise<boolean> {
+    const { self } = this.#dispatcher.members
+    // A random sequence number prevents a recorded ack from being replayed.
+    const sequence = Math.floor(this.#options.random() * 2 ** 32)
+    const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name }
+    return await this.#dispatcher.transport.ping(address, { type: 'ping', sequence, node, ...source }, timeoutMs)
+  }
+
+  reclaimName({ incarnation }: ConflictingNode): void {
+    this.broadcastAlive()
+    this.#dispatcher.applyEffects(this.#dispatcher.membership.reclaimName(incarnation))
+  }
+
+  members(): readonly MemberView[] {
+    return this.#dispatcher.members.all().map(toMemberView)
+  }
+
+  setMeta(meta: Uint8Array): void {
+    this.#dispatcher.applyEffects(this.#dispatcher.membership.setMeta(meta))
+  }
+
+  declareDead(name: string): void {
+    this.#dispatcher.applyEffects(this.#dispatcher.membership.declareDead(name, this.#nowMs()))
+  }
+
+  revokeRecentDeaths(withinMs: number): void {
+    const nowMs = this.#nowMs()
+    this.#dispatcher.applyEffects(this.#dispatcher.membership.revokeDeaths(nowMs - withinMs, nowMs))
+  }
+
+  async resync(): Promise<boolean> {
+    const { members, transport } = this.#dispatcher
+    const peers = members.pickRandom(RESYNC_PEER_COUNT, this.#options.random, ({ state }) => state === 'alive')
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const all = peers.map(async (peer) => {
+      if (await transport.pushPull(toSocketAddress(peer), false)) resolve(true)
+    })
+    return await Promise.race([promise, Promise.all(all).then(() => false)])
+  }
+
+  async leave(timeoutMs: number): Promise<void> {
+    const { members, membership, sender } = this.#dispatcher
+    const others = members.all().filter((member) => member !== members.self && !isDeadOrLeft(member)).length
+    const notified = this.#dispatcher.applyEffects(membership.leave(this.#nowMs()))
+    if (others === 0) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const waitMs = notified >= others ? Math.min(FLUSH_MS, timeoutMs) : timeoutMs
+    const timer = this.#options.clock.after(waitMs, resolve)
+    this.#dispatcher.onRound = () => {
+      if (!sender.hasQueued(members.self.name)) resolve()
+    }
+    await promise
+    timer.cancel()
+  }
+
+  close(): void {
+    this.#dispatcher.close()
+    this.#sockets.datagrams.close()
+    this.#sockets.streams.close()
+  }
+
+  counters(): MemberlistCounters {
+    const { drops, sender, received, awareness } = this.#dispatcher
+    const { sent, queued } = sender
+    return { drops: { ...drops }, sent, received, healthScore: awareness.score, queued }
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs()
+  }
+}
+
+/**
+ * Binds the UDP and TCP sockets and starts a memberlist member. Rejects with a network error, whose code is `createInvalidAddressError`
+ * if the bind address cannot be advertised to other members.
+ */
+export async function startMemberlist(options: MemberlistOptions): Promise<Memberlist> {
+  const address = parseMemberAddress(options.bind.address)
+  if (!address) {
+    throw new OperationalError<NetworkErrorDetails>(
+      { code: 'noAddress' },
+      `others cannot be told ${options.bind.address}: an address is needed`,
+    )
+  }
+  const dispatcherRef: DispatcherRef = { dispatcher: null }
+  const sockets = await bindUdpAndTcp(options, dispatcherRef)
+  const { port } = sockets.datagrams.local
+  const { name, meta, versions = MEMBERLIST_VERSIONS } = options
+  const sinceMs = options.clock.monotonicMs()
+  // Start above the incarnation of any previous process, because some members may still record that one as left and
+  // ignore lower numbers.
+  const incarnation = Math.max(1, Math.floor(options.clock.wallMs() / 1000))
+  const self: Member = { name, address, port, meta, versions, state: 'alive', incarnation, sinceMs }
+  const dispatcher = new GossipDispatcher(options, self, sockets.datagrams)
+  for (const member of options.known ?? []) {
+    dispatcher.members.add({ ...member, state: 'alive', sinceMs }, options.random)
+  }
+  dispatcherRef.dispatcher = dispatcher
+  dispatcher.start()
+  return new SwimMemberlist(options, dispatcher, sockets)
+}
+
+type Sockets = Readonly<{ datagrams: DatagramSocket; streams: StreamServer }>
+/** Holds the dispatcher for incoming data, which is null until it has been created. */
+type DispatcherRef = { dispatcher: GossipDispatcher | null }
+
+/** Maximum number of bind attempts with port 0. The port that the kernel selects for UDP may be in use for TCP. */
+const MAX_BIND_ATTEMPTS = 10
+
+/**
+ * Binds a UDP socket for short messages and a TCP listener for long ones to the same port. Rejects with a network
+ * error.
+ */
+async function bindUdpAndTcp(
+  { network, bind, log }: MemberlistOptions,
+  dispatcherRef: DispatcherRef,
+): Promise<Sockets> {
+  const onFault = (error: Error): void => log.warn('socket of the ring', { error: error.message })
+  for (let tries = 1; ; tries++) {
+    const datagrams = await network.bindDatagrams({
+      local: bind,
+      onReceived: (bytes, from) => dispatcherRef.dispatcher?.receive(bytes, from),
+      onError: onFault,
+    })
+    try {
+      const streams = await network.listenStreams({
+        local: { ...bind, port: datagrams.local.port },
+        onReceived: (stream) =>
+          dispatcherRef.dispatcher ? dispatcherRef.dispatcher.transport.serve(stream) : stream.destroy(),
+        onError: onFault,
+      })
+      return { datagrams, streams }
+    } catch (thrown) {
+      datagrams.close()
+      if (bind.port !== 0 || tries === MAX_BIND_ATTEMPTS) throw thrown
+    }
+  }
+}

@@ -1,0 +1,375 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The SWIM membership state machine, with memberlist's rules for incarnation numbers. Only a member itself increments
+ * its incarnation. At equal incarnations the more severe state wins: alive < suspect < dead. A member refutes a suspect
+ * or dead message about itself with a higher incarnation. This module performs no I/O and returns its results as
+ * effects.
+ */
+import {
+  areVersionsCompatible,
+  bytesEqual,
+  isDeadOrLeft,
+  isUnicastAddress,
+  isValidMemberName,
+  MAX_INCARNATION,
+  MAX_MEMBER_META_BYTES,
+  type Member,
+  type ReachableVia,
+  toAliveMessage,
+} from './member.ts'
+import type { MemberTable, RandomSource } from './member-table.ts'
+import type { AliveMessage, DeadMessage, RemoteState, SuspectMessage } from './messages.ts'
+import { computeSuspicionTimeouts, SuspicionTimer } from './suspicion.ts'
+
+export type MemberUpdate = AliveMessage | SuspectMessage | DeadMessage
+
+type BroadcastEffect = Readonly<{ type: 'spread'; memberName: string; update: MemberUpdate; urgent: boolean }>
+
+export type MembershipEffect =
+  /** Broadcasts an update. An `urgent` update originates from this member and is also sent directly to all members. */
+  | BroadcastEffect
+  | Readonly<{ type: 'report'; member: Member }>
+  /** The fallback path over which the member is reachable has changed. */
+  | Readonly<{ type: 'detour'; member: Member }>
+  | Readonly<{ type: 'score'; delta: number }>
+  /** This member was declared dead and has refuted it. */
+  | Readonly<{ type: 'accused'; from: string }>
+  /** Another node uses the name of a known member or of this member. */
+  | Readonly<{ type: 'conflict'; member: Member; alive: AliveMessage }>
+
+type MembershipConfig = Readonly<{
+  suspicionMult: number
+  suspicionMaxTimeoutMult: number
+  probeIntervalMs: number
+  random: RandomSource
+  /**
+   * Returns whether a faster failure detector (BFD) considers the member alive. If so, the member gets 3 s to refute
+   * before it is declared dead.
+   */
+  hasProofOfLife: (name: string) => boolean
+  /**
+   * Returns whether BFD has recently received a packet from the member. As long as it has, the suspicion is extended by
+   * 3 s at a time.
+   */
+  hasFreshProof: (member: Member) => boolean
+}>
+
+/** Applies alive, suspect and dead messages to the member table and manages the suspicion timers. */
+export class SwimMembership {
+  readonly members: MemberTable
+  readonly #config: MembershipConfig
+  readonly #suspicions = new Map<string, SuspicionTimer>()
+  /** For members that BFD considers alive, the highest incarnation for which a dead message has been forwarded. */
+  readonly #forwardedDeaths = new Map<string, number>()
+  #leaving = false
+
+  constructor(members: MemberTable, config: MembershipConfig) {
+    this.members = members
+    this.#config = config
+  }
+
+  /** Returns whether an update about another member duplicates one that was already applied, as most updates do. */
+  isKnown(update: MemberUpdate): boolean {
+    const known = this.members.get(update.node)
+    if (!known || known === this.members.self || update.incarnation > known.incarnation) return false
+    return update.type === 'alive' ? hasSameAddress(known, update) : isDeadOrLeft(known)
+  }
+
+  applyUpdate(update: MemberUpdate, nowMs: number): MembershipEffect[] {
+    switch (update.type) {
+      case 'alive':
+        return this.#handleAlive(update, nowMs)
+      case 'suspect':
+        return this.#handleSuspect(update, nowMs)
+      case 'dead':
+        return this.#handleDead(update, nowMs)
+    }
+  }
+
+  /**
+   * Merges the states received in a push/pull. A member that the sender considers dead only becomes suspect here, so
+   * that it can refute.
+   */
+  merge(states: readonly RemoteState[], nowMs: number): MembershipEffect[] {
+    return states.flatMap((state) => {
+      const { name: node, incarnation, address, port, meta, versions } = state
+      // A suspicion of another node with this member's name is not about this member. Treating it as `alive` reports
+      // the name conflict.
+      const isNameConflict = node === this.members.self.name && !hasSameAddress(this.members.self, state)
+      if (state.state === 'alive' || (isNameConflict && state.state === 'suspect')) {
+        return this.#handleAlive({ type: 'alive', incarnation, node, address, port, meta, versions }, nowMs)
+      }
+      if (state.state === 'left') return this.#handleDead({ type: 'dead', incarnation, node, from: node }, nowMs)
+      return this.#handleSuspect({ type: 'suspect', incarnation, node, from: this.members.self.name }, nowMs)
+    })
+  }
+
+  /** Marks a member as suspect after it failed a probe. */
+  suspectMember(name: string, incarnation: number, nowMs: number): MembershipEffect[] {
+    return this.#handleSuspect({ type: 'suspect', incarnation, node: name, from: this.members.self.name }, nowMs)
+  }
+
+  /** Declares a member dead immediately, because a faster failure detector (BFD) has lost it. */
+  declareDead(name: string, nowMs: number): MembershipEffect[] {
+    const member = this.members.get(name)
+    if (!member || member === this.members.self || isDeadOrLeft(member)) return []
+    return this.#markDead(member, this.#buildDeadMessage(member), nowMs)
+  }
+
+  /**
+   * Makes the members that have died since `sinceMs` alive again. Their `alive` messages displace the queued `dead`
+   * messages. The incarnations stay, so a member that has seen such a death for itself ignores them.
+   */
+  revokeDeaths(sinceMs: number, nowMs: number): MembershipEffect[] {
+    const dead = this.members.all().filter((member) => member.state === 'dead' && member.sinceMs >= sinceMs)
+    return dead.flatMap((member) => {
+      this.#setState(member, 'alive', member.incarnation, nowMs)
+      return [toBroadcast(toAliveMessage(member)), { type: 'report', member }]
+    })
+  }
+
+  setMeta(meta: Uint8Array): MembershipEffect[] {
+    this.members.self.meta = meta
+    return this.#leaving ? [] : [this.#broadcastAlive(0)]
+  }
+
+  /**
+   * Reclaims this member's name from a dead node that some members still associate with it: a previous process at
+   * another address, or a departed member. Broadcasts a leave for that node, followed by an alive message with the
+   * local address.
+   */
+  reclaimName(incarnation: number): MembershipEffect[] {
+    const { name } = this.members.self
+    if (this.#leaving) return []
+    const left = toBroadcast({ type: 'dead', incarnation, node: name, from: name })
+    return [{ ...left, urgent: true }, this.#broadcastAlive(incarnation)]
+  }
+
+  leave(nowMs: number): MembershipEffect[] {
+    if (this.#leaving) return []
+    this.#leaving = true
+    return this.#markDead(this.members.self, this.#buildDeadMessage(this.members.self), nowMs)
+  }
+
+  /** Returns the earliest suspicion deadline in monotonic milliseconds, or undefined if there are no suspects. */
+  nextDeadlineMs(): number | undefined {
+    let next: number | undefined
+    for (const { deadlineMs } of this.#suspicions.values())
+      if (next === undefined || deadlineMs < next) next = deadlineMs
+    return next
+  }
+
+  /**
+   * Declares suspects dead whose deadline has passed. A suspect that has shown a sign of life gets another suspect
+   * message and more time instead.
+   */
+  expireSuspicions(nowMs: number): MembershipEffect[] {
+    const effects: MembershipEffect[] = []
+    const due = [...this.#suspicions].filter(([, { deadlineMs }]) => deadlineMs <= nowMs)
+    for (const [name, suspicion] of due) {
+      const member = this.members.get(name)
+      if (member?.state !== 'suspect') this.#suspicions.delete(name)
+      else if (suspicion.hasAcked) effects.push(this.#restartSuspicion(member, nowMs))
+      else if (this.#config.hasProofOfLife(name) && suspicion.grantGraceOnce(nowMs))
+        effects.push(this.#broadcastSuspect(member))
+      else if (this.#config.hasFreshProof(member)) {
+        suspicion.restartGrace(nowMs)
+        effects.push(this.#broadcastSuspect(member), ...this.setReachableVia(member, { way: 'watch' }))
+      } else effects.push(...this.#markDead(member, this.#buildDeadMessage(member), nowMs))
+    }
+    return effects
+  }
+
+  /**
+   * Records that a suspect acked a probe. Only its own alive message clears the suspicion, but the ack keeps this
+   * member from declaring it dead.
+   */
+  recordAck(name: string): void {
+    const suspicion = this.#suspicions.get(name)
+    if (suspicion) suspicion.hasAcked = true
+  }
+
+  /** Records the path over which a member acked. Undefined means the direct UDP path. */
+  setReachableVia(member: Member, reachableVia: ReachableVia | undefined): MembershipEffect[] {
+    if (member.reachableVia?.way === reachableVia?.way) return []
+    member.reachableVia = reachableVia
+    return [{ type: 'detour', member }]
+  }
+
+  /**
+   * Returns the suspect with the earliest deadline that has not responded over any path since it was suspected, or
+   * undefined if there is none.
+   */
+  findMostUrgentSuspect(): string | undefined {
+    let next: readonly [string, number] | undefined
+    for (const [name, { deadlineMs, hasAcked }] of this.#suspicions) {
+      const isSafe = hasAcked || this.members.get(name)?.reachableVia?.way === 'watch'
+      if (!isSafe && (!next || deadlineMs < next[1])) next = [name, deadlineMs]
+    }
+    return next?.[0]
+  }
+
+  /** Extends all suspicion deadlines by the time for which this process was paused and may have missed refutations. */
+  extendSuspicions(byMs: number): void {
+    for (const suspicion of this.#suspicions.values()) suspicion.extend(byMs)
+  }
+
+  #handleAlive(alive: AliveMessage, nowMs: number): MembershipEffect[] {
+    const { members } = this
+    const known = members.get(alive.node)
+    if (this.isKnown(alive) || !this.#isAcceptable(alive)) return []
+    if (known === members.self) return this.#handleLocalAlive(alive)
+    const member = known ?? createMember(alive, members.getReapedIncarnation(alive.node), nowMs)
+    if (!known && (alive.incarnation === 0 || !members.add(member, this.#config.random))) return []
+    if (!known && alive.incarnation <= member.incarnation) return [this.#challengeReapedMember(member)]
+    const moved = !hasSameAddress(member, alive)
+    // A new owner can take a name if the old one has left, or has died with a lower incarnation.
+    const isFree = member.state === 'left' || (member.state === 'dead' && alive.incarnation > member.incarnation)
+    if (moved && !isFree) return [{ type: 'conflict', member, alive }]
+    this.#clearSuspicion(member.name)
+    const wasAlive = member.state === 'alive'
+    const reported = !wasAlive || !bytesEqual(member.meta, alive.meta)
+    const { incarnation, address, port, meta } = alive
+    Object.assign(member, { incarnation, address, port, meta, state: 'alive' })
+    if (alive.versions.length > 0) member.versions = alive.versions
+    if (!wasAlive) member.sinceMs = nowMs
+    return [toBroadcast(alive), ...(reported ? [{ type: 'report', member } as const] : [])]
+  }
+
+  #isAcceptable({ node, meta, address, port, versions }: AliveMessage): boolean {
+    const usable =
+      isValidMemberName(node) && meta.length <= MAX_MEMBER_META_BYTES && port > 0 && isUnicastAddress(address)
+    return usable && areVersionsCompatible(versions, this.members.self.versions)
+  }
+
+  /**
+   * Handles an alive message about the local member. An older incarnation is an echo. So is an equal one, unless it
+   * carries the metadata of a previous process.
+   */
+  #handleLocalAlive(alive: AliveMessage): MembershipEffect[] {
+    const { self } = this.members
+    if (this.#leaving) return []
+    if (!hasSameAddress(self, alive)) return [{ type: 'conflict', member: self, alive }]
+    if (alive.incarnation < self.incarnation) return []
+    const isEcho = alive.incarnation === self.incarnation && bytesEqual(alive.meta, self.meta)
+    return isEcho && bytesEqual(alive.versions, self.versions) ? [] : this.#refute(alive.incarnation)
+  }
+
+  #handleSuspect(suspect: SuspectMessage, nowMs: number): MembershipEffect[] {
+    const member = this.members.get(suspect.node)
+    if (!member || suspect.incarnation < member.incarnation) return []
+    const suspicion = this.#suspicions.get(suspect.node)
+    if (suspicion) return suspicion.confirm(suspect.from) ? [toBroadcast(suspect)] : []
+    if (member.state !== 'alive') return []
+    if (member === this.members.self) return this.#refute(suspect.incarnation)
+    this.#setState(member, 'suspect', suspect.incarnation, nowMs)
+    this.#suspicions.set(member.name, this.#createSuspicion(suspect.from, nowMs))
+    return [toBroadcast(suspect), { type: 'report', member }]
+  }
+
+  #handleDead(dead: DeadMessage, nowMs: number): MembershipEffect[] {
+    const member = this.members.get(dead.node)
+    if (!member || dead.incarnation < member.incarnation || isDeadOrLeft(member)) return []
+    if (member === this.members.self) {
+      const refuted = this.#refute(dead.incarnation)
+      const isEcho = refuted.length === 0 || dead.from === dead.node // The latter is a previous process's leave.
+      return isEcho ? refuted : [...refuted, { type: 'accused', from: dead.from }]
+    }
+    const isLeave = dead.from === dead.node
+    return !isLeave && this.#config.hasProofOfLife(dead.node)
+      ? this.#deferDeath(member, dead, nowMs)
+      : this.#markDead(member, dead, nowMs)
+  }
+
+  /**
+   * Treats a dead message as a suspicion, because BFD considers the member alive. Forwards the message once, so that
+   * the member receives it and can refute.
+   */
+  #deferDeath(member: Member, dead: DeadMessage, nowMs: number): MembershipEffect[] {
+    const { incarnation, from } = dead
+    const suspected = this.#handleSuspect({ type: 'suspect', incarnation, node: member.name, from }, nowMs)
+    this.#suspicions.get(member.name)?.grantGraceOnce(nowMs)
+    if ((this.#forwardedDeaths.get(member.name) ?? -1) >= incarnation) return suspected
+    this.#forwardedDeaths.set(member.name, incarnation)
+    return [...suspected.filter(({ type }) => type === 'report'), toBroadcast(dead)]
+  }
+
+  #markDead(member: Member, dead: DeadMessage, nowMs: number): MembershipEffect[] {
+    this.#clearSuspicion(member.name)
+    if (member.reachableVia) member.reachableVia = undefined
+    const isLocalDecision = dead.from === this.members.self.name
+    this.#setState(member, dead.from === dead.node ? 'left' : 'dead', dead.incarnation, nowMs)
+    const broadcast = { ...toBroadcast(dead), urgent: isLocalDecision }
+    return member === this.members.self ? [broadcast] : [broadcast, { type: 'report', member }]
+  }
+
+  /** Refutes a suspect or dead message about this member with a higher incarnation number (SWIM §4.2). */
+  #refute(suspectedIncarnation: number): MembershipEffect[] {
+    return this.#leaving ? [] : [{ type: 'score', delta: 1 }, this.#broadcastAlive(suspectedIncarnation)]
+  }
+
+  /**
+   * Broadcasts an alive message with an incarnation above both the given and the current one. The number saturates at
+   * its maximum, because a wrapped value would appear older.
+   */
+  #broadcastAlive(incarnation: number): BroadcastEffect {
+    const { self } = this.members
+    self.incarnation = Math.min(Math.max(self.incarnation, incarnation) + 1, MAX_INCARNATION)
+    return { ...toBroadcast(toAliveMessage(self)), urgent: true }
+  }
+
+  /** Restarts a suspicion with the minimum timeout, because the member has already had a long one. */
+  #restartSuspicion(member: Member, nowMs: number): MembershipEffect {
+    const times = { ...computeSuspicionTimeouts(this.#config, this.members.size), expectedConfirmations: 0 }
+    this.#suspicions.set(member.name, new SuspicionTimer(this.members.self.name, times, nowMs))
+    return this.#broadcastSuspect(member)
+  }
+
+  /**
+   * Sends a suspect message for a reaped member whose alive message may be a replay. If the member is alive, it refutes
+   * the message.
+   */
+  #challengeReapedMember(member: Member): MembershipEffect {
+    return { ...this.#broadcastSuspect(member), urgent: true }
+  }
+
+  #broadcastSuspect({ name, incarnation }: Member): BroadcastEffect {
+    return toBroadcast({ type: 'suspect', incarnation, node: name, from: this.members.self.name })
+  }
+
+  #setState(member: Member, state: Member['state'], incarnation: number, nowMs: number): void {
+    member.incarnation = incarnation
+    if (member.state !== state) member.sinceMs = nowMs
+    member.state = state
+  }
+
+  #clearSuspicion(name: string): void {
+    this.#suspicions.delete(name)
+    this.#forwardedDeaths.delete(name)
+  }
+
+  #createSuspicion(from: string, nowMs: number): SuspicionTimer {
+    return new SuspicionTimer(from, computeSuspicionTimeouts(this.#config, this.members.size), nowMs)
+  }
+
+  #buildDeadMessage({ name, incarnation }: Member): DeadMessage {
+    return { type: 'dead', incarnation, node: name, from: this.members.self.name }
+  }
+}
+
+function toBroadcast(update: MemberUpdate): BroadcastEffect {
+  return { type: 'spread', memberName: update.node, update, urgent: false }
+}
+
+/** Creates a member record from an alive message. Its state is `dead` until the message is applied. */
+function createMember(
+  { node, address, port, meta, versions }: AliveMessage,
+  incarnation: number,
+  sinceMs: number,
+): Member {
+  return { name: node, address, port, meta, versions, state: 'dead', incarnation, sinceMs }
+}
+
+function hasSameAddress(member: Member, { address, port }: Pick<Member, 'address' | 'port'>): boolean {
+  return member.port === port && bytesEqual(member.address, address)
+}

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Performs the I/O of the SWIM failure detector: sends this member's probes, relays indirect pings for other members,
+ * and acks their pings.
+ */
+
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock } from '../lib/clock.ts'
+import type { SocketAddress } from '../net/sockets.ts'
+import type { LocalHealthAwareness } from './awareness.ts'
+import { type DirectPathCheck, DirectPathCheckTracker } from './direct-path-check.ts'
+import { SwimFailureDetector, type SwimProbeAction, type SwimProbeConfig, supportsNacks } from './failure-detector.ts'
+import {
+  formatMemberAddress,
+  isDeadOrLeft,
+  isUnicastAddress,
+  type Member,
+  type ReachableVia,
+  toSocketAddress,
+} from './member.ts'
+import type { MemberTable, RandomSource } from './member-table.ts'
+import type { MembershipEffect, SwimMembership } from './membership-state.ts'
+import type { AckMessage, GossipMessage, IndirectPingMessage, NackMessage, PingMessage } from './messages.ts'
+import type { PushPullTransport } from './push-pull.ts'
+import type { GossipSender } from './sender.ts'
+import type { GossipTimers } from './timers.ts'
+
+type ProbeRunnerDeps = Readonly<{
+  members: MemberTable
+  membership: SwimMembership
+  awareness: LocalHealthAwareness
+  sender: GossipSender
+  transport: PushPullTransport
+  timers: GossipTimers
+  clock: Clock
+  random: RandomSource
+  applyEffects: (effects: readonly MembershipEffect[]) => unknown
+  /**
+   * Returns whether this node's link is down, in which case a failed probe would not indicate a failure of its target.
+   */
+  isSuspended: () => boolean
+}>
+
+export class SwimProbeRunner {
+  readonly #deps: ProbeRunnerDeps
+  readonly #config: SwimProbeConfig
+  readonly #detector: SwimFailureDetector
+  readonly #relays: IndirectPingTable
+  readonly #directPathChecks = new DirectPathCheckTracker()
+
+  constructor(deps: ProbeRunnerDeps, config: SwimProbeConfig) {
+    this.#deps = deps
+    this.#config = config
+    const { members, membership, awareness, random, clock } = deps
+    const table = { members, awareness, random, findMostUrgentSuspect: () => membership.findMostUrgentSuspect() }
+    this.#detector = new SwimFailureDetector(table, config, clock.monotonicMs())
+    this.#relays = new IndirectPingTable(config.probeTimeoutMs)
+  }
+
+  /** Starts periodic probing. With an interval of 0 no member is probed, but incoming pings are still acked. */
+  start(): void {
+    if (this.#config.probeIntervalMs > 0) this.#armProbe()
+  }
+
+  /**
+   * Discards all pending probes, indirect pings and path checks, because this process was paused and may have missed
+   * acks.
+   */
+  abandon(nowMs: number): void {
+    this.#detector.abandon(nowMs)
+    this.#relays.clear()
+    this.#directPathChecks.clear()
+  }
+
+  handleMessage(message: PingMessage | IndirectPingMessage | AckMessage | NackMessage, from: SocketAddress): void {
+    switch (message.type) {
+      case 'ping':
+        return this.#handlePing(message, from)
+      case 'indirectPing':
+        return this.#handleIndirectPing(message, from)
+      case 'ack':
+        return this.#handleAck(message.sequence, from)
+      case 'nack':
+        return this.#detector.nack(message.sequence)
+    }
+  }
+
+  #handlePing(ping: PingMessage, from: SocketAddress): void {
+    if (ping.node !== '' && ping.node !== this.#deps.members.self.name) return
+    const ack = { type: 'ack', sequence: ping.sequence, payload: new Uint8Array(0) } as const
+    const to = getReplyAddress(ping) ?? from
+    const member = this.#findMemberAtAddress(ping.sourceNode, to)
+    if (!member || !isDeadOrLeft(member)) return this.#send(ping.sourceNode, to, ack)
+    // The sender is alive but recorded here as dead or left. It is no longer probed, so without this dead message it
+    // would learn of its state only at the next push/pull. It may also refute a leave, because an attacker may have
+    // replayed the leave of a previous process.
+    const { name: node, incarnation } = member
+    const death = { type: 'dead', incarnation, node, from: this.#deps.members.self.name } as const
+    this.#deps.sender.sendToMember(member, ack, death)
+  }
+
+  #handleIndirectPing(request: IndirectPingMessage, from: SocketAddress): void {
+    const to = { address: request.target, port: request.port }
+    if (!isUnicastAddress(to.address) || to.port === 0) return
+    const sequence = this.#detector.nextSequence()
+    const relay = { to: getReplyAddress(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
+    if (!this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())) return
+    this.#send(request.node, toSocketAddress(to), this.#buildPing(request.node, sequence))
+    this.#armRelays()
+  }
+
+  #buildPing(node: string, sequence: number): PingMessage {
+    const { address, port, name } = this.#deps.members.self
+    return { type: 'ping', sequence, node, sourceAddress: address, sourcePort: port, sourceNode: name }
+  }
+
+  #handleAck(sequence: number, from: SocketAddress): void {
+    const helper = this.#detector.helpers.find(({ name }) => this.#findMemberAtAddress(name, from))
+    const ackedName = this.#detector.ack(sequence)
+    if (ackedName !== undefined) {
+      this.#recordAck(ackedName, helper && { way: 'relay', by: helper.name })
+      return this.#armProbe()
+    }
+    const checkedName = this.#directPathChecks.ack(sequence)
+    if (checkedName !== undefined) return this.#recordAck(checkedName, undefined)
+    const relay = this.#relays.ack(sequence)
+    if (relay) this.#replyToRequester(relay, 'ack')
+  }
+
+  #recordAck(name: string, reachableVia: ReachableVia | undefined): void {
+    const { membership, members, clock, timers, applyEffects } = this.#deps
+    membership.recordAck(name)
+    const member = members.get(name)
+    if (!member) return
+    member.lastAckMs = clock.monotonicMs()
+    if (reachableVia?.way !== 'relay') {
+      this.#directPathChecks.remove(name)
+      const effects = membership.setReachableVia(member, reachableVia)
+      if (effects.length > 0) applyEffects(effects)
+    } else if (member.reachableVia?.way !== 'relay') {
+      this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
+      if (!timers.isArmed('detours')) timers.arm('detours', member.lastAckMs, this.#runDirectPathChecks)
+    }
+  }
+
+  readonly #runDirectPathChecks = (nowMs: number): void => {
+    const { members, sender, timers } = this.#deps
+    for (const check of this.#directPathChecks.takeRound()) {
+      const member = members.get(check.name)
+      // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
+      if (!member) this.#directPathChecks.remove(check.name)
+      else if (check.pingsLeft > 0)
+        sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
+      else runInBackground('gossip ping by TCP', this.#finishDirectPathCheck(member, check))
+    }
+    if (this.#directPathChecks.size > 0)
+      timers.arm('detours', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
+  }
+
+  /**
+   * Finishes a direct path check in which no UDP ping was acked. A TCP ping decides whether the member is reachable
+   * over TCP or only through the relay.
+   */
+  async #finishDirectPathCheck(member: Member, check: DirectPathCheck): Promise<void> {
+    const { transport, membership, applyEffects } = this.#deps
+    const { disableTcpPings, probeTimeoutMs } = this.#config
+    const ping = this.#buildPing(member.name, check.sequence)
+    const byTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
+    if (this.#directPathChecks.ack(check.sequence) === undefined || isDeadOrLeft(member)) return
+    applyEffects(membership.setReachableVia(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: check.by }))
+  }
+
+  #replyToRequester({ to, sequence }: IndirectPingRequest, type: 'ack' | 'nack'): void {
+    const message = type === 'ack' ? ({ type, sequence, payload: new Uint8Array(0) } as const) : { type, sequence }
+    this.#deps.sender.sendToAddress(to, message)
+  }
+
+  /** Sends a message, and piggybacks queued updates only if the destination is a member at its known address. */
+  #send(name: string, to: SocketAddress, message: GossipMessage): void {
+    const member = this.#findMemberAtAddress(name, to)
+    if (member) this.#deps.sender.sendToMember(member, message)
+    else this.#deps.sender.sendToAddress(to, message)
+  }
+
+  #findMemberAtAddress(name: string, { address, port }: SocketAddress): Member | undefined {
+    const member = this.#deps.members.get(name)
+    return member?.port === port && formatMemberAddress(member.address) === address ? member : undefined
+  }
+
+  readonly #probe = (nowMs: number): void => {
+    if (this.#deps.isSuspended()) {
+      this.abandon(nowMs)
+      return this.#deps.timers.arm('probe', nowMs + this.#config.probeIntervalMs, this.#probe)
+    }
+    for (const action of this.#detector.advance(nowMs)) this.#execute(action, nowMs)
+    this.#armProbe()
+  }
+
+  #execute(action: SwimProbeAction, nowMs: number): void {
+    switch (action.type) {
+      case 'ping':
+        return this.#deps.sender.sendToMember(
+          action.to,
+          ...(action.suspectMessage ? [action.ping, action.suspectMessage] : [action.ping]),
+        )
+      case 'askToPing':
+        for (const to of action.helpers)
+          this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
+        return
+      case 'pingStream':
+        return runInBackground('gossip ping by TCP', this.#pingStream(action))
+      case 'answered':
+        return this.#recordAck(action.name, { way: 'tcp' })
+      case 'accuse':
+        this.#deps.applyEffects(this.#deps.membership.suspectMember(action.name, action.incarnation, nowMs))
+    }
+  }
+
+  async #pingStream({ to, ping, withinMs }: Extract<SwimProbeAction, { type: 'pingStream' }>): Promise<void> {
+    if (await this.#deps.transport.ping(toSocketAddress(to), ping, withinMs)) this.#detector.tcpAck(ping.sequence)
+  }
+
+  #armProbe(): void {
+    this.#deps.timers.arm('probe', this.#detector.nextMs, this.#probe)
+  }
+
+  #armRelays(): void {
+    const atMs = this.#relays.nextMs()
+    if (atMs === undefined || this.#deps.timers.isArmed('relays')) return
+    this.#deps.timers.arm('relays', atMs, (nowMs) => {
+      for (const relay of this.#relays.expire(nowMs)) this.#replyToRequester(relay, 'nack')
+      this.#armRelays()
+    })
+  }
+}
+
+/** Returns the address at which the sender of a ping expects the ack, or undefined for older members that send none. */
+function getReplyAddress(ping: PingMessage | IndirectPingMessage): SocketAddress | undefined {
+  const { sourceAddress, sourcePort } = ping
+  if (sourcePort === 0 || !isUnicastAddress(sourceAddress)) return undefined
+  return { address: formatMemberAddress(sourceAddress), port: sourcePort }
+}
+
+type IndirectPingRequest = Readonly<{ to: SocketAddress; sequence: number; wantsNack: boolean }>
+type PendingIndirectPing = IndirectPingRequest & {
+  readonly nackAtMs: number
+  readonly endMs: number
+  isNacked: boolean
+}
+
+/** Maximum number of indirect pings relayed concurrently. Further requests are ignored. */
+const MAX_PENDING_INDIRECT_PINGS = 512
+/**
+ * Fraction of the probe timeout after which a nack is sent, so that it arrives within the timeout (Lifeguard, §IV-A).
+ */
+const NACK_TIMEOUT_FRACTION = 0.8
+
+/**
+ * Tracks the indirect pings that this member relays for others. The requester receives the ack under its own sequence
+ * number, or a nack if no ack arrives in time.
+ */
+export class IndirectPingTable {
+  readonly #timeoutMs: number
+  /** Pending requests by local sequence number. All have the same timeout, so insertion order is expiry order. */
+  readonly #waiting = new Map<number, PendingIndirectPing>()
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
+  }
+
+  /**
+   * Registers a request under the sequence number of the local ping. Returns false if too many requests are pending.
+   */
+  add(localSequence: number, relay: IndirectPingRequest, nowMs: number): boolean {
+    if (this.#waiting.size >= MAX_PENDING_INDIRECT_PINGS) return false
+    const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_TIMEOUT_FRACTION, nowMs + this.#timeoutMs]
+    this.#waiting.set(localSequence, { ...relay, nackAtMs, endMs, isNacked: !relay.wantsNack })
+    return true
+  }
+
+  /** Removes and returns the request whose local ping was acked, or returns undefined if there is none. */
+  ack(localSequence: number): IndirectPingRequest | undefined {
+    const relay = this.#waiting.get(localSequence)
+    this.#waiting.delete(localSequence)
+    return relay
+  }
+
+  /** Returns the requests for which a nack is now due, and removes those that have timed out. */
+  expire(nowMs: number): IndirectPingRequest[] {
+    const nacks: IndirectPingRequest[] = []
+    for (const [localSequence, waiting] of this.#waiting) {
+      if (waiting.nackAtMs > nowMs) break
+      if (!waiting.isNacked) nacks.push(waiting)
+      waiting.isNacked = true
+      if (waiting.endMs <= nowMs) this.#waiting.delete(localSequence)
+    }
+    return nacks
+  }
+
+  /** Returns when `expire` must be called next, or undefined if no request is pending. */
+  nextMs(): number | undefined {
+    let next: number | undefined
+    for (const { nackAtMs, endMs, isNacked } of this.#waiting.values()) {
+      next = Math.min(next ?? Infinity, isNacked ? endMs : nackAtMs)
+      if (!isNacked) break
+    }
+    return next
+  }
+
+  /** Drops all pending requests without sending nacks, because this process was paused and may have missed the acks. */
+  clear(): void {
+    this.#waiting.clear()
+  }
+}

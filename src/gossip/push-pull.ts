@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * TCP streams between members: push/pull, in which two members exchange their full membership state, and fallback pings
+ * for when UDP is blocked. Each connection carries one message in each direction, within `tcpTimeoutMs`.
+ */
+import type { Clock, Timer } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { ByteStream, SocketAddress, SocketFactory } from '../net/sockets.ts'
+import { encodeGossipMessage } from './codec.ts'
+import { bytesEqual, type Member } from './member.ts'
+import type { GossipDropReason, GossipMessage, PingMessage, PushPullMessage, RemoteState } from './messages.ts'
+import type { GossipWireConfig } from './packet.ts'
+import { encodeGossipStream, GossipStreamReader } from './stream.ts'
+import { GossipStreamLimiter, type GossipStreamLimiterOptions } from './stream-limiter.ts'
+
+/** Maximum number of incoming push/pull requests served concurrently, as in memberlist. */
+const MAX_CONCURRENT_PUSH_PULLS = 128
+/** Time allowed for a new connection to send its first bytes. Real members send immediately. */
+const FIRST_BYTE_TIMEOUT_MS = 3000
+
+export type PushPullTransportOptions = GossipStreamLimiterOptions &
+  Readonly<{
+    self: Member
+    network: SocketFactory
+    clock: Clock
+    envelope: GossipWireConfig
+    timeoutMs: number
+    /** Returns whether this member is in observer mode, in which it does not ack pings. */
+    isHidden?: () => boolean
+    /** Returns the states of all known members. */
+    states: () => readonly RemoteState[]
+    onStates: (states: readonly RemoteState[]) => void
+    onDrop: (reason: GossipDropReason) => void
+  }>
+
+type ReceiveOptions = Readonly<{
+  timeoutMs: number
+  /** Whether this member opened the connection and is waiting for the response. */
+  isResponse: boolean
+  onClosed: () => void
+}>
+type MessageHandler = (message: GossipMessage | null) => void
+
+/** Sends and serves memberlist's TCP messages: push/pull state syncs and fallback pings. */
+export class PushPullTransport {
+  readonly #options: PushPullTransportOptions
+  readonly #limiter: GossipStreamLimiter
+  #activePushPulls = 0
+  #isClosed = false
+
+  constructor(options: PushPullTransportOptions) {
+    this.#options = options
+    this.#limiter = new GossipStreamLimiter(options)
+  }
+
+  /** Exchanges the full membership state with another member. Resolves to false if that member does not respond. */
+  async pushPull(to: SocketAddress, join: boolean): Promise<boolean> {
+    const response = await this.#request(to, () => this.#buildLocalState(join), this.#options.timeoutMs)
+    if (response?.type !== 'pushPull') return false
+    this.#options.onStates(response.nodes)
+    return true
+  }
+
+  /** Pings a member over TCP. Resolves to whether it acked within `withinMs`. */
+  async ping(to: SocketAddress, ping: PingMessage, withinMs: number): Promise<boolean> {
+    const response = await this.#request(to, () => ping, withinMs)
+    return response?.type === 'ack' && response.sequence === ping.sequence
+  }
+
+  /** Handles an incoming TCP connection. */
+  serve(stream: ByteStream): void {
+    if (this.#isClosed) return stream.destroy()
+    let release: (() => void) | undefined
+    const receiveOptions = { timeoutMs: this.#options.timeoutMs, isResponse: false, onClosed: () => release?.() }
+    this.#receive(stream, receiveOptions, (message) => {
+      // With encryption enabled, respond only to members. Otherwise any client could make this process encrypt data.
+      if (message === null && this.#options.envelope.key) return stream.destroy()
+      if (message) release = this.#handleRequest(stream, message)
+      else this.#reply(stream, { type: 'error', message: 'malformed' })
+      stream.end()
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#limiter.close()
+  }
+
+  /**
+   * Responds to a ping or push/pull request. Returns a cleanup function to call when the connection closes, if one is
+   * needed.
+   */
+  #handleRequest(stream: ByteStream, message: GossipMessage): (() => void) | undefined {
+    if (message.type === 'ping' && this.#shouldAck(message) && !this.#options.isHidden?.()) {
+      this.#reply(stream, { type: 'ack', sequence: message.sequence, payload: new Uint8Array(0) })
+    }
+    if (message.type !== 'pushPull' || this.#activePushPulls >= MAX_CONCURRENT_PUSH_PULLS) return undefined
+    this.#activePushPulls++
+    this.#reply(stream, this.#buildLocalState(message.join))
+    this.#options.onStates(message.nodes)
+    return () => this.#activePushPulls--
+  }
+
+  /**
+   * Returns whether a ping is addressed to this member. A reflected ping is not acked, because the sender could pass
+   * the ack off as its own.
+   */
+  #shouldAck({ node, sourceNode, sourceAddress }: PingMessage): boolean {
+    const { name, address } = this.#options.self
+    const isFromSelf = sourceNode === name && bytesEqual(sourceAddress, address)
+    return !isFromSelf && (node === '' || node === name)
+  }
+
+  /**
+   * Sends a request over a new connection and resolves to the response, or to null on failure. The message is built
+   * after connecting, which may take seconds, so that it is not stale.
+   */
+  async #request(to: SocketAddress, message: () => GossipMessage, timeoutMs: number): Promise<GossipMessage | null> {
+    const startMs = this.#options.clock.monotonicMs()
+    const stream = await this.#connect(to, timeoutMs)
+    if (!stream) return null
+    const remainingMs = timeoutMs - (this.#options.clock.monotonicMs() - startMs)
+    return await new Promise((resolve) => {
+      stream.write(encodeGossipStream(encodeGossipMessage(message()), this.#options.envelope))
+      this.#receive(stream, { timeoutMs: remainingMs, isResponse: true, onClosed: () => resolve(null) }, (response) => {
+        resolve(response)
+        stream.destroy()
+      })
+    })
+  }
+
+  async #connect(to: SocketAddress, timeoutMs: number): Promise<ByteStream | null> {
+    try {
+      const stream = await this.#options.network.connectStream(to, { timeoutMs })
+      if (!this.#isClosed) return stream
+      stream.destroy()
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+    }
+    return null
+  }
+
+  /**
+   * Reads the single message of a stream and passes it to `onMessage`, or null if it is malformed. `onClosed` is always
+   * called last.
+   */
+  #receive(stream: ByteStream, { timeoutMs, isResponse, onClosed }: ReceiveOptions, onMessage: MessageHandler): void {
+    const { clock, envelope, getMaxMessageBytes, onDrop } = this.#options
+    const reader = new GossipStreamReader(envelope, { isResponse, maxBytes: getMaxMessageBytes() })
+    const destroyAfter = (ms: number): Timer => clock.after(ms, () => stream.destroy())
+    let timer = destroyAfter(isResponse ? timeoutMs : Math.min(FIRST_BYTE_TIMEOUT_MS, timeoutMs))
+    let receivedBytes = 0
+    let isRead = false
+    this.#limiter.admit(stream, isResponse)
+    stream.listen({
+      onData: (bytes) => {
+        if (isRead) return stream.destroy() // A stream carries only one message.
+        if (receivedBytes === 0 && !isResponse) {
+          timer.cancel()
+          timer = destroyAfter(timeoutMs)
+        }
+        receivedBytes += bytes.length
+        const read = this.#limiter.setBufferedBytes(stream, receivedBytes) ? reader.push(bytes) : null
+        if (read === null) return
+        isRead = true
+        this.#limiter.setBufferedBytes(stream, 0)
+        if ('malformed' in read) onDrop(read.malformed)
+        else this.#limiter.markAuthenticated(stream)
+        onMessage('malformed' in read ? null : read)
+      },
+      onEnd: () => {
+        if (!isRead) stream.destroy()
+      },
+      onClose: () => {
+        timer.cancel()
+        this.#limiter.release(stream)
+        onClosed()
+      },
+    })
+  }
+
+  #reply(stream: ByteStream, message: GossipMessage): void {
+    stream.write(encodeGossipStream(encodeGossipMessage(message), this.#options.envelope, { isResponse: true }))
+  }
+
+  #buildLocalState(join: boolean): PushPullMessage {
+    return { type: 'pushPull', nodes: this.#options.states(), userState: new Uint8Array(0), join }
+  }
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests, through the allocator, the handling of pool addresses that Services use without an allocation. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildPool,
+  buildService,
+  withIngressIps,
+  withMetallbAnnotations,
+  withPorts,
+  withServiceAllocation,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { Allocator, type ServiceEntry } from './allocator.ts'
+
+const [A, B, C] = ['192.0.2.0', '192.0.2.1', '192.0.2.2']
+const buildLanPool = (fields: Partial<Pool> = {}) => buildPool('lan', `${A}-${C}`, fields)
+const ALLOWING = buildLanPool({ allowExternalIps: true })
+const buildForeignService = (name: string, ...ips: string[]) =>
+  buildService(name, { loadBalancerClass: 'other', ...withIngressIps(...ips) })
+const buildExternalIpService = (ips: readonly string[], fields: Partial<Service> = {}) =>
+  buildService('gw', { externalIps: ips, ...fields })
+const buildServiceRequesting = (name: string, ip: string) =>
+  buildService(name, withMetallbAnnotations({ loadBalancerIPs: ip }))
+
+/** A pool to configure, a Service to apply, or the name of a Service to delete. */
+type Change = Pool | Service | string
+
+/**
+ * Applies the steps to an allocator. Returns, for each step, the addresses or error code of each reconciled Service and
+ * the new warnings.
+ */
+function runSteps(steps: readonly (readonly Change[])[], isFrozen?: (service: Service) => boolean): string[][] {
+  const entries = new Map<string, ServiceEntry>()
+  const allocator = new Allocator(entries, isFrozen)
+  const applyChange = (change: Change) => {
+    if (typeof change === 'string') {
+      entries.delete(`default/${change}`)
+      allocator.onServiceDeleted(`default/${change}`)
+    } else if ('blocks' in change) allocator.configure({ pools: [change], heldPools: [] }, '')
+    else if (change.loadBalancerClass === null) {
+      entries.set(change.key, { service: change, readable: true, lastEvents: null })
+      allocator.onServiceChanged(change.key)
+    } else allocator.onForeignService(change)
+  }
+  return steps.map((changes) => {
+    for (const change of changes) applyChange(change)
+    const decided = [...allocator.reconcile()].flatMap((item) => {
+      return item ? `${item.service.name} ${item.result.allocation?.ips.join() ?? item.result.error?.code ?? '-'}` : []
+    })
+    const warned = [...allocator.reportConflicts()].flatMap((item) =>
+      item ? `${item.key.slice(8)} ${item.event.reason}` : [],
+    )
+    return [...decided, ...warned, `${allocator.table.getCounters()[0]?.assignedIPv4} used`]
+  })
+}
+
+const SHARES = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
+/** Scenarios: the test title, then each step with its expected output. */
+const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], readonly string[]])[]])[] = [
+  [
+    'Allocator skips and denies the address of a foreign-class Service until that Service releases it',
+    [
+      [buildForeignService('ngf', A), buildLanPool(), buildService('web'), buildServiceRequesting('x', A)],
+      [`web ${B}`, 'x addressInUse', '2 used'],
+    ],
+    [[buildForeignService('ngf', C)], [`x ${A}`, '3 used']],
+    [['ngf'], ['2 used']],
+  ],
+  [
+    'Allocator counts every pool address of foreign-class Services and frees a shared one with its last user',
+    [
+      [
+        buildLanPool(),
+        buildForeignService('a', A, B, '203.0.113.1', 'nonsense', ''),
+        buildForeignService('b', A),
+        buildServiceRequesting('x', A),
+      ],
+      ['x addressInUse', '2 used'],
+    ],
+    [['a'], ['x addressInUse', '1 used']],
+    [['b'], [`x ${A}`, '1 used']],
+  ],
+  [
+    'Allocator respects foreign-class addresses in a pool that is created later',
+    [[buildPool('lan', `${C}/32`), buildForeignService('ngf', A)], ['0 used']],
+    [
+      [buildLanPool(), buildService('web')],
+      [`web ${B}`, '2 used'],
+    ],
+    [[buildLanPool({ avoidBuggyIps: true })], [`web ${B}`, '1 used']],
+  ],
+  [
+    'Allocator keeps an address that a foreign-class Service duplicates, warns both once and gives it to no other Service',
+    [
+      [buildLanPool(), buildService('web', SHARES)],
+      [`web ${A}`, '1 used'],
+    ],
+    [[buildForeignService('ngf', A)], ['ngf addressUsedTwice', 'web addressUsedTwice', '1 used']],
+    [
+      [buildForeignService('ngf', A), buildService('dns', { ...SHARES, ...withPorts('UDP/53') })],
+      [`dns ${B}`, '2 used'],
+    ],
+    [
+      ['web', buildServiceRequesting('x', A)],
+      ['x addressInUse', '2 used'],
+    ],
+  ],
+  [
+    'Allocator keeps an address that a foreign-class Service duplicates after a restart',
+    [
+      [buildForeignService('ngf', A), buildLanPool(), buildService('web', withIngressIps(A))],
+      [`web ${A}`, 'ngf addressUsedTwice', 'web addressUsedTwice', '1 used'],
+    ],
+  ],
+  [
+    'Allocator frees the address of a foreign-class Service that becomes a ClusterIP Service',
+    [[buildLanPool(), buildForeignService('gw', A)], ['1 used']],
+    [[buildService('gw', { type: 'ClusterIP' })], ['gw -', '0 used']],
+  ],
+  [
+    'Allocator ignores externalIPs without allowExternalIPs and warns both Services',
+    [
+      [buildLanPool(), buildExternalIpService([B])],
+      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+    ],
+    [[buildService('web')], [`web ${B}`, 'web addressUsedTwice', '2 used']],
+  ],
+  [
+    'Allocator warns the owner of an address that a later ClusterIP Service lists in externalIPs',
+    [
+      [ALLOWING, buildService('web')],
+      [`web ${A}`, '1 used'],
+    ],
+    [
+      [buildExternalIpService([A], { type: 'ClusterIP' })],
+      ['gw -', 'gw externalIPIgnored', 'web addressUsedTwice', '1 used'],
+    ],
+  ],
+  [
+    'Allocator moves a Service to its external IP when allowExternalIPs is enabled',
+    [
+      [buildLanPool(), buildExternalIpService([C, '203.0.113.1'])],
+      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+    ],
+    [[ALLOWING], [`gw ${C}`, '1 used']],
+    [[buildLanPool()], [`gw ${C}`, '1 used']],
+  ],
+  [
+    'Allocator leaves an externalIPs request pending while another Service has the address',
+    [
+      [ALLOWING, buildService('web', withIngressIps(C)), buildExternalIpService([C])],
+      [`web ${C}`, 'gw addressInUse', 'web addressUsedTwice', '1 used'],
+    ],
+    [['web'], [`gw ${C}`, '1 used']],
+  ],
+  [
+    'Allocator prefers the loadBalancerIPs annotation over externalIPs',
+    [
+      [ALLOWING, buildExternalIpService([C], withMetallbAnnotations({ loadBalancerIPs: B }))],
+      [`gw ${B}`, 'gw externalIPIgnored', '1 used'],
+    ],
+  ],
+  [
+    'Allocator rejects two externalIPs of the same family',
+    [
+      [ALLOWING, buildExternalIpService([B, C])],
+      ['gw invalidRequest', '0 used'],
+    ],
+  ],
+  [
+    'Allocator applies serviceAllocation to externalIPs requests',
+    [
+      [
+        buildLanPool({ allowExternalIps: true, ...withServiceAllocation({ namespaces: ['shop'] }) }),
+        buildExternalIpService([B]),
+      ],
+      ['gw poolNotForService', '0 used'],
+    ],
+  ],
+]
+for (const [name, ...steps] of SCENARIOS) {
+  test(name, () => {
+    assert.deepEqual(
+      runSteps(steps.map(([changes]) => changes)),
+      steps.map(([, expected]) => expected),
+    )
+  })
+}
+
+test("Allocator does not allocate an address that a competing controller wrote into a managed Service's status", () => {
+  const steps = [[buildLanPool(), buildService('torn', withIngressIps(A, '203.0.113.1')), buildService('web')]]
+  assert.deepEqual(
+    runSteps(steps, ({ name }) => name === 'torn'),
+    [[`web ${B}`, '2 used']],
+  )
+})

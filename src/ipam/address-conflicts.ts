@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects Services that use a pool address that this controller did not allocate to them. kube-proxy forwards traffic
+ * for an address to every Service that lists it in spec.externalIPs or in its status, regardless of the allocation
+ * table.
+ *
+ *   the Service has a pool address            and                                                   warning
+ *   in spec.externalIPs, not in its status    it will not be allocated the address                  externalIPIgnored
+ *   in its status                             another Service has it in spec.externalIPs            duplicateAddress
+ *   in its status                             so does another Service; only one was allocated it    duplicateAddress
+ *   in its status, from another controller    it is reserved or retained for another Service        addressNotOwned
+ */
+
+import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
+import type { Pool } from '../model/pool.ts'
+import { describeLoadBalancerClass, type Service } from '../model/service.ts'
+import { describeServiceForTenant } from '../model/tenant-redaction.ts'
+import { parseIp } from '../net/ip.ts'
+import { AddressIndex, canonicalizeAddresses, getStatusAddresses } from './address-index.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationTable } from './allocation-table.ts'
+import { isStatusAddressIgnored } from './reservation-policy.ts'
+import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
+
+/** Event reasons of address conflict warnings. The `check` command uses the same strings as problem codes. */
+export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
+
+/**
+ * A Service that is checked for address conflicts. `isForeign` marks a LoadBalancer of a class that this controller
+ * does not handle.
+ */
+export type ConflictingService = Readonly<{ service: Service; isForeign: boolean }>
+
+const TRUNCATED_STATUS_EFFECT =
+  'no speaker announces the Service, and its later addresses may be allocated to other Services'
+
+/** Computes warning events for Services whose spec.externalIPs or status conflict with the allocation table. */
+export class AddressConflictChecker {
+  readonly #table: AllocationTable
+  readonly #describe: typeof describeServiceForTenant
+  /** The addresses in spec.externalIPs that are not in the status of the same Service. */
+  readonly #external = new AddressIndex()
+
+  /**
+   * Creates a checker. `describe` formats the other Service in a conflict. Only output for administrators may name a
+   * Service in another namespace.
+   */
+  constructor(table: AllocationTable, describe = describeServiceForTenant) {
+    this.#table = table
+    this.#describe = describe
+  }
+
+  /**
+   * Records the latest version of a Service. Returns the addresses that it is the first Service to list only in
+   * spec.externalIPs.
+   */
+  observe(service: Service): readonly string[] {
+    return this.#external.set(service.key, listUnassignedExternalIps(service)).added
+  }
+
+  forget(key: string): void {
+    this.#external.set(key, [])
+  }
+
+  /**
+   * Returns the address conflict warnings for a Service, at most one per reason. Call `observe` for all Services first.
+   */
+  getWarnings(subject: ConflictingService): readonly ServiceEvent[] {
+    const { service } = subject
+    const [ignored] = listUnassignedExternalIps(service).flatMap(
+      (address) => this.#checkIgnoredExternalIp(address, subject) ?? [],
+    )
+    const [duplicate] = getStatusAddresses(service).flatMap(
+      (address) => this.#checkDuplicateAddress(address, subject) ?? [],
+    )
+    const notOwned = checkStatusOwnership(this.#table, service)
+    const truncated = subject.isForeign && findTruncatedField(service, 'status.loadBalancer.ingress')
+    return [
+      ...(notOwned === null ? [] : [createWarningEvent('addressNotOwned', notOwned)]),
+      ...(truncated
+        ? [createWarningEvent('objectTooLarge', `${describeLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
+        : []),
+      ...(ignored === undefined ? [] : [createWarningEvent('externalIPIgnored', ignored)]),
+      ...(duplicate === undefined ? [] : [createWarningEvent('addressUsedTwice', duplicate)]),
+    ]
+  }
+
+  /**
+   * Returns why an address in spec.externalIPs is ignored. Returns null if the address is in no pool, or if it is
+   * treated as a request, whose failure has a separate event.
+   */
+  #checkIgnoredExternalIp(address: string, { service, isForeign }: ConflictingService): string | null {
+    const pool = this.#findPool(address)
+    if (!pool) return null
+    const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither kept nor announced for this Service`
+    const remediations = [
+      ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
+      ...(isForeign
+        ? [`let this load balancer handle Services with ${describeLoadBalancerClass(service)} (--lb-class)`]
+        : []),
+      ...(isAutomaticRequest(parseAllocationRequest(service).requested)
+        ? []
+        : ['remove its request for another address']),
+      ...(pool.allowExternalIps ? [] : [formatAllowExternalIpsHint(pool)]),
+    ]
+    return remediations.length === 0 ? null : `${found}; to permit it, ${remediations.join(', and ')}`
+  }
+
+  #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ConflictingService): string | null {
+    const [holder] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
+    const other = holder ?? this.#external.findFirstService(address, key)
+    const pool = this.#findPool(address)
+    if (other === undefined || !pool) return null
+    const [where, hint] =
+      holder === undefined ? ['spec.externalIPs', formatOptionalAllowHint(pool)] : ['its status', '']
+    return `${this.#describe(key, other)} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${hint}`
+  }
+
+  #findPool(address: string): Pool | undefined {
+    const ip = parseIp(address)
+    return ip && this.#table.findPool(ip)
+  }
+}
+
+/**
+ * Returns why an address that another controller wrote into the Service's status is ignored, or null if none is. The
+ * message does not name the owner of the address.
+ */
+export function checkStatusOwnership(table: AllocationTable, service: Service): string | null {
+  const address = getStatusAddresses(service).find((item) => isStatusAddressIgnored(table, service.key, item))
+  if (address === undefined) return null
+  return `${address} in the status is reserved or kept for another Service, so speakers do not announce it for this one; choose another address`
+}
+
+function listUnassignedExternalIps(service: Service): readonly string[] {
+  if (service.externalIps.length === 0) return service.externalIps
+  const held = getStatusAddresses(service)
+  return canonicalizeAddresses(service.externalIps).filter((address) => !held.includes(address))
+}
+
+function formatAllowExternalIpsHint({ name }: Pool): string {
+  return `set spec.allowExternalIPs: true in IPAddressPool ${name}`
+}
+
+function formatOptionalAllowHint(pool: Pool): string {
+  return pool.allowExternalIps ? '' : `. To permit such requests, ${formatAllowExternalIpsHint(pool)}`
+}

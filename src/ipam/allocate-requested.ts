@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { describeServiceForTenant } from '../model/tenant-redaction.ts'
+import { formatIp, type Ip } from '../net/ip.ts'
+import { getStatusAddresses } from './address-index.ts'
+import {
+  type AllocationError,
+  createAddressesInTwoPoolsError,
+  createAddressInNoPoolError,
+  createBuggyIpError,
+  createFamilyMismatchError,
+  createPoolMismatchError,
+  createPoolNotForServiceError,
+  createSharingConflictError,
+  createUnmanagedAddressError,
+} from './allocation-error.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { isBuggyIp } from './free-ranges.ts'
+import { toFamilySet } from './ip-family.ts'
+import { checkServiceAllocation } from './pool-selection.ts'
+import {
+  checkReservedOrRetained,
+  findServiceToEvict,
+  formatMoveHint,
+  isStatusAddressIgnored,
+} from './reservation-policy.ts'
+
+/** Result of an address search: a candidate allocation that the Service may claim now, or the allocation error. */
+export type AllocateResult =
+  | Readonly<{ ok: true; candidate: CandidateAllocation }>
+  /** `waitsFor` names the pools in which freed capacity could resolve the error. */
+  | Readonly<{ ok: false; error: AllocationError; waitsFor: readonly string[] }>
+
+/**
+ * Returns a failed `Found` for an allocation error. `waitsFor` names the pools in which freed capacity could resolve
+ * the error, if any.
+ */
+export function createAllocateFailure(
+  error: AllocationError,
+  waitsFor: readonly string[] = [],
+): AllocateResult & { ok: false } {
+  return { ok: false, error, waitsFor }
+}
+
+/**
+ * Checks that the configuration allows the Service to use exactly these addresses: all must be in one pool whose
+ * serviceAllocation matches the Service. The pool's autoAssign is ignored. Returns the candidate allocation or the
+ * error.
+ */
+export function validateAgainstPools(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
+  ips: readonly Ip[],
+): AllocateResult {
+  const pools = ips.map((ip) => table.findPool(ip))
+  const outsidePools = ips.filter((_, i) => !pools[i])
+  const [pool] = pools
+  if (!pool || outsidePools.length > 0) return createAllocateFailure(createAddressInNoPoolError(ips, outsidePools))
+  if (pools.some((other) => other !== pool)) {
+    const names = pools.map((other) => other?.name ?? '')
+    return createAllocateFailure(createAddressesInTwoPoolsError(ips, names))
+  }
+  const buggy = pool.avoidBuggyIps ? ips.find(isBuggyIp) : undefined
+  if (buggy) return createAllocateFailure(createBuggyIpError(buggy, pool.name))
+  const isHolder = () => ips.every((ip) => getStatusAddresses(service).includes(formatIp(ip)))
+  const mismatch = checkServiceAllocation(pool, service, isHolder)
+  if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch, ips))
+  return { ok: true, candidate: { pool: pool.name, ips, sharing } }
+}
+
+/**
+ * Checks that a candidate allocation from `place` does not conflict with other users of its addresses, with
+ * reservations or with retained addresses.
+ *
+ * An address that another controller wrote into a Service status is never shared. It is not revoked from a Service that
+ * already has it, because a tenant's Gateway could otherwise evict other Services. It also does not block the owner of
+ * a reserved or retained address.
+ */
+export function checkAddressConflicts(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): AllocateResult {
+  const { service, reservation } = request
+  for (const address of candidate.ips.map(formatIp)) {
+    const user = table
+      .listUnmanagedUsers(address)
+      .find((other) => other !== service.key && !isStatusAddressIgnored(table, other, address))
+    if (user !== undefined && !getStatusAddresses(service).includes(address))
+      return createAllocateFailure(createUnmanagedAddressError(service.key, address, user), [candidate.pool])
+    const reservationError = checkReservedOrRetained(table, request, address)
+    if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
+  }
+  const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
+  if (!conflict) return { ok: true, candidate }
+  if (reservation?.service !== '' || candidate.sharing.key !== '' || conflict.type === 'port')
+    return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
+  const [user = ''] = conflict.users
+  const message = `${describeServiceForTenant(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${formatMoveHint(user, service)}`
+  return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
+}
+
+/**
+ * Returns a candidate allocation of exactly the requested addresses, or the error that prevents it. The addresses must
+ * also match the Service's IP families and its requested pool.
+ */
+export function allocateRequested(
+  table: AllocationTable,
+  request: AllocationRequest,
+  ips: readonly Ip[],
+): AllocateResult {
+  const { pool, familySet } = request
+  if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet)
+    return createAllocateFailure(createFamilyMismatchError(ips, familySet))
+  const validated = validateAgainstPools(table, request, ips)
+  if (!validated.ok) return validated
+  const { candidate } = validated
+  if (pool !== '' && !table.poolNameMatches(pool, candidate.pool))
+    return createAllocateFailure(createPoolMismatchError(ips, { actualPool: candidate.pool, requestedPool: pool }))
+  return checkAddressConflicts(table, request, candidate)
+}

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the errors that explain why a Service gets no address. The codes are stable, and docs/errors.md explains each
+ * one. A message keeps the phrases that MetalLB users grep for, names both sides of a conflict unless one is in another
+ * namespace (model/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
+ */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
+import { formatList, joinClauses, quote, suggestAlternatives } from '../model/message-format.ts'
+import { describeServiceForTenant, describeServicesForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
+import { formatIp, type Ip, type IpFamily } from '../net/ip.ts'
+import { describeExcludedAddress, type ExcludedAddress } from './excluded-addresses.ts'
+import type { FamilySet } from './ip-family.ts'
+import type { SharingConflict, SharingParams } from './ip-sharing.ts'
+
+/** Codes of the allocation errors that a different pool configuration could prevent. */
+export const POOL_ERROR_CODES = [
+  'noPools',
+  'unknownPool',
+  'poolMismatch',
+  'poolNotForService',
+  'poolLacksFamily',
+  'poolExhausted',
+  'noAvailablePool',
+  'autoAssignOff',
+  'addressInNoPool',
+  'addressesInTwoPools',
+  'addressAvoided',
+] as const
+/** Stable codes of all allocation errors, as documented in docs/errors.md. */
+export const ALLOCATION_ERROR_CODES = [
+  'notConfigured',
+  'noClusterIPs',
+  'notEnoughClusterIPs',
+  'unknownFamily',
+  'conflictingRequest',
+  'invalidRequest',
+  'objectTooLarge',
+  'familyMismatch',
+  'poolHeldBack',
+  ...POOL_ERROR_CODES,
+  'addressInUse',
+  'sharingKeyMismatch',
+  'trafficPolicyMismatch',
+  'portInUse',
+  'addressKept',
+  'addressReserved',
+  'unknownReservation',
+  'invalidReservation',
+] as const
+
+export type AllocationErrorCode = (typeof ALLOCATION_ERROR_CODES)[number]
+/**
+ * Reason why a Service gets no address. `withheldAddresses` lists the addresses that it would have if no speaker had
+ * reported them as infrastructure, such as a gateway.
+ */
+export type AllocationError = Diagnostic<AllocationErrorCode> & Readonly<{ withheldAddresses?: readonly string[] }>
+
+export const IP_FAMILY_NAMES: Readonly<Record<IpFamily, string>> = { ipv4: 'IPv4', ipv6: 'IPv6' }
+const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
+const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
+
+/**
+ * Maximum number of a Service's addresses that a message lists. A valid Service has at most two, but a status may
+ * contain anything.
+ */
+const MAX_QUOTED_ADDRESSES = 4
+
+/** Formats addresses, or the invalid strings found instead, as in MetalLB's events: `["192.0.2.1" "2001:db8::1"]`. */
+export function formatIpList(ips: readonly (string | Ip)[]): string {
+  const shown = ips.slice(0, MAX_QUOTED_ADDRESSES).map((ip) => quote(typeof ip === 'string' ? ip : formatIp(ip)))
+  return `[${[...shown, ...(ips.length > MAX_QUOTED_ADDRESSES ? ['…'] : [])].join(' ')}]`
+}
+
+/**
+ * Returns the error for a cluster that has never had a valid configuration. `blockingError` is the message of an error
+ * that prevents one.
+ */
+export function createNotConfiguredError(blockingError: string): AllocationError {
+  return {
+    code: 'notConfigured',
+    message: `no configuration is in use, as the one there is has errors: ${blockingError}`,
+  }
+}
+
+/** Returns the error for a cluster without any IPAddressPool. */
+export function createNoPoolsError(): AllocationError {
+  return { code: 'noPools', message: 'no IPAddressPool is configured: create one' }
+}
+
+/** Returns the error for a Service that has no cluster IP yet. */
+export function createNoClusterIpsError(): AllocationError {
+  return { code: 'noClusterIPs', message: 'the Service has no cluster IP yet, and its families are not known without' }
+}
+
+/** Returns the error for a RequireDualStack Service that has only `count` cluster IPs. */
+export function createNotEnoughClusterIpsError(count: number): AllocationError {
+  const message = `ipFamilyPolicy RequireDualStack needs a cluster IP of each family, and the Service has ${count}`
+  return { code: 'notEnoughClusterIPs', message }
+}
+
+/** Returns the error for a Service that is headless, or has neither one cluster IP nor one of each IP family. */
+export function createUnknownFamilyError(headless: boolean): AllocationError {
+  const reason = headless ? 'it is headless (clusterIP None)' : 'its cluster IPs are not one, or one of each family'
+  return { code: 'unknownFamily', message: `the Service has no IP family that an address could match: ${reason}` }
+}
+
+/** Returns the error for a SingleStack Service that has cluster IPs of both families. */
+export function createSingleStackMismatchError(): AllocationError {
+  const message =
+    'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack'
+  return { code: 'familyMismatch', message }
+}
+
+/**
+ * Returns the error for requested addresses whose IP families differ from `familySet`, the families of the cluster IPs.
+ */
+export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilySet): AllocationError {
+  const needs = familySet === 'dual' ? 'an IPv4 and an IPv6 address' : `one ${IP_FAMILY_NAMES[familySet]} address`
+  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} does not match the ipFamily of the service: ask for ${needs}`
+  return { code: 'familyMismatch', message }
+}
+
+/** Returns the error for a requested pool that is not among the existing `pools`. */
+export function createUnknownPoolError(name: string, pools: readonly string[]): AllocationError {
+  return { code: 'unknownPool', message: `unknown pool ${quote(name)}; ${suggestAlternatives(name, pools, 'pools')}` }
+}
+
+/**
+ * Returns the error for a pool whose latest spec would serve the Service, while the configuration error `error` blocks
+ * all pool changes.
+ */
+export function createPoolConfigStaleError(name: string, error: string): AllocationError {
+  const message = `pool ${quote(name)} is not in use as it is now, because an error holds back all changes of pools: ${error}`
+  return { code: 'poolHeldBack', message }
+}
+
+/** Returns the error for requested addresses that are not in the requested pool. */
+export function createPoolMismatchError(
+  ips: readonly Ip[],
+  { actualPool, requestedPool }: { actualPool: string; requestedPool: string },
+): AllocationError {
+  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quote(requestedPool)}: pool ${actualPool} holds it, ask for one of the two`
+  return { code: 'poolMismatch', message }
+}
+
+/**
+ * Returns the error for a pool whose serviceAllocation excludes the Service. `reason` completes the phrase "pool x …",
+ * as returned by `checkServiceAllocation`.
+ */
+export function createPoolNotForServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
+  const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `pool ${pool}`
+  return { code: 'poolNotForService', message: `pool ${pool} not compatible for ip assignment: ${whose} ${reason}` }
+}
+
+/** Returns the error for a Service whose eligible pools do not contain an IP family that it needs. */
+export function createPoolLacksFamilyError(pools: readonly string[], familySet: FamilySet): AllocationError {
+  const what = familySet === 'dual' ? 'both IPv4 and IPv6' : IP_FAMILY_NAMES[familySet]
+  const which = pools.length === 1 ? `pool ${pools[0]} does not have` : `none of the pools ${formatList(pools)} has`
+  return { code: 'poolLacksFamily', message: `no available IPs: ${which} ${what} addresses to hand out` }
+}
+
+/** Usage of one IP family of a pool, for error messages. `isOnlyFamily` is true if the pool has no other family. */
+export type PoolFamilyUsage = Readonly<{
+  pool: string
+  family: IpFamily
+  isOnlyFamily: boolean
+  assigned: bigint
+  capacity: bigint
+  /** Number of addresses that are excluded from automatic allocation, and the first of them. */
+  withheld?: bigint
+  firstWithheld?: Pick<ExcludedAddress, 'ip' | 'description'> | undefined
+}>
+
+/**
+ * Returns the error for a Service whose eligible pools are all exhausted. `requestedPool` is empty if the Service
+ * requests no pool.
+ */
+export function createPoolExhaustedError(requestedPool: string, usages: readonly PoolFamilyUsage[]): AllocationError {
+  const full = usages.map(({ pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }) => {
+    const others = firstWithheld
+      ? `, and ${withheld} taken, which a Service only gets if it asks (${describeExcludedAddress(firstWithheld)})`
+      : ''
+    return `pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}: ${assigned} of ${capacity} in use${others}`
+  })
+  const where = requestedPool === '' ? '' : ` in pool "${requestedPool}"`
+  return { code: 'poolExhausted', message: `no available IPs${where}: ${joinClauses(full, '; ')}` }
+}
+
+/**
+ * Returns the error for a Service that no pool selects for automatic allocation. Each entry of `reasons` describes one
+ * pool.
+ */
+export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
+  return {
+    code: 'noAvailablePool',
+    message: `no available IPs: no pool is for this Service: ${joinClauses(reasons, '; ')}`,
+  }
+}
+
+/** Returns the error for a Service that only pools with autoAssign off could serve. */
+export function createAutoAssignOffError(pools: readonly string[]): AllocationError {
+  const off = pools.length === 1 ? `pool ${pools[0]} has` : `pools ${formatList(pools)} have`
+  return {
+    code: 'autoAssignOff',
+    message: `no available IPs: ${off} autoAssign off: name the pool in ${POOL_ANNOTATION}`,
+  }
+}
+
+/** Returns the error for requested addresses of which `outsidePools` are not in any pool. */
+export function createAddressInNoPoolError(ips: readonly Ip[], outsidePools: readonly Ip[]): AllocationError {
+  const message = `${formatIpList(ips)} is not allowed in config: no pool holds ${outsidePools.map(formatIp).join(' or ')}; ask for an address of a pool`
+  return { code: 'addressInNoPool', message }
+}
+
+/** Returns the error for addresses that are in different pools. `pools` names the pool of each address. */
+export function createAddressesInTwoPoolsError(ips: readonly Ip[], pools: readonly string[]): AllocationError {
+  const where = ips.map((ip, i) => `${formatIp(ip)} belongs to pool ${pools[i]}`).join(', ')
+  const message = `${formatIpList(ips)} is not allowed in config: ${where}, and all addresses of a Service come from one pool`
+  return { code: 'addressesInTwoPools', message }
+}
+
+/** Returns the error for an address that the pool's avoidBuggyIPs excludes. */
+export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
+  const message = `${formatIpList([ip])} is not allowed in config: pool ${pool} has avoidBuggyIPs on, and so hands out no .0 and no .255`
+  return { code: 'addressAvoided', message }
+}
+
+/**
+ * Returns the error for `service` requesting an address that another controller wrote into the status of the Service
+ * `user`.
+ */
+export function createUnmanagedAddressError(service: string, address: string, user: string): AllocationError {
+  const message = `address also in use by ${describeServiceForTenant(service, user)}: another program has written ${address} into its status; ask for another address`
+  return { code: 'addressInUse', message }
+}
+
+/**
+ * Returns the error for `service` requesting an address whose current users conflict with its sharing key, traffic
+ * policy or ports.
+ */
+export function createSharingConflictError(
+  service: string,
+  sharing: SharingParams,
+  { ip, ...conflict }: SharingConflict & { ip: Ip },
+): AllocationError {
+  const address = formatIp(ip)
+  if (conflict.type === 'port') {
+    const message = `port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}: change the port, or ask for another address`
+    return { code: 'portInUse', message }
+  }
+  const { existing } = conflict
+  const users = describeServicesForTenant(service, conflict.users)
+  if (sharing.sharingKey === '' || existing.sharingKey === '') {
+    const remediation = `free it there, ask for another address, or share it with an equal ${SHARING_ANNOTATION}`
+    return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${remediation}` }
+  }
+  const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
+  if (sharing.sharingKey !== existing.sharingKey) {
+    const message = conflict.users.some((user) => isInSameNamespace(service, user))
+      ? `${found}: ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}; make the keys equal`
+      : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; ask for another address, or agree on a key with its users`
+    return { code: 'sharingKeyMismatch', message }
+  }
+  const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`
+  return { code: 'trafficPolicyMismatch', message }
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { getAnnotation } from '../model/annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
+import { quote } from '../model/message-format.ts'
+import type { Service } from '../model/service.ts'
+import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
+import { canonicalizeAddresses } from './address-index.ts'
+import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'
+import type { AllocationTable } from './allocation-table.ts'
+import { toFamilySet } from './ip-family.ts'
+import { getSharingParams } from './ip-sharing.ts'
+import { checkOversizedService } from './oversized-objects.ts'
+import { applyReservation } from './reservation-policy.ts'
+
+/**
+ * Parses the address request of a Service. An invalid address list becomes an error in `requested`. Without `pools`,
+ * spec.externalIPs is ignored. Reservations are applied only if `pools` is a full allocation table.
+ */
+export function parseAllocationRequest(
+  service: Service,
+  pools?: Pick<AllocationTable, 'findPool'> | AllocationTable,
+): AllocationRequest {
+  const requested = parseRequestedIps(service)
+  const request = {
+    service,
+    pool: getAnnotation(service, 'address-pool') ?? '',
+    requested: pools && isAutomaticRequest(requested) ? parseExternalIpRequest(service, pools) : requested,
+    sharing: getSharingParams(service),
+    familySet: service.headless ? null : toFamilySet(service.clusterFamilies),
+  }
+  const error = checkOversizedService(service)
+  const resolved = pools && 'reservations' in pools ? applyReservation(pools, request) : request
+  return error ? { ...resolved, requested: { ok: false, error } } : resolved
+}
+
+/** Returns whether the request is valid and names no address, so that the allocator chooses the addresses. */
+export function isAutomaticRequest(requested: RequestedIps): boolean {
+  return requested.ok && requested.ips.length === 0
+}
+
+/** Returns the entries of spec.externalIPs that are in a pool with allowExternalIPs, as requested addresses. */
+function parseExternalIpRequest({ externalIps }: Service, pools: Pick<AllocationTable, 'findPool'>): RequestedIps {
+  const allowed = canonicalizeAddresses(externalIps).filter((address) => {
+    const ip = parseIp(address)
+    return ip && pools.findPool(ip)?.allowExternalIps
+  })
+  return allowed.length === 0 ? { ok: true, ips: [] } : parseList(allowed, 'spec.externalIPs')
+}
+
+/**
+ * Returns the addresses that a Service requests, including the multi-cluster address that its GlobalService sets. The
+ * Service itself may request that same address.
+ */
+function parseRequestedIps(service: Service): RequestedIps {
+  const explicit = parseLoadBalancerIps(service)
+  const fleetAddress = service.annotations[FLEET_ADDRESS_ANNOTATION]
+  if (fleetAddress === undefined || !explicit.ok) return explicit
+  const requested = parseList([fleetAddress], `annotation ${FLEET_ADDRESS_ANNOTATION}`)
+  const [ip] = requested.ok ? requested.ips : []
+  if (!ip || explicit.ips.length === 0) return requested
+  if (explicit.ips.some((item) => isSameIp(item, ip))) return explicit
+  const [address, other] = [formatIp(ip), explicit.ips.map(formatIp).join(' and ')]
+  const message = `the GlobalService ${service.key} asks for ${address}, but the Service itself for ${other}: remove one of the two requests`
+  return createRequestError('conflictingRequest', message)
+}
+
+function parseLoadBalancerIps(service: Service): RequestedIps {
+  const annotated = getAnnotation(service, 'loadBalancerIPs') ?? ''
+  const { loadBalancerIp } = service
+  if (annotated !== '' && loadBalancerIp !== '') {
+    return createRequestError(
+      'conflictingRequest',
+      'annotation loadBalancerIPs and spec.loadBalancerIP are both set: remove one of them',
+    )
+  }
+  if (annotated !== '') return parseList(annotated.split(','), 'annotation loadBalancerIPs')
+  return loadBalancerIp === '' ? { ok: true, ips: [] } : parseList([loadBalancerIp], 'spec.loadBalancerIP')
+}
+
+function parseList(texts: readonly string[], where: string): RequestedIps {
+  const ips: Ip[] = []
+  for (const text of texts) {
+    const ip = parseIp(text.trim())
+    if (!ip) return createRequestError('invalidRequest', `${quote(text.trim())} in ${where} is not an IP address`)
+    ips.push(ip)
+  }
+  if (ips.length > 2) {
+    return createRequestError(
+      'invalidRequest',
+      `${where} has ${ips.length} addresses: a Service gets one, or one of each family`,
+    )
+  }
+  if (toFamilySet(ips.map(({ family }) => family)) === null) {
+    const formatted = ips.map(formatIp).join(' and ')
+    return createRequestError(
+      'invalidRequest',
+      `${formatted} in ${where} are of the same family: ask for one, or for one of each family`,
+    )
+  }
+  return { ok: true, ips }
+}
+
+function createRequestError(code: 'conflictingRequest' | 'invalidRequest', message: string): RequestedIps {
+  return { ok: false, error: { code, message } }
+}

@@ -1,0 +1,384 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
+import type { Pool } from '../model/pool.ts'
+import { PoolIndex } from '../model/pool-index.ts'
+import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
+import { AddressIndex } from './address-index.ts'
+import { type ExcludedAddress, type ExcludedAddresses, isUnauthenticated } from './excluded-addresses.ts'
+import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
+import type { SharingConflict, SharingParams } from './ip-sharing.ts'
+import { PoolUsage } from './pool-usage.ts'
+import { ReservationIndex } from './reservation-index.ts'
+
+/** Addresses allocated to a Service, in canonical form and in order of assignment. All come from one pool. */
+export type Allocation = Readonly<{ pool: string; ips: readonly string[] }>
+
+/** Numbers of assigned and available addresses of one pool, as in the status of an IPAddressPool. */
+export type PoolCounters = Readonly<{
+  name: string
+  assignedIPv4: bigint
+  availableIPv4: bigint
+  assignedIPv6: bigint
+  /** For an unbounded pool, this is 9223372036854775807 minus the number of assigned addresses. */
+  availableIPv6: bigint
+}>
+
+/** Addresses of one pool that are proposed for a Service, with the Service's sharing parameters. */
+export type CandidateAllocation = Readonly<{ pool: string; ips: readonly Ip[]; sharing: SharingParams }>
+
+type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolUsage; ipv6: PoolUsage }>
+type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sharing: SharingParams }>
+
+/**
+ * Records which Service has which address. The table only stores state; validate-existing.ts and allocate.ts decide what a Service
+ * may have. It uses no clock and no I/O, and does not store allocation errors. After a restart it is rebuilt from the
+ * status of the Services. Every call except `setPools`, `setExcluded` and `getCounters` costs O(log n) in the number of
+ * Services.
+ */
+export class AllocationTable {
+  #pools: readonly Pool[] = []
+  /**
+   * Set while the configuration error `error` blocks pool changes. `pending` is an empty table over the latest specs of
+   * the affected pools.
+   */
+  staleConfig: Readonly<{ pending: AllocationTable; error: string }> | null = null
+  /** Names of the pools whose first free addresses are being probed. No address is chosen from them in the meantime. */
+  probingPools: ReadonlySet<string> = new Set()
+  #index = new PoolIndex([])
+  #usages: ReadonlyMap<string, DualStackUsage> = new Map()
+  #entries = new Map<string, AllocationEntry>()
+  /**
+   * Addresses in a Service status that have no allocation. Includes addresses outside all pools, because a later pool
+   * may contain them.
+   */
+  readonly #unmanaged = new AddressIndex()
+  /**
+   * Addresses that another controller wrote into a Service status: all addresses of foreign-class Services, and those
+   * that appeared while this table was authoritative. They give no right to a reserved or retained address.
+   */
+  readonly externallyWritten = new AddressIndex()
+  #excluded: ExcludedAddresses = new Map()
+  /** Reservations and retention records, including those of addresses outside all pools. */
+  readonly reservations = new ReservationIndex((address) => this.#refreshAddressState(address))
+
+  constructor(pools: readonly Pool[]) {
+    this.setPools(pools)
+  }
+
+  /**
+   * Replaces the pools. Drops allocations whose addresses are no longer in a single pool, and moves allocations of a
+   * renamed pool to the new name. Whether a Service may stay in its pool is decided when it is next converged.
+   */
+  setPools(pools: readonly Pool[]): void {
+    this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    this.#index = new PoolIndex(pools)
+    this.#usages = new Map(
+      pools.map((pool) => [pool.name, { pool, ipv4: new PoolUsage(pool, 'ipv4'), ipv6: new PoolUsage(pool, 'ipv6') }]),
+    )
+    const before = this.#entries
+    this.#entries = new Map()
+    for (const [service, { ips, allocation, sharing }] of before) {
+      const pool = this.#index.findAll(ips)
+      if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) continue
+      this.#addEntry(service, { ips, sharing, allocation: { pool: pool.name, ips: allocation.ips } })
+    }
+    for (const { usage, bits } of this.#locate(this.#unmanaged.listAddresses())) usage.addUnmanaged(bits)
+    for (const address of this.#excluded.keys()) this.#refreshAddressState(address)
+    this.reservations.refreshAll()
+  }
+
+  /**
+   * Sets all addresses that are in use by hosts other than Services. Existing allocations are unchanged. Returns the
+   * pools in which capacity was freed.
+   */
+  setExcluded(excluded: ExcludedAddresses): readonly string[] {
+    const before = this.#excluded
+    if (excluded === before) return []
+    this.#excluded = excluded
+    for (const address of excluded.keys()) if (!before.has(address)) this.#refreshAddressState(address)
+    const changed = before
+      .entries()
+      .filter(([address, { description }]) => excluded.get(address)?.description !== description)
+    return [...changed].flatMap(([address]) => this.#refreshAddressState(address))
+  }
+
+  /** Returns the node, gateway or other host that uses the address, if any. */
+  getExcluded(ip: Ip): ExcludedAddress | undefined {
+    return this.#excluded.get(formatIp(ip))
+  }
+
+  /**
+   * Recomputes whether the address is excluded, reserved or retained. Returns its pool as a list of zero or one names.
+   */
+  #refreshAddressState(address: string): readonly string[] {
+    const located = this.#locate([address])
+    const excluded = this.#excluded.get(address)
+    // An unauthenticated hint does not override a reservation or a retention.
+    const reserved = excluded && !isUnauthenticated(excluded) ? undefined : this.reservations.getAddressState(address)
+    for (const { usage, bits } of located)
+      usage.setState(bits, reserved ? { ...reserved, ip: { family: usage.family, bits } } : excluded)
+    return located.map(({ pool }) => pool)
+  }
+
+  /** The active pools, sorted by name. */
+  get pools(): readonly Pool[] {
+    return this.#pools
+  }
+
+  pool(name: string): Pool | undefined {
+    return this.#usages.get(name)?.pool
+  }
+
+  /**
+   * Returns the pools that a requested pool name refers to: the pool itself, then the pools that it overlaps through
+   * metallb.io/replaces. Returns an empty list for an unknown name.
+   */
+  resolvePoolName(name: string): readonly Pool[] {
+    return [name, ...(this.pool(name)?.overlapsWith ?? [])].flatMap((item) => this.pool(item) ?? [])
+  }
+
+  /** Returns whether a Service that requests `requestedPool` may have addresses of `pool`. */
+  poolNameMatches(requestedPool: string, pool: string): boolean {
+    return this.resolvePoolName(requestedPool).some(({ name }) => name === pool)
+  }
+
+  findPool(ip: Ip): Pool | undefined {
+    return this.#index.find(ip)
+  }
+
+  getAllocation(service: string): Allocation | null {
+    return this.#entries.get(service)?.allocation ?? null
+  }
+
+  /**
+   * Returns the sharing conflict between the candidate and the other users of its addresses, ignoring the Service
+   * `leaving`. Returns null if there is no conflict.
+   */
+  findConflict(
+    service: string,
+    { pool, ips, sharing }: CandidateAllocation,
+    leaving = '',
+  ): (SharingConflict & { ip: Ip }) | null {
+    const usages = this.#getUsages(pool)
+    for (const ip of ips) {
+      const conflict = usages[ip.family].findConflict(ip.bits, [service, leaving], sharing)
+      if (conflict) return { ...conflict, ip }
+    }
+    return null
+  }
+
+  /**
+   * Returns the first address of the pool, in spec order, that a Service without an address can get, or null if there
+   * is none.
+   */
+  findFirstUsable(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    const ip = this.findCandidate(pool, family, sharing)
+    return ip && !this.isWithheldByReport(ip) ? ip : null
+  }
+
+  /**
+   * Returns the first usable address of the pool, even if a speaker's report withholds it (see `isWithheldByReport`).
+   * Pool selection uses this method.
+   */
+  findCandidate(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    return this.#getUsages(pool)[family].findFirstUsable(sharing)
+  }
+
+  /** Returns whether a speaker reports the address as infrastructure, such as a gateway, and no Service has it yet. */
+  isWithheldByReport(ip: Ip): boolean {
+    return this.getExcluded(ip)?.isReported === true && !this.isAllocated(formatIp(ip))
+  }
+
+  /**
+   * Returns the relative cost of the candidate to the owners of retained addresses. The value is only meaningful for
+   * comparison, and is 0 if none of the addresses is retained.
+   */
+  getReassignmentCost({ pool, ips, sharing }: CandidateAllocation): number {
+    const usages = this.#getUsages(pool)
+    return Math.max(0, ...ips.map(({ family, bits }) => usages[family].getReassignmentCost(bits, sharing.namespace)))
+  }
+
+  /** Yields the free addresses of the pool in allocation order. Consume only as many as needed. */
+  listFree(pool: string, family: IpFamily): Generator<Ip> {
+    return this.#getUsages(pool)[family].listFree()
+  }
+
+  /**
+   * Returns the first address of the pool that is neither allocated, reserved nor retained. Addresses with an in-use
+   * hint come last.
+   */
+  findUnclaimed(pool: string, family: IpFamily): Ip | null {
+    return this.#getUsages(pool)[family].findUnclaimed()
+  }
+
+  /**
+   * Returns an address of the pool that other Services use with the same sharing key, even if their backends or ports
+   * conflict. Returns null if there is none.
+   */
+  findFirstWithSharingKey(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
+    return this.#getUsages(pool)[family].findFirstWithSharingKey(sharing)
+  }
+
+  /** Returns the capacity of one IP family of a pool, and its numbers of assigned, withheld and retained addresses. */
+  getUsage(
+    pool: string,
+    family: IpFamily,
+  ): Pick<PoolUsage, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'retained'> {
+    return this.#getUsages(pool)[family]
+  }
+
+  /**
+   * Replaces the allocation of `service` with exactly the candidate's addresses. The caller must have checked that they
+   * are in the pool and free of conflicts. Returns the pools in which capacity was freed.
+   */
+  claim(service: string, candidate: CandidateAllocation): readonly string[] {
+    const before = this.#entries.get(service)
+    if (before && isSameAllocation(before, candidate)) return []
+    const freed = before ? computeFreedPools(before, candidate) : []
+    if (before) this.#removeEntry(service, before)
+    this.#addEntry(service, { ...candidate, allocation: { pool: candidate.pool, ips: candidate.ips.map(formatIp) } })
+    return freed
+  }
+
+  /**
+   * Returns the pools in which capacity would be freed if `candidate` replaced the allocation of `service`. A null
+   * candidate stands for releasing the allocation.
+   */
+  predictFreedPools(service: string, candidate: CandidateAllocation | null): readonly string[] {
+    const entry = this.#entries.get(service)
+    if (!entry) return []
+    return candidate ? computeFreedPools(entry, candidate) : [entry.allocation.pool]
+  }
+
+  /** Releases the allocation of `service`, if any. Returns the pools in which capacity was freed. */
+  release(service: string): readonly string[] {
+    const entry = this.#entries.get(service)
+    if (!entry) return []
+    this.#removeEntry(service, entry)
+    return [entry.allocation.pool]
+  }
+
+  /**
+   * Sets the addresses (in canonical form) that are in the status of `service` without an allocation, because another
+   * controller wrote them. They are counted as assigned and are not offered to any Service. Returns the pools in which
+   * capacity was freed.
+   */
+  setUnmanagedAddresses(service: string, addresses: readonly string[]): readonly string[] {
+    const { added, removed } = this.#unmanaged.set(service, addresses)
+    for (const { usage, bits } of this.#locate(added)) usage.addUnmanaged(bits)
+    const freed = this.#locate(removed)
+    for (const { usage, bits } of freed) usage.removeUnmanaged(bits)
+    return freed.map(({ pool }) => pool)
+  }
+
+  /**
+   * Records the status addresses of a foreign-class Service as unmanaged and externally written. Returns the pools in
+   * which capacity was freed.
+   */
+  setForeignAddresses(service: string, addresses: readonly string[]): readonly string[] {
+    this.externallyWritten.set(service, addresses)
+    return this.setUnmanagedAddresses(service, addresses)
+  }
+
+  /**
+   * Records which addresses in the latest status of a Service were never accepted by this table, and were therefore
+   * written by another controller.
+   */
+  observeStatus(service: string, addresses: readonly string[]): void {
+    const isAccepted = (address: string) =>
+      this.getAllocation(service)?.ips.includes(address) ||
+      (this.#unmanaged.has(service, address) && !this.externallyWritten.has(service, address))
+    this.externallyWritten.set(
+      service,
+      addresses.filter((address) => !isAccepted(address)),
+    )
+  }
+
+  /** Returns all Services that have the address (in canonical form) in their status without an allocation. */
+  listUnmanagedUsers(address: string): readonly string[] {
+    return this.#unmanaged.listServices(address)
+  }
+
+  /**
+   * Returns a Service other than `except` that has the address (in canonical form) in its status without an allocation.
+   */
+  findUnmanagedUser(address: string, except: string): string | undefined {
+    return this.#unmanaged.findFirstService(address, except)
+  }
+
+  /** Returns the keys of the Services whose allocation contains the address. */
+  listHolders(address: string): Iterable<string> {
+    const [found] = this.#locate([address])
+    return found?.usage.listUsers(found.bits) ?? []
+  }
+
+  /** Returns whether the address is allocated to any Service. */
+  isAllocated(address: string): boolean {
+    const [holder] = this.listHolders(address)
+    return holder !== undefined
+  }
+
+  /** Returns the address counters of every pool, sorted by pool name. */
+  getCounters(): PoolCounters[] {
+    return this.#pools.map(({ name }) => {
+      const { ipv4, ipv6 } = this.#getUsages(name)
+      return {
+        name,
+        assignedIPv4: ipv4.assigned,
+        availableIPv4: ipv4.capacity - ipv4.assigned - ipv4.withheld,
+        assignedIPv6: ipv6.assigned,
+        availableIPv6: ipv6.capacity - ipv6.assigned - (ipv6.capacity === UNBOUNDED_CAPACITY ? 0n : ipv6.withheld),
+      }
+    })
+  }
+
+  /** Returns the pool and its usage for each of these addresses that a pool can assign. */
+  #locate(addresses: Iterable<string>): Readonly<{ pool: string; usage: PoolUsage; bits: bigint }>[] {
+    return [...addresses].flatMap((address) => {
+      const ip = parseIp(address)
+      const pool = ip && this.#index.find(ip)
+      if (!ip || !pool || (pool.avoidBuggyIps && isBuggyIp(ip))) return []
+      return { pool: pool.name, usage: this.#getUsages(pool.name)[ip.family], bits: ip.bits }
+    })
+  }
+
+  #getUsages(pool: string): DualStackUsage {
+    const usages = this.#usages.get(pool)
+    assert(usages, `pool ${pool} is configured`)
+    return usages
+  }
+
+  #addEntry(service: string, entry: AllocationEntry): void {
+    const usages = this.#getUsages(entry.allocation.pool)
+    for (const { family, bits } of entry.ips) usages[family].add(bits, service, entry.sharing)
+    this.#entries.set(service, entry)
+  }
+
+  #removeEntry(service: string, { ips, allocation, sharing }: AllocationEntry): void {
+    const usages = this.#getUsages(allocation.pool)
+    for (const { family, bits } of ips) usages[family].remove(bits, service, sharing)
+    this.#entries.delete(service)
+  }
+}
+
+function isSameAllocation({ allocation, ips, sharing }: AllocationEntry, candidate: CandidateAllocation): boolean {
+  return allocation.pool === candidate.pool && isDeepStrictEqual([ips, sharing], [candidate.ips, candidate.sharing])
+}
+
+/**
+ * Returns the pools in which replacing an allocation frees capacity. Releasing an address frees capacity, and so does
+ * changing the sharing key or dropping a port on a shareable address.
+ */
+function computeFreedPools(
+  { allocation, ips, sharing }: AllocationEntry,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  const releasedAddress = ips.some((ip) => !candidate.ips.some((other) => isSameIp(ip, other)))
+  const ports = new Set(candidate.sharing.ports)
+  const reopened =
+    candidate.sharing.key !== '' &&
+    (sharing.key !== candidate.sharing.key || sharing.ports.some((port) => !ports.has(port)))
+  return releasedAddress || reopened ? [allocation.pool] : []
+}

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the rules in failure-reason.ts: which error a Service reports when several causes prevent an allocation. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildLabelSelector,
+  buildPool,
+  buildService,
+  IPV6_ONLY,
+  withMetallbAnnotations,
+  withPorts,
+  withServiceAllocation,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { findAllocation } from './allocate.ts'
+import type { AllocationErrorCode } from './allocation-error.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import { AllocationTable } from './allocation-table.ts'
+import { convergeService } from './converge.ts'
+
+type Fields = Partial<Service>
+/** `pending` holds the pools whose changes a configuration error blocks. */
+type Fixture = Readonly<{ pools: Pool[]; pending?: Pool[]; others?: Service[] }>
+
+const poolOne = buildPool('one', '192.0.2.0/32')
+const poolTwo = buildPool('two', '192.0.3.0/32')
+const ipv6Pool = buildPool('six', '2001:db8::/127')
+const manualAssign = { autoAssign: false }
+const requestPool = (name: string) => withMetallbAnnotations({ 'address-pool': name })
+const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
+const local = { externalTrafficPolicy: 'Local', podSelector: { app: 'dns' } } as const
+const ingress = buildService('ingress', { ...shared, ...withPorts('TCP/80', 'TCP/443') })
+
+const CASES: [name: string, scene: Fixture, fields: Fields, code: AllocationErrorCode, words: RegExp][] = [
+  [
+    'trafficPolicyMismatch when the pool is exhausted and the shared address has another traffic policy',
+    { pools: [poolOne], others: [ingress] },
+    { ...shared, ...local, ...withPorts('UDP/53') },
+    'trafficPolicyMismatch',
+    /in use by default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
+  ],
+  [
+    'portInUse when the pool is exhausted and the port is in use on the shared address',
+    { pools: [poolOne], others: [ingress] },
+    { ...shared, ...withPorts('TCP/443') },
+    'portInUse',
+    /^port TCP\/443 is already in use on "192\.0\.2\.0" by default\/ingress/,
+  ],
+  [
+    'portInUse rather than trafficPolicyMismatch when shared addresses have both conflicts',
+    { pools: [buildPool('a', '192.0.2.0/31')], others: [ingress, buildService('dns', { ...shared, ...local })] },
+    { ...shared, ...local },
+    'portInUse',
+    /on "192\.0\.2\.1" by default\/dns/,
+  ],
+  [
+    'portInUse when the shared address is in a later exhausted pool',
+    { pools: [poolOne, poolTwo], others: [buildService('x'), ingress] },
+    { ...shared, ...withPorts('TCP/80') },
+    'portInUse',
+    /on "192\.0\.3\.0"/,
+  ],
+  [
+    'poolExhausted when no Service uses the same sharing key',
+    { pools: [poolOne], others: [ingress] },
+    withMetallbAnnotations({ 'allow-shared-ip': 'm' }),
+    'poolExhausted',
+    /^no available IPs: pool one is full: 1 of 1 in use$/,
+  ],
+  [
+    'autoAssignOff when only a pool with autoAssign off has the IP family',
+    { pools: [poolOne, buildPool('six', '2001:db8::/127', manualAssign)] },
+    IPV6_ONLY,
+    'autoAssignOff',
+    /pool six has autoAssign off: name the pool in annotation/,
+  ],
+  [
+    'poolLacksFamily when the pool with autoAssign off does not have the IP family either',
+    { pools: [buildPool('one', '192.0.2.0/32', manualAssign)] },
+    IPV6_ONLY,
+    'poolLacksFamily',
+    /^no available IPs: pool one does not have IPv6 addresses to hand out$/,
+  ],
+  [
+    'poolConfigStale when the requested pool is not applied yet',
+    { pools: [poolOne], pending: [poolTwo] },
+    requestPool('two'),
+    'poolHeldBack',
+    /^pool "two" is not in use as it is now, because an error holds back all changes of pools: IPAddressPool bad: x$/,
+  ],
+  [
+    'poolConfigStale when the requested pool is not applied yet and cannot be parsed',
+    { pools: [poolOne], pending: [buildPool('two', '')] },
+    requestPool('two'),
+    'poolHeldBack',
+    /^pool "two"/,
+  ],
+  [
+    'poolConfigStale when the only pool is not applied yet',
+    { pools: [], pending: [poolTwo] },
+    {},
+    'poolHeldBack',
+    /^pool "two"/,
+  ],
+  [
+    'poolConfigStale when a blocked change would add addresses to the exhausted pool',
+    { pools: [poolOne], pending: [buildPool('one', '192.0.2.0/30')], others: [buildService('x')] },
+    {},
+    'poolHeldBack',
+    /^pool "one"/,
+  ],
+  [
+    'poolExhausted when the blocked change adds no address',
+    { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
+    {},
+    'poolExhausted',
+    /^no available IPs: pool one is full/,
+  ],
+  [
+    'poolExhausted when the unapplied pool is pinned to other Services',
+    {
+      pools: [poolOne],
+      pending: [buildPool('two', '192.0.3.0/32', withServiceAllocation({ selectors: [buildLabelSelector('a', 'b')] }))],
+      others: [buildService('x')],
+    },
+    {},
+    'poolExhausted',
+    /^no available IPs: pool one is full/,
+  ],
+  [
+    'poolConfigStale when the requested address is in an unapplied pool',
+    { pools: [poolOne], pending: [poolTwo] },
+    withMetallbAnnotations({ loadBalancerIPs: '192.0.3.0' }),
+    'poolHeldBack',
+    /^pool "two"/,
+  ],
+  [
+    'addressInUse for a requested address despite a blocked pool change',
+    { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
+    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
+    'addressInUse',
+    /belongs to default\/x/,
+  ],
+  [
+    'unknownPool despite a blocked pool change',
+    { pools: [poolOne], pending: [poolTwo] },
+    requestPool('x'),
+    'unknownPool',
+    /^unknown/,
+  ],
+  [
+    'invalidRequest despite a blocked pool change',
+    { pools: [poolOne], pending: [ipv6Pool] },
+    withMetallbAnnotations({ loadBalancerIPs: 'x' }),
+    'invalidRequest',
+    /^"x"/,
+  ],
+]
+for (const [name, { pools, pending, others = [] }, fields, code, messagePattern] of CASES) {
+  test(`findAllocation reports ${name}`, () => {
+    const table = new AllocationTable(pools)
+    if (pending) table.staleConfig = { pending: new AllocationTable(pending), error: 'IPAddressPool bad: x' }
+    for (const other of others) assert.equal(convergeService(table, other).error, null, `${other.key} gets its address`)
+    const found = findAllocation(table, parseAllocationRequest(buildService('web', fields)))
+    assert.ok(!found.ok)
+    assert.equal(found.error.code, code)
+    assert.match(found.error.message, messagePattern)
+  })
+}
+
+test('findAllocation makes a Service that cannot share wait for capacity in the exhausted pool', () => {
+  const table = new AllocationTable([poolOne])
+  convergeService(table, ingress)
+  const found = findAllocation(table, parseAllocationRequest(buildService('dns', { ...shared, ...local })))
+  assert.deepEqual(!found.ok && found.waitsFor, ['one'])
+})
+
+test('findAllocation reports no sharing conflict for an address that its sharers have released', () => {
+  const table = new AllocationTable([poolOne])
+  convergeService(table, ingress)
+  table.release(ingress.key)
+  convergeService(table, buildService('x'))
+  const found = findAllocation(table, parseAllocationRequest(buildService('dns', shared)))
+  assert.equal(!found.ok && found.error.code, 'poolExhausted')
+})

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Chooses which allocation error a Service reports. Often several causes prevent an allocation, and the search
+ * (allocate.ts) stops at the last of them. The Service reports the cause that its user can fix and whose fix is
+ * sufficient:
+ *
+ *   no address because            but                                                     reported error
+ *   1 the pools are exhausted     other Services share an address there under its key     the sharing conflict on that address
+ *   2 the pools lack a family     a pool with autoAssign off has the family               autoAssignOff
+ *   3 of another pool problem     the latest spec of a pool would work, but a             poolConfigStale, with that error
+ *                                 configuration error blocks the change
+ *   4 of any other problem                                                                that problem
+ *
+ * Rule 3 applies to the errors that rules 1 and 2 leave, so a change that the Service itself needs takes precedence.
+ */
+
+import { getNames } from '../model/message-format.ts'
+import type { Pool } from '../model/pool.ts'
+import { formatIp, getOtherFamily, type Ip, type IpFamily } from '../net/ip.ts'
+import { type AllocateResult, checkAddressConflicts, createAllocateFailure } from './allocate-requested.ts'
+import {
+  type AllocationErrorCode,
+  createAutoAssignOffError,
+  createNoAvailablePoolError,
+  createPoolConfigStaleError,
+  createPoolExhaustedError,
+  createPoolLacksFamilyError,
+  createUnknownFamilyError,
+  POOL_ERROR_CODES,
+  type PoolFamilyUsage,
+} from './allocation-error.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { listFamilies } from './ip-family.ts'
+import { checkServiceAllocation } from './pool-selection.ts'
+
+/** Returns the allocation failure for a Service that may use `pools` when none of them offered an address. */
+export function explainNoFreeAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  pools: readonly Pool[],
+): AllocateResult {
+  const { service, pool: requestedPool, familySet } = request
+  if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
+  const suitable = pools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  if (suitable.length === 0) return createAllocateFailure(createPoolLacksFamilyError(getNames(pools), familySet))
+  const unshared = explainSharingFailure(table, request, suitable)
+  if (unshared) return unshared
+  const usages: PoolFamilyUsage[] = suitable.flatMap((pool) =>
+    listFamilies(familySet).map((family) => getFamilyUsage(table, pool.name, family)),
+  )
+  const full = usages.filter(
+    ({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity,
+  )
+  return createAllocateFailure(createPoolExhaustedError(requestedPool, full), getNames(suitable))
+}
+
+/**
+ * Returns the allocation failure for a Service that would get the candidate if a speaker did not report its address
+ * `ip` as infrastructure, such as a gateway.
+ */
+export function explainWithheldAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { pool, ips, ip }: CandidateAllocation & Readonly<{ ip: Ip }>,
+): AllocateResult {
+  const usage = getFamilyUsage(table, pool, ip.family)
+  const { code, message } = createPoolExhaustedError(request.pool, [
+    { ...usage, withheld: usage.withheld || 1n, firstWithheld: table.getExcluded(ip) },
+  ])
+  const remediation =
+    'add addresses to the pool, or remove the taken addresses from it so that another pool can be used'
+  const permitted = table.pools.filter((item) => checkServiceAllocation(item, request.service) === null)
+  return createAllocateFailure(
+    { code, message: `${message}; ${remediation}`, withheldAddresses: ips.map(formatIp) },
+    getNames(permitted),
+  )
+}
+
+function getFamilyUsage(table: AllocationTable, pool: string, family: IpFamily): PoolFamilyUsage {
+  const { assigned, capacity, withheld, firstWithheld } = table.getUsage(pool, family)
+  const isOnlyFamily = table.getUsage(pool, getOtherFamily(family)).capacity === 0n
+  return { pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }
+}
+
+/** Returns the allocation failure for a Service that no autoAssign pool can serve. */
+export function explainNoAutoAssignPool(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidates: readonly Pool[],
+): AllocateResult {
+  const manualPools = table.pools.filter(
+    (pool) => !pool.autoAssign && checkServiceAllocation(pool, request.service) === null,
+  )
+  const suitable = manualPools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  if (suitable.length > 0) return createAllocateFailure(createAutoAssignOffError(getNames(suitable)))
+  const unsuitable = [...candidates, ...manualPools]
+  if (unsuitable.length > 0) return explainNoFreeAddress(table, request, unsuitable)
+  // An autoAssign pool that allows this Service but is not a candidate has a serviceAllocation that selects nothing.
+  const describeMismatch = (pool: Pool) =>
+    checkServiceAllocation(pool, request.service) ?? 'has a serviceAllocation that selects nothing'
+  return createAllocateFailure(
+    createNoAvailablePoolError(table.pools.map((pool) => `pool ${pool.name} ${describeMismatch(pool)}`)),
+  )
+}
+
+/**
+ * Returns whether the pool contains addresses of the IP families that the Service needs, whether or not they are free.
+ */
+export function poolHasRequiredFamilies(
+  table: AllocationTable,
+  { service, familySet }: AllocationRequest,
+  { name }: Pool,
+): boolean {
+  const families = familySet === null ? [] : listFamilies(familySet)
+  const has = (family: IpFamily) => table.getUsage(name, family).capacity > 0n
+  return service.ipFamilyPolicy === 'PreferDualStack' ? families.some(has) : families.every(has)
+}
+
+/**
+ * Returns why the Service cannot share an address that other Services use with its sharing key (rule 1), or null if
+ * there is no such address.
+ */
+function explainSharingFailure(
+  table: AllocationTable,
+  request: AllocationRequest,
+  pools: readonly Pool[],
+): AllocateResult | null {
+  const { sharing, familySet } = request
+  for (const { name: pool } of pools) {
+    for (const family of familySet === null ? [] : listFamilies(familySet)) {
+      const ip = table.findFirstWithSharingKey(pool, family, sharing)
+      const found = ip && checkAddressConflicts(table, request, { pool, ips: [ip], sharing })
+      if (found && !found.ok) return { ...found, waitsFor: getNames(pools) }
+    }
+  }
+  return null
+}
+
+const POOL_ERROR_CODE_SET: ReadonlySet<AllocationErrorCode> = new Set(POOL_ERROR_CODES)
+
+type AllocateFailure = AllocateResult & { ok: false }
+
+/**
+ * Replaces the failure `now` with a poolConfigStale error if the pool changes that a configuration error blocks would
+ * resolve it (rule 3). `pending` is the result of the same search in those pools.
+ */
+export function preferStaleConfigError(
+  table: AllocationTable,
+  { pool: requestedPool }: AllocationRequest,
+  found: { now: AllocateFailure; pending: AllocateResult },
+): AllocateResult {
+  const { now, pending } = found
+  const { staleConfig } = table
+  if (!staleConfig || !POOL_ERROR_CODE_SET.has(now.error.code)) return now
+  // A requested pool that is not applied yet is the cause even if it cannot serve the Service, because its
+  // configuration error may be about exactly that.
+  const isOnlyPending = !table.pool(requestedPool) && staleConfig.pending.pool(requestedPool) !== undefined
+  const pool =
+    pending.ok && addsCapacity(table, staleConfig.pending, pending)
+      ? pending.candidate.pool
+      : isOnlyPending
+        ? requestedPool
+        : null
+  return pool === null ? now : { ...now, error: createPoolConfigStaleError(pool, staleConfig.error) }
+}
+
+/**
+ * Returns whether the blocked change would provide more addresses than are in use now. The comparison is needed because
+ * the `pending` table has no allocations.
+ */
+function addsCapacity(
+  table: AllocationTable,
+  pending: AllocationTable,
+  { candidate: { pool, ips } }: AllocateResult & { ok: true },
+): boolean {
+  if (!table.pool(pool)) return true
+  return ips.every(({ family }) => pending.getUsage(pool, family).capacity > table.getUsage(pool, family).assigned)
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks the free addresses of one IP family in one pool. Allocation goes through the address ranges in spec order,
+ * ascending within each range and including network and broadcast addresses. This order gives each address a position
+ * 0, 1, 2 and so on. Free positions are stored as a set of intervals, so a /8 and a /48 cost the same.
+ */
+import assert from 'node:assert/strict'
+import {
+  binarySearchIndex,
+  findFloorEntry,
+  findMinEntry,
+  getEntryByIndex,
+  insertEntry,
+  removeEntry,
+  type SortedMap,
+} from '../lib/sorted-map.ts'
+import type { AddressBlock, Pool } from '../model/pool.ts'
+import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
+import { findWidestPrefixLength } from '../net/prefix.ts'
+
+/** Capacity reported for a pool that is too large to count: the maximum of the int64 counters in the pool's status. */
+export const UNBOUNDED_CAPACITY = 9223372036854775807n
+const UNBOUNDED_HOST_BITS = 62
+
+/**
+ * Returns whether spec.avoidBuggyIPs excludes the address. Some old routers drop IPv4 addresses that end in .0 or .255.
+ */
+export function isBuggyIp({ family, bits }: Ip): boolean {
+  const octet = bits & 255n
+  return family === 'ipv4' && (octet === 0n || octet === 255n)
+}
+
+/**
+ * Returns how many addresses of `family` the pool can assign. Returns `UNBOUNDED_CAPACITY` if the pool has an IPv6 prefix with
+ * 62 or more host bits.
+ */
+export function getPoolCapacity(pool: Pool, family: IpFamily): bigint {
+  let sum = 0n
+  for (const block of pool.blocks) {
+    if (block.range.family === family) sum += countUsableAddresses(block, pool.avoidBuggyIps)
+  }
+  return sum < UNBOUNDED_CAPACITY ? sum : UNBOUNDED_CAPACITY
+}
+
+function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): bigint {
+  const { family, first: low, last: high } = range
+  const widest = ADDRESS_BITS[family] - findWidestPrefixLength(range)
+  if (family === 'ipv6') return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : high - low + 1n
+  if (!avoidBuggyIps) return high - low + 1n
+  const zeros = (high >> 8n) - ((low + 255n) >> 8n) + 1n
+  const broadcasts = ((high + 1n) >> 8n) - (low >> 8n)
+  return high - low + 1n - zeros - broadcasts
+}
+
+type Segment = Readonly<{ first: bigint; last: bigint; start: bigint }>
+
+function findFloorSegment(segments: readonly Segment[], by: 'first' | 'start', value: bigint): Segment | undefined {
+  return segments[binarySearchIndex(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value) - 1]
+}
+
+/**
+ * Interval set of the free positions in a pool. It is exact, its memory grows only with the number of used positions,
+ * and each call costs O(log n).
+ */
+export class FreeAddressRanges {
+  /** Address ranges sorted by position, which is the order of the spec. */
+  readonly #segments: Segment[] = []
+  readonly #byAddress: readonly Segment[]
+  readonly #skipsBuggy: boolean
+  /** Maps the first position of each free interval to its last. Intervals are never adjacent. */
+  #intervals: SortedMap<bigint> = null
+
+  constructor(pool: Pool, family: IpFamily) {
+    let size = 0n
+    for (const { first: low, last: high } of pool.blocks
+      .map(({ range }) => range)
+      .filter((range) => range.family === family)) {
+      this.#segments.push({ first: low, last: high, start: size })
+      size += high - low + 1n
+    }
+    this.#byAddress = this.#segments.toSorted((a, b) => (a.first < b.first ? -1 : 1))
+    this.#skipsBuggy = pool.avoidBuggyIps && family === 'ipv4'
+    if (size > 0n) this.#intervals = insertEntry(null, 0n, size - 1n)
+  }
+
+  toPosition(bits: bigint): bigint {
+    const segment = findFloorSegment(this.#byAddress, 'first', bits)
+    assert(segment && bits <= segment.last, 'the address is in the pool')
+    return segment.start + (bits - segment.first)
+  }
+
+  toAddress(position: bigint): bigint {
+    const segment = findFloorSegment(this.#segments, 'start', position)
+    assert(segment && position - segment.start <= segment.last - segment.first, 'the position is in the pool')
+    return segment.first + (position - segment.start)
+  }
+
+  /** Returns the first free position that may be assigned, or null if the pool is exhausted. */
+  findFirstFree(): bigint | null {
+    for (let entry = findMinEntry(this.#intervals); entry !== null; entry = findMinEntry(this.#intervals)) {
+      const buggy = this.#skipsBuggy && isBuggyIp({ family: 'ipv4', bits: this.toAddress(entry.key) })
+      if (!buggy) return entry.key
+      this.markUsed(entry.key) // This is permanent: the address is never assigned, so it is never freed.
+    }
+    return null
+  }
+
+  /** Yields the free addresses that may be assigned, in allocation order. Do not modify the set while iterating. */
+  *listFree(): Generator<bigint> {
+    for (
+      let index = 0, entry = findMinEntry(this.#intervals);
+      entry !== null;
+      entry = getEntryByIndex(this.#intervals, ++index)
+    ) {
+      for (let position = entry.key; position <= entry.value; position++) {
+        const bits = this.toAddress(position)
+        if (!(this.#skipsBuggy && isBuggyIp({ family: 'ipv4', bits }))) yield bits
+      }
+    }
+  }
+
+  /** Marks a free position as used. Throws if the position is not free. */
+  markUsed(position: bigint): void {
+    const interval = findFloorEntry(this.#intervals, position)
+    assert(interval && position <= interval.value, 'only a free position can be taken')
+    this.#intervals = removeEntry(this.#intervals, interval.key)
+    if (interval.key < position) this.#intervals = insertEntry(this.#intervals, interval.key, position - 1n)
+    if (position < interval.value) this.#intervals = insertEntry(this.#intervals, position + 1n, interval.value)
+  }
+
+  /** Marks a used position as free. Throws if the position is already free. */
+  markFree(position: bigint): void {
+    const before = findFloorEntry(this.#intervals, position)
+    assert(!before || before.value < position, 'only a taken position can be given back')
+    const after = findFloorEntry(this.#intervals, position + 1n)
+    const start = before?.value === position - 1n ? before.key : position
+    const end = after?.key === position + 1n ? after.value : position
+    if (end !== position) this.#intervals = removeEntry(this.#intervals, position + 1n)
+    this.#intervals = insertEntry(this.#intervals, start, end)
+  }
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildPool,
+  buildReservation,
+  buildService,
+  PREFER_DUAL_STACK,
+  withIngressIps,
+  withMetallbAnnotations,
+  withPorts,
+  withServiceAllocation,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { Allocator, type ServiceEntry } from './allocator.ts'
+import { buildExcludedAddresses, findMisassignedAddress } from './excluded-addresses.ts'
+
+const THREE = '192.0.2.1-192.0.2.3'
+const INTERNAL = buildPool('internal', THREE, withServiceAllocation({ priority: 1, namespaces: ['default'] }))
+const PUBLIC = buildPool('public', '203.0.113.0/28')
+
+function createAllocator(pools: readonly Pool[]) {
+  const services = new Map<string, ServiceEntry>()
+  const allocator = new Allocator(services)
+  allocator.configure({ pools, heldPools: [] }, '')
+  /** Returns `name=addresses` for each decision. */
+  const reconcile = () =>
+    Array.from(allocator.reconcile()).flatMap((decision) =>
+      decision ? `${decision.service.name}=${decision.result.allocation?.ips.join() ?? ''}` : [],
+    )
+  const apply = (...applied: readonly Service[]) => {
+    for (const item of applied) {
+      services.set(item.key, { service: item, readable: true, lastEvents: null })
+      allocator.onServiceChanged(item.key)
+    }
+    return reconcile()
+  }
+  const remove = (name: string) => {
+    services.delete(`default/${name}`)
+    allocator.onServiceDeleted(`default/${name}`)
+  }
+  /** Reports a probe reply from a different host for each of these addresses. */
+  const reportProbeReplies = (...addresses: readonly string[]) => {
+    const replies = addresses.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` }))
+    allocator.setExcludedAddresses(buildExcludedAddresses(null, [], { replies }))
+  }
+  return { allocator, reconcile, apply, remove, reportProbeReplies }
+}
+
+test('Allocator changes neither pool nor order when all addresses of a pool replied to probes', () => {
+  const { apply, reportProbeReplies } = createAllocator([INTERNAL, PUBLIC])
+  reportProbeReplies('192.0.2.1', '192.0.2.2', '192.0.2.3')
+  assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.1', 'b=192.0.2.2'])
+})
+
+test('Allocator does not reassign a retained address because of probe replies', () => {
+  const { apply, remove, reportProbeReplies } = createAllocator([buildPool('lan', THREE, { retainMs: 60_000 })])
+  apply(buildService('old'))
+  remove('old')
+  reportProbeReplies('192.0.2.1', '192.0.2.2', '192.0.2.3')
+  assert.deepEqual(apply(buildService('new')), ['new=192.0.2.2'])
+  assert.deepEqual(apply(buildService('old')), ['old=192.0.2.1'])
+})
+
+test("Allocator assigns another address of the same pool when a Service's previous address replied to a probe", () => {
+  const { allocator, apply, reportProbeReplies } = createAllocator([PUBLIC])
+  apply(buildService('web', { type: 'ClusterIP', ...withIngressIps('203.0.113.0') }))
+  allocator.configure({ pools: [INTERNAL, PUBLIC], heldPools: [] }, '')
+  reportProbeReplies('203.0.113.0')
+  assert.deepEqual(apply(buildService('web')), ['web=203.0.113.1'])
+})
+
+test('Allocator assigns a reservation an address even if all addresses replied to probes', () => {
+  const { allocator, reconcile, reportProbeReplies } = createAllocator([buildPool('lan', THREE)])
+  reportProbeReplies('192.0.2.1', '192.0.2.2', '192.0.2.3')
+  allocator.reservations.set('r', buildReservation('r', '', { pool: 'lan' }))
+  reconcile()
+  assert.deepEqual(allocator.reservations.getStatus('r')?.addresses, ['192.0.2.1'])
+})
+
+test('Allocator gives a dual-stack Service free addresses before addresses that replied to probes', () => {
+  const { apply, reportProbeReplies } = createAllocator([buildPool('lan', `${THREE} 2001:db8::1-2001:db8::2`)])
+  reportProbeReplies('192.0.2.1', '2001:db8::1')
+  assert.deepEqual(apply(buildService('web', PREFER_DUAL_STACK)), ['web=192.0.2.2,2001:db8::2'])
+})
+
+test('Allocator prefers addresses behind proxy ARP over an address for which another host replied', () => {
+  const { allocator, apply } = createAllocator([buildPool('lan', '192.0.2.1-192.0.2.5')])
+  const byProxy = [2, 3, 4, 5].map((host) => ({ address: `192.0.2.${host}`, mac: '02:00:00:00:00:fe' }))
+  const replies = [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }, ...byProxy]
+  allocator.setExcludedAddresses(buildExcludedAddresses(null, [], { replies }))
+  assert.deepEqual(apply(buildService('web')), ['web=192.0.2.2'])
+})
+
+test("Allocator assigns an address that is on a node's interface last", () => {
+  const { allocator, apply } = createAllocator([buildPool('lan', '192.0.2.1-192.0.2.2')])
+  allocator.setExcludedAddresses(
+    buildExcludedAddresses(null, [], { interfaces: [['a', [{ address: '192.0.2.1', interface: 'lo' }]]] }),
+  )
+  assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.2', 'b=192.0.2.1'])
+})
+
+test("Allocator assigns a BGPPeer's address only on request, which is an error unless the Service is that peer", () => {
+  const { allocator, apply } = createAllocator([buildPool('lan', '192.0.2.1-192.0.2.2')])
+  const peers = [{ name: 'tor', address: parseIp('192.0.2.1') ?? null, port: 179 }]
+  const excluded = buildExcludedAddresses({ nodes: new Map(), peers })
+  allocator.setExcludedAddresses(excluded)
+  assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.2', 'b='])
+  assert.deepEqual(apply(buildService('c', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }))), ['c=192.0.2.1'])
+  assert.equal(
+    findMisassignedAddress(buildService('c', withIngressIps('192.0.2.1')), excluded)?.description,
+    'the address of BGPPeer tor',
+  )
+  assert.equal(
+    findMisassignedAddress(buildService('c', { ...withIngressIps('192.0.2.1'), ...withPorts('TCP/179') }), excluded),
+    undefined,
+  )
+})
+
+test('Allocator.setProbingPools defers only Services that need a free address of a probed pool, and keeps them in that pool', () => {
+  const { allocator, reconcile, apply, reportProbeReplies } = createAllocator([INTERNAL, PUBLIC])
+  allocator.setProbingPools(new Set(['internal']))
+  const others = [
+    buildService('holder', withIngressIps('192.0.2.3')),
+    buildService('other/elsewhere'),
+    buildService('other/exact', withMetallbAnnotations({ loadBalancerIPs: '203.0.113.9' })),
+  ]
+  assert.deepEqual(apply(buildService('web'), ...others), [
+    'holder=192.0.2.3',
+    'elsewhere=203.0.113.0',
+    'exact=203.0.113.9',
+  ])
+  reportProbeReplies('192.0.2.1')
+  assert.deepEqual(reconcile(), [])
+  allocator.setProbingPools(new Set())
+  assert.deepEqual(reconcile(), ['web=192.0.2.2'])
+})
+
+test('Allocator.setProbingPools defers a pending Service when its exhausted pool grows', () => {
+  const { allocator, reconcile, apply } = createAllocator([buildPool('lan', '192.0.2.1/32')])
+  assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.1', 'b='])
+  allocator.setProbingPools(new Set(['lan']))
+  allocator.configure({ pools: [buildPool('lan', THREE)], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), ['a=192.0.2.1'])
+  allocator.setProbingPools(new Set())
+  assert.deepEqual(reconcile(), ['b=192.0.2.2'])
+})
+
+test('Allocator.setProbingPools protects the old address of a deferred Service that changes its pool', () => {
+  const { allocator, reconcile, apply } = createAllocator([INTERNAL, PUBLIC])
+  allocator.setProbingPools(new Set(['internal']))
+  assert.deepEqual(
+    apply(
+      buildService('web', {
+        ...withIngressIps('203.0.113.0'),
+        ...withMetallbAnnotations({ 'address-pool': 'internal' }),
+      }),
+    ),
+    [],
+  )
+  assert.deepEqual(apply(buildService('other/next')), ['next=203.0.113.1'])
+  allocator.setProbingPools(new Set())
+  assert.deepEqual(reconcile(), ['web=192.0.2.1'])
+  assert.deepEqual(apply(buildService('other/last')), ['last=203.0.113.0'])
+})
+
+test('Allocator.setProbingPools defers a reservation and its Service until probing ends', () => {
+  const { allocator, reconcile, apply, reportProbeReplies } = createAllocator([buildPool('lan', THREE)])
+  allocator.setProbingPools(new Set(['lan']))
+  allocator.reservations.set('r', buildReservation('r', '', { pool: 'lan', service: 'default/web' }))
+  assert.deepEqual(apply(buildService('web')), [])
+  reportProbeReplies('192.0.2.1')
+  allocator.setProbingPools(new Set())
+  assert.deepEqual(new Set(reconcile()), new Set(['web=192.0.2.2']))
+})
+
+test('Allocator.setProbingPools lets Services reuse their previous addresses from a renamed pool', () => {
+  const { allocator, reconcile, apply } = createAllocator([buildPool('old', '192.0.2.5-192.0.2.9')])
+  apply(buildService('a'), buildService('b'))
+  allocator.configure({ pools: [], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), ['a=', 'b='])
+  allocator.setProbingPools(new Set(['new']))
+  allocator.configure({ pools: [buildPool('new', '192.0.2.1-192.0.2.9')], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), [])
+  allocator.setProbingPools(new Set())
+  assert.deepEqual(reconcile(), ['a=192.0.2.5', 'b=192.0.2.6'])
+})

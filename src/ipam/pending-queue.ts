@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks which pending Services wait for capacity in which pools, so that freed capacity wakes only the Services that
+ * can use it.
+ *
+ * Services with identical requests and sharing parameters form one queue, in the order in which all Services are
+ * converged. One release serves at most two Services of a queue (one address of each family), so only that many are
+ * woken: if the first Service in a queue cannot use the capacity, the others cannot either.
+ */
+
+import { compareStrings } from '../lib/compare.ts'
+import { binarySearchIndex } from '../lib/sorted-map.ts'
+import type { Service } from '../model/service.ts'
+import { formatIp } from '../net/ip.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationTable } from './allocation-table.ts'
+
+/** Maximum number of Services in a queue that one release of capacity can serve. */
+const WAKEUPS_PER_RELEASE = 2
+
+type Waiter = Readonly<{ key: string; createdMs: number }>
+type QueueEntry = Readonly<{ waiter: Waiter; queue: string; pools: readonly string[] }>
+
+/** Queues Services whose allocation failed by the pools that they wait for, and wakes them when capacity is freed. */
+export class PendingServiceQueue {
+  readonly #entries = new Map<string, QueueEntry>()
+  /** Pending Services in order, by pool and then by queue key. */
+  readonly #queues = new Map<string, Map<string, Waiter[]>>()
+  /** Number of times that capacity was freed in each pool since the last `wake`. */
+  readonly #freed = new Map<string, number>()
+
+  /**
+   * Replaces the pools that a Service waits for; an empty list dequeues it. Set `needsDedicatedQueue` if the Service
+   * has a reservation or a shared previous address.
+   */
+  set(service: Service, pools: readonly string[], needsDedicatedQueue = false): void {
+    this.remove(service.key)
+    if (pools.length === 0) return
+    const waiter = { key: service.key, createdMs: service.createdMs }
+    const queue = needsDedicatedQueue ? service.key : getQueueKey(service, pools)
+    this.#entries.set(service.key, { waiter, queue, pools })
+    for (const pool of pools) {
+      const queues = this.#queues.get(pool) ?? new Map<string, Waiter[]>()
+      this.#queues.set(pool, queues)
+      const waiters = queues.get(queue) ?? []
+      queues.set(queue, waiters)
+      waiters.splice(findQueueIndex(waiters, waiter), 0, waiter)
+    }
+  }
+
+  /** Removes a Service that was deleted or is no longer pending from its queues. */
+  remove(key: string): void {
+    const entry = this.#entries.get(key)
+    if (!entry) return
+    this.#entries.delete(key)
+    for (const pool of entry.pools) {
+      const waiters = this.#queues.get(pool)?.get(entry.queue)
+      waiters?.splice(findQueueIndex(waiters, entry.waiter), 1)
+      if (waiters?.length === 0) this.#queues.get(pool)?.delete(entry.queue)
+    }
+  }
+
+  /** Records one release of capacity in each of these pools, as reported by `AllocationTable`. */
+  onFreed(pools: ReturnType<AllocationTable['release']>): void {
+    for (const pool of pools) this.#freed.set(pool, (this.#freed.get(pool) ?? 0) + 1)
+  }
+
+  /** Returns the keys of the Services that may be able to use the capacity freed since the last call. */
+  wake(): readonly string[] {
+    // A queue that waits for several pools is listed under each of them, and can use capacity in any of them.
+    const freed = new Map<string, { times: number; waiters: readonly Waiter[] }>()
+    for (const [pool, times] of this.#freed) {
+      for (const [queue, waiters] of this.#queues.get(pool) ?? []) {
+        freed.set(queue, { times: times + (freed.get(queue)?.times ?? 0), waiters })
+      }
+    }
+    this.#freed.clear()
+    return [...freed.values()].flatMap(({ times, waiters }) =>
+      waiters.slice(0, times * WAKEUPS_PER_RELEASE).map(({ key }) => key),
+    )
+  }
+}
+
+/**
+ * Returns the queue key of a Service. Services with equal keys succeed or fail on the same addresses in any allocation
+ * table.
+ */
+function getQueueKey(service: Service, pools: readonly string[]): string {
+  const { requested, familySet, pool, sharing } = parseAllocationRequest(service)
+  return JSON.stringify([
+    pools,
+    pool,
+    familySet,
+    service.ipFamilyPolicy,
+    service.ipFamilies[0] ?? '',
+    requested.ok ? requested.ips.map(formatIp) : [],
+    service.externalIps,
+    isAutomaticRequest(requested) && service.externalIps.length === 0 ? '' : service.namespace,
+    service.ingress.map(({ ip }) => ip),
+    sharing.key,
+    sharing.key === '' ? [] : sharing.ports,
+  ])
+}
+
+/** Returns the index of a waiter in a queue that is sorted by age, oldest first, and then by key. */
+function findQueueIndex(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
+  return binarySearchIndex(waiters.length, (index) => {
+    const other = waiters[index]
+    return !other || (other.createdMs - createdMs || compareStrings(other.key, key)) >= 0
+  })
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildLabelSelector,
+  buildPool,
+  withServiceAllocation,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import type { Selector } from '../model/label-selector.ts'
+import { describeServiceAllocation } from './pool-selection.ts'
+
+const NEGATED: Selector = {
+  requirements: [
+    { key: 'a', operator: 'NotIn', values: ['x', 'y'] },
+    { key: 'b', operator: 'DoesNotExist', values: [] },
+    { key: 'c', operator: 'Exists', values: [] },
+  ],
+}
+
+const CASES = [
+  [{ namespaces: ['x', 'y'] }, 'namespaces x and y'],
+  [{ namespaces: ['x'], selectors: [buildLabelSelector('tier', 'web')] }, 'namespace x, with label tier=web'],
+  [
+    { selectors: [buildLabelSelector('zone', 'a', 'b'), NEGATED] },
+    'label zone in (a, b) or label a not in (x, y) and no label b and label c',
+  ],
+] as const
+
+for (const [allocation, expected] of CASES) {
+  test(`describeServiceAllocation returns "${expected}"`, () => {
+    assert.equal(describeServiceAllocation(buildPool('p', '192.0.2.0/28', withServiceAllocation(allocation))), expected)
+  })
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Selects the pools that a Service may use, and the order in which they are tried. */
+import { findTruncatedField } from '../lib/object-limits.ts'
+import { type LabelRequirement, matchesSelector, type Selector } from '../model/label-selector.ts'
+import { formatList, joinClauses } from '../model/message-format.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+
+/**
+ * Returns why the pool's serviceAllocation excludes the Service, as a phrase that follows the pool's name, or null if
+ * the Service is allowed.
+ *
+ * Both the namespaces and the selectors must match. One entry of each list is sufficient, and an empty list matches
+ * everything. Labels that exceed their size limit are unknown; they exclude the Service unless `isHolder` reports that
+ * it already has the addresses concerned.
+ *
+ * Tenants read the result, so it never names other namespaces. Any tenant could copy the required labels, so they are
+ * revealed only to a namespace that the pool lists.
+ */
+export function checkServiceAllocation({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
+  if (!allocation) return null
+  const { namespaces, serviceSelectors } = allocation
+  const { unknownNamespaces } = allocation
+  // A pool whose selectors match no Namespace is open to all, so a Namespace with unknown labels must not be treated as
+  // a mismatch.
+  const isUnknown = unknownNamespaces && (namespaces.size === 0 || unknownNamespaces.has(service.namespace))
+  if (isUnknown) {
+    if (!isHolder()) return 'selects Namespaces by their labels, and a Namespace has too many labels to be read'
+  } else if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
+    return `is pinned to other namespaces than ${service.namespace}`
+  }
+  if (serviceSelectors.length === 0) return null
+  if (findTruncatedField(service, 'metadata.labels'))
+    return isHolder() ? null : 'selects Services by their labels, and this one has too many labels to be read'
+  if (serviceSelectors.some((selector) => matchesSelector(selector, service.labels))) return null
+  if (namespaces.size > 0)
+    return `is not for this Service: it wants ${joinClauses(serviceSelectors.map(describeSelector), ' or ')}`
+  return 'is not for this Service: its serviceSelectors want other labels'
+}
+
+/**
+ * Describes which Services a pool's serviceAllocation selects, for example `namespace shop, with label tier=web`. Show
+ * the result only to administrators.
+ */
+export function describeServiceAllocation({ allocation }: Pool): string {
+  const namespaces = [...(allocation?.namespaces ?? [])]
+  const selectors = allocation?.serviceSelectors.map(describeSelector) ?? []
+  const pinned =
+    namespaces.length === 0 ? '' : `namespace${namespaces.length === 1 ? '' : 's'} ${formatList(namespaces)}`
+  return [pinned, joinClauses(selectors, ' or ')].filter((part) => part !== '').join(', with ')
+}
+
+function describeSelector({ requirements }: Selector): string {
+  return joinClauses(requirements.map(describeRequirement), ' and ')
+}
+
+function describeRequirement({ key, operator, values }: LabelRequirement): string {
+  switch (operator) {
+    case 'In':
+      return values.length === 1 ? `label ${key}=${values[0]}` : `label ${key} in (${joinClauses(values, ', ')})`
+    case 'NotIn':
+      return `label ${key} not in (${joinClauses(values, ', ')})`
+    case 'Exists':
+      return `label ${key}`
+    case 'DoesNotExist':
+      return `no label ${key}`
+  }
+}
+
+/**
+ * Returns the groups of pools to try for a Service that requests no pool: first the pools pinned to it, then the
+ * unrestricted pools. Each group is searched completely before the next. `pools` must be sorted by name, which breaks
+ * ties.
+ */
+export function listAutoAssignGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
+  const pinned = pools
+    .filter((pool) => isPinnedTo(pool, service))
+    .toSorted((a, b) => getSortPriority(a) - getSortPriority(b))
+  return [pinned, pools.filter(({ autoAssign, allocation }) => autoAssign && !allocation)]
+}
+
+/**
+ * Returns whether an autoAssign pool's serviceAllocation selects the Service. A serviceAllocation that selects nothing
+ * pins the pool to no Service, although any Service may request the pool by name.
+ */
+function isPinnedTo(pool: Pool, service: Service): boolean {
+  const { autoAssign, allocation } = pool
+  if (!autoAssign || !allocation) return false
+  return (
+    (allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) &&
+    checkServiceAllocation(pool, service) === null
+  )
+}
+
+/**
+ * Returns the sort key for a pool's priority. Lower numbers come first; unset (0) and invalid (negative) priorities
+ * come last.
+ */
+function getSortPriority({ allocation }: Pool): number {
+  const priority = allocation?.priority ?? 0
+  return priority > 0 ? priority : Number.MAX_SAFE_INTEGER
+}

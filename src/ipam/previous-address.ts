@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Gives a Service without addresses its previous addresses, as far as it may still use them. This file does not modify
+ * the allocation table.
+ */
+import { formatIp, type Ip } from '../net/ip.ts'
+import { type AllocateResult, allocateRequested, createAllocateFailure } from './allocate-requested.ts'
+import { createAutoAssignOffError } from './allocation-error.ts'
+import { isAutomaticRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { describeExcludedAddress, isProvidedByService, isUnauthenticated } from './excluded-addresses.ts'
+import { listFamilies } from './ip-family.ts'
+import { listAutoAssignGroups } from './pool-selection.ts'
+import { parseRecordedIps } from './reservation-policy.ts'
+import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
+
+/**
+ * Returns the previous addresses that the Service can reuse, without those that an in-use hint rules out. Returns null
+ * if there are none.
+ */
+export function findReusableAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const candidate = findPreviousAddresses(table, request)
+  const ips = candidate?.ips.filter((ip) => !isAvoided(table, request, ip)) ?? []
+  return candidate && ips.length > 0 ? { ...candidate, ips } : null
+}
+
+/**
+ * Returns an allocation of the Service's previous addresses, completed with a new address for any missing IP family, or
+ * null if that does not satisfy the Service. A previous address with an in-use hint is replaced from the same pool, so
+ * that the hint does not decide which pool the Service gets.
+ */
+export function reusePreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const { service, familySet, sharing } = request
+  const candidate = findPreviousAddresses(table, request)
+  if (!candidate || familySet === null) return null
+  const families = listFamilies(familySet)
+  const ips = families.flatMap((family) => {
+    const previous = candidate.ips.find((ip) => ip.family === family)
+    if (!previous) return table.findCandidate(candidate.pool, family, sharing) ?? []
+    return isAvoided(table, request, previous) ? (table.findUnclaimed(candidate.pool, family) ?? previous) : previous
+  })
+  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
+}
+
+/**
+ * Returns the previous addresses that the Service could reuse if in-use hints were ignored, or null if there are none.
+ */
+export function findPreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const candidates = listPreviousIps(table, request).flatMap((ip) => {
+    const found = validatePreviousAddress(table, request, ip)
+    return found.ok ? found.candidate : []
+  })
+  const [first] = candidates
+  return first ? { ...first, ips: candidates.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
+}
+
+/**
+ * Returns whether an in-use hint rules out a previous address. A hint is not proof, so it rules out neither a retained
+ * address nor one that the Service would share with another Service.
+ */
+function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
+  const excluded = table.getExcluded(ip)
+  if (!excluded || !isUnauthenticated(excluded)) return false
+  return !isEntitledDespiteHint(table, request, ip) && !table.isAllocated(formatIp(ip))
+}
+
+/**
+ * Returns whether the address is retained for the Service, or is its previous address and the Service is the name
+ * server that speakers report there.
+ */
+export function isEntitledDespiteHint(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
+  const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]
+  if (!record?.addresses.includes(formatIp(ip))) return false
+  return record.state === 'Kept' || (excluded !== undefined && isProvidedByService(excluded, service))
+}
+
+/** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
+export function buildRetainedLostEvents(
+  table: AllocationTable,
+  request: AllocationRequest,
+  ips: readonly Ip[],
+): readonly ServiceEvent[] {
+  if (table.reservations.getRecord(request.service.key)?.state !== 'Kept') return []
+  const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
+  if (!lost) return []
+  const found = validatePreviousAddress(table, request, lost)
+  const reason = found.ok ? 'its pool has no address of the other family' : found.error.message
+  return [
+    createWarningEvent(
+      'keptAddressLost',
+      `${formatIp(lost)} was kept for this Service, and is not taken back: ${reason}`,
+    ),
+  ]
+}
+
+function listPreviousIps(table: AllocationTable, { service, requested, familySet }: AllocationRequest): readonly Ip[] {
+  const record = table.reservations.getRecord(service.key)
+  if (!record || !isAutomaticRequest(requested) || familySet === null) return []
+  return parseRecordedIps(record).filter(({ family }) => listFamilies(familySet).includes(family))
+}
+
+function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
+  const { service, sharing } = request
+  const isRetained = table.reservations.getRecord(service.key)?.state === 'Kept'
+  const excluded = table.getExcluded(ip)
+  if (excluded && !isProvidedByService(excluded, service) && !isUnauthenticated(excluded))
+    return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
+  // Unless the address is retained for the Service, the Service has no more right to it than any other.
+  const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
+  if (reserved && sharing.key === '')
+    return createAllocateFailure({ code: 'addressKept', message: `${formatIp(ip)} is ${reserved.description}` })
+  const pool = table.findPool(ip)
+  const isOffered = request.pool !== '' || (pool && listAutoAssignGroups([pool], service).flat().length > 0)
+  if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
+  return allocateRequested(table, { ...request, familySet: ip.family }, [ip])
+}

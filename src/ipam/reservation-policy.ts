@@ -1,0 +1,355 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the access rules for reserved and retained addresses. This file does not modify the allocation table.
+ *
+ *   address    a Service that has it          a Service that requests it                    any other Service
+ *   reserved   keeps it unless it is moved    gets it if the reservation allows             never gets it
+ *   retained   keeps it while sharing fits    gets it in the same namespace or by sharing   gets it if the pool is exhausted
+ *
+ * A Service is not considered to have an address that another controller wrote into its status
+ * (`AllocationTable.externallyWritten`).
+ */
+
+import { quote } from '../model/message-format.ts'
+import {
+  formatRetentionExpiry,
+  parseNamespace,
+  RESERVATION_ANNOTATION,
+  type Reservation,
+  type RetentionRecord,
+} from '../model/reservation.ts'
+import type { Service } from '../model/service.ts'
+import { describeReservationForTenant, describeServiceForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
+import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { getStatusAddresses } from './address-index.ts'
+import { type AllocationError, IP_FAMILY_NAMES } from './allocation-error.ts'
+import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'
+import type { AllocationTable } from './allocation-table.ts'
+import { isBuggyIp } from './free-ranges.ts'
+import { listFamilies, toFamilySet } from './ip-family.ts'
+import type { SharingParams } from './ip-sharing.ts'
+
+/**
+ * Returns the AddressReservation whose spec.service names the Service, or else the one that the Service binds by
+ * annotation.
+ */
+export function findReservation(
+  { reservations }: AllocationTable,
+  { key, annotations }: Service,
+): Reservation | undefined {
+  return reservations.findReservations(key)[0] ?? reservations.getReservation(annotations[RESERVATION_ANNOTATION] ?? '')
+}
+
+/**
+ * Whether a Service (`namespace/name`) may use an address that another program wrote into its status. `reservation` is the one
+ * that counts for the address, and `retainedFor` are the Services for which it is retained. The allocator and reservation-cache.ts both ask here.
+ */
+export function mayUseReservedAddress(
+  service: string,
+  reservation: Reservation | undefined,
+  retainedFor: readonly string[],
+): boolean {
+  const namespace = parseNamespace(service)
+  if (retainedFor.some((owner) => parseNamespace(owner) !== namespace)) return false
+  if (!reservation) return true
+  return reservation.service === '' ? reservation.namespaces.includes(namespace) : reservation.service === service
+}
+
+/**
+ * Returns whether another controller wrote the address into the Service's status although it is reserved or retained
+ * for other Services.
+ */
+export function isStatusAddressIgnored(
+  { reservations, externallyWritten }: AllocationTable,
+  service: string,
+  address: string,
+): boolean {
+  if (!externallyWritten.has(service, address)) return false
+  const retainedFor = reservations.listRetainedRecords(address).map((record) => record.service)
+  return !mayUseReservedAddress(service, reservations.findReservations(address)[0], retainedFor)
+}
+
+/** Returns whether speakers must not announce this address for a foreign-class Service. */
+export function isUnannounceable(table: AllocationTable, service: string, address: string): boolean {
+  return table.isAllocated(address) || isStatusAddressIgnored(table, service, address)
+}
+
+/**
+ * Returns whether the Service once had the reservation's addresses and now has only other addresses. A pending move
+ * overrides this.
+ */
+export function isReservationOutdated(reservation: Reservation, key: string, current: readonly string[]): boolean {
+  if (reservation.service === key && findMoveSource(reservation) !== '') return false
+  const hasOtherAddresses = current.length > 0 && !current.some((address) => reservation.addresses.includes(address))
+  return hasOtherAddresses && reservation.boundServices.includes(key)
+}
+
+/**
+ * Returns the key of the Service that still has to give up the reservation's addresses, or '' if no move is requested
+ * or the move is complete.
+ */
+export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
+  return movedFrom === takeFrom && movedTo === service ? '' : takeFrom
+}
+
+/**
+ * Applies the AddressReservation that a Service binds, or that names it, to the Service's request. Returns other
+ * requests unchanged.
+ */
+export function applyReservation(table: AllocationTable, request: AllocationRequest): AllocationRequest {
+  const { service, familySet } = request
+  const name = service.annotations[RESERVATION_ANNOTATION] ?? ''
+  const reservation = findReservation(table, service)
+  if (!reservation) {
+    if (name === '') return request
+    const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it`
+    return { ...request, requested: createRequestError('unknownReservation', message) }
+  }
+  const requested = getReservedIps(table, request, reservation)
+  const allowsOneFamily = requested.ok && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+  return {
+    ...request,
+    reservation,
+    requested,
+    familySet: allowsOneFamily ? toFamilySet(requested.ips.map(({ family }) => family)) : familySet,
+  }
+}
+
+function createRequestError(code: AllocationError['code'], message: string): RequestedIps {
+  return { ok: false, error: { code, message } }
+}
+
+function getReservedIps(table: AllocationTable, request: AllocationRequest, reservation: Reservation): RequestedIps {
+  const { service, familySet, requested: explicit } = request
+  const { name, addresses, takeFrom } = reservation
+  const isHolder = addresses.some((address) => hasTrustedAddress(table, service, address))
+  const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
+  if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
+  const error = checkReservationUsable(table, reservation, service.key)
+  if (error !== null)
+    return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used: ${error}`)
+  if (!explicit.ok) return explicit
+  const families = familySet === null ? [] : listFamilies(familySet)
+  const ips = parseRecordedIps(reservation).filter(({ family }) => families.includes(family))
+  const moved = table.getAllocation(findMoveSource(reservation))?.ips ?? []
+  const unusableIp = parseRecordedIps(reservation).find((ip) => {
+    return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
+  })
+  if (unusableIp) {
+    const family = IP_FAMILY_NAMES[unusableIp.family]
+    return createRequestError(
+      'familyMismatch',
+      `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}; add ${family} to spec.ipFamilies of the Service`,
+    )
+  }
+  if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack')
+    return createRequestError(
+      'familyMismatch',
+      `AddressReservation ${name} has only ${addresses.join()}; make the ipFamilyPolicy PreferDualStack`,
+    )
+  const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
+  if (other === undefined) return { ok: true, ips }
+  return createRequestError(
+    'conflictingRequest',
+    `the Service asks for ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove that request`,
+  )
+}
+
+/** Parses the addresses of a reservation or a retention record, skipping invalid ones. */
+export function parseRecordedIps({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
+  return addresses.flatMap((address) => parseIp(address) ?? [])
+}
+
+/**
+ * Returns why no Service can get the reservation's addresses and how to fix that, or null if the reservation is usable.
+ * `reader` is the key of the Service that receives the message; without it, the message is for administrators.
+ */
+export function checkReservationUsable(
+  table: AllocationTable,
+  reservation: Reservation,
+  reader?: string,
+): string | null {
+  const { pool, addresses } = reservation
+  return (
+    validateReservation(table, reservation, reader) ??
+    (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
+  )
+}
+
+/**
+ * Returns why a reservation is unusable, as far as that is known before its addresses are chosen, or null if it is
+ * valid. `reader` is the key of the Service that receives the message.
+ */
+export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
+  const { name, error, pool, addresses, service } = reservation
+  if (error) return reader ? `${error.field} is invalid; its status says why` : `${error.field}: ${error.message}`
+  if (pool !== '' && !table.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
+  for (const addressOrService of [...addresses, service]) {
+    const [first] = table.reservations.findReservations(addressOrService)
+    if (!first || first.name === name) continue
+    const subject =
+      reader && addressOrService === service ? describeServiceForTenant(reader, service) : addressOrService
+    const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
+    return `${subject} is in ${other}, too; delete one of the two`
+  }
+  for (const ip of parseRecordedIps(reservation)) {
+    const found = table.findPool(ip)
+    if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
+      return `no pool hands out ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
+    if (pool !== '' && !table.poolNameMatches(pool, found.name))
+      return `${formatIp(ip)} belongs to pool ${found.name}; change spec.pool`
+  }
+  return null
+}
+
+/**
+ * Returns why the Service may not use the reservation, as a phrase that follows the reservation's name, or null if it
+ * may.
+ */
+export function checkReservationAccess(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
+  reservation: Reservation,
+): string | null {
+  const { service: owner, takeFrom, namespaces } = reservation
+  if (service.key === owner) return null
+  if (!namespaces.includes(service.namespace))
+    return `is not for namespace ${service.namespace}; an administrator can add the namespace to its spec.namespaces`
+  const isSharing = sharing.key !== '' && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
+  return owner === '' || isSharing ? null : describeOwner(owner, service)
+}
+
+/**
+ * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
+ * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
+ */
+function checkSharedOwner(
+  table: AllocationTable,
+  { service, sharing }: AllocationRequest,
+  { reservation: { service: owner }, address }: Readonly<{ reservation: Reservation; address: string }>,
+): string | null {
+  const allocation = owner === service.key ? null : table.getAllocation(owner)
+  if (!allocation || allocation.ips.includes(address)) return null
+  const conflict = table.findConflict(service.key, {
+    pool: allocation.pool,
+    ips: parseRecordedIps({ addresses: allocation.ips }),
+    sharing,
+  })
+  return conflict && describeOwner(owner, service)
+}
+
+function describeOwner(owner: string, service: Service): string {
+  return `belongs to ${describeServiceForTenant(service.key, owner)}; ${formatMoveHint(owner, service)}`
+}
+
+/** Returns whether the Service in the reservation's spec.service is allocated any of the reserved addresses. */
+export function isReservationBoundToOwner(table: AllocationTable, { service, addresses }: Reservation): boolean {
+  return table.getAllocation(service)?.ips.some((address) => addresses.includes(address)) ?? false
+}
+
+/**
+ * Returns the remediation for an allocation error that `kubectl metallb move` would resolve. It names the source
+ * Service only within the same namespace.
+ */
+export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): string {
+  return isInSameNamespace(key, from)
+    ? `an administrator moves it with: kubectl metallb move ${from} ${key}`
+    : `an administrator can move it, and sees from where with: kubectl metallb explain service ${key}`
+}
+
+/**
+ * Returns the key of the Service that must give up its addresses for this request because of a move, or '' if there is
+ * none.
+ */
+export function getDisplacedService({ service, reservation }: AllocationRequest): string {
+  return reservation?.service === service.key ? findMoveSource(reservation) : ''
+}
+
+/**
+ * Returns the key of the move's source Service if it currently has a reserved address among `ips` and must be evicted
+ * from it. Returns '' otherwise.
+ */
+export function findServiceToEvict(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): string {
+  const from = getDisplacedService(request)
+  const previous = table.getAllocation(from)?.ips
+  const isMove =
+    previous && ips.map(formatIp).some((ip) => previous.includes(ip) && request.reservation?.addresses.includes(ip))
+  return isMove ? from : ''
+}
+
+/**
+ * Returns whether the address is in the Service's status and was not written there by another controller during this
+ * leader's term.
+ */
+export function hasTrustedAddress(table: AllocationTable, service: Service, address: string): boolean {
+  return getStatusAddresses(service).includes(address) && !table.externallyWritten.has(service.key, address)
+}
+
+/**
+ * Returns the error if a reservation or a retention for another Service blocks the Service from this address (in
+ * canonical form), or null if none does.
+ */
+export function checkReservedOrRetained(
+  table: AllocationTable,
+  request: AllocationRequest,
+  address: string,
+): AllocationError | null {
+  const { service } = request
+  const [reservation] = table.reservations.findReservations(address)
+  const retained = table.reservations.listRetainedRecords(address)
+  if (!reservation && retained.length === 0) return null
+  const isMoved =
+    reservation && findMoveSource(reservation) === service.key && isReservationBoundToOwner(table, reservation)
+  if (hasTrustedAddress(table, service, address) && !isMoved) {
+    // A sharer must leave the ports of a deleted Service free, as it did while that Service existed. A Service that was
+    // never compatible with the retention record got the address by other means, so the record is stale.
+    const serviceRecord = table.reservations.getRecord(service.key)
+    const sharers = serviceRecord?.addresses.includes(address)
+      ? retained.filter((record) => canShareWithRecord(record, serviceRecord))
+      : []
+    return checkRetained(request, address, sharers)
+  }
+  const accessError = reservation
+    ? (checkReservationAccess(table, request, reservation) ??
+      checkSharedOwner(table, request, { reservation, address }))
+    : null
+  if (reservation && accessError !== null)
+    return {
+      code: 'addressReserved',
+      message: `${address} is in ${describeReservationForTenant(service.key, reservation)}, which ${accessError}`,
+    }
+  return checkRetained(request, address, retained)
+}
+
+/**
+ * Returns the addressRetained error if the request would prevent the Service of one of these retention records from
+ * getting its address back.
+ */
+function checkRetained(
+  request: AllocationRequest,
+  address: string,
+  records: readonly RetentionRecord[],
+): AllocationError | null {
+  const { service, sharing } = request
+  const record = records.find((item) => {
+    const canOverride =
+      item.service.startsWith(`${service.namespace}/`) || item.service === getDisplacedService(request)
+    return !canOverride && !canShareWithRecord(item, sharing)
+  })
+  if (!record) return null
+  const message = `${address} is kept for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
+  return { code: 'addressKept', message }
+}
+
+/**
+ * Returns whether the Service of a retention record could share its address with a Service that has these sharing
+ * parameters.
+ */
+export function canShareWithRecord(
+  record: RetentionRecord,
+  sharing: Pick<SharingParams, 'sharingKey' | 'backendKey' | 'ports'>,
+): boolean {
+  if (record.sharingKey === '' || record.sharingKey !== sharing.sharingKey || record.backendKey !== sharing.backendKey)
+    return false
+  return !record.ports.some((port) => sharing.ports.includes(port))
+}

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'
+import {
+  buildPool,
+  buildReservation,
+  buildService,
+  IPV6_ONLY,
+  PREFER_DUAL_STACK,
+  REQUIRE_DUAL_STACK,
+  withIngressIps,
+  withMetallbAnnotations,
+  withPorts,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import { RESERVATION_ANNOTATION, type Reservation } from '../model/reservation.ts'
+import type { Service } from '../model/service.ts'
+
+const POOLS = [
+  buildPool('p', '192.0.2.1-192.0.2.9 2001:db8::/125', { retainMs: 1000 }),
+  buildPool('q', '198.51.100.1/32', { autoAssign: false }),
+]
+const bindReservation = (name = 'door') => ({ annotations: { [RESERVATION_ANNOTATION]: name } })
+const door = (fields: Partial<Reservation> = {}) =>
+  buildReservation('door', '192.0.2.1', { namespaces: ['shop'], ...fields })
+const getAddresses = (cluster: AllocatorFixture, key: string) => cluster.table.getAllocation(key)?.ips.join()
+
+const BINDING_CASES: readonly (readonly [string, Reservation, Service, string | RegExp])[] = [
+  ['a Service binds it by annotation', door(), buildService('shop/web', bindReservation()), '192.0.2.1'],
+  [
+    'a Service in an allowed namespace may request its address',
+    door(),
+    buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
+    '192.0.2.1',
+  ],
+  ['automatic allocation skips its address', door(), buildService('shop/web'), '192.0.2.2'],
+  [
+    'the Service in spec.service needs no annotation',
+    door({ service: 'bank/web' }),
+    buildService('bank/web'),
+    '192.0.2.1',
+  ],
+  [
+    'gets the next free address of spec.pool',
+    door({ addresses: [], pool: 'q' }),
+    buildService('shop/web', bindReservation()),
+    '198.51.100.1',
+  ],
+  [
+    'a Service gets only the reserved addresses of its IP families',
+    door({ addresses: [], pool: 'p' }),
+    buildService('shop/web', { ...bindReservation(), ...IPV6_ONLY }),
+    '2001:db8::',
+  ],
+  [
+    'a PreferDualStack Service accepts a single reserved address',
+    door(),
+    buildService('shop/web', { ...bindReservation(), ...PREFER_DUAL_STACK }),
+    '192.0.2.1',
+  ],
+  [
+    'a RequireDualStack Service is denied a single reserved address',
+    door(),
+    buildService('shop/web', { ...bindReservation(), ...REQUIRE_DUAL_STACK }),
+    /has only 192.0.2.1; make/,
+  ],
+  [
+    'binding an unknown name fails',
+    door(),
+    buildService('shop/web', bindReservation('dor')),
+    /^there is no AddressReservation "dor"; correct/,
+  ],
+  [
+    'binding from another namespace fails',
+    door(),
+    buildService('bank/web', bindReservation()),
+    /^AddressReservation door is not for namespace bank; an administrator can add/,
+  ],
+  [
+    'requesting its address from another namespace fails',
+    door(),
+    buildService('bank/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
+    /which is not for namespace bank/,
+  ],
+  [
+    'binding fails when spec.pool does not exist',
+    door({ pool: 'gone' }),
+    buildService('shop/web', bindReservation()),
+    /there is no pool "gone"; create the pool, or change spec.pool$/,
+  ],
+  [
+    'binding fails when its address is in no pool',
+    door({ addresses: ['203.0.113.1'] }),
+    buildService('shop/web', bindReservation()),
+    /no pool hands out 203.0.113.1; add the address/,
+  ],
+  [
+    'binding fails when its address is outside spec.pool',
+    door({ pool: 'q' }),
+    buildService('shop/web', bindReservation()),
+    /belongs to pool p; change spec.pool$/,
+  ],
+  [
+    'binding fails when spec.service names another Service',
+    door({ service: 'shop/old' }),
+    buildService('shop/web', bindReservation()),
+    /kubectl metallb move shop\/old shop\/web$/,
+  ],
+]
+
+for (const [name, item, binder, expected] of BINDING_CASES) {
+  test(`AddressReservation: ${name}`, () => {
+    const cluster = new AllocatorFixture(POOLS)
+    cluster.reserve(item)
+    cluster.apply(binder)
+    assert.equal(getAddresses(cluster, binder.key), typeof expected === 'string' ? expected : undefined)
+    if (typeof expected !== 'string') assert.match(cluster.results.get(binder.key)?.error?.message ?? '', expected)
+  })
+}
+
+test('AddressReservation: a second Service that binds it keeps its old address until the first is deleted', () => {
+  const cluster = new AllocatorFixture(POOLS, [buildService('shop/b', withIngressIps('192.0.2.5'))])
+  cluster.reserve(door())
+  cluster.apply(buildService('shop/a', bindReservation()))
+  cluster.apply(buildService('shop/b', bindReservation()))
+  assert.equal(getAddresses(cluster, 'shop/b'), '192.0.2.5')
+  assert.equal(
+    cluster.results.get('shop/b')?.error?.message,
+    'shop/a has 192.0.2.1 of AddressReservation door; an administrator moves it with: kubectl metallb move shop/a shop/b',
+  )
+  cluster.delete('shop/a')
+  assert.deepEqual(cluster.getReservationStatus('door'), {
+    addresses: ['192.0.2.1'],
+    service: 'shop/b',
+    state: 'InUse',
+    message: '',
+  })
+})
+
+test('AddressReservation: evicts no Service, is not reassigned by an exhausted pool, and frees its address on deletion', () => {
+  const cluster = new AllocatorFixture([buildPool('p', '192.0.2.1/32')], [buildService('bank/web')])
+  cluster.reserve(door())
+  assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
+  cluster.delete('bank/web')
+  cluster.apply(buildService('bank/web'))
+  assert.equal(cluster.results.get('bank/web')?.error?.code, 'poolExhausted')
+  cluster.reserve('door')
+  assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
+})
+
+test('AddressReservation: the older of two reservations of one address takes effect', () => {
+  const cluster = new AllocatorFixture(POOLS, [buildService('shop/web', bindReservation('copy'))])
+  cluster.reserve(door())
+  cluster.reserve(door({ name: 'copy', createdMs: 1 }))
+  assert.match(
+    cluster.getReservationStatus('copy')?.message ?? '',
+    /^192.0.2.1 is in AddressReservation door, too; delete one/,
+  )
+  cluster.reserve('door')
+  assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
+})
+
+const move = door({ takeFrom: 'shop/old', service: 'edge/new' })
+const withSharing = (key: string, port: string) => ({
+  ...withMetallbAnnotations({ 'allow-shared-ip': key }),
+  ...withPorts(port),
+})
+const buildSource = (fields: Partial<Service> = {}) =>
+  buildService('shop/old', { ...withIngressIps('192.0.2.1'), ...fields })
+const buildTarget = (fields: Partial<Service> = {}) =>
+  buildService('edge/new', { ...withIngressIps('192.0.2.5'), ...fields })
+const sibling = buildService('shop/udp', { ...withIngressIps('192.0.2.1'), ...withSharing('k', 'UDP/53') })
+const sharing = buildSource(withSharing('k', 'TCP/53'))
+
+const MOVE_CASES: readonly (readonly [string, readonly Service[], RegExp | null])[] = [
+  ['succeeds between two Services', [buildSource(), buildTarget()], null],
+  [
+    'succeeds from a Service that requests the address',
+    [buildSource(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })), buildTarget()],
+    null,
+  ],
+  ['succeeds from a Service that binds the reservation', [buildSource(bindReservation()), buildTarget()], null],
+  [
+    'succeeds while a third Service shares the address',
+    [sharing, sibling, buildTarget(withSharing('k', 'TCP/53'))],
+    null,
+  ],
+  ['succeeds to a Service that could share with the source', [sharing, buildTarget(withSharing('k', 'TCP/80'))], null],
+  [
+    'a port is in use',
+    [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
+    /kept by shop\/udp\): port UDP\/53 is already in use .*: change the port/,
+  ],
+  [
+    'the sharing keys differ',
+    [sharing, sibling, buildTarget(withSharing('m', 'TCP/53'))],
+    /is not shared under the key "m"/,
+  ],
+  [
+    'a dual-stack target cannot share the address',
+    [sharing, sibling, buildTarget({ ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.5', '2001:db8::5') })],
+    /^edge\/new cannot have the address \(used or kept by shop\/udp\)/,
+  ],
+  [
+    'the IP families differ',
+    [buildSource(), buildTarget({ ...IPV6_ONLY, ...withIngressIps('2001:db8::5') })],
+    /add IPv4 to spec.ipFamilies/,
+  ],
+  [
+    'the target requests another address',
+    [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
+    /asks for 192.0.2.5, .* remove that request/,
+  ],
+  [
+    'the target Service does not exist',
+    [buildSource()],
+    /^edge\/new cannot have the address: it is no Service of type LoadBalancer/,
+  ],
+]
+
+for (const [name, services, error] of MOVE_CASES) {
+  test(`address move ${error ? 'changes nothing when ' : ''}${name}`, () => {
+    const cluster = new AllocatorFixture(POOLS, services)
+    const listAddresses = () => services.map(({ key }) => getAddresses(cluster, key))
+    const before = listAddresses()
+    cluster.reserve(move)
+    assert.match(cluster.getReservationStatus('door')?.message ?? '?', error ?? /^$/)
+    if (error) return assert.deepEqual(listAddresses(), before)
+    const remaining = services.filter(({ key }) => key !== 'shop/old').map(({ key }) => key)
+    assert.deepEqual([...cluster.table.listHolders('192.0.2.1')].toSorted(), remaining.toSorted())
+    assert.ok(!cluster.services.get('shop/old')?.ingress.some(({ ip }) => ip === '192.0.2.1'))
+  })
+}
+
+test('address move transfers the retained address of a deleted Service and can be reversed', () => {
+  const cluster = new AllocatorFixture(POOLS, [buildSource(), buildTarget()])
+  cluster.delete('shop/old')
+  cluster.reserve(move)
+  cluster.apply(buildService('shop/old'))
+  assert.deepEqual([getAddresses(cluster, 'edge/new'), getAddresses(cluster, 'shop/old')], ['192.0.2.1', '192.0.2.2'])
+  cluster.reserve(door({ takeFrom: 'edge/new', service: 'shop/old' }))
+  assert.deepEqual([getAddresses(cluster, 'edge/new'), getAddresses(cluster, 'shop/old')], ['192.0.2.2', '192.0.2.1'])
+})
+
+test("address move leaves one holder when the leader crashed with both Services on the target's old address and the move is then rejected", () => {
+  const cluster = new AllocatorFixture(POOLS, [buildSource(withIngressIps('192.0.2.5'))])
+  cluster.reserve(move)
+  cluster.addWithStatus(buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' })))
+  assert.equal([...cluster.table.listHolders('192.0.2.5')].length, 1)
+})
+
+const withSharedAddress = (port: string) => ({ ...withIngressIps('192.0.2.5'), ...withSharing('k', port) })
+
+test("address move that is rejected does not let the target take the source's port on a shared address", () => {
+  const cluster = new AllocatorFixture(POOLS, [
+    buildSource(withSharedAddress('TCP/53')),
+    buildTarget(withSharedAddress('UDP/53')),
+  ])
+  cluster.reserve({ ...move, pool: 'gone' })
+  cluster.apply(buildTarget(withSharedAddress('TCP/53')))
+  assert.deepEqual([...cluster.table.listHolders('192.0.2.5')], ['shop/old'])
+})
+
+test('AddressReservation: a dual-stack Service keeps its address of the family that a new reservation does not cover', () => {
+  const cluster = new AllocatorFixture(POOLS, [
+    buildService('shop/web', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::5') }),
+  ])
+  cluster.reserve(door({ service: 'shop/web' }))
+  assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1,2001:db8::5')
+})
+
+test('AddressReservation: a sharing key alone does not grant the address of a family that the owner does not use', () => {
+  const cluster = new AllocatorFixture(POOLS, [buildService('shop/web')])
+  cluster.reserve(door({ addresses: ['192.0.2.1', '2001:db8::1'], service: 'shop/web' }))
+  const annotations = withMetallbAnnotations({ 'allow-shared-ip': 'k', loadBalancerIPs: '2001:db8::1' })
+  cluster.apply(buildService('shop/udp', { ...IPV6_ONLY, ...annotations, ...withPorts('UDP/53') }))
+  assert.match(cluster.results.get('shop/udp')?.error?.message ?? '', /belongs to shop\/web/)
+  cluster.apply(buildService('shop/web', withSharing('k', 'TCP/53')))
+  assert.equal(getAddresses(cluster, 'shop/udp'), '2001:db8::1')
+})
+
+test('AddressReservation: a Service that binds it for sharing gets the address once the owner is created', () => {
+  const cluster = new AllocatorFixture(POOLS)
+  cluster.reserve(door({ service: 'shop/web' }))
+  const udp = withSharing('k', 'UDP/53')
+  cluster.apply(
+    buildService('shop/udp', { ...udp, annotations: { ...udp.annotations, [RESERVATION_ANNOTATION]: 'door' } }),
+  )
+  assert.equal(getAddresses(cluster, 'shop/udp'), undefined)
+  cluster.apply(buildService('shop/web', withSharing('k', 'TCP/53')))
+  assert.equal(getAddresses(cluster, 'shop/udp'), '192.0.2.1')
+})

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import { countEntries, findMinEntry, insertEntry, removeEntry, type SortedMap } from '../lib/sorted-map.ts'
+
+/**
+ * Upper bound on the width of a rank in bits. A rank is a timestamp of at most 48 bits followed by a position of 130
+ * bits.
+ */
+const RANK_BITS = 192n
+
+/**
+ * Orders the retained, unused addresses of one pool and IP family for reassignment when the pool is exhausted. An
+ * address is represented by its rank, which is lowest for the address retained longest. Every call costs O(log n). If
+ * several namespaces retain an address, its `namespace` is a comma-separated list, which is treated as one more
+ * namespace.
+ */
+export class RetainedAddressQueue {
+  readonly #ranksByNamespace = new Map<string, SortedMap<null>>()
+  /** The lowest rank of each namespace, ordered so that the namespace that retains most addresses comes first. */
+  #oldestByNamespace: SortedMap<bigint> = null
+  /** For each namespace, the addresses that it retains together with other namespaces. */
+  readonly #sharedRanks = new Map<string, SortedMap<null>>()
+  #size = 0
+
+  get size(): number {
+    return this.#size
+  }
+
+  add(namespace: string, rank: bigint): void {
+    this.#update(namespace, (ranks) => insertEntry(ranks, rank, null))
+  }
+
+  delete(namespace: string, rank: bigint): void {
+    this.#update(namespace, (ranks) => removeEntry(ranks, rank))
+  }
+
+  /** Returns how many addresses the namespace retains. */
+  count(namespace: string): number {
+    return countEntries(this.#ranksByNamespace.get(namespace) ?? null)
+  }
+
+  /**
+   * Returns the rank of the address that an exhausted pool reassigns to a Service of this namespace, or undefined if no
+   * address is retained. The order is: the oldest address of that namespace, the oldest that it retains together with
+   * other namespaces, and the oldest of the namespace that retains most. Without the second step, a tenant with two
+   * namespaces could take all retained addresses one by one.
+   */
+  findNext(namespace: string): bigint | undefined {
+    const ranks = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null
+    return findMinEntry(ranks)?.key ?? findMinEntry(this.#oldestByNamespace)?.value
+  }
+
+  #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
+    for (const member of namespace.includes(',') ? namespace.split(',') : []) {
+      const ranks = change(this.#sharedRanks.get(member) ?? null)
+      if (ranks === null) this.#sharedRanks.delete(member)
+      else this.#sharedRanks.set(member, ranks)
+    }
+    const before = this.#ranksByNamespace.get(namespace) ?? null
+    const [oldCount, oldRank] = [countEntries(before), findMinEntry(before)?.key]
+    if (oldRank !== undefined)
+      this.#oldestByNamespace = removeEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
+    const after = change(before)
+    const [count, rank] = [countEntries(after), findMinEntry(after)?.key]
+    this.#size += count - oldCount
+    if (rank === undefined) return void this.#ranksByNamespace.delete(namespace)
+    this.#ranksByNamespace.set(namespace, after)
+    this.#oldestByNamespace = insertEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
+  }
+}
+
+function buildKey(count: number, rank: bigint): bigint {
+  return (BigInt(-count) << RANK_BITS) + rank
+}

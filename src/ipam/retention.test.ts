@@ -1,0 +1,334 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'
+import {
+  buildPool,
+  buildReservation,
+  buildService,
+  PREFER_DUAL_STACK,
+  withIngressIps,
+  withMetallbAnnotations,
+  withPorts,
+} from '../../test/framework/builders/ipam/parsed-objects.ts'
+import { buildExcludedAddresses } from './excluded-addresses.ts'
+import { MAX_RETAINED } from './retention.ts'
+
+const HOUR_MS = 3_600_000
+const buildRetainingPool = (addresses = '192.0.2.1-192.0.2.3') => buildPool('p', addresses, { retainMs: HOUR_MS })
+const getAddresses = (cluster: AllocatorFixture, key: string) => cluster.table.getAllocation(key)?.ips.join()
+const listEventMessages = ({ events }: AllocatorFixture, wantedReason: string) =>
+  events.filter(({ reason }) => reason === wantedReason).map(({ message }) => message)
+const requestFirstAddress = withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })
+
+/** Returns a cluster in which shop/web had the first address and was deleted at time 0. */
+function createClusterAfterDeletion(pools = [buildRetainingPool()]): AllocatorFixture {
+  const cluster = new AllocatorFixture(pools, [buildService('shop/web')])
+  cluster.delete('shop/web')
+  return cluster
+}
+
+const NEXT_SERVICE_CASES = [
+  ['a recreated Service gets its retained address back', buildService('shop/web'), '192.0.2.1'],
+  ['automatic allocation skips a retained address', buildService('shop/other'), '192.0.2.2'],
+  [
+    'a Service with the same name in another namespace does not get the retained address',
+    buildService('bank/web'),
+    '192.0.2.2',
+  ],
+  [
+    'a Service in the same namespace may request the retained address',
+    buildService('shop/other', requestFirstAddress),
+    '192.0.2.1',
+  ],
+  [
+    'a Service in the same namespace may request the retained address through externalIPs',
+    buildService('shop/other', { externalIps: ['192.0.2.1'] }),
+    '192.0.2.1',
+  ],
+  [
+    'a Service in another namespace may not request the retained address',
+    buildService('bank/web', requestFirstAddress),
+    undefined,
+  ],
+  [
+    'a Service in another namespace may not request the retained address through externalIPs',
+    buildService('bank/web', { externalIps: ['192.0.2.1'] }),
+    undefined,
+  ],
+  [
+    'a recreated Service may request a different address',
+    buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.3' })),
+    '192.0.2.3',
+  ],
+] as const
+
+for (const [name, next, address] of NEXT_SERVICE_CASES) {
+  test(`address retention: ${name}`, () => {
+    const cluster = createClusterAfterDeletion([{ ...buildRetainingPool(), allowExternalIps: true }])
+    cluster.apply(next)
+    assert.equal(getAddresses(cluster, next.key), address)
+  })
+}
+
+test("address retention: the error names the administrator's command and clears when retention expires", () => {
+  const cluster = createClusterAfterDeletion()
+  cluster.apply(buildService('bank/web', requestFirstAddress))
+  assert.deepEqual(cluster.results.get('bank/web')?.error, {
+    code: 'addressKept',
+    message:
+      '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and sees from where with: kubectl metallb explain service bank/web',
+  })
+  cluster.advance(HOUR_MS - 1)
+  assert.equal(getAddresses(cluster, 'bank/web'), undefined)
+  cluster.advance(HOUR_MS)
+  assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
+})
+
+test('address retention: an exhausted pool reassigns the address to a PreferDualStack Service even while another Service is pending', () => {
+  const cluster = createClusterAfterDeletion([buildRetainingPool('192.0.2.1/32 2001:db8::1/128')])
+  cluster.apply(buildService('bank/a', PREFER_DUAL_STACK), buildService('bank/b'))
+  assert.equal(getAddresses(cluster, 'bank/a'), '192.0.2.1,2001:db8::1')
+  assert.match(listEventMessages(cluster, 'keptAddressGivenUp').join(), /no other address was free/)
+})
+
+test('address retention: nothing is retained when retainFor is unset or removed', () => {
+  const plain = [buildPool('p', '192.0.2.1-192.0.2.3')]
+  const changed = createClusterAfterDeletion()
+  changed.configure(plain)
+  for (const cluster of [createClusterAfterDeletion(plain), changed]) {
+    cluster.apply(buildService('bank/web'))
+    assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
+    assert.equal(cluster.table.reservations.getRecord('shop/web'), undefined)
+  }
+})
+
+test('address retention: survives deleting the pool before the Service and recreating both', () => {
+  const cluster = new AllocatorFixture([buildRetainingPool()], [buildService('shop/web')])
+  cluster.configure([])
+  cluster.delete('shop/web')
+  cluster.configure([buildRetainingPool()])
+  cluster.apply(buildService('bank/web'))
+  cluster.apply(buildService('shop/web'))
+  assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
+})
+
+test('address retention: an exhausted pool reassigns the oldest address with an event, after other pools are used up', () => {
+  const cluster = new AllocatorFixture(
+    [buildRetainingPool(), buildPool('q', '198.51.100.1/32')],
+    ['a', 'b', 'c'].map((name) => buildService(name)),
+  )
+  for (const [at, key] of ['default/b', 'default/c', 'default/a'].entries()) {
+    cluster.advance(at)
+    cluster.delete(key)
+  }
+  for (const name of ['x', 'y', 'z']) cluster.apply(buildService(name))
+  assert.deepEqual(
+    ['x', 'y', 'z'].map((name) => getAddresses(cluster, `default/${name}`)),
+    ['198.51.100.1', '192.0.2.2', '192.0.2.3'],
+  )
+  assert.equal(
+    listEventMessages(cluster, 'keptAddressGivenUp')[0],
+    '192.0.2.2 is no longer kept for default/b: no other address was free, so add addresses to the pool',
+  )
+  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, 1)
+})
+
+test('address retention: in an exhausted pool, a recreated Service precedes a new Service in the same pass', () => {
+  const cluster = createClusterAfterDeletion([buildRetainingPool('192.0.2.1/32')])
+  cluster.apply(buildService('bank/web'), buildService('shop/web', { createdMs: 1 }))
+  assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
+})
+
+const buildSharer = (key: string, port: string, sharing = 'dns') =>
+  buildService(key, {
+    ...withPorts(port),
+    ...withMetallbAnnotations({
+      'allow-shared-ip': sharing,
+      ...(key.startsWith('bank') && { loadBalancerIPs: '192.0.2.1' }),
+    }),
+  })
+
+test('address retention: a shared address is retained with its ports and sharing key', () => {
+  const cluster = new AllocatorFixture(
+    [buildRetainingPool()],
+    [buildSharer('shop/tcp', 'TCP/53'), buildSharer('shop/udp', 'UDP/53')],
+  )
+  cluster.delete('shop/udp')
+  cluster.apply(buildSharer('bank/port', 'UDP/53'), buildSharer('shop/automatic', 'UDP/53'))
+  cluster.delete('shop/tcp')
+  cluster.apply(buildSharer('bank/key', 'TCP/80', 'other'), buildSharer('bank/fits', 'TCP/80'))
+  cluster.apply(buildSharer('shop/udp', 'UDP/53'), buildSharer('shop/tcp', 'TCP/53'))
+  assert.deepEqual([...cluster.table.listHolders('192.0.2.1')].toSorted(), ['bank/fits', 'shop/tcp', 'shop/udp'])
+})
+
+test("address retention: warns and does not restore an address that is in another Service's status in the namespace", () => {
+  const cluster = createClusterAfterDeletion()
+  cluster.applyForeign(buildService('shop/gateway', withIngressIps('192.0.2.1')))
+  cluster.apply(buildService('shop/web'))
+  assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
+  assert.match(
+    listEventMessages(cluster, 'keptAddressLost').join(),
+    /^192.0.2.1 was kept for this Service, and is not taken back: .* another program has written/,
+  )
+})
+
+test('address retention: restores both IP families and adds a newly requested family', () => {
+  const cluster = new AllocatorFixture(
+    [buildRetainingPool('192.0.2.1-192.0.2.3 2001:db8::/126')],
+    [buildService('a', PREFER_DUAL_STACK), buildService('b', PREFER_DUAL_STACK), buildService('c')],
+  )
+  for (const name of ['a', 'b', 'c']) cluster.delete(`default/${name}`)
+  cluster.apply(buildService('c', PREFER_DUAL_STACK), buildService('b', PREFER_DUAL_STACK))
+  assert.deepEqual(
+    [getAddresses(cluster, 'default/b'), getAddresses(cluster, 'default/c')],
+    ['192.0.2.2,2001:db8::1', '192.0.2.3,2001:db8::2'],
+  )
+})
+
+test('address retention: a tenant that churns Services evicts only its own retained addresses', () => {
+  const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
+  for (let count = 0; count < 2 * MAX_RETAINED.perNamespace; count++) {
+    cluster.apply(buildService(`greedy/s${count}`))
+    cluster.delete(`greedy/s${count}`)
+  }
+  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED.perNamespace + 1)
+  assert.equal(cluster.table.reservations.getRecord('shop/web')?.state, 'Kept')
+})
+
+test('previous address: Services keep their addresses when a pool is deleted and recreated under another name', () => {
+  const names = ['e', 'c', 'a', 'd', 'b']
+  const cluster = new AllocatorFixture([buildPool('old', '192.0.2.0/28')])
+  for (const name of names) cluster.apply(buildService(name))
+  cluster.configure([])
+  cluster.apply(buildService('0-newcomer'))
+  cluster.configure([buildPool('new', '192.0.2.0/28')])
+  assert.deepEqual(
+    names.map((name) => getAddresses(cluster, `default/${name}`)),
+    names.map((_, at) => `192.0.2.${at}`),
+  )
+  assert.equal(cluster.table.reservations.getRecord('default/a'), undefined)
+})
+
+test('previous address: is available to other Services and is forgotten when the Service is deleted', () => {
+  const cluster = new AllocatorFixture([buildPool('p', '192.0.2.0/28')], [buildService('a'), buildService('b')])
+  cluster.apply(buildService('a', { type: 'ClusterIP' }), buildService('b', { type: 'ClusterIP' }))
+  cluster.apply(buildService('c'))
+  cluster.apply(buildService('a'))
+  cluster.delete('default/b')
+  assert.deepEqual([getAddresses(cluster, 'default/c'), getAddresses(cluster, 'default/a')], ['192.0.2.0', '192.0.2.1'])
+  assert.equal(cluster.table.reservations.getRecord('default/b'), undefined)
+})
+
+const RENAME_CASES = [
+  ['the new pool has no retainFor', 5, 0, buildPool('new', '10.0.0.0/16')],
+  ['retainFor has expired in the meantime', 5, HOUR_MS, buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS })],
+  [
+    'more Services are pending than the retention limit allows',
+    MAX_RETAINED.perNamespace + 5,
+    0,
+    buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS }),
+  ],
+] as const
+
+for (const [name, count, laterMs, renamed] of RENAME_CASES) {
+  test(`previous address: is restored when a pool with retainFor is recreated under another name and ${name}`, () => {
+    const services = Array.from({ length: count }, (_, at) =>
+      buildService(`s${at}`, withIngressIps(`10.0.${at >> 7}.${255 - (at % 128)}`)),
+    )
+    const cluster = new AllocatorFixture([buildRetainingPool('10.0.0.0/16')], services)
+    cluster.configure([])
+    cluster.advance(laterMs)
+    cluster.configure([renamed])
+    const changed = services.filter(({ key, ingress }) => getAddresses(cluster, key) !== ingress[0]?.ip)
+    assert.equal(changed.length, 0)
+  })
+}
+
+test('address retention: the event names the sharing conflict when a Service is recreated with another sharing key', () => {
+  const cluster = new AllocatorFixture(
+    [buildRetainingPool()],
+    [buildSharer('shop/tcp', 'TCP/53'), buildSharer('shop/udp', 'UDP/53')],
+  )
+  for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
+  cluster.apply(buildSharer('shop/tcp', 'TCP/53', 'other'))
+  assert.deepEqual(listEventMessages(cluster, 'keptAddressGivenUp'), [
+    '192.0.2.1 is no longer kept for shop/udp: both Services had the address, and can no longer share it',
+  ])
+})
+
+/**
+ * Creates these Services in order and then deletes them. They all exist at the same time, so each gets a different
+ * address.
+ */
+function retain(cluster: AllocatorFixture, keys: readonly string[]): void {
+  for (const key of keys) cluster.apply(buildService(key))
+  for (const key of keys) cluster.delete(key)
+}
+
+const isRetained = (cluster: AllocatorFixture, key: string) =>
+  cluster.table.reservations.getRecord(key)?.state === 'Kept'
+
+test('address retention: an exhausted pool reassigns from the same namespace first, then from the namespace that retains most', () => {
+  const keys = ['bank/a', 'big/a', 'big/b', 'big/c', 'shop/a']
+  const cluster = new AllocatorFixture([buildRetainingPool('192.0.2.1-192.0.2.5')])
+  retain(cluster, keys)
+  const lost = ['shop/x', 'shop/y', 'shop/z', 'shop/last'].map((key) => {
+    const before = keys.filter((item) => isRetained(cluster, item))
+    cluster.apply(buildService(key))
+    return before.filter((item) => !isRetained(cluster, item)).join()
+  })
+  assert.deepEqual(lost, ['shop/a', 'big/a', 'big/b', 'bank/a'])
+})
+
+for (const [requester, loser] of [
+  ['shop/x', 'shop/a'],
+  ['other/x', 'big/a'],
+] as const) {
+  test(`address retention: with several exhausted pools, ${requester} gets the retained address of ${loser}`, () => {
+    const ranges = ['192.0.2.1/32', '192.0.2.2/31', '192.0.2.4/32']
+    const cluster = new AllocatorFixture(
+      ranges.map((range, index) => buildPool(`p${index}`, range, { retainMs: HOUR_MS })),
+    )
+    const keys = ['bank/a', 'big/a', 'big/b', 'shop/a']
+    retain(cluster, keys)
+    cluster.apply(buildService(requester))
+    assert.deepEqual(
+      keys.filter((key) => !isRetained(cluster, key)),
+      [loser],
+    )
+  })
+}
+
+test('address retention: two namespaces that churn shared addresses in an exhausted pool cost others only one retained address', () => {
+  const cluster = new AllocatorFixture([buildRetainingPool('192.0.2.1-192.0.2.6')])
+  const keys = [0, 1, 2, 3, 4, 5].map((index) => `bank/s${index}`)
+  retain(cluster, keys)
+  for (let round = 0; round < 5; round++) {
+    const pair = [
+      buildSharer(`one/s${round}`, 'TCP/1', `key${round}`),
+      buildSharer(`two/s${round}`, 'TCP/2', `key${round}`),
+    ]
+    cluster.apply(...pair)
+    for (const { key } of pair) cluster.delete(key)
+  }
+  assert.equal(keys.filter((key) => !isRetained(cluster, key)).length, 1)
+})
+
+test("RetentionTracker evicts no other namespace's address at the total limit and leaves capacity for a new namespace", () => {
+  const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
+  for (let count = 0; count < MAX_RETAINED.total + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
+  retain(cluster, ['bank/web'])
+  assert.deepEqual([isRetained(cluster, 'shop/web'), isRetained(cluster, 'bank/web')], [true, true])
+  for (let count = 0; count < 1100; count++) retain(cluster, [`preview${count}/web`])
+  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED.total)
+  assert.equal(isRetained(cluster, 'shop/web'), true)
+})
+
+test("Allocator does not give a name server's reserved address to another namespace with the same sharing key", () => {
+  const cluster = new AllocatorFixture([buildRetainingPool()], [buildSharer('shop/dns', 'UDP/53')])
+  cluster.reserve(buildReservation('dns', '192.0.2.1', { namespaces: ['shop'] }))
+  cluster.table.setExcluded(buildExcludedAddresses(null, [{ prefix: '192.0.2.0/24', nameServers: ['192.0.2.1'] }]))
+  cluster.apply(buildSharer('tenant/dns', 'TCP/53'))
+  assert.equal(getAddresses(cluster, 'tenant/dns'), '192.0.2.2')
+})

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from './converge.ts'
+import {
+  ADDRESS_ASSIGNED_CONDITION,
+  buildDesiredStatus,
+  buildStatusWrite,
+  needsStatusUpdate,
+  parseServiceStatus,
+  type ServiceStatusFields,
+} from './service-status.ts'
+
+const NONE: ServiceStatusFields = { ips: [], pool: null, condition: null, announced: null }
+const ASSIGNED = { status: 'True', reason: 'Assigned', message: 'from pool a' } as const
+const FULL = { status: 'False', reason: 'poolExhausted', message: 'pool a is full' } as const
+const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint is ready' } as const
+const ANNOUNCED_AGAIN = { status: 'True', reason: 'Announced', message: '' } as const
+const WITH_ADDRESS: ServiceStatusFields = { ips: ['192.0.2.1'], pool: 'a', condition: ASSIGNED, announced: null }
+
+const UPDATE_CASES: [string, ServiceStatusFields, ServiceStatusFields, boolean][] = [
+  ['is false for two empty statuses', NONE, NONE, false],
+  ['is true for a new address', NONE, WITH_ADDRESS, true],
+  ['is false for an unchanged status', WITH_ADDRESS, WITH_ADDRESS, false],
+  [
+    'is true if the address order changes',
+    { ...WITH_ADDRESS, ips: ['a', 'b'] },
+    { ...WITH_ADDRESS, ips: ['b', 'a'] },
+    true,
+  ],
+  ['is true if the pool was renamed', WITH_ADDRESS, { ...WITH_ADDRESS, pool: 'b' }, true],
+  [
+    'is false for a status from MetalLB that only lacks the condition',
+    { ...WITH_ADDRESS, condition: null },
+    WITH_ADDRESS,
+    false,
+  ],
+  ['is true for a first allocation failure', NONE, { ...NONE, condition: FULL }, true],
+  ['is false for a repeated allocation failure', { ...NONE, condition: FULL }, { ...NONE, condition: FULL }, false],
+  [
+    'is true if the failure reason changes',
+    { ...NONE, condition: FULL },
+    { ...NONE, condition: { ...FULL, reason: 'unknownPool' } },
+    true,
+  ],
+  ['is true if an allocation failure is resolved', { ...WITH_ADDRESS, condition: FULL }, WITH_ADDRESS, true],
+  ['is true if the Service becomes unannounced', WITH_ADDRESS, { ...WITH_ADDRESS, announced: NOT_ANNOUNCED }, true],
+  [
+    'is false if the Service stays unannounced',
+    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    false,
+  ],
+  [
+    'is true if the Service is announced again',
+    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    { ...WITH_ADDRESS, announced: ANNOUNCED_AGAIN },
+    true,
+  ],
+  [
+    'is true if the ingress also contains a hostname',
+    { ...WITH_ADDRESS, hasHostnameIngress: true },
+    WITH_ADDRESS,
+    true,
+  ],
+  ['is true if the Service is no longer a LoadBalancer', { ...NONE, condition: FULL }, NONE, true],
+]
+for (const [name, current, desired, expected] of UPDATE_CASES) {
+  test(`needsStatusUpdate ${name}`, () => assert.equal(needsStatusUpdate(current, desired), expected))
+}
+
+const buildService = (status: unknown, annotations: Record<string, string> = {}): KubeObject => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name: 'web', namespace: 'default', labels: {}, annotations },
+  status,
+})
+
+const PARSE_CASES: [string, KubeObject, ServiceStatusFields][] = [
+  ['handles a missing status', buildService(undefined), NONE],
+  ['treats a status of the wrong type as empty', buildService('broken'), NONE],
+  [
+    'skips and flags a hostname entry next to an address',
+    buildService({ loadBalancer: { ingress: [{ hostname: 'x' }, { ip: '192.0.2.1' }] } }),
+    { ...NONE, ips: ['192.0.2.1'], hasHostnameIngress: true },
+  ],
+  [
+    'finds no address if the ingress has only hostnames',
+    buildService({ loadBalancer: { ingress: [{ hostname: 'x' }] } }),
+    NONE,
+  ],
+  [
+    'finds the AddressAssigned condition among others',
+    buildService(
+      {
+        conditions: [
+          { type: 'Other', status: 'True' },
+          { type: ADDRESS_ASSIGNED_CONDITION, ...FULL },
+        ],
+      },
+      { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' },
+    ),
+    { ...NONE, pool: 'a', condition: FULL },
+  ],
+]
+for (const [name, object, expected] of PARSE_CASES) {
+  test(`parseServiceStatus ${name}`, () => assert.deepEqual(parseServiceStatus(object), expected))
+}
+
+test('buildDesiredStatus keeps AddressAssigned True, with the error as reason, for an invalid request that keeps its address', () => {
+  const error = { code: 'invalidRequest', message: 'not an address' } as const
+  const result = { allocation: { pool: 'a', ips: ['192.0.2.1'] }, error, events: [], waitsFor: [], freed: [] }
+  assert.deepEqual(buildDesiredStatus(result).condition, {
+    status: 'True',
+    reason: 'invalidRequest',
+    message: 'not an address',
+  })
+})
+
+test('buildStatusWrite preserves other conditions and updates lastTransitionTime only when the status changes', () => {
+  const other = { type: 'Other', status: 'True' }
+  const object = buildService({
+    conditions: [other, { type: ADDRESS_ASSIGNED_CONDITION, ...FULL, lastTransitionTime: 'then' }],
+  })
+  const still = buildStatusWrite(object, { ...NONE, condition: { ...FULL, message: 'still full' } }, 'now')
+  assert.deepEqual(still.status['conditions'], [
+    other,
+    { type: ADDRESS_ASSIGNED_CONDITION, ...FULL, message: 'still full', lastTransitionTime: 'then' },
+  ])
+  const recovered = buildStatusWrite(object, WITH_ADDRESS, 'now')
+  assert.deepEqual(recovered.status['conditions'], [
+    other,
+    { type: ADDRESS_ASSIGNED_CONDITION, ...ASSIGNED, lastTransitionTime: 'now' },
+  ])
+  assert.deepEqual(recovered.status['loadBalancer'], { ingress: [{ ip: '192.0.2.1' }] })
+  assert.deepEqual(recovered.annotations, { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' })
+})
+
+test('parseServiceStatus round-trips the output of buildStatusWrite', () => {
+  const write = buildStatusWrite(buildService({}), WITH_ADDRESS, 'now')
+  assert.deepEqual(
+    parseServiceStatus(buildService(write.status, { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' })),
+    WITH_ADDRESS,
+  )
+})

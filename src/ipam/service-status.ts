@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Pure functions for the parts of a Service that the controller manages and writes together: the ingress addresses, the
+ * pool annotation and the metallb.io conditions.
+ */
+
+import { findCondition, type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
+import { findTruncatedField } from '../lib/object-limits.ts'
+import {
+  asRecord,
+  getNestedField,
+  getNestedList,
+  getNestedString,
+  type UnstructuredObject,
+} from '../lib/unstructured.ts'
+import { parseService, type Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from './converge.ts'
+
+/** Type of the Service condition that reports the result of address allocation. */
+export const ADDRESS_ASSIGNED_CONDITION = 'metallb.io/AddressAssigned'
+
+/** Type of the Service condition that reports whether any node announces the Service (announced-condition.ts). */
+export const ANNOUNCED_CONDITION = 'metallb.io/Announced'
+
+export type ServiceCondition = Readonly<{ status: 'True' | 'False'; reason: string; message: string }>
+
+/** The parts of a Service that the controller manages: ingress addresses, pool annotation and conditions. */
+export type ServiceStatusFields = Readonly<{
+  ips: readonly string[]
+  /** Value of the ip-allocated-from-pool annotation, or null if it is not set. */
+  pool: string | null
+  condition: ServiceCondition | null
+  /**
+   * The metallb.io/Announced condition. Null for most Services, because it is only added after an announcement failure.
+   */
+  announced: ServiceCondition | null
+  /**
+   * Set if status.loadBalancer.ingress also contains a hostname, in which case speakers announce none of the addresses.
+   */
+  hasHostnameIngress?: true
+  /** Set if a competing controller manages the addresses. A write then leaves them unchanged. */
+  isExternallyManaged?: true
+}>
+
+/**
+ * Parses the addresses, pool annotation and metallb.io conditions of a Service. Malformed parts are treated as absent.
+ */
+export function parseServiceStatus(object: KubeObject): ServiceStatusFields {
+  const ingress = getNestedList(object['status'], 'loadBalancer', 'ingress')
+  const ips = ingress.map((entry) => getNestedString(entry, 'ip')).filter((ip) => ip !== '')
+  return {
+    ips,
+    pool: object.metadata.annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null,
+    condition: readCondition(object, ADDRESS_ASSIGNED_CONDITION),
+    announced: readCondition(object, ANNOUNCED_CONDITION),
+    ...(ips.length > 0 && ips.length < ingress.length && { hasHostnameIngress: true }),
+  }
+}
+
+function readCondition(object: KubeObject, type: string): ServiceCondition | null {
+  const found = findCondition(object, type)
+  if (found['type'] === undefined) return null
+  const status = found['status'] === 'True' ? 'True' : 'False'
+  return { status, reason: getNestedString(found, 'reason'), message: getNestedString(found, 'message') }
+}
+
+/**
+ * Returns the desired Service status for an allocation result. If the Service keeps its address despite an invalid
+ * request, the condition is True with the error as its reason. A Service without an address has no Announced condition.
+ */
+export function buildDesiredStatus(
+  { allocation, error }: ConvergeResult,
+  announced: ServiceCondition | null = null,
+): ServiceStatusFields {
+  const condition = buildAssignedCondition(allocation, error)
+  return {
+    ips: allocation?.ips ?? [],
+    pool: allocation?.pool ?? null,
+    condition,
+    announced: allocation ? announced : null,
+  }
+}
+
+function buildAssignedCondition(
+  allocation: ConvergeResult['allocation'],
+  error: ConvergeResult['error'],
+): ServiceCondition | null {
+  if (error) return { status: allocation ? 'True' : 'False', reason: error.code, message: error.message }
+  return allocation ? { status: 'True', reason: 'Assigned', message: `from pool ${allocation.pool}` } : null
+}
+
+/**
+ * Returns whether the current Service status differs enough from the desired one to justify a write. A valid Service
+ * that only lacks the AddressAssigned condition, as MetalLB leaves it, gets the condition with its next change.
+ */
+export function needsStatusUpdate(current: ServiceStatusFields, desired: ServiceStatusFields): boolean {
+  if (current.hasHostnameIngress || current.pool !== desired.pool || current.ips.join() !== desired.ips.join())
+    return true
+  if (!isSameCondition(current.announced, desired.announced)) return true
+  if (!current.condition) return desired.condition !== null && desired.condition.reason !== 'Assigned'
+  return !isSameCondition(current.condition, desired.condition)
+}
+
+function isSameCondition(a: ServiceCondition | null, b: ServiceCondition | null): boolean {
+  return a?.status === b?.status && a?.reason === b?.reason && a?.message === b?.message
+}
+
+const MANAGED_CONDITIONS: ReadonlySet<string> = new Set([ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION])
+
+/**
+ * Builds the write that sets a Service's status to `desired` and preserves the conditions of other controllers. `now`
+ * is an RFC 3339 timestamp.
+ */
+export function buildStatusWrite(object: KubeObject, desired: ServiceStatusFields, now: string): StatusWrite {
+  const status = asRecord(object['status'])
+  const { resourceVersion } = object.metadata
+  // Writing back a truncated status would delete what other controllers have written.
+  const isPartial = findTruncatedField(object.metadata, 'status.conditions', 'status.loadBalancer') !== undefined
+  const others = getNestedList(status, 'conditions').filter(
+    (entry) => !MANAGED_CONDITIONS.has(getNestedString(entry, 'type')),
+  )
+  const managed = [
+    [ADDRESS_ASSIGNED_CONDITION, desired.condition],
+    [ANNOUNCED_CONDITION, desired.announced],
+  ] as const
+  const conditions = managed.flatMap(([type, condition]) =>
+    condition
+      ? [{ type, ...condition, lastTransitionTime: getTransitionTime(findCondition(object, type), condition, now) }]
+      : [],
+  )
+  return {
+    object: toObjectRef(object),
+    status: {
+      ...(!isPartial && status),
+      ...(!desired.isExternallyManaged && {
+        loadBalancer: desired.ips.length === 0 ? {} : { ingress: desired.ips.map((ip) => ({ ip })) },
+      }),
+      conditions: isPartial ? conditions : [...others, ...conditions],
+    },
+    ...(isPartial && { ownedConditions: [...MANAGED_CONDITIONS] }),
+    annotations: { [ALLOCATED_FROM_POOL_ANNOTATION]: desired.pool },
+    ...(resourceVersion === undefined ? {} : { resourceVersion }),
+  }
+}
+
+/** Returns a copy of the Service with the status write applied. */
+export function applyStatusWrite(
+  object: KubeObject,
+  { status: sent, annotations, ownedConditions }: StatusWrite,
+  resourceVersion?: string,
+): KubeObject {
+  const status = ownedConditions ? { ...asRecord(object['status']), ...sent } : sent
+  const merged = { ...object.metadata.annotations, ...annotations }
+  const remaining = Object.entries(merged).filter((entry): entry is [string, string] => entry[1] !== null)
+  const version = resourceVersion === undefined ? {} : { resourceVersion }
+  return { ...object, metadata: { ...object.metadata, annotations: Object.fromEntries(remaining), ...version }, status }
+}
+
+/**
+ * Returns the lastTransitionTime of a condition, which changes only when its status does (Kubernetes API conventions).
+ */
+function getTransitionTime(before: UnstructuredObject, { status }: ServiceCondition, now: string): string {
+  return before['status'] === status ? getNestedString(before, 'lastTransitionTime') || now : now
+}
+
+/**
+ * Returns a placeholder for a Service that has failed to parse ever since startup. The placeholder has the addresses of
+ * the Service but not its requests, so that they are not allocated to another Service before the error is fixed.
+ * Returns null if the Service has no address.
+ */
+export function buildPlaceholderService(object: KubeObject): Service | null {
+  const ips = parseServiceStatus(object).ips.map((text) => parseIp(text))
+  if (ips.length === 0) return null
+  const annotations = Object.entries(object.metadata.annotations).filter(([key]) => key.endsWith('/allow-shared-ip'))
+  const ipFamilies = ips.map((ip) => (ip?.family === 'ipv6' ? 'IPv6' : 'IPv4'))
+  const parsed = parseService(
+    {
+      ...object,
+      metadata: { ...object.metadata, annotations: Object.fromEntries(annotations) },
+      spec: {
+        type: 'LoadBalancer',
+        loadBalancerClass: getNestedField(object['spec'], 'loadBalancerClass'),
+        ipFamilies,
+      },
+    },
+    { fillDefaults: true },
+  )
+  return parsed.ok ? parsed.service : null
+}

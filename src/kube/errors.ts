@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Converts API server error responses and connection failures into KubeError. */
+
+import type { IncomingHttpHeaders } from 'node:http'
+import { getErrorCode, getErrorMessage } from '../lib/errors.ts'
+import { getNestedField, getNestedString, tryParseJson } from '../lib/unstructured.ts'
+import { KubeError, type KubeErrorCode, type KubeRequest } from './api.ts'
+
+/** Maximum length of a response excerpt in an error message. */
+const MAX_EXCERPT_CHARS = 300
+
+const CODE_BY_HTTP_STATUS: Readonly<Record<number, KubeErrorCode>> = {
+  401: 'unauthorized',
+  403: 'forbidden',
+  404: 'notFound',
+  409: 'conflict',
+  410: 'expired',
+  429: 'throttled',
+}
+
+/** Formats an API request as "METHOD path" for use in error messages. */
+export function formatRequest({ method, path }: KubeRequest): string {
+  return `${method} ${path}`
+}
+
+/**
+ * Converts a non-2xx API response into a KubeError. `body` is a Kubernetes Status, or arbitrary text from an
+ * intermediate proxy.
+ */
+export function parseErrorResponse(
+  request: KubeRequest,
+  { status, headers, body }: Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>,
+): KubeError {
+  const parsedBody = tryParseJson(body)
+  const apiStatus = getNestedString(parsedBody, 'kind') === 'Status' ? parsedBody : null
+  const message = toExcerpt(getNestedString(apiStatus, 'message')) || toExcerpt(body) || 'no reason given'
+  const code =
+    getNestedString(apiStatus, 'reason') === 'AlreadyExists'
+      ? 'alreadyExists'
+      : (CODE_BY_HTTP_STATUS[status] ?? (status >= 500 ? 'unavailable' : 'invalid'))
+  const seconds = getNestedField(apiStatus, 'details', 'retryAfterSeconds')
+  const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
+  const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
+  return new KubeError(kind, `${formatRequest(request)}: ${message} (status ${status})`)
+}
+
+/** Converts the Status object of a watch event of type ERROR into a KubeError. */
+export function parseWatchErrorEvent(request: KubeRequest, status: unknown): KubeError {
+  const number = getNestedField(status, 'code')
+  const code = typeof number === 'number' && number >= 400 ? number : 500
+  return parseErrorResponse(request, { status: code, headers: {}, body: JSON.stringify(status) ?? '' })
+}
+
+const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'the connection is refused',
+  ECONNRESET: 'the connection was cut',
+  EPIPE: 'the connection was cut',
+  ETIMEDOUT: 'the network does not answer',
+  EHOSTUNREACH: 'there is no route to the host',
+  ENETUNREACH: 'there is no route to the network',
+  ENOTFOUND: 'its name is not known',
+  EAI_AGAIN: 'its name cannot be looked up now',
+  EPROTO: 'it does not speak TLS',
+  ERR_SSL_WRONG_VERSION_NUMBER: 'it does not speak TLS',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'its certificate is signed by itself and not by an authority that we know',
+  SELF_SIGNED_CERT_IN_CHAIN: 'its certificate comes from an authority that we do not know',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its certificate comes from an authority that we do not know',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its certificate comes from an authority that we do not know',
+  CERT_HAS_EXPIRED: 'its certificate has expired',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
+}
+const CERTIFICATE_ERROR_PATTERN = /CERT|SIGNATURE/
+
+/**
+ * Wraps a failed or lost connection to the API server in a KubeError with code `unavailable`. `server` is "host:port".
+ */
+export function wrapConnectionError(request: KubeRequest, server: string, thrown: unknown): KubeError {
+  if (thrown instanceof KubeError) return thrown
+  const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
+  const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
+  return new KubeError(kind, `${formatRequest(request)}: no answer from ${server}: ${reason}`, thrown)
+}
+
+/**
+ * Reports whether an error is a TLS certificate verification failure, in which case reloading the credentials may help.
+ */
+export function isCertificateError(thrown: unknown): boolean {
+  return CERTIFICATE_ERROR_PATTERN.test(getErrorCode(thrown))
+}
+
+/**
+ * Parses a Retry-After header, given in seconds or as an HTTP date (RFC 9110 §10.2.3). Returns the delay in
+ * milliseconds, or null if the header is missing or invalid.
+ */
+export function parseRetryAfter(text: string | undefined, nowMs: number = Date.now()): number | null {
+  if (text === undefined || text === '') return null
+  if (/^\d{1,9}$/.test(text)) return Number(text) * 1000
+  // Date.parse accepts almost anything: it parses "-1" as a date in 2001.
+  const atMs = text.endsWith(' GMT') ? Date.parse(text) : Number.NaN
+  return Number.isNaN(atMs) ? null : Math.max(0, atMs - nowMs)
+}
+
+function toExcerpt(text: string): string {
+  // oxlint-disable-next-line no-control-regex
+  const line = text.replace(/[\u0000-\u0020\u007f-\u009f]+/g, ' ').trim()
+  return line.length > MAX_EXCERPT_CHARS ? `${line.slice(0, MAX_EXCERPT_CHARS)}…` : line
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createApiError, ScriptedKubeApi } from '../../test/framework/fake/scripted-api.ts'
+import { systemClock } from '../lib/clock.ts'
+import type { EventWrite } from '../lib/kube-object.ts'
+import { EventRecorder } from './event-recorder.ts'
+
+const object = { kind: 'Service', namespace: 'default', name: 'web' }
+const event: EventWrite = { object, type: 'Warning', reason: 'AllocationFailed', message: 'no room', uid: 'u' }
+
+function createFixture() {
+  const api = new ScriptedKubeApi()
+  const time = { nowMs: 0 }
+  const recorder = new EventRecorder({
+    clock: { ...systemClock, monotonicMs: () => time.nowMs, wallMs: () => Date.UTC(2026, 0, 1) },
+    component: 'metallb-controller',
+    host: 'n1',
+    send: (request) => api.request(request),
+  })
+  const getSentMethods = () => api.requests.map(({ method }) => method).join(' ')
+  return { api, recorder, time, sent: getSentMethods }
+}
+
+const getField = (value: unknown, key: string): unknown => Reflect.get(Object(value), key)
+
+test('EventRecorder creates a core/v1 Event with the fields that kubectl describe shows', async () => {
+  const { api, recorder } = createFixture()
+  await recorder.write(event)
+  const [request] = api.requests
+  assert.equal(request?.path, '/api/v1/namespaces/default/events')
+  const { metadata, ...rest } = Object(request.body)
+  assert.match(String(getField(metadata, 'name')), /^web\.[0-9a-f]{16}$/)
+  assert.deepEqual(rest, {
+    apiVersion: 'v1',
+    kind: 'Event',
+    involvedObject: { apiVersion: 'v1', ...object, uid: 'u' },
+    type: 'Warning',
+    reason: 'AllocationFailed',
+    message: 'no room',
+    count: 1,
+    firstTimestamp: '2026-01-01T00:00:00Z',
+    lastTimestamp: '2026-01-01T00:00:00Z',
+    source: { component: 'metallb-controller', host: 'n1' },
+    reportingComponent: 'metallb-controller',
+    reportingInstance: 'n1',
+  })
+})
+
+test('EventRecorder refers to a BGPPeer by apiVersion metallb.io/v1beta2', async () => {
+  const { api, recorder } = createFixture()
+  const peer = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
+  await recorder.write({ object: peer, type: 'Normal', reason: 'BGPSessionUp', message: 'up' })
+  const [request] = api.requests
+  assert.equal(request?.path, '/api/v1/namespaces/metallb-system/events')
+  assert.deepEqual(getField(request.body, 'involvedObject'), { apiVersion: 'metallb.io/v1beta2', ...peer })
+})
+
+test('EventRecorder increments the count of the existing Event for a repeated message', async () => {
+  const { api, recorder, sent: getSentMethods } = createFixture()
+  for (let times = 0; times < 3; times++) await recorder.write(event)
+  assert.equal(getSentMethods(), 'POST PATCH PATCH')
+  assert.deepEqual(api.requests.at(-1)?.body, { count: 3, lastTimestamp: '2026-01-01T00:00:00Z' })
+})
+
+test('EventRecorder creates a new Event for a different message, object or object UID', async () => {
+  const { recorder, sent: getSentMethods } = createFixture()
+  await recorder.write(event)
+  await recorder.write({ ...event, message: 'still no room' })
+  await recorder.write({ ...event, object: { ...object, name: 'db' } })
+  await recorder.write({ ...event, uid: 'v' })
+  assert.equal(getSentMethods(), 'POST POST POST POST')
+})
+
+test('EventRecorder recreates an Event that has expired', async () => {
+  const { api, recorder, sent: getSentMethods } = createFixture()
+  await recorder.write(event)
+  api.responses.push(createApiError('notFound'))
+  await recorder.write(event)
+  assert.equal(getSentMethods(), 'POST PATCH POST')
+  assert.equal(getField(api.requests.at(-1)?.body, 'count'), 1)
+})
+
+test('EventRecorder allows a burst of 25 Events per object, then one every five minutes', async () => {
+  const { api, recorder, time } = createFixture()
+  for (let times = 0; times < 40; times++) await recorder.write({ ...event, message: `m${times}` })
+  assert.equal(api.requests.length, 25)
+  await recorder.write({ ...event, object: { ...object, name: 'db' } })
+  assert.equal(api.requests.length, 26)
+  time.nowMs = 300_000
+  for (const message of ['x', 'y']) await recorder.write({ ...event, message })
+  assert.equal(api.requests.length, 27)
+})
+
+test('EventRecorder drops an Event on a permanent error, and throws a transient error without consuming a token', async () => {
+  const { api, recorder, sent: getSentMethods } = createFixture()
+  api.responses.push(createApiError('forbidden'), ...Array.from({ length: 30 }, () => createApiError('unavailable')))
+  await recorder.write(event)
+  for (let times = 0; times < 30; times++) await assert.rejects(recorder.write(event))
+  await recorder.write(event)
+  assert.equal(getSentMethods().split(' ').length, 32)
+})
+
+test("EventRecorder truncates long names and messages to the API server's limits", async () => {
+  const { api, recorder } = createFixture()
+  const name = `${'a'.repeat(199)}-${'b'.repeat(53)}`
+  await recorder.write({ ...event, object: { ...object, name }, message: 'ü'.repeat(600) })
+  const body = api.requests[0]?.body
+  assert.match(String(getField(getField(body, 'metadata'), 'name')), /^a{199}\.[0-9a-f]{16}$/)
+  const message = String(getField(body, 'message'))
+  assert.ok(Buffer.byteLength(message) <= 1024 && message.endsWith('ü…'), message)
+})
+
+test('EventRecorder evicts the oldest entry when more than 1,000 Events are cached', async () => {
+  const { recorder, sent: getSentMethods } = createFixture()
+  for (let index = 0; index <= 1000; index++) {
+    await recorder.write({ ...event, object: { ...object, name: `s${index}` } })
+  }
+  await recorder.write({ ...event, object: { ...object, name: 's0' } })
+  await recorder.write({ ...event, object: { ...object, name: 's1000' } })
+  assert.ok(getSentMethods().endsWith('POST POST PATCH'))
+})

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Informers for a set of Kubernetes resources. Each resource has its own reflector (see reflector.ts); this file merges
+ * their events into one stream and tracks whether the API server is reachable.
+ */
+
+import assert from 'node:assert/strict'
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock } from '../lib/clock.ts'
+import {
+  getObjectKey,
+  getRefKey,
+  type KubeObject,
+  type ObjectEvent,
+  type ObjectListener,
+  type ObjectSource,
+} from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { describeLimit } from '../lib/object-limits.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
+import { TimeSlicer } from '../lib/time-slicer.ts'
+import type { KubeApi } from './api.ts'
+import { EventBatcher } from './event-batcher.ts'
+import { Reflector, type WatchedResource } from './reflector.ts'
+import type { ResourceVersionTracker } from './resource-versions.ts'
+import { ObjectVersionStore } from './store.ts'
+import { ObjectTrimmer } from './transform.ts'
+
+export type { WatchedResource } from './reflector.ts'
+
+/** Whether the API server is reachable and, if not, the wall-clock time at which the outage began. */
+type ApiConnectionState = Readonly<{ up: true }> | Readonly<{ up: false; sinceMs: number }>
+
+export type InformerSetOptions = Readonly<{
+  api: KubeApi
+  resources: readonly WatchedResource[]
+  versions: ResourceVersionTracker
+  log: Log
+  clock: Clock
+  /** Returns a random number in [0, 1), used for jitter. */
+  random(): number
+}>
+
+export interface KubeInformerSet extends ObjectSource {
+  /** State of the API server connection. While it is down, the cached objects stay in use. */
+  readonly connection: ApiConnectionState
+  /** Resolves as soon as the API server is reachable. Use it to defer requests that are not urgent. */
+  waitForApiServer(): Promise<void>
+}
+
+/**
+ * Creates informers for the given resources; no request is sent before `start`. `start` resolves when every resource
+ * has been listed, and waits indefinitely while the API server is unavailable. So does `refresh`, which the initial
+ * lists satisfy if it is called before `start`.
+ */
+export function createInformerSet(options: InformerSetOptions): KubeInformerSet {
+  return new InformerSet(options)
+}
+
+/**
+ * Minimum interval between warnings about truncated objects, because tenants can update oversized objects at any rate.
+ */
+const TRUNCATION_LOG_INTERVAL_MS = 10_000
+
+class InformerSet implements KubeInformerSet {
+  readonly #options: InformerSetOptions
+  readonly #reflectors: readonly Reflector[]
+  readonly #healthyReflectors = new Set<number>()
+  readonly #initialDelivery = Promise.withResolvers<void>()
+  #connection: ApiConnectionState
+  #listener: ObjectListener | null = null
+  #initialEvents: ObjectEvent[] | null = []
+  #isOutageLogged = false
+  #stopped = false
+  #truncationLoggedMs = Number.NEGATIVE_INFINITY
+  #waiting: (() => void)[] = []
+
+  constructor(options: InformerSetOptions) {
+    const { api, resources, versions, log, clock, random } = options
+    const [slicer, batcher] = [new TimeSlicer(), new EventBatcher(clock)]
+    const parts = resources.map((watched) => ({
+      watched,
+      store: new ObjectVersionStore(versions, new ObjectTrimmer(watched.resource), watched.maxObjects),
+    }))
+    const isKnown = (object: ObjectRef): boolean =>
+      parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getRefKey(object)))
+    this.#options = options
+    this.#connection = { up: false, sinceMs: clock.wallMs() }
+    this.#reflectors = parts.map(
+      ({ watched, store }, index) =>
+        new Reflector({
+          api,
+          watched,
+          store,
+          slicer,
+          batcher,
+          isKnown,
+          log,
+          clock,
+          random,
+          initialDelivery: this.#initialDelivery.promise,
+          onEvents: (events) => this.#handleEvents(events),
+          onUp: () => this.#handleReflectorUp(index),
+          onDown: (reason) => this.#handleReflectorDown(index, reason),
+        }),
+    )
+  }
+
+  get connection(): ApiConnectionState {
+    return this.#connection
+  }
+
+  waitForApiServer(): Promise<void> {
+    return this.#connection.up ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  async start(listener: ObjectListener): Promise<void> {
+    assert(!this.#listener, 'a source is started once')
+    this.#listener = listener
+    for (const reflector of this.#reflectors) runInBackground('following the API server', reflector.run())
+    await Promise.all(this.#reflectors.map(({ ready }) => ready))
+    const events = this.#initialEvents ?? []
+    this.#initialEvents = null
+    if (!this.#stopped) listener.onEvents(events)
+    this.#initialDelivery.resolve()
+  }
+
+  async refresh(): Promise<void> {
+    await Promise.all([...this.#reflectors.map((reflector) => reflector.refresh()), this.#initialDelivery.promise])
+  }
+
+  /** Returns the problem unchanged, because objects from the API server have no file position. */
+  locate(problem: Problem): Problem {
+    return problem
+  }
+
+  stop(): Promise<void> {
+    this.#stopped = true
+    for (const reflector of this.#reflectors) reflector.stop()
+    this.#initialDelivery.resolve()
+    return Promise.resolve()
+  }
+
+  #handleEvents(events: readonly ObjectEvent[]): void {
+    if (this.#stopped) return
+    for (const { type, object } of events) if (type === 'applied') this.#logTruncation(object)
+    if (this.#initialEvents) for (const event of events) this.#initialEvents.push(event)
+    else this.#listener?.onEvents(events)
+  }
+
+  #logTruncation(object: KubeObject): void {
+    const { truncated } = object.metadata
+    const { log, clock } = this.#options
+    if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
+    this.#truncationLoggedMs = clock.monotonicMs()
+    const message = `an object is not read in full: ${truncated.map(describeLimit).join('; ')}`
+    log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
+  }
+
+  #handleReflectorUp(index: number): void {
+    this.#healthyReflectors.add(index)
+    if (this.#connection.up) return
+    const { log, clock } = this.#options
+    const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
+    // The first connection at startup is not worth logging.
+    if (this.#isOutageLogged) log.info('the API server answers', { details: { awaySeconds: seconds } })
+    this.#isOutageLogged = false
+    this.#connection = { up: true }
+    for (const reflector of this.#reflectors) reflector.resetBackoff()
+    for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+
+  #handleReflectorDown(index: number, reason: string): void {
+    this.#healthyReflectors.delete(index)
+    if (this.#healthyReflectors.size > 0 || this.#stopped) return
+    const before = this.#connection
+    const { log, clock } = this.#options
+    const sinceMs = before.up ? clock.wallMs() : before.sinceMs
+    if (!this.#isOutageLogged) log.warn('the API server does not answer; what is known stays in use', { error: reason })
+    this.#isOutageLogged = true
+    this.#connection = { up: false, sinceMs }
+  }
+}

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { OperationalError } from '../lib/errors.ts'
+import { getNestedString } from '../lib/unstructured.ts'
+import { JsonLineScanner, JsonListScanner, MAX_OBJECT_BYTES, parseJsonItem } from './json-stream.ts'
+
+type ScanResult = Readonly<{ items: unknown[]; resourceVersion: string; continueToken: string }>
+
+/** Scans a list response that is split into chunks at the given offsets. */
+function scanList(text: string | Buffer, cuts: readonly number[]): ScanResult {
+  const scanner = new JsonListScanner()
+  const items = splitAt(Buffer.from(text), cuts).flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
+  return { items, ...scanner.end() }
+}
+
+function splitAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
+  const offsets = [0, ...cuts.toSorted((a, b) => a - b), bytes.length]
+  return offsets.slice(1).map((end, index) => Buffer.from(bytes.subarray(offsets[index], end)))
+}
+
+const ITEMS = [{ metadata: { name: 'a' } }, { metadata: { name: 'ä€👍"\\\n' } }]
+const META = { resourceVersion: '7', continue: 'next' }
+const EXPECTED: ScanResult = { items: ITEMS, resourceVersion: '7', continueToken: 'next' }
+const buildResult = (items: unknown[]): ScanResult => ({ items, resourceVersion: '', continueToken: '' })
+
+const VALID_LIST_CASES: [string, string, ScanResult][] = [
+  ['metadata before the items', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), EXPECTED],
+  ['metadata after the items', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), EXPECTED],
+  ['pretty-printed JSON', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), EXPECTED],
+  ['an empty items array', '{"metadata":{},"items":[]}', buildResult([])],
+  ['an items array with only whitespace', '{"items":[ \n ]}', buildResult([])],
+  ['null items, which is how Go encodes a nil slice', '{"items":null,"metadata":{}}', buildResult([])],
+  [
+    'nested "items" keys that must be ignored',
+    '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}',
+    buildResult([3]),
+  ],
+  ['"items" as a string value', '{"kind":"items","a":["items",[1]],"items":[3]}', buildResult([3])],
+  ['an "items" key written with Unicode escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', buildResult([1])],
+  ['brackets inside strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', buildResult([']}', { b: '\\' }, '"]'])],
+  ['items that are not objects', '{"items":[1,null,[[]],"x"]}', buildResult([1, null, [[]], 'x'])],
+  ['a __proto__ key', '{"items":[{"__proto__":{"x":1}}]}', buildResult([JSON.parse('{"__proto__":{"x":1}}')])],
+]
+for (const [name, text, expected] of VALID_LIST_CASES) {
+  test(`JsonListScanner parses a list with ${name}, split at every byte`, () => {
+    const length = Buffer.byteLength(text)
+    for (let cut = 0; cut <= length; cut++) assert.deepEqual(scanList(text, [cut]), expected)
+    const all = Array.from({ length }, (_, index) => index)
+    assert.deepEqual(scanList(text, all), expected)
+  })
+}
+
+const INVALID_LIST_CASES: [string, string, string][] = [
+  ['nothing', '', 'malformed'],
+  ['an object without items', '{"kind":"Status","metadata":{}}', 'malformed'],
+  ['input truncated inside an item', '{"items":[{"a":1},{"b"', 'cut'],
+  ['input truncated inside a string', '{"a":"', 'cut'],
+  ['a top-level array', '[{"items":[1]}]', 'malformed'],
+  ['items that are an object instead of an array', '{"items":{"a":1}}', 'malformed'],
+  ['a duplicate items key', '{"items":[1],"items":[2]}', 'malformed'],
+  ['100 spaces between the items key and its colon', `{"items"${' '.repeat(100)}:[1]}`, 'malformed'],
+  ['a missing comma', '{"items":[{} {}]}', 'malformed'],
+  ['two consecutive commas', '{"items":[1,,2]}', 'malformed'],
+  ['a trailing comma', '{"items":[1,]}', 'malformed'],
+  ['a mismatched bracket after the items', '{"items":[1}}', 'malformed'],
+  ['a mismatched bracket inside an item', '{"items":[{"a":1]]}', 'malformed'],
+  ['an extra closing bracket', '{"items":[]}}', 'malformed'],
+  ['trailing garbage', '{"items":[]} x', 'malformed'],
+  ['an HTML page', '<html>it works</html>', 'malformed'],
+  ['unterminated nesting', `{"items":[${'['.repeat(100_000)}`, 'cut'],
+  ['deep nesting in the envelope', `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`, 'malformed'],
+  ['an oversized unterminated item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
+  ['an oversized item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
+  ['an oversized unterminated envelope', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
+]
+for (const [name, text, code] of INVALID_LIST_CASES) {
+  test(`JsonListScanner rejects ${name} with code ${code}`, () => {
+    for (const cuts of [[], [1], [text.length >> 1]]) {
+      assert.throws(
+        () => scanList(text, cuts),
+        (thrown) => thrown instanceof OperationalError && 'code' in thrown.kind && thrown.kind.code === code,
+      )
+    }
+  })
+}
+
+/** Returns the reference result from JSON.parse, or null if it rejects the text. */
+function tryJsonParse(text: string): ScanResult | null {
+  try {
+    const { items, metadata } = JSON.parse(text)
+    return {
+      items: items === null ? [] : items,
+      resourceVersion: metadata?.resourceVersion,
+      continueToken: metadata?.continue,
+    }
+  } catch (thrown) {
+    assert(thrown instanceof SyntaxError || thrown instanceof TypeError)
+    return null
+  }
+}
+
+function tryScanList(bytes: Buffer, cuts: readonly number[]): ScanResult | null {
+  try {
+    return scanList(bytes, cuts)
+  } catch (thrown) {
+    assert(thrown instanceof OperationalError)
+    return null
+  }
+}
+
+const cuts = fc.array(fc.nat(400), { maxLength: 12 })
+const spaces = fc.constantFrom(0, 1, '\t', '\n')
+const list = fc
+  .record({ items: fc.array(fc.jsonValue({ maxDepth: 4 })), kind: fc.string(), extra: fc.jsonValue() })
+  .chain((fields) => fc.shuffledSubarray(Object.entries({ ...fields, metadata: META }), { minLength: 4 }))
+  .map((entries) => Object.fromEntries(entries))
+
+test('JsonListScanner agrees with JSON.parse for any list, key order and chunk boundaries', () => {
+  fc.assert(
+    fc.property(list, spaces, cuts, (value, space, offsets) => {
+      const text = JSON.stringify(value, null, space)
+      const bytes = Buffer.from(text)
+      const cutOffsets = offsets.map((offset) => offset % (bytes.length + 1))
+      // Compare with the decoded bytes, because the JSON and UTF-8 round trip loses -0 and lone surrogates.
+      assert.deepEqual(tryScanList(bytes, cutOffsets), tryJsonParse(bytes.toString()))
+    }),
+    { numRuns: 2000 },
+  )
+})
+
+test('JsonListScanner rejects a list with one mutated byte exactly when JSON.parse does', () => {
+  const text = JSON.stringify({
+    kind: 'ServiceList',
+    metadata: META,
+    items: [{ a: [1, 'x\\"'] }, {}],
+    z: { items: [] },
+  })
+  const tokenArbitrary = fc.constantFrom('{', '}', '[', ']', ',', ':', '"', ' ', '1', '\\')
+  fc.assert(
+    fc.property(fc.nat(text.length - 1), tokenArbitrary, fc.boolean(), cuts, (at, piece, replaces, offsets) => {
+      const changed = text.slice(0, at) + piece + text.slice(at + Number(replaces))
+      const expected = tryJsonParse(changed)
+      // Valid JSON that is not a list is rejected for other reasons, which the invalid-list cases cover.
+      if (expected && (typeof expected.resourceVersion !== 'string' || !Array.isArray(expected.items))) return
+      const cutOffsets = offsets.map((offset) => offset % (changed.length + 1))
+      const found = tryScanList(Buffer.from(changed), cutOffsets)
+      if (expected === null) assert.equal(found, null, changed)
+      else assert.deepEqual(found?.items, expected.items, changed)
+    }),
+    { numRuns: 5000 },
+  )
+})
+
+test('JsonLineScanner returns complete lines for any chunk boundaries', () => {
+  const events = [{ type: 'ADDED', object: ITEMS[1] }, { type: 'BOOKMARK' }, { type: 'MODIFIED', object: ITEMS[0] }]
+  const bytes = Buffer.from(`\n${events.map((event) => `${JSON.stringify(event)}\n`).join('\r\n')}{"type":"half`)
+  fc.assert(
+    fc.property(fc.array(fc.nat(bytes.length)), (offsets) => {
+      const scanner = new JsonLineScanner()
+      const read = splitAt(bytes, offsets).flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
+      assert.deepEqual(read, events)
+    }),
+  )
+})
+
+test('JsonLineScanner throws when an unterminated line exceeds the size limit', () => {
+  const scanner = new JsonLineScanner()
+  const chunk = Buffer.alloc(2 ** 20, 'x')
+  assert.throws(() => {
+    for (let fed = 0; fed <= MAX_OBJECT_BYTES; fed += chunk.length) scanner.feed(chunk)
+  }, OperationalError)
+})
+
+/** Scans the same objects as a list and as a watch stream, each split at the given offsets. */
+function scanAsListAndWatch(objects: readonly string[], offsets: readonly number[]): readonly unknown[][] {
+  const scanner = new JsonLineScanner()
+  const lines = splitAt(Buffer.from(`${objects.join('\n')}\n`), offsets).flatMap((piece) => scanner.feed(piece))
+  return [scanList(`{"items":[${objects.join(',')}]}`, offsets).items, lines.map(parseJsonItem)]
+}
+
+function measureDepth(value: unknown): number {
+  return typeof value === 'object' && value !== null ? 1 + Math.max(0, ...Object.values(value).map(measureDepth)) : 0
+}
+
+test('JSON scanners drop only the excessively deep levels of an object, which a tenant can put into managedFields', () => {
+  const level = fc.constantFrom(['{"f:a":', '}'], ['[', ']'], ['{"]\\"}":[],"b":', ',"c":{}}'])
+  fc.assert(
+    fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, offsets) => {
+      const deep = `${open.repeat(depth)}1${close.repeat(depth)}`
+      const hostile = `{"first":${deep},"name":"hostile","second":${deep}}`
+      for (const [read, next] of scanAsListAndWatch([hostile, '{"name":"next"}'], offsets)) {
+        assert.equal(getNestedString(read, 'name'), 'hostile')
+        assert.ok(measureDepth(read) <= 201)
+        assert.deepEqual(next, { name: 'next' })
+      }
+    }),
+    { numRuns: 30 },
+  )
+})
+
+test('JSON scanners preserve brackets inside strings and many non-nested brackets', () => {
+  const objects = [`"\\"${'['.repeat(5000)}${']'.repeat(5000)}"`, `[${'[{}],'.repeat(5000)}[]]`]
+  const expected = objects.map((text): unknown => JSON.parse(text))
+  assert.deepEqual(scanAsListAndWatch(objects, []), [expected, expected])
+})
+
+test('JSON scanners accept the largest object that etcd stores, even with every character escaped', () => {
+  const chars = 1.5 * 2 ** 20
+  for (const [read, next] of scanAsListAndWatch([`{"name":"${'\\u003c'.repeat(chars)}"}`, '{}'], [])) {
+    assert.equal(getNestedString(read, 'name').length, chars)
+    assert.deepEqual(next, {})
+  }
+})

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Leader election as a pure state machine: maps the known state of the Lease and an event to the next state and
+ * actions.
+ *
+ * All times come from one clock that keeps running while the machine is suspended (CLOCK_BOOTTIME). The timestamps in
+ * the Lease come from other machines, are informational and are never compared with it.
+ *
+ * - A follower waits one lease duration from the moment it observes a change or renewal, then acquires the Lease. It
+ *   acquires the Lease immediately if an earlier process of the same Pod holds it, because that process has exited.
+ * - The leader renews every RENEW_INTERVAL_MS. It holds the Lease until RENEW_DEADLINE_MS after *sending* the last
+ *   acknowledged renewal, which is before any other replica's wait of LEASE_DURATION_MS can end.
+ */
+import { compareResourceVersions } from '../lib/kube-object.ts'
+
+/**
+ * Time that followers wait after a renewal before acquiring the Lease (client-go's LeaseDuration). A takeover after a
+ * crash needs this long plus one attempt.
+ */
+export const LEASE_DURATION_MS = 4000
+/**
+ * Time for which the leader may rely on a renewal (client-go's RenewDeadline). The rest of the lease duration is a
+ * margin for in-flight requests.
+ */
+export const RENEW_DEADLINE_MS = 3000
+/** Interval between the leader's Lease renewals. */
+export const RENEW_INTERVAL_MS = 1000
+/** Delay before a failed Lease renewal is retried. */
+const RENEW_RETRY_MS = 200
+/** Interval between a follower's attempts to read or acquire the Lease (client-go's RetryPeriod). */
+export const RETRY_PERIOD_MS = 2000
+/** Upper limit for a lease duration set by another holder, and for the API server's Retry-After. */
+const MAX_DURATION_MS = 60_000
+
+export type LeaseRecord = Readonly<{
+  /** The holderIdentity of the Lease, or '' if it was released. */
+  holder: string
+  durationMs: number
+  transitions: number
+  /** Time of acquisition in RFC 3339 format. It is informational only. */
+  acquireTime: string
+  resourceVersion: string
+}>
+
+/** Identity of this replica in leader election. */
+export type LeaseCandidate = Readonly<{
+  /** The holderIdentity to write. It is unique per process, even within one Pod. */
+  identity: string
+  /** Identity prefix shared by all processes of this Pod and by no others, or '' if the Pod is unknown. */
+  pod: string
+}>
+
+export type LeaseState = Readonly<{
+  self: LeaseCandidate
+  role: 'follower' | 'leader' | 'stopped'
+  /** The last observed Lease: null if it does not exist, undefined if it is unknown or stale. */
+  record: LeaseRecord | null | undefined
+  /** Time of the next write: a renewal, or an attempt to acquire an expired Lease. */
+  attemptAtMs: number
+  /** Time until which the leader is guaranteed to hold the Lease. */
+  renewDeadlineMs: number
+  /** Time until which another replica holds the Lease, based on its last observed renewal. */
+  heldUntilMs: number
+  /** Whether a write to the Lease is in flight. */
+  writing: boolean
+  /** Whether the Lease must be released as soon as no write is in flight. */
+  stopping: boolean
+}>
+
+export type LeaseEvent =
+  /** The Lease was read or received from the watch. `record` is null if it does not exist. */
+  | Readonly<{ type: 'seen'; record: LeaseRecord | null; atMs: number }>
+  | Readonly<{ type: 'written'; record: LeaseRecord; sentMs: number; atMs: number }>
+  /** The write conflicted because another client changed the Lease after it was read. */
+  | Readonly<{ type: 'outrun'; atMs: number }>
+  /**
+   * The write got no response or an error, and may still have been applied. `retryAfterMs` is the delay that the API
+   * server requested.
+   */
+  | Readonly<{ type: 'failed'; atMs: number; retryAfterMs?: number }>
+  /** A `read` action failed. */
+  | Readonly<{ type: 'unread'; atMs: number }>
+  | Readonly<{ type: 'due'; atMs: number }>
+  | Readonly<{ type: 'stop'; atMs: number }>
+
+export type LeaseAction =
+  | Readonly<{ type: 'read' }>
+  /** Acquires or renews the Lease. */
+  | Readonly<{ type: 'take'; current: LeaseRecord | null }>
+  | Readonly<{ type: 'release'; record: LeaseRecord }>
+  | Readonly<{ type: 'lead' }>
+  | Readonly<{ type: 'follow' }>
+  /** Replaces the timer, which must send a `due` event at this time. */
+  | Readonly<{ type: 'wake'; atMs: number }>
+  | Readonly<{ type: 'stopped' }>
+
+type Transition = readonly [LeaseState, readonly LeaseAction[]]
+
+/** Returns the initial leader election state: a follower that has not read the Lease yet. */
+export function createLeaseState(self: LeaseCandidate): LeaseState {
+  return {
+    self,
+    role: 'follower',
+    record: undefined,
+    attemptAtMs: Number.POSITIVE_INFINITY,
+    renewDeadlineMs: Number.NEGATIVE_INFINITY,
+    heldUntilMs: Number.NEGATIVE_INFINITY,
+    writing: false,
+    stopping: false,
+  }
+}
+
+/** Reports whether this replica is the leader and within its renew deadline at the given time. */
+export function holdsLease({ role, renewDeadlineMs }: LeaseState, atMs: number): boolean {
+  return role === 'leader' && atMs < renewDeadlineMs
+}
+
+/**
+ * Applies one event to the leader election state and returns the next state and the actions to execute. A leader that
+ * is past its renew deadline steps down first.
+ */
+export function stepLeaderElection(state: LeaseState, event: LeaseEvent): Transition {
+  if (state.role === 'stopped') return [state, []]
+  const isExpired = state.role === 'leader' && event.atMs >= state.renewDeadlineMs
+  const [after, actions] = isExpired ? chainEvent(stepDown(state), event) : handleEvent(state, event)
+  return after.role === 'stopped'
+    ? [after, actions]
+    : [after, [...actions, { type: 'wake', atMs: getNextWakeMs(after) }]]
+}
+
+/** Applies another event to the result of a transition and concatenates the actions. */
+function chainEvent([state, before]: Transition, event: LeaseEvent): Transition {
+  const [after, actions] = handleEvent(state, event)
+  return [after, [...before, ...actions]]
+}
+
+function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
+  switch (event.type) {
+    case 'seen':
+      return handleObserved(state, event.record, event.atMs)
+    case 'written':
+      return handleWritten({ ...state, writing: false, record: event.record }, event)
+    case 'outrun':
+      return stopIfRequested({ ...state, writing: false, record: undefined }, [{ type: 'read' }])
+    case 'failed': {
+      const delayMs = Math.max(
+        Math.min(event.retryAfterMs ?? 0, MAX_DURATION_MS),
+        getRetryDelayMs(state, RETRY_PERIOD_MS / 2),
+      )
+      return stopIfRequested({ ...state, writing: false, attemptAtMs: event.atMs + delayMs }, [])
+    }
+    case 'unread':
+      // A follower's watch loop reads the Lease again by itself, and sooner than this.
+      return [
+        state.record === undefined
+          ? { ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, RETRY_PERIOD_MS) }
+          : state,
+        [],
+      ]
+    case 'due':
+      return tryAcquireOrRenew(state, event.atMs)
+    case 'stop':
+      return stop({ ...state, stopping: true })
+  }
+}
+
+/** Returns the retry delay. The leader retries sooner because it must meet its renew deadline. */
+function getRetryDelayMs({ role }: LeaseState, followerDelayMs: number): number {
+  return role === 'leader' ? RENEW_RETRY_MS : followerDelayMs
+}
+
+function handleObserved(state: LeaseState, record: LeaseRecord | null, atMs: number): Transition {
+  // The response to an in-flight write is more authoritative.
+  if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
+  const observed = { ...state, record }
+  const isHeldBySelf = record?.holder === state.self.identity
+  if (state.role === 'leader' && !isHeldBySelf) return chainEvent(stepDown(observed), { type: 'seen', record, atMs })
+  // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
+  // renew deadline.
+  const isFree = record === null || record.holder === '' || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
+  const attemptAtMs = isFree ? atMs : atMs + Math.min(record.durationMs, MAX_DURATION_MS)
+  return tryAcquireOrRenew({ ...observed, attemptAtMs, heldUntilMs: attemptAtMs }, atMs)
+}
+
+/**
+ * Reports whether an earlier process of this Pod holds the Lease. That process is gone, because the kubelet restarts a
+ * container only after it has exited.
+ */
+function isHeldByPreviousProcess({ pod }: LeaseCandidate, { holder }: LeaseRecord): boolean {
+  return pod !== '' && holder.startsWith(pod)
+}
+
+function isNewerRecord(observed: LeaseState['record'], record: LeaseRecord | null): boolean {
+  if (observed === undefined || observed === null || record === null) return observed !== record
+  return compareResourceVersions(record.resourceVersion, observed.resourceVersion) > 0
+}
+
+function handleWritten(state: LeaseState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
+  const renewed = { ...state, attemptAtMs: sentMs + RENEW_INTERVAL_MS, renewDeadlineMs: sentMs + RENEW_DEADLINE_MS }
+  // A response that arrives after the renew deadline does not prove that the Lease is still held.
+  if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
+  const actions: LeaseAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
+  return stopIfRequested(state.stopping ? renewed : { ...renewed, role: 'leader' }, actions)
+}
+
+function tryAcquireOrRenew(state: LeaseState, atMs: number): Transition {
+  const { record, writing, stopping } = state
+  if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
+  if (record === undefined) return [{ ...state, attemptAtMs: atMs + RETRY_PERIOD_MS }, [{ type: 'read' }]]
+  return [{ ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }, [{ type: 'take', current: record }]]
+}
+
+function stepDown(state: LeaseState): Transition {
+  return [{ ...state, role: 'follower', record: undefined }, [{ type: 'follow' }]]
+}
+
+function stopIfRequested(state: LeaseState, actions: readonly LeaseAction[]): Transition {
+  return state.stopping ? stop(state) : [state, actions]
+}
+
+/**
+ * Stops the election and releases the Lease if this replica holds it, so that the others need not wait for it to
+ * expire.
+ */
+function stop(state: LeaseState): Transition {
+  if (state.writing) return [state, []]
+  const actions: LeaseAction[] = []
+  if (state.role === 'leader') actions.push({ type: 'follow' })
+  if (state.record?.holder === state.self.identity) actions.push({ type: 'release', record: state.record })
+  return [{ ...state, role: 'stopped' }, [...actions, { type: 'stopped' }]]
+}
+
+function getNextWakeMs({ role, attemptAtMs, renewDeadlineMs }: LeaseState): number {
+  return role === 'leader' ? Math.min(attemptAtMs, renewDeadlineMs) : attemptAtMs
+}

@@ -1,0 +1,351 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Leader election with a coordination.k8s.io Lease. This file executes the actions of the state machine in
+ * leader-election-fsm.ts. The leader renews the Lease; followers watch it, so they notice a release without polling.
+ *
+ * A Lease provides no fencing: a request that was in flight when leadership was lost may still succeed. This is
+ * harmless, because `mayWrite` is checked immediately before each request and each write carries the resourceVersion it
+ * is based on (see status-writer.ts).
+ */
+
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import { asRecord, getNestedField, getNestedString } from '../lib/unstructured.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
+import {
+  createLeaseState,
+  holdsLease,
+  LEASE_DURATION_MS,
+  type LeaseAction,
+  type LeaseCandidate,
+  type LeaseEvent,
+  type LeaseRecord,
+  type LeaseState,
+  RETRY_PERIOD_MS,
+  stepLeaderElection,
+} from './leader-election-fsm.ts'
+import { buildResourcePath, LEASES } from './resource.ts'
+
+/**
+ * Timeout of a Lease request. It leaves time for two attempts per renewal, and the second may reach another API server.
+ */
+const REQUEST_TIMEOUT_MS = 1500
+/** Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. */
+const JITTER_MS = 200
+/** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
+const WATCH_TIMEOUT_SECONDS = 300
+const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
+
+export type LeaderElectionOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  name: string
+  clock: Clock
+  /** Returns milliseconds on a clock that keeps running while the machine is suspended. */
+  bootMs(): number
+  /** Returns a random number in [0, 1), used for jitter. */
+  random(): number
+}>
+
+export type LeaderCallbacks = Readonly<{
+  onStartedLeading(): void
+  /**
+   * Called when leadership is lost: no later than when `mayWrite` becomes false, or as soon as a paused process
+   * resumes.
+   */
+  onStoppedLeading(): void
+  /** Called when another replica is observed to hold the Lease: at startup and whenever the holder changes. */
+  onNewLeader?(identity: string): void
+  /** Called for an error that will be retried. */
+  onError(error: Error): void
+}>
+
+/** Elects one leader among the replicas by acquiring and renewing a Kubernetes Lease. */
+export class LeaderElection {
+  readonly #options: LeaderElectionOptions
+  #state: LeaseState
+  #listener: LeaderCallbacks | null = null
+  #timer: Timer | null = null
+  #releasing = false
+  /** The holder last reported to the listener. */
+  #reportedHolder = ''
+  readonly #leaderKnown = Promise.withResolvers<void>()
+  readonly #stopped = Promise.withResolvers<void>()
+  /** Aborts the Lease watch, which neither a leader nor a stopped replica needs. */
+  #watching = new AbortController()
+  /** Wakes the watch loop. It is called when this replica steps down or stops. */
+  #resume: () => void = () => {}
+
+  /** Creates the elector. It sends no requests until `start` is called. */
+  constructor(options: LeaderElectionOptions) {
+    this.#options = options
+    this.#state = createLeaseState({ identity: '', pod: '' })
+  }
+
+  /**
+   * Starts campaigning for the Lease. Resolves when the leader is known, and waits indefinitely while the API server is
+   * unavailable.
+   */
+  async start(self: LeaseCandidate, listener: LeaderCallbacks): Promise<void> {
+    if (this.#state.role === 'stopped') return
+    this.#listener = listener
+    this.#state = createLeaseState(self)
+    runInBackground('watch of the Lease', this.#runWatchLoop())
+    await this.#leaderKnown.promise
+  }
+
+  /** Reports whether this replica holds the Lease and is within its renew deadline. */
+  mayWrite(): boolean {
+    return holdsLease(this.#state, this.#options.bootMs())
+  }
+
+  /**
+   * Reports whether another replica is known to hold an unexpired Lease. It becomes false while the API server is
+   * unavailable.
+   */
+  isHeldByAnother(): boolean {
+    return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs
+  }
+
+  /**
+   * Whether this replica was the holder when the Lease was last read. This can be true without leading, if a slow API
+   * server accepts the writes but responds after the renew deadline.
+   */
+  get isNamedHolder(): boolean {
+    return this.#state.record?.holder === this.#state.self.identity
+  }
+
+  /** The last observed holderIdentity of the Lease, or '' if there is none. */
+  get holder(): string {
+    return this.#state.record?.holder ?? ''
+  }
+
+  /** The acquireTime of the Lease, which is when the holder became leader, or '' if it is unknown. */
+  get acquireTime(): string {
+    return this.#state.record?.acquireTime ?? ''
+  }
+
+  /** Stops the election and releases the Lease if this replica holds it. A leader must finish its writes first. */
+  async stop(): Promise<void> {
+    this.#apply({ type: 'stop', atMs: this.#options.bootMs() })
+    await this.#stopped.promise
+  }
+
+  #apply(event: LeaseEvent): void {
+    const [state, actions] = stepLeaderElection(this.#state, event)
+    this.#state = state
+    for (const action of actions) this.#execute(action)
+    this.#reportHolder()
+    const { role, record, writing } = state
+    if (role !== 'follower' || (record && !writing)) this.#leaderKnown.resolve()
+  }
+
+  #reportHolder(): void {
+    const { record, self } = this.#state
+    if (!record || record.holder === this.#reportedHolder) return // An unknown holder has probably not changed.
+    this.#reportedHolder = record.holder
+    if (this.#reportedHolder !== '' && this.#reportedHolder !== self.identity)
+      this.#listener?.onNewLeader?.(this.#reportedHolder)
+  }
+
+  #execute(action: LeaseAction): void {
+    switch (action.type) {
+      case 'read':
+        return runInBackground('reading the Lease', this.#read())
+      case 'take':
+        return runInBackground('taking the Lease', this.#acquireOrRenew(action.current))
+      case 'release':
+        return runInBackground('releasing the Lease', this.#release(action.record))
+      case 'lead':
+        this.#watching.abort()
+        return this.#listener?.onStartedLeading()
+      case 'follow':
+        this.#resume()
+        return this.#listener?.onStoppedLeading()
+      case 'wake':
+        return this.#setTimer(action.atMs)
+      case 'stopped':
+        this.#timer?.cancel()
+        this.#watching.abort()
+        this.#resume()
+        if (!this.#releasing) this.#stopped.resolve()
+    }
+  }
+
+  #setTimer(atMs: number): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    if (atMs === Number.POSITIVE_INFINITY) return
+    const { clock, bootMs, random } = this.#options
+    const delayMs = atMs - bootMs()
+    this.#timer = clock.after(delayMs > 0 ? delayMs + random() * JITTER_MS : 0, () => {
+      this.#apply({ type: 'due', atMs: bootMs() })
+    })
+  }
+
+  /**
+   * Reads the Lease and feeds the result to the state machine. Returns null if it does not exist, and undefined if the
+   * request failed.
+   */
+  async #read(): Promise<LeaseRecord | null | undefined> {
+    const { bootMs } = this.#options
+    try {
+      const record = await ignoreNotFound(this.#request({ method: 'GET', path: this.#path() }).then(parseLeaseRecord))
+      this.#apply({ type: 'seen', record, atMs: bootMs() })
+      return record
+    } catch (thrown) {
+      this.#handleError(thrown)
+      this.#apply({ type: 'unread', atMs: bootMs() })
+      return undefined
+    }
+  }
+
+  async #acquireOrRenew(current: LeaseRecord | null): Promise<void> {
+    const { bootMs } = this.#options
+    const { identity } = this.#state.self
+    const sentMs = bootMs()
+    const renews = current?.holder === identity
+    const transitions = current ? Math.min(current.transitions + (renews ? 0 : 1), MAX_LEASE_TRANSITIONS) : 0
+    try {
+      const acquireTime = (renews && this.#state.role === 'leader' && current.acquireTime) || this.#formatMicroTime()
+      const response = await this.#write(current, {
+        holder: identity,
+        durationMs: LEASE_DURATION_MS,
+        transitions,
+        acquireTime,
+      })
+      this.#apply({ type: 'written', record: parseLeaseRecord(response), sentMs, atMs: bootMs() })
+    } catch (thrown) {
+      // Another client has updated, created or deleted the Lease in the meantime.
+      if (hasKubeErrorCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
+        return this.#apply({ type: 'outrun', atMs: bootMs() })
+      }
+      this.#handleError(thrown)
+      const retryAfterMs = (thrown instanceof KubeError && thrown.kind.retryAfterMs) || 0
+      this.#apply({ type: 'failed', atMs: bootMs(), retryAfterMs })
+    }
+  }
+
+  async #release(record: LeaseRecord): Promise<void> {
+    this.#releasing = true
+    try {
+      await this.#write(record, { ...record, holder: '', durationMs: 1000 })
+    } catch (thrown) {
+      this.#handleError(thrown) // The other replicas then wait for the Lease to expire.
+    }
+    this.#stopped.resolve()
+  }
+
+  #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<unknown> {
+    const { name, namespace } = this.#options
+    const resourceVersion = current ? { resourceVersion: current.resourceVersion } : {}
+    const body = {
+      apiVersion: 'coordination.k8s.io/v1',
+      kind: 'Lease',
+      metadata: { name, namespace, ...resourceVersion },
+      spec: {
+        holderIdentity: record.holder,
+        leaseDurationSeconds: Math.round(record.durationMs / 1000),
+        leaseTransitions: record.transitions,
+        acquireTime: record.acquireTime,
+        renewTime: this.#formatMicroTime(),
+      },
+    }
+    return current
+      ? this.#request({ method: 'PUT', path: this.#path(), body })
+      : this.#request({ method: 'POST', path: buildResourcePath(LEASES, { namespace }), body })
+  }
+
+  /** Reads and watches the Lease whenever this replica is a follower, until it stops. */
+  async #runWatchLoop(): Promise<void> {
+    const { clock, random } = this.#options
+    while (this.#state.role !== 'stopped') {
+      if (this.#state.role === 'leader') {
+        await new Promise<void>((resolve) => (this.#resume = resolve))
+        continue
+      }
+      try {
+        const record = await this.#read()
+        if (record !== undefined && this.#isFollowing) await this.#watch(record)
+      } catch (thrown) {
+        this.#handleError(thrown)
+      }
+      if (!this.#isFollowing) continue
+      const pauseMs = (RETRY_PERIOD_MS / 2) * (1 + random())
+      await new Promise<void>((resolve) => {
+        this.#resume = resolve
+        clock.after(pauseMs, resolve)
+      })
+    }
+  }
+
+  /** Runs one watch of the Lease, until the API server closes it or this replica is no longer a follower. */
+  async #watch(from: LeaseRecord | null): Promise<void> {
+    const { api, name, namespace, bootMs } = this.#options
+    const query = {
+      watch: 'true',
+      fieldSelector: `metadata.name=${name}`,
+      timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
+      ...(from ? { resourceVersion: from.resourceVersion } : {}),
+    }
+    const lines = new JsonLineScanner()
+    const path = buildResourcePath(LEASES, { namespace })
+    this.#watching = new AbortController()
+    const { signal } = this.#watching
+    for await (const chunk of api.stream({ method: 'GET', path, query, timeoutMs: WATCH_IDLE_TIMEOUT_MS, signal })) {
+      for (const line of lines.feed(chunk)) {
+        const event = asRecord(parseJsonItem(line))
+        if (event['type'] === 'ERROR') return
+        const seen = event['type'] === 'DELETED' ? null : parseLeaseRecord(event['object'])
+        this.#apply({ type: 'seen', record: seen, atMs: bootMs() })
+      }
+    }
+  }
+
+  get #isFollowing(): boolean {
+    return this.#state.role === 'follower'
+  }
+
+  #request(request: KubeRequest): Promise<unknown> {
+    return this.#options.api.request({ ...request, timeoutMs: REQUEST_TIMEOUT_MS })
+  }
+
+  #path(): string {
+    const { name, namespace } = this.#options
+    return buildResourcePath(LEASES, { namespace, name })
+  }
+
+  /** Returns the current time as a Kubernetes MicroTime, which requires six fractional digits. */
+  #formatMicroTime(): string {
+    return new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z')
+  }
+
+  #handleError(thrown: unknown): void {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    if (hasKubeErrorCode(thrown, 'aborted')) return
+    if (hasKubeErrorCode(thrown, 'unauthorized', 'forbidden', 'notFound', 'invalid')) this.#leaderKnown.resolve()
+    this.#listener?.onError(thrown)
+  }
+}
+
+/**
+ * Maximum value of leaseTransitions (int32). If it was edited to this value, an increment would be rejected and no
+ * replica could take over.
+ */
+const MAX_LEASE_TRANSITIONS = 2 ** 31 - 1
+
+/** Parses a Lease object. It may have been edited by hand, so invalid fields are treated as missing. */
+function parseLeaseRecord(lease: unknown): LeaseRecord {
+  const spec = asRecord(getNestedField(lease, 'spec'))
+  const seconds = spec['leaseDurationSeconds']
+  const transitions = spec['leaseTransitions']
+  return {
+    holder: getNestedString(spec, 'holderIdentity'),
+    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : LEASE_DURATION_MS,
+    transitions: typeof transitions === 'number' ? transitions : 0,
+    acquireTime: getNestedString(spec, 'acquireTime'),
+    resourceVersion: getNestedString(lease, 'metadata', 'resourceVersion'),
+  }
+}

@@ -1,0 +1,406 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reflector, as in client-go: lists one resource, then watches it, resuming each watch from the last resourceVersion.
+ *
+ *   list ──ok──► watch ──closed by the server──► watch   immediately
+ *     ▲            │──connection lost──────────► watch   immediately; with backoff if repeated
+ *     │            │──410 Gone─────────────────► list
+ *     │            └──etcd was restored────────► list
+ *     └── failed: retry with exponential backoff, honoring Retry-After
+ */
+import { type Clock, sleep, type Timer } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import { compareResourceVersions, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import type { ObjectRef } from '../lib/problem.ts'
+import type { TimeSlicer } from '../lib/time-slicer.ts'
+import { getNestedString } from '../lib/unstructured.ts'
+import { type KubeApi, KubeError, type KubeErrorCode } from './api.ts'
+import type { EventBatcher } from './event-batcher.ts'
+import { listAllObjects } from './list.ts'
+import { type ApiResource, buildResourcePath } from './resource.ts'
+import { pauseMs } from './retry-backoff.ts'
+import type { ObjectStore } from './store.ts'
+import { ResourceWatch, type WatchEvent } from './watch.ts'
+
+/** A resource that an informer lists and watches, with its selectors and cache options. */
+export type WatchedResource = Readonly<{
+  resource: ApiResource
+  /** Namespace to watch. Defaults to all namespaces. */
+  namespace?: string
+  labelSelector?: string
+  fieldSelector?: string
+  /**
+   * If true, a missing CRD or RBAC permission is logged but does not block startup. With `ifUndefined`, only a missing
+   * CRD is tolerated.
+   */
+  optional?: boolean | 'ifUndefined'
+  /** Maximum number of objects to cache; further objects are ignored. Defaults to no limit. */
+  maxObjects?: number
+  /** Returns the form of an object to cache, or null to ignore the object. */
+  transform?(object: KubeObject): KubeObject | null
+  /**
+   * Reports whether an event may be batched and delivered up to a second late (see EventBatcher). `isKnown` reports
+   * whether the informers have delivered a given object.
+   */
+  canBatch?(event: WatchEvent, isKnown: (object: ObjectRef) => boolean): boolean
+}>
+
+export type ReflectorOptions = Readonly<{
+  api: KubeApi
+  watched: WatchedResource
+  store: ObjectStore
+  slicer: TimeSlicer
+  batcher: EventBatcher
+  isKnown(object: ObjectRef): boolean
+  log: Log
+  clock: Clock
+  random(): number
+  /** Resolves when the initial list may be delivered. The watch starts afterwards. */
+  initialDelivery: Promise<void>
+  onEvents(events: readonly ObjectEvent[]): void
+  /** Called when a list or watch succeeds. */
+  onUp(): void
+  /** Called when listing or watching has failed at least twice since the last success. */
+  onDown(reason: string): void
+}>
+
+/** Minimum duration of a watch after which the backoff is reset. */
+const MIN_STABLE_WATCH_MS = 5000
+/**
+ * List query that matches no object. Kubernetes 1.31 and later serve such a list from the watch cache once that cache
+ * has caught up with etcd, so a watch started afterwards receives every earlier write.
+ */
+const EMPTY_LIST_QUERY = { fieldSelector: 'metadata.name=-' }
+/** Idle time after which a new watch is considered caught up. The server sends missed events immediately. */
+const CATCH_UP_IDLE_MS = 100
+/**
+ * Number of consecutive 401, 403 or 404 responses that are tolerated before logging. A restarted API server denies
+ * requests for 1 to 2 s until it has loaded the RBAC roles.
+ */
+const MAX_TRANSIENT_DENIALS = 4
+/** Hints for the API errors that an immediate retry does not resolve. */
+const DENIAL_HINTS: Readonly<Partial<Record<KubeErrorCode, string>>> = {
+  unauthorized: 'the API server does not know our credentials',
+  forbidden: 'our service account lacks a right; check the ClusterRole and Role that it is bound to',
+  notFound: 'the API server does not know this resource; apply the CRDs',
+}
+
+/** Keeps an object store in sync with one Kubernetes resource by list and watch, and emits the changes as events. */
+export class Reflector {
+  readonly #options: ReflectorOptions
+  readonly #path: string
+  readonly #stop = new AbortController()
+  /** Aborts the current watch or backoff. */
+  #interrupt = new AbortController()
+  #filter: ((object: unknown) => boolean) | null = null
+  /** The resourceVersion to watch from, or null if a list is needed first. */
+  #watchVersion: string | null = null
+  /** Latest resourceVersion delivered by a list or watch. */
+  #lastSyncVersion = ''
+  /** The API server's resourceVersion at the last rollback check. */
+  #serverVersion = ''
+  /** Number of consecutive failures. Only a stable watch resets it, not a successful list. */
+  #failures = 0
+  #failuresSinceUp = 0
+  #denialCode: KubeErrorCode | null = null
+  /** Number of consecutive denials with the same error code. */
+  #denials = 0
+  #isDenialLogged = false
+  #awaitsApi = false
+  /** Whether the last failure was a timeout or an unavailable server. */
+  #wasUnavailable = false
+  /**
+   * Whether the server was unavailable or sent nothing, so that etcd may have been restored to an earlier
+   * resourceVersion since.
+   */
+  #needsRollbackCheck = false
+  #hasBookmarks = false
+  readonly #firstList = Promise.withResolvers<void>()
+  #refreshWaiters: (() => void)[] = []
+  #catchUpTimer: Timer | null = null
+
+  constructor(options: ReflectorOptions) {
+    const { resource, namespace } = options.watched
+    this.#options = options
+    this.#path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
+  }
+
+  /**
+   * Resolves when the initial list has been passed to `onEvents`, or when the reflector has stopped or an optional
+   * resource is inaccessible.
+   */
+  get ready(): Promise<void> {
+    return this.#firstList.promise
+  }
+
+  /** Lists and watches until `stop` is called. A rejected promise indicates a bug. */
+  async run(): Promise<void> {
+    while (!this.#stop.signal.aborted) {
+      try {
+        if (this.#watchVersion === null) await this.#list()
+        else if (this.#needsRollbackCheck) await this.#checkForRollback()
+        else await this.#watch(this.#watchVersion)
+      } catch (thrown) {
+        if (!(thrown instanceof OperationalError)) throw thrown
+        await this.#recover(thrown)
+      }
+    }
+  }
+
+  /**
+   * Catches up with the API server over a new connection, because the current one may be dead. Resolves when all missed
+   * events have been delivered, or when an optional resource is inaccessible. Unchanged objects are not transferred.
+   */
+  refresh(): Promise<void> {
+    if (this.#stop.signal.aborted) return Promise.resolve()
+    return new Promise((resolve) => {
+      this.#refreshWaiters.push(resolve)
+      this.#needsRollbackCheck = true
+      this.#interrupt.abort()
+    })
+  }
+
+  /** Ends the current backoff early, because other reflectors have reached the API server. */
+  resetBackoff(): void {
+    // The counted failures date from the outage, even if another attempt is already in progress.
+    if (this.#wasUnavailable) this.#failures = 0
+    if (this.#awaitsApi) this.#interrupt.abort()
+  }
+
+  stop(): void {
+    this.#stop.abort()
+    this.#interrupt.abort()
+    this.#unblockWaiters()
+  }
+
+  async #list(): Promise<void> {
+    const { api, store, slicer, watched } = this.#options
+    let remaining = watched.maxObjects ?? Number.POSITIVE_INFINITY
+    const waiting = this.#refreshWaiters.splice(0)
+    try {
+      const { objects, resourceVersion } = await listAllObjects({
+        api,
+        slicer,
+        signal: this.#stop.signal,
+        path: this.#path,
+        query: this.#buildQuery(),
+        transform: (object) => (remaining-- > 0 ? this.#transform(object) : null),
+      })
+      this.#markUp()
+      if (compareResourceVersions(resourceVersion, this.#lastSyncVersion) < 0) store.resetVersions()
+      this.#lastSyncVersion = resourceVersion
+      await this.#replaceAndEmit(objects)
+      this.#watchVersion = resourceVersion
+      this.#needsRollbackCheck = this.#refreshWaiters.length > 0
+    } catch (thrown) {
+      this.#refreshWaiters.push(...waiting)
+      if (this.#stop.signal.aborted) this.#resolveRefreshes()
+      throw thrown
+    }
+    this.#clearDenial()
+    for (const resolve of waiting) resolve()
+    this.#firstList.resolve()
+    await this.#options.initialDelivery
+  }
+
+  async #replaceAndEmit(objects: readonly KubeObject[]): Promise<void> {
+    const { store, slicer, batcher } = this.#options
+    const events: ObjectEvent[] = []
+    for (const event of store.replace(objects)) {
+      if (event) events.push(event)
+      if (slicer.isExhausted) await slicer.waitForNextSlice()
+    }
+    batcher.flush()
+    this.#emit(events)
+  }
+
+  /**
+   * Checks whether the server's resourceVersion has moved backwards, and forces a relist if so. After etcd is restored
+   * from a backup, the server accepts a watch from a future resourceVersion and sends nothing until it reaches that
+   * version.
+   */
+  async #checkForRollback(): Promise<void> {
+    const { api, watched } = this.#options
+    // A name selector must be kept, because RBAC may be restricted to that name. Other selectors could make the server
+    // scan all objects.
+    const isSingleObject = watched.fieldSelector?.startsWith('metadata.name=')
+    const requestList = (query: Readonly<Record<string, string>>) =>
+      api.request({ method: 'GET', path: this.#path, query, signal: this.#stop.signal })
+    this.#needsRollbackCheck = false
+    try {
+      const list = await requestList({ ...(isSingleObject && this.#buildQuery()), limit: '1' })
+      this.#serverVersion = getNestedString(list, 'metadata', 'resourceVersion')
+      if (this.#refreshWaiters.length > 0) await requestList(isSingleObject ? this.#buildQuery() : EMPTY_LIST_QUERY)
+    } catch (thrown) {
+      this.#needsRollbackCheck = true
+      throw thrown
+    }
+    if (compareResourceVersions(this.#serverVersion, this.#lastSyncVersion) < 0) this.#watchVersion = null
+  }
+
+  async #watch(position: string): Promise<void> {
+    const { api, watched, store, slicer, batcher, isKnown, clock, random } = this.#options
+    this.#interrupt = new AbortController()
+    let openedAtMs: number | null = null
+    let isStable = false
+    const watch = new ResourceWatch(
+      {
+        api,
+        slicer,
+        batcher,
+        signal: this.#interrupt.signal,
+        path: this.#path,
+        query: this.#buildQuery(),
+        store,
+        hasBookmarks: this.#hasBookmarks,
+        random: random(),
+        transform: (object) => this.#transform(object),
+        canBatch: (event) => this.#refreshWaiters.length === 0 && (watched.canBatch?.(event, isKnown) ?? false),
+        onOpen: () => {
+          openedAtMs = clock.monotonicMs()
+          this.#markUp()
+          this.#clearDenial()
+          this.#checkCaughtUp(position)
+        },
+        onEvents: (events) => {
+          this.#emit(events)
+          this.#checkCaughtUp(watch.position)
+        },
+      },
+      position,
+    )
+    try {
+      await watch.run()
+    } finally {
+      this.#catchUpTimer?.cancel()
+      this.#watchVersion = this.#lastSyncVersion = watch.position
+      this.#hasBookmarks ||= watch.sawBookmark
+      isStable = openedAtMs !== null && clock.monotonicMs() - openedAtMs >= MIN_STABLE_WATCH_MS
+      if (isStable) this.#failures = 0
+      if (isStable && !watch.sawBookmark && watch.position === position) this.#needsRollbackCheck = true
+    }
+    const kind = { code: 'unavailable', status: 200, retryAfterMs: null } as const
+    if (!isStable) throw new KubeError(kind, `GET ${this.#path}: the watch ended at once`)
+  }
+
+  /**
+   * Resolves pending `refresh` calls once the watch has reached the resourceVersion seen at the refresh, or has been
+   * idle for CATCH_UP_IDLE_MS.
+   */
+  #checkCaughtUp(position: string): void {
+    if (this.#refreshWaiters.length === 0 || this.#interrupt.signal.aborted) return
+    this.#catchUpTimer?.cancel()
+    if (compareResourceVersions(position, this.#serverVersion) >= 0) this.#resolveRefreshes()
+    else this.#catchUpTimer = this.#options.clock.after(CATCH_UP_IDLE_MS, () => this.#resolveRefreshes())
+  }
+
+  #resolveRefreshes(): void {
+    for (const resolve of this.#refreshWaiters.splice(0)) resolve()
+  }
+
+  async #recover(error: OperationalError<{ code: string }>): Promise<void> {
+    const { log, watched, clock, random, onDown } = this.#options
+    const kind = error instanceof KubeError ? error.kind : null
+    if (this.#stop.signal.aborted || kind?.code === 'aborted') return
+    if (kind?.code === 'expired') this.#watchVersion = null
+    if (kind?.status === 400 && watched.fieldSelector !== undefined && !this.#filter) {
+      log.debug?.('the API server does not know this field; all objects are read', { error: error.message })
+      this.#filter = compileFieldSelector(watched.fieldSelector)
+      this.#watchVersion = null
+      return
+    }
+    const isUnavailable = kind === null || kind.code === 'unavailable' || kind.code === 'timeout'
+    const isDenied = kind !== null && DENIAL_HINTS[kind.code] !== undefined
+    // A denial shows that the server is reachable again, so the backoff from the outage is reset.
+    if (isDenied && this.#wasUnavailable) this.#failures = 0
+    this.#wasUnavailable = isUnavailable
+    this.#failures++
+    this.#failuresSinceUp++
+    // An immediate reconnect leaves no time for an etcd restore, so it needs no rollback check.
+    this.#needsRollbackCheck ||= isUnavailable && (this.#failures > 1 || kind?.code === 'timeout')
+    log.debug?.('a list or watch failed', { error: error.message })
+    if (isDenied) this.#handleDenial(kind.code, error.message)
+    else if (this.#failuresSinceUp > 1) onDown(error.message)
+    this.#awaitsApi = isUnavailable
+    this.#interrupt = new AbortController()
+    await sleep(clock, pauseMs(this.#failures, kind?.retryAfterMs ?? null, random()), this.#interrupt.signal)
+    this.#awaitsApi = false
+  }
+
+  #handleDenial(code: KubeErrorCode, message: string): void {
+    if (this.#denialCode !== code) {
+      this.#denials = 0
+      this.#isDenialLogged = false
+    }
+    this.#denialCode = code
+    this.#denials++
+    const hasSynced = this.#lastSyncVersion !== ''
+    if (!this.#isDenialLogged && this.#denials > (hasSynced ? MAX_TRANSIENT_DENIALS : 0)) this.#logDenial(code, message)
+    if (this.#isOptional(code)) this.#unblockWaiters()
+  }
+
+  #isOptional(code: KubeErrorCode): boolean {
+    const { optional } = this.#options.watched
+    return optional === true || (optional === 'ifUndefined' && code === 'notFound')
+  }
+
+  #logDenial(code: KubeErrorCode, message: string): void {
+    const { log, watched } = this.#options
+    this.#isDenialLogged = true
+    const verb = this.#watchVersion === null ? 'list' : 'watch'
+    const hint = DENIAL_HINTS[code]
+    log[this.#isOptional(code) ? 'warn' : 'error'](`cannot ${verb} ${watched.resource.plural}: ${hint}`, {
+      error: message,
+    })
+  }
+
+  /** Resolves `ready` and pending refreshes so that callers continue without this resource. */
+  #unblockWaiters(): void {
+    this.#firstList.resolve()
+    this.#resolveRefreshes()
+  }
+
+  #markUp(): void {
+    this.#failuresSinceUp = 0
+    this.#options.onUp()
+  }
+
+  /** Resets the denial state after a success, so that the next denial is logged again. */
+  #clearDenial(): void {
+    const { log, watched } = this.#options
+    if (this.#isDenialLogged) log.info(`${watched.resource.plural} can be read now`)
+    this.#denialCode = null
+    this.#isDenialLogged = false
+  }
+
+  #emit(events: readonly ObjectEvent[]): void {
+    if (events.length > 0 && !this.#stop.signal.aborted) this.#options.onEvents(events)
+  }
+
+  #transform(object: unknown): KubeObject | null {
+    const { store, watched } = this.#options
+    const found = !this.#filter || this.#filter(object) ? store.trim(object) : null
+    return found && watched.transform ? watched.transform(found) : found
+  }
+
+  #buildQuery(): Record<string, string> {
+    const { labelSelector, fieldSelector } = this.#options.watched
+    return {
+      ...(labelSelector !== undefined && { labelSelector }),
+      ...(fieldSelector !== undefined && !this.#filter && { fieldSelector }),
+    }
+  }
+}
+
+/**
+ * Compiles a field selector (`spec.type=LoadBalancer,metadata.name!=x`) into a predicate on raw API objects. It is used
+ * for client-side filtering when the API server does not support a field.
+ */
+export function compileFieldSelector(selector: string): (object: unknown) => boolean {
+  const terms = selector.split(',').map((term) => {
+    const [, path = '', operator = '', value = ''] = /^([^!=]*)(!?==?)(.*)$/.exec(term) ?? []
+    return { path: path.split('.'), wanted: !operator.startsWith('!'), value }
+  })
+  return (object) => terms.every(({ path, wanted, value }) => (getNestedString(object, ...path) === value) === wanted)
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+import { compareResourceVersions } from '../lib/kube-object.ts'
+
+/**
+ * Tracks the latest resourceVersion of each watched object, as seen in a watch event or in the response to a local
+ * write. The informers drop older events, because they would overwrite newer state and the newer event is about to
+ * arrive.
+ */
+export class ResourceVersionTracker {
+  readonly #newest = new Map<string, string>()
+
+  /**
+   * Records an object's resourceVersion; `key` is its kind/namespace/name key. Returns false if a newer version is
+   * already known.
+   */
+  observe(key: string, resourceVersion: string): boolean {
+    const newest = this.#newest.get(key)
+    if (newest !== undefined && compareResourceVersions(resourceVersion, newest) < 0) return false
+    this.#newest.set(key, resourceVersion)
+    return true
+  }
+
+  /** Records the resourceVersion created by a local write. Objects that are deleted or not watched are ignored. */
+  recordWrite(key: string, resourceVersion: string): void {
+    if (this.#newest.has(key)) this.observe(key, resourceVersion)
+  }
+
+  /** Removes an object that was deleted or is no longer watched. */
+  forget(key: string): void {
+    this.#newest.delete(key)
+  }
+
+  /** Number of tracked objects. */
+  get size(): number {
+    return this.#newest.size
+  }
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends ARP and NDP probes, and reads the replies. A probe is the request that an ordinary client would send, from a
+ * permanent address of the link (probe-source.ts). It is never an address conflict probe in the sense of RFC 5227.
+ */
+import { OperationalError } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import { formatIp } from '../net/ip.ts'
+import type { Link } from '../net/links.ts'
+import { getNeighborProtocol, type NeighborProtocol, type ProbeSocket } from '../net/neighbor-fast-path.ts'
+import { BROADCAST_MAC, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
+import { decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp, getSolicitedNodeGroup } from './ndp.ts'
+import { ipv4ToNumber, NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
+import type { AddressProbeRequest } from './probe-schedule.ts'
+import type { ProbeSourceSelector } from './probe-source.ts'
+
+/** A reply to an ARP or NDP probe: the host with this MAC address has this IP address, given in canonical form. */
+export type ProbeReply = Readonly<{ ip: string; mac: string }>
+
+export type AddressProbeOptions = Readonly<{
+  /**
+   * Links to probe on. Only those with an address are used, which excludes most of the possibly hundreds of Pod links.
+   */
+  links: Iterable<Link>
+  /** Selects the sender address of a probe. No probe is sent on a link for which it returns null. */
+  selectSource: ProbeSourceSelector
+  /** Opens the packet socket of a link. If it throws an OperationalError, the link is skipped. */
+  openSocket(protocol: NeighborProtocol, link: Link): ProbeSocket
+  log: Log
+}>
+
+/**
+ * Maximum number of replies read from a link before yielding to the event loop, which takes about 2 ms. Under a flood,
+ * further replies are lost.
+ */
+const MAX_REPLIES_PER_READ = 512
+const ZERO_MAC = '00:00:00:00:00:00'
+
+/** Probes IP addresses with ARP requests and neighbour solicitations on a set of links, and collects the replies. */
+export class AddressProbe {
+  readonly #options: AddressProbeOptions
+  readonly #links: readonly Link[]
+  /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
+  readonly #sockets = { arp: new Map<Link, ProbeSocket | null>(), ndp: new Map<Link, ProbeSocket | null>() }
+
+  constructor(options: AddressProbeOptions) {
+    this.#options = options
+    this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
+  }
+
+  /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
+  sendProbe(probe: AddressProbeRequest): boolean {
+    const protocol = getNeighborProtocol(probe.ip)
+    const encode = protocol === 'arp' ? encodeArpProbe : encodeNdpProbe
+    let isSent = false
+    for (const link of this.#links) {
+      const source = NEIGHBOR_PROTOCOL_OPS[protocol].supportsLink(link)
+        ? this.#options.selectSource(link, probe.ip)
+        : null
+      const socket = source === null ? null : this.#openOnce(protocol, link)
+      if (source === null || !socket) continue
+      socket.send(encode(link, source, probe))
+      isSent = true
+    }
+    return isSent
+  }
+
+  /** Yields the replies received since the last call. */
+  *readReplies(): Generator<ProbeReply> {
+    for (const protocol of ['arp', 'ndp'] as const) {
+      const parseReply = protocol === 'arp' ? parseArpReply : parseNdpReply
+      for (const socket of this.#sockets[protocol].values()) {
+        for (let remaining = MAX_REPLIES_PER_READ; remaining > 0; remaining--) {
+          const frame = socket?.receive()
+          if (!frame) break
+          const reply = parseReply(frame)
+          if (reply) yield reply
+        }
+      }
+    }
+  }
+
+  close(): void {
+    for (const sockets of Object.values(this.#sockets)) {
+      for (const socket of sockets.values()) socket?.close()
+      sockets.clear()
+    }
+  }
+
+  #openOnce(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
+    const sockets = this.#sockets[protocol]
+    if (!sockets.has(link)) sockets.set(link, this.#open(protocol, link))
+    return sockets.get(link) ?? null
+  }
+
+  #open(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
+    try {
+      return this.#options.openSocket(protocol, link)
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#options.log.debug?.('nobody is asked there', { interface: link.name, error: thrown.message })
+      return null
+    }
+  }
+}
+
+/** Returns an ARP request from `source`, which must come from `selectProbeSource`. */
+export function encodeArpProbe({ mac }: Link, source: string, { ip, to }: AddressProbeRequest): Uint8Array {
+  const localMac = mac ?? ZERO_MAC
+  const from = { source: localMac, senderMac: localMac, senderIp: ipv4ToNumber(source) }
+  const target = { destination: to ?? BROADCAST_MAC, targetMac: ZERO_MAC, targetIp: ipv4ToNumber(ip) }
+  return encodeArp({ operation: 'request', ...from, ...target })
+}
+
+function encodeNdpProbe({ mac }: Link, source: string, { ip, to }: AddressProbeRequest): Uint8Array {
+  const { destination, destinationIp } = getSolicitedNodeGroup(ip)
+  const from = { source: mac ?? ZERO_MAC, sourceIp: source, linkLayer: mac }
+  return encodeNdp({ type: 'solicitation', ...from, destination: to ?? destination, destinationIp, target: ip })
+}
+
+function parseArpReply(frame: Uint8Array): ProbeReply | null {
+  const decoded = decodeArp(frame)
+  if ('malformed' in decoded || decoded.operation !== 'reply') return null
+  return { ip: formatIp({ family: 'ipv4', bits: BigInt(decoded.senderIp) }), mac: decoded.senderMac }
+}
+
+function parseNdpReply(frame: Uint8Array): ProbeReply | null {
+  const decoded = decodeNdp(frame)
+  if ('malformed' in decoded || decoded.type !== 'advertisement') return null
+  return { ip: decoded.target, mac: decoded.linkLayer ?? decoded.source }
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native fast path and has
+ * its own announcement schedule.
+ */
+import { getErrorMessage } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import type { Link } from '../net/links.ts'
+import type { LinkSelection, NeighborFastPath, NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { AddressClaim } from './address-table.ts'
+import { AnnounceSchedule } from './announce-schedule.ts'
+import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
+
+export type AttachedInterface = {
+  link: Link
+  /** Returns the frames of one announcement round for an address on this interface. */
+  buildRound: (ip: string) => readonly Uint8Array[]
+  readonly schedule: AnnounceSchedule
+}
+export type InterfaceRescanResult = Readonly<{
+  /** Interfaces that were just attached or regained carrier, on which the claimed addresses must be announced. */
+  fresh: readonly AttachedInterface[]
+  /** Whether the mapping from interface names to attached links has changed. */
+  moved: boolean
+  /** Whether a link could not be attached, so that the scan should be retried. */
+  failed: boolean
+}>
+
+export class AttachedInterfaceSet {
+  readonly #fastPath: NeighborFastPath
+  readonly #log: Log
+  readonly #protocol: NeighborProtocol
+  readonly #interfaces = new Map<string, AttachedInterface>()
+  /** Names of links that could not be attached. Each failure is logged only once, not on every retry. */
+  readonly #failing = new Set<string>()
+
+  constructor(protocol: NeighborProtocol, fastPath: NeighborFastPath, log: Log) {
+    this.#protocol = protocol
+    this.#fastPath = fastPath
+    this.#log = log
+  }
+
+  /** Attaches and detaches links, so that exactly those in `links` that support the protocol are attached. */
+  rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
+    const fresh: AttachedInterface[] = []
+    let moved = false
+    let failed = false
+    const { supportsLink } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
+    for (const [name, { link }] of this.#interfaces) {
+      const current = links.get(name)
+      if (current && supportsLink(current) && current.index === link.index && current.mac === link.mac) continue
+      this.#fastPath.detach({ protocol: this.#protocol, index: link.index })
+      this.#interfaces.delete(name)
+      moved = true
+    }
+    for (const link of links.values()) {
+      if (!supportsLink(link)) continue
+      const known = this.#interfaces.get(link.name)
+      const iface = known ?? this.#attach(link)
+      if (!iface) {
+        failed = true
+      } else if (!known || (link.carrier && !iface.link.carrier)) {
+        fresh.push(iface)
+        moved ||= !known
+      }
+      if (iface && iface.link !== link) {
+        iface.link = link
+        iface.buildRound = NEIGHBOR_PROTOCOL_OPS[this.#protocol].createRoundBuilder(link)
+      }
+    }
+    return { fresh, moved, failed }
+  }
+
+  #attach(link: Link): AttachedInterface | undefined {
+    const { name, createRoundBuilder } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
+    const event = `create${name}Responder`
+    try {
+      this.#fastPath.attach(this.#protocol, link)
+    } catch (error) {
+      if (!this.#failing.has(link.name)) {
+        this.#log.error(getErrorMessage(error), { event, interface: link.name })
+      }
+      this.#failing.add(link.name)
+      return undefined
+    }
+    this.#failing.delete(link.name)
+    this.#log.debug?.(`created ${name} responder for interface`, { event, interface: link.name })
+    const iface = { link, buildRound: createRoundBuilder(link), schedule: new AnnounceSchedule() }
+    this.#interfaces.set(link.name, iface)
+    return iface
+  }
+
+  /** Returns whether the link with this name is attached. */
+  has(name: string): boolean {
+    return this.#interfaces.has(name)
+  }
+
+  /**
+   * Returns the indexes of the links on which a claim applies, or 'all'. Interfaces that are not attached are ignored.
+   */
+  resolveLinkIndexes({ interfaces }: AddressClaim): LinkSelection {
+    if (interfaces === 'all') return 'all'
+    return interfaces.flatMap((name) => this.#interfaces.get(name)?.link.index ?? [])
+  }
+
+  /** Yields the attached interfaces on which a claim applies. */
+  *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<AttachedInterface> {
+    for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
+  }
+
+  /** Sends one announcement round for an address and returns the number of frames sent. */
+  sendRound({ link, buildRound }: AttachedInterface, ip: string): number {
+    const attachment = { protocol: this.#protocol, index: link.index }
+    let sent = 0
+    for (const frame of buildRound(ip)) if (this.#fastPath.send(attachment, frame) === 'sent') sent++
+    return sent
+  }
+
+  all(): Iterable<AttachedInterface> {
+    return this.#interfaces.values()
+  }
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Sends scheduled gratuitous ARP frames and unsolicited neighbour advertisements, and counts them. */
+import type { Clock, Timer } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { AttachedInterface, AttachedInterfaceSet } from './attached-interfaces.ts'
+
+/**
+ * Maximum number of rounds sent before yielding to the event loop, which takes about 2 ms. While thousands of Services
+ * are being planned, the frames for the first ones must not delay the replies for the others.
+ */
+const MAX_ROUNDS_PER_TICK = 64
+
+/** Maximum number of addresses listed in a log line. For more, only their count is logged. */
+const MAX_LOGGED_ADDRESSES = 4
+
+export class GratuitousAnnouncer {
+  readonly #interfaceSets: readonly AttachedInterfaceSet[]
+  readonly #clock: Clock
+  readonly #log: Log
+  /** Addresses whose announcement starts with the next `run`. */
+  readonly #starting = new Set<string>()
+  readonly #sent = new Map<string, number>()
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(interfaces: readonly AttachedInterfaceSet[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
+    this.#interfaceSets = interfaces
+    this.#clock = clock
+    this.#log = log
+  }
+
+  /** Schedules the announcement rounds of an address on the given interfaces. The next `run` sends the first round. */
+  announce(ip: string, interfaces: Iterable<AttachedInterface>): void {
+    for (const iface of interfaces) {
+      iface.schedule.announce(ip, this.#clock.monotonicMs())
+      this.#starting.add(ip)
+    }
+  }
+
+  /** Schedules one additional round for an address on the given interfaces, unless rounds are still pending. */
+  repeat(ip: string, interfaces: Iterable<AttachedInterface>): void {
+    for (const iface of interfaces) iface.schedule.repeat(ip, this.#clock.monotonicMs())
+  }
+
+  /** Returns the number of gratuitous frames sent for an address since it was claimed. */
+  getSentCount(ip: string): number {
+    return this.#sent.get(ip) ?? 0
+  }
+
+  resetCount(ip: string): void {
+    this.#sent.delete(ip)
+  }
+
+  /** Sends the rounds that are due and arms the timer for the next one. A long list is sent in batches. */
+  run(): void {
+    if (this.#isStopped) return
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#logStarted()
+    const nowMs = this.#clock.monotonicMs()
+    let nextMs = Number.POSITIVE_INFINITY
+    let remaining = MAX_ROUNDS_PER_TICK
+    for (const interfaces of this.#interfaceSets) {
+      for (const iface of interfaces.all()) {
+        const due = iface.schedule.takeDue(nowMs, remaining)
+        remaining -= due.length
+        for (const ip of due) this.#sent.set(ip, this.getSentCount(ip) + interfaces.sendRound(iface, ip))
+        nextMs = Math.min(nextMs, iface.schedule.nextMs() ?? nextMs)
+      }
+    }
+    if (nextMs === Number.POSITIVE_INFINITY) return
+    this.#timer = this.#clock.after(Math.max(0, nextMs - nowMs), () => this.run())
+  }
+
+  /**
+   * Logs one line for all addresses whose announcement starts together. Which node announces which Service is logged by
+   * the election code.
+   */
+  #logStarted(): void {
+    if (this.#starting.size === 0) return
+    const ips = [...this.#starting]
+    this.#starting.clear()
+    const addresses = ips.length > MAX_LOGGED_ADDRESSES ? `${ips.length} addresses` : ips.join(', ')
+    const protocols = [...new Set(ips.map(getNeighborProtocol))].toSorted()
+    this.#log.debug?.(`announce ${addresses} by gratuitous ${protocols.join(', ')}`, { event: 'gratuitousBurst' })
+  }
+
+  /** Permanently stops sending announcements. */
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+}

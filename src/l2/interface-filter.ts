@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Selects the network interfaces that layer 2 mode may use. */
+
+import type { UnusableInterface, UnusableInterfaceReason } from '../lib/unusable-interface.ts'
+import { hasVirtualMac, type Link } from '../net/links.ts'
+import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
+
+/**
+ * A regular expression, or an equivalent object, that returns the position of its match in an interface name, or -1.
+ */
+export type InterfaceNamePattern = Readonly<{ [Symbol.search](name: string): number }>
+
+/**
+ * Returns, by name, the links that match no exclude pattern and have no virtual MAC address, whether they are up or
+ * down. These are the links that `spec.interfaces` of an L2Advertisement may name.
+ */
+export function filterExcludedLinks(
+  links: readonly Link[],
+  exclude: readonly InterfaceNamePattern[],
+): Map<string, Link> {
+  return new Map(links.filter((link) => checkExclusion(link, exclude) === null).map((link) => [link.name, link]))
+}
+
+function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): UnusableInterfaceReason | null {
+  if (exclude.some((pattern) => link.name.search(pattern) >= 0)) return 'excluded'
+  return hasVirtualMac(link) ? 'virtualMac' : null
+}
+
+/**
+ * Checks whether ARP or NDP can be answered on a link. Returns the reason why not, or null if it can. Both the
+ * responder and the election use this definition of a usable interface.
+ *
+ * The link must be an Ethernet interface that is up. For a port of a bridge, bond or VRF, the master interface replies
+ * instead. ARP needs no address on the link, but neighbour advertisements are sent from its link-local address.
+ */
+export function checkLink(
+  link: Link,
+  protocol: NeighborProtocol,
+  exclude: readonly InterfaceNamePattern[] = [],
+): UnusableInterfaceReason | null {
+  if (link.hasMaster) return 'port'
+  if (link.mac === null) return 'notEthernet'
+  const exclusion = checkExclusion(link, exclude)
+  if (exclusion) return exclusion
+  if (link.noArp) return 'noArp'
+  if (!link.up) return 'down'
+  if (protocol === 'arp') return link.broadcast ? null : 'noBroadcast'
+  if (!link.multicast) return 'noMulticast'
+  return link.linkLocal === null ? 'noLinkLocal' : null
+}
+
+/** Returns whether ARP can be answered on a link, disregarding exclusion by name. */
+export function supportsArp(link: Link): boolean {
+  return checkLink(link, 'arp') === null
+}
+
+/** Returns whether NDP can be answered on a link, disregarding exclusion by name. */
+export function supportsNdp(link: Link): boolean {
+  return checkLink(link, 'ndp') === null
+}
+
+/** The links of a node, the exclude patterns, and a test for whether the responder has a socket on a named link. */
+type ResponderLinks = Readonly<{
+  links: readonly Link[]
+  exclude: readonly InterfaceNamePattern[]
+  hasSocket(name: string): boolean
+}>
+
+/**
+ * Returns the named interfaces on which the protocol is not answered. For 'all' it returns nothing if any interface is
+ * usable, and otherwise one entry, about the interface that the user most likely expected to work.
+ */
+export function findUnusableInterfaces(
+  protocol: NeighborProtocol,
+  names: 'all' | readonly string[],
+  { links, exclude, hasSocket }: ResponderLinks,
+): readonly UnusableInterface[] {
+  const findMaster = (link: Link | undefined) => links.find(({ index }) => index === link?.master)
+  const explain = (name: string): UnusableInterface => {
+    const link = links.find((one) => one.name === name)
+    const reason = link ? (checkLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
+    const master = findMaster(link)
+    // A bond is often a port of a bridge itself.
+    const replacement = [master, findMaster(master)].find((one) => one && hasSocket(one.name))?.name ?? ''
+    return { protocol, name, reason, master: master?.name ?? '', replacement, isNodeWide: names === 'all' }
+  }
+  if (names !== 'all') return names.filter((name) => !hasSocket(name)).map(explain)
+  if (links.some(({ name }) => hasSocket(name))) return []
+  const ethernet = links.filter(({ name, mac }) => mac !== null && name !== 'lo')
+  return [explain((ethernet.find(({ addresses }) => addresses.length > 0) ?? ethernet[0])?.name ?? '')]
+}
+
+/** Returns whether clients can currently reach this node over a link, which requires carrier and ARP support. */
+export function isUsableWithCarrier(link: Link): boolean {
+  return link.carrier && supportsArp(link)
+}

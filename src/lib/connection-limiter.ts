@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A connection tracked by ConnectionLimiter, with the attributes that determine its eviction order. */
+import { formatIp, parseIp } from '../net/ip.ts'
+import { maskIp } from '../net/prefix.ts'
+
+export type TrackedConnection = Readonly<{
+  /** Source key of the remote address, from `getSourceKey`. */
+  source: string
+  /** Cost of the connection in the unit of the limit: connections, or bytes of memory. */
+  size: number
+  /** Trust level of the connection. Connections with the lowest level are evicted first. */
+  trustLevel: number
+}>
+
+/**
+ * Prefix length by which IPv6 clients are grouped, because one host may use any number of addresses in its /64 (RFC
+ * 4291 §2.5.4).
+ */
+const IPV6_SOURCE_PREFIX_BITS = 64
+
+/**
+ * Returns the key by which a client is rate limited: its IPv4 address or its IPv6 /64. Returns '' if the text is not an
+ * IP address.
+ */
+export function getSourceKey(address: string): string {
+  const ip = parseIp(address.split('%', 1)[0] ?? '')
+  if (ip === undefined) return ''
+  return formatIp(ip.family === 'ipv4' ? ip : maskIp(ip, IPV6_SOURCE_PREFIX_BITS))
+}
+
+/** Connections from one source that have the same trust level. */
+type SourceGroup<Key> = { readonly trustLevel: number; readonly keys: Set<Key>; used: number }
+
+/**
+ * Limits the total cost of the connections to an unauthenticated server. A new connection is always admitted, and
+ * others are evicted if the budget is exceeded: those with the lowest trust level first, among them those of the source
+ * that uses the most, and of that source the one idle for longest. A client with many connections therefore evicts its
+ * own, and a prompt client is served before it would be evicted. The running time grows with the number of sources, not
+ * of connections.
+ */
+export class ConnectionLimiter<Key> {
+  /** Total budget for all connections. */
+  limit: number
+  readonly #connections = new Map<Key, TrackedConnection>()
+  /** Groups ordered by last activity. The connections within each group are ordered the same way. */
+  readonly #groups = new Map<string, SourceGroup<Key>>()
+  #used = 0
+
+  constructor(limit: number) {
+    this.limit = limit
+  }
+
+  /**
+   * Admits a new connection. Removes and returns the connections that the caller must close to stay within the limit;
+   * the new one is never among them.
+   */
+  admit(key: Key, connection: TrackedConnection): readonly Key[] {
+    return this.#put(key, connection, key)
+  }
+
+  /**
+   * Records activity on a connection and updates its attributes. Removes and returns the connections that the caller
+   * must close, which may include this one.
+   */
+  update(key: Key, change: Partial<TrackedConnection>): readonly Key[] {
+    const connection = this.#connections.get(key)
+    return connection === undefined ? [] : this.#put(key, { ...connection, ...change }, null)
+  }
+
+  keys(): Iterable<Key> {
+    return this.#connections.keys()
+  }
+
+  has(key: Key): boolean {
+    return this.#connections.has(key)
+  }
+
+  /** Removes a connection that was closed by either side. */
+  remove(key: Key): void {
+    const connection = this.#connections.get(key)
+    if (connection === undefined) return
+    this.#used -= connection.size
+    this.#connections.delete(key)
+    const group = this.#getGroup(connection)
+    group.used -= connection.size
+    group.keys.delete(key)
+    if (group.keys.size === 0) this.#groups.delete(getGroupKey(connection))
+  }
+
+  #put(key: Key, connection: TrackedConnection, protectedKey: Key | null): readonly Key[] {
+    this.remove(key)
+    this.#used += connection.size
+    this.#connections.set(key, connection)
+    const group = this.#getGroup(connection)
+    group.used += connection.size
+    group.keys.add(key)
+    this.#groups.delete(getGroupKey(connection))
+    this.#groups.set(getGroupKey(connection), group)
+    const evicted: Key[] = []
+    while (this.#used > this.limit) {
+      const next = this.#findEvictionCandidate(protectedKey)
+      if (next === undefined) break
+      this.remove(next)
+      evicted.push(next)
+    }
+    return evicted
+  }
+
+  #getGroup(connection: TrackedConnection): SourceGroup<Key> {
+    return this.#groups.get(getGroupKey(connection)) ?? { trustLevel: connection.trustLevel, keys: new Set(), used: 0 }
+  }
+
+  #findEvictionCandidate(protectedKey: Key | null): Key | undefined {
+    let next: SourceGroup<Key> | undefined
+    for (const group of this.#groups.values()) {
+      if (group.keys.size === 1 && protectedKey !== null && group.keys.has(protectedKey)) continue
+      const isLower = next === undefined || group.trustLevel < next.trustLevel
+      if (isLower || (group.trustLevel === next?.trustLevel && group.used > next.used)) next = group
+    }
+    for (const key of next?.keys ?? []) if (key !== protectedKey) return key
+    return undefined
+  }
+}
+
+function getGroupKey({ source, trustLevel }: TrackedConnection): string {
+  return `${trustLevel} ${source}`
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Fair CPU scheduling for the clients of a server. One task runs per event loop iteration, so that health probes, Lease
+ * renewals and other servers are served in between. The source that has used the least time runs first, so an expensive
+ * client cannot starve others.
+ */
+import type { Socket } from 'node:net'
+import { getSourceKey } from './connection-limiter.ts'
+import { OperationalError } from './errors.ts'
+
+/** Error details of a scheduled task whose connection closed before it could run. */
+export type ConnectionClosedDetails = Readonly<{ code: 'gone' }>
+
+/**
+ * Runs a synchronous task when the fair scheduler selects it. Rejects with the task's error, or with OperationalError
+ * `gone` if the connection closes first.
+ */
+export type ScheduleWork = <T>(work: () => T) => Promise<T>
+
+/** Maximum number of client sources whose CPU time is tracked. Beyond it, the accounting is reset. */
+const MAX_TRACKED_SOURCES = 1000
+
+type QueuedTask = Readonly<{ source: string; begin(): void }>
+
+/** Shares CPU time fairly between the client addresses of a server, running one task per event loop iteration. */
+export class FairScheduler {
+  /** Queued tasks in order of arrival. */
+  readonly #queue = new Set<QueuedTask>()
+  /** CPU time in milliseconds that each source has used since the queue was last empty. */
+  readonly #usedMs = new Map<string, number>()
+  #isScheduled = false
+
+  /** Returns a function that schedules tasks on behalf of the client of this socket. */
+  forConnection(socket: Socket): ScheduleWork {
+    const source = getSourceKey(socket.remoteAddress ?? '')
+    return async (work) => {
+      await this.#waitForSlot(source, socket)
+      const startMs = performance.now()
+      try {
+        return work()
+      } finally {
+        this.#usedMs.set(source, (this.#usedMs.get(source) ?? 0) + performance.now() - startMs)
+      }
+    }
+  }
+
+  async #waitForSlot(source: string, socket: Socket): Promise<void> {
+    if (socket.destroyed) throw createClosedError()
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const task = { source, begin: resolve }
+    const onClose = () => reject(createClosedError())
+    socket.once('close', onClose)
+    this.#queue.add(task)
+    // A new source starts at the lowest recorded usage. Otherwise a client could gain priority by changing its address.
+    const least = Math.min(...this.#usedMs.values())
+    if (!this.#usedMs.has(source)) this.#usedMs.set(source, Number.isFinite(least) ? least : 0)
+    this.#schedule()
+    try {
+      await promise
+    } finally {
+      socket.off('close', onClose)
+      // The task may retain a large request body, so it must not outlive the connection.
+      this.#queue.delete(task)
+    }
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    setImmediate(() => this.#runNext())
+  }
+
+  #runNext(): void {
+    this.#isScheduled = false
+    const getUsedMs = ({ source }: QueuedTask) => this.#usedMs.get(source) ?? 0
+    const [first] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
+    if (!first || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
+    if (!first) return
+    this.#queue.delete(first)
+    first.begin()
+    this.#schedule()
+  }
+}
+
+function createClosedError(): OperationalError<ConnectionClosedDetails> {
+  return new OperationalError({ code: 'gone' }, 'the connection is closed')
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Stores a value for each of many names in a status field of bounded size. Names with equal values share one list entry,
+ * such as `{ reason: 'noEndpoints', services: ['default/web', 'shop/cart'] }`.
+ */
+import { interleaveByTenant } from './fair-share.ts'
+import { getNestedList, type UnstructuredObject } from './unstructured.ts'
+
+/**
+ * Maximum size of one grouped status list as JSON, in characters. It is enough for 10,000 Services, and two such lists
+ * fit into one Kubernetes object.
+ */
+export const MAX_LIST_CHARACTERS = 512_000
+/** These limits match `maxItems` and `maxLength` in the ConfigurationState CRD. */
+const MAX_GROUPS = 2000
+const MAX_NAMES = 20_000
+const MAX_NAME_LENGTH = 253
+const MAX_MESSAGE_LENGTH = 1000
+/** Characters that each name adds to a JSON list besides its text: two quotes and a comma. */
+const NAME_OVERHEAD = 3
+
+/**
+ * Groups names by their value. Returns one entry for each distinct value, with its names in `namesField`. The order of
+ * the input does not matter. If the list would exceed its size limits, names are dropped from the namespaces that have
+ * the most.
+ */
+export function groupNames(
+  values: Iterable<readonly [name: string, value: UnstructuredObject]>,
+  namesField: string,
+): readonly UnstructuredObject[] {
+  const sorted = [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const groups = new Map<string, Readonly<{ value: UnstructuredObject; names: string[] }>>()
+  let characters = 0
+  for (const [name, value] of interleaveByTenant(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
+    const key = JSON.stringify(value)
+    const group = groups.get(key)
+    const size = name.length + NAME_OVERHEAD + (group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD)
+    if (characters + size > MAX_LIST_CHARACTERS || (!group && groups.size === MAX_GROUPS)) continue
+    characters += size
+    if (group) group.names.push(name)
+    else groups.set(key, { value, names: [name] })
+  }
+  return Array.from(groups.values(), ({ value, names }) => ({ ...value, [namesField]: names.toSorted() }))
+}
+
+/**
+ * Parses an untrusted list in the format of `groupNames` and returns the values by name. Skips excess entries and
+ * entries for which `parse` returns null.
+ */
+export function parseNameGroups<Value>(
+  groups: readonly unknown[],
+  namesField: string,
+  parse: (group: unknown) => Value | null,
+): Map<string, Value> {
+  const values = new Map<string, Value>()
+  for (const group of groups.slice(0, MAX_GROUPS)) {
+    const value = parse(group)
+    if (value === null) continue
+    for (const name of parseNames(getNestedList(group, namesField), MAX_NAMES - values.size)) values.set(name, value)
+  }
+  return values
+}
+
+/**
+ * Filters the first `maxCount` items of an untrusted list down to strings that can be an object name, `namespace/name`
+ * or an IP address.
+ */
+export function parseNames(items: readonly unknown[], maxCount: number): readonly string[] {
+  return items
+    .slice(0, maxCount)
+    .filter(
+      (item): item is string =>
+        typeof item === 'string' && item.length <= MAX_NAME_LENGTH && /^[\w:][\w.:/-]*$/.test(item),
+    )
+}
+
+/** Truncates a message to the limit of the CRD, and replaces control characters with spaces. */
+export function sanitizeMessage(message: string): string {
+  return message
+    .slice(0, MAX_MESSAGE_LENGTH)
+    .toWellFormed()
+    .replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ')
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
+ */
+import type { LimitedField } from './object-limits.ts'
+import type { ObjectRef, Problem } from './problem.ts'
+import { asRecord, getNestedList, getNestedString, type UnstructuredObject } from './unstructured.ts'
+
+export type ObjectMeta = Readonly<{
+  name: string
+  namespace: string
+  labels: Readonly<Record<string, string>>
+  annotations: Readonly<Record<string, string>>
+  /** Creation time in RFC 3339 format. It is absent in hand-written manifests. */
+  creationTimestamp?: string
+  /** Deletion time in RFC 3339 format. It is set while finalizers delay the deletion. */
+  deletionTimestamp?: string
+  uid?: string
+  resourceVersion?: string
+  /**
+   * Fields that exceeded their size limits and were truncated by `kube/transform.ts`. It is absent if there are none.
+   */
+  truncated?: readonly LimitedField[]
+}>
+
+/**
+ * An unstructured Kubernetes object. `spec`, `status` and other sections (`data`, `endpoints`, …) are not validated
+ * until the model parses them.
+ */
+export type KubeObject = Readonly<{
+  apiVersion: string
+  kind: string
+  metadata: ObjectMeta
+  [section: string]: unknown
+}>
+
+/**
+ * Returns the cache key `kind/namespace/name`. It omits the API version, because all versions of a kind denote the same
+ * object.
+ */
+export function buildObjectKey(kind: string, namespace: string, name: string): string {
+  return `${kind}/${namespace}/${name}`
+}
+
+/** Returns the cache key `kind/namespace/name` for an object reference. */
+export function getRefKey({ kind, namespace, name }: ObjectRef): string {
+  return buildObjectKey(kind, namespace, name)
+}
+
+/** Returns the cache key `kind/namespace/name` of a Kubernetes object. */
+export function getObjectKey({ kind, metadata }: KubeObject): string {
+  return buildObjectKey(kind, metadata.namespace, metadata.name)
+}
+
+/** Returns the entry of `status.conditions` with the given type, or an empty object if there is none. */
+export function findCondition(object: unknown, type: string): UnstructuredObject {
+  return asRecord(
+    getNestedList(object, 'status', 'conditions').find((condition) => getNestedString(condition, 'type') === type),
+  )
+}
+
+/**
+ * Compares two resourceVersions of one kind as decimal integers without leading zeros. The result is negative if `a` is
+ * older.
+ */
+export function compareResourceVersions(a: string, b: string): number {
+  if (a.length !== b.length) return a.length - b.length
+  return a < b ? -1 : a > b ? 1 : 0
+}
+
+/** Returns the kind, namespace and name of an object, for use in problems and status writes. */
+export function toObjectRef({ kind, metadata }: KubeObject): ObjectRef {
+  return { kind, namespace: metadata.namespace, name: metadata.name }
+}
+
+export type ObjectEvent =
+  | Readonly<{ type: 'applied'; object: KubeObject }>
+  | Readonly<{ type: 'deleted'; object: KubeObject }>
+
+/**
+ * Receives the objects of a source, which is a manifest directory or an API server. `onEvents` receives the initial
+ * objects as one batch and then each batch of changes. `onProblems` receives the complete list of read errors whenever
+ * it changes.
+ */
+export type ObjectListener = Readonly<{
+  onEvents(events: readonly ObjectEvent[]): void
+  onProblems(problems: readonly Problem[]): void
+}>
+
+export interface ObjectSource {
+  /** Starts the source and resolves when the initial objects have been delivered. */
+  start(listener: ObjectListener): Promise<void>
+  /** Fetches any changes that may have been missed since the last event, and resolves when they have been delivered. */
+  refresh(): Promise<void>
+  /** Adds the file, line and column to a problem if this source knows them. */
+  locate(problem: Problem): Problem
+  stop(): Promise<void>
+}
+
+/** An update of an object's status and MetalLB-managed annotations. A null value removes an annotation. */
+export type StatusWrite = Readonly<{
+  object: ObjectRef
+  status: Readonly<Record<string, unknown>>
+  annotations: Readonly<Record<string, string | null>>
+  /**
+   * Condition types to replace, set if the writer does not know the complete status of a Service. Other conditions are
+   * preserved, and `loadBalancer` is replaced only if `status` contains it.
+   */
+  ownedConditions?: readonly string[]
+  /**
+   * The resourceVersion on which the write is based. If set, the write succeeds only if the object still has this
+   * version.
+   */
+  resourceVersion?: string
+}>
+
+/**
+ * Result of a status write. `gone`: the object does not exist. `outdated`: it has changed and must be reconciled again.
+ * Nothing was written in either case.
+ */
+export type WriteOutcome =
+  | Readonly<{ type: 'written'; resourceVersion?: string }>
+  | Readonly<{ type: 'gone' }>
+  | Readonly<{ type: 'outdated' }>
+
+export type EventWrite = Readonly<{
+  object: ObjectRef
+  type: 'Normal' | 'Warning'
+  reason: string
+  message: string
+  /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */
+  uid?: string
+  /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
+  annotations?: Readonly<Record<string, string>>
+}>
+
+/** The condition that the sink adds to a ConfigurationState whose CRD lacks some of the status fields. */
+export const CRD_OUTDATED_CONDITION = 'metallb.io/CRDOutdated'
+
+/**
+ * Destination for statuses and Events. Both methods throw OperationalError if the write fails, and the caller retries.
+ */
+export interface ObjectSink {
+  writeStatus(write: StatusWrite): Promise<WriteOutcome>
+  writeEvent(event: EventWrite): Promise<void>
+}
+
+/** Annotation with which an IPAddressPool or BGPPeer names the objects that it replaces. */
+export const REPLACES_ANNOTATION = 'metallb.io/replaces'
+
+/** Kind of the custom resource that reserves addresses and records their previous owners. */
+export const RESERVATION_KIND = 'AddressReservation'
+
+/**
+ * Reports whether an AddressReservation is a retention record owned by the controller. Writing its first status creates
+ * it, and writing an empty status deletes it.
+ */
+export function isRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
+  return kind === RESERVATION_KIND && name.startsWith('service.')
+}
+
+/**
+ * Maximum number of entries read from a Service's spec.externalIPs. A tenant can write any number, but a Gateway has at
+ * most 16.
+ */
+export const MAX_EXTERNAL_IPS = 16

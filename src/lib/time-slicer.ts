@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+import { computeTimeSliceDeadline } from './time-slice.ts'
+
+/**
+ * Cooperative time slicing: limits the long-running work of several async tasks to one shared slice per event loop
+ * iteration. A task checks `isExhausted` between steps and, if it is true, awaits `waitForNextSlice`.
+ */
+export class TimeSlicer {
+  #endMs = 0
+  readonly #waiters: (() => void)[] = []
+  #isSliceActive = false
+
+  /** Whether the time slice of the current event loop iteration is used up. */
+  get isExhausted(): boolean {
+    if (!this.#isSliceActive) this.#beginSlice()
+    return performance.now() >= this.#endMs
+  }
+
+  /** Resolves in a later event loop iteration with a fresh time slice. One waiting task resumes per iteration. */
+  waitForNextSlice(): Promise<void> {
+    return new Promise((resolve) => this.#waiters.push(resolve))
+  }
+
+  #beginSlice(): void {
+    this.#isSliceActive = true
+    this.#endMs = computeTimeSliceDeadline()
+    setImmediate(() => {
+      this.#isSliceActive = false
+      const next = this.#waiters.shift()
+      if (!next) return
+      this.#beginSlice()
+      next()
+    })
+  }
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import { isUtf8 } from 'node:buffer'
+import type { TextDiagnostic } from './problem-codes.ts'
+
+// YAML 1.2 §5.1 and RFC 8259 §7 both forbid these characters. NUL usually indicates UTF-16 without a byte order mark.
+// oxlint-disable-next-line no-control-regex
+const CONTROL_CHARACTER_PATTERN = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/
+
+/**
+ * Decodes a manifest file as UTF-8 and drops a byte order mark. `diagnostic` is set if the file has another encoding or
+ * contains control characters.
+ */
+export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; diagnostic?: TextDiagnostic }> {
+  const utf16 = detectUtf16(bytes)
+  if (utf16 !== null) {
+    return {
+      text: new TextDecoder(utf16).decode(bytes),
+      diagnostic: createNotTextError('the file is UTF-16; save it as UTF-8', 0),
+    }
+  }
+  const text = new TextDecoder('utf-8').decode(bytes)
+  // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
+  const replaced = text.indexOf('\ufffd')
+  if (replaced >= 0 && !isUtf8(bytes))
+    return { text, diagnostic: createNotTextError('these bytes are not UTF-8; save the file as UTF-8', replaced) }
+  const control = CONTROL_CHARACTER_PATTERN.exec(text)
+  if (!control) return { text }
+  const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
+  return {
+    text,
+    diagnostic: createNotTextError(`the control character U+${code} may not stand in a manifest`, control.index),
+  }
+}
+
+function detectUtf16(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | null {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
+  return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : null
+}
+
+function createNotTextError(message: string, offset: number): TextDiagnostic {
+  return { severity: 'error', code: 'notText', message, offset }
+}
+
+/**
+ * Formats user-supplied text for use in a message: truncated to 80 characters, on one line, and quoted if necessary.
+ */
+export function quoteForMessage(word: string): string {
+  return /^[\w./-]{1,80}$/.test(word) ? word : JSON.stringify(word.length > 80 ? `${word.slice(0, 80)}…` : word)
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Extracts the Kubernetes objects from a parsed YAML or JSON document: flattens Lists, validates type metadata and
+ * schema, and applies defaults.
+ */
+import { buildObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { isRecord } from '../lib/unstructured.ts'
+import { checkForPlaceholders, isMetallbRelated, OTHER_DOCUMENTS } from './foreign-documents.ts'
+import { isMetallbCoreGroup } from './kinds.ts'
+import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
+import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
+import { validateStructure } from './schema.ts'
+import { toUnknownFieldProblems } from './schema-problems.ts'
+import { type ParseObjectResult, parseKubeObject } from './type-meta.ts'
+
+/**
+ * A Kubernetes object extracted from a manifest. If it is invalid, `object` is null and `rest` holds its valid parts
+ * (see schema.ts).
+ */
+export type ExtractedObject = Readonly<{ key: string; ref: ObjectRef; object: KubeObject | null; rest?: KubeObject }>
+
+/**
+ * Result of extracting one item. `broken` means that the item has no readable name, so it is unknown which object is
+ * missing. `foreign` names the kind, such as `apps/v1 Deployment`, of an irrelevant object, which is not validated.
+ */
+type ExtractionResult = Readonly<{
+  extracted?: ExtractedObject
+  problems?: readonly Problem[]
+  foreign?: string
+  broken?: true
+}>
+
+/**
+ * Options for extracting objects from manifests. `namespace` is MetalLB's namespace, which metallb.io objects must be
+ * in and default to. `isRelevantKind` selects the kinds to extract; by default, all are.
+ */
+export type ExtractOptions = Readonly<{
+  namespace: string
+  isRelevantKind?: (apiVersion: string, kind: string) => boolean
+  /**
+   * Whether files may contain arbitrary YAML. Documents unrelated to MetalLB are then counted but not validated (see
+   * foreign-documents.ts).
+   */
+  allowForeignDocuments?: boolean
+}>
+
+/** Yields the extraction result and path of each Kubernetes object in a parsed document. Never throws. */
+export function* extractObjects(
+  value: unknown,
+  options: ExtractOptions,
+): Generator<ExtractionResult & { path: FieldPath }> {
+  for (const { item, path } of flattenList(value)) yield { ...extractItem(item, options), path }
+}
+
+function extractItem(
+  item: unknown,
+  { namespace, isRelevantKind, allowForeignDocuments = false }: ExtractOptions,
+): ExtractionResult {
+  if (isList(item))
+    return !allowForeignDocuments || item.items.some(isMetallbRelated)
+      ? NESTED_LIST_RESULT
+      : { foreign: OTHER_DOCUMENTS }
+  const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
+  if (foreignKind !== undefined) return { foreign: foreignKind }
+  const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
+  const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
+  const parsed = parseKubeObject(item, namespace)
+  if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
+  if (!parsed.ok && !isRelevant) return { foreign: OTHER_DOCUMENTS }
+  if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
+  const namespaceProblem = checkNamespace(parsed.object, namespace)
+  if (namespaceProblem) return { problems: [namespaceProblem] }
+  const ref = toObjectRef(parsed.object)
+  const { problems, ...checked } = validateStructure(parsed.object, ref, { dropStatus: true })
+  const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
+  const extracted = { key: buildObjectKey(ref.kind, ref.namespace, ref.name), ref, ...usable }
+  return { extracted, problems: [...problems, ...checkUnknownServiceFields(item, ref)] }
+}
+
+function createUnrenderedProblem(item: unknown, parsed: ParseObjectResult, message: string): Problem {
+  const { kind = '' } = isRecord(item) ? item : {}
+  const object = parsed.ok ? toObjectRef(parsed.object) : { kind: String(kind), namespace: '', name: '' }
+  return { severity: 'warning', object, field: '', code: 'unrendered', message, transient: false }
+}
+
+function getForeignKind(
+  item: unknown,
+  isRelevantKind: NonNullable<ExtractOptions['isRelevantKind']>,
+): string | undefined {
+  if (!isRecord(item)) return undefined
+  const { apiVersion, kind } = item
+  if (typeof apiVersion !== 'string' || typeof kind !== 'string' || apiVersion === '' || kind === '') return undefined
+  return isRelevantKind(apiVersion, kind) ? undefined : `${apiVersion} ${kind}`
+}
+
+type ListObject = Readonly<Record<string, unknown>> & Readonly<{ kind: string; items: readonly unknown[] }>
+
+/** Reports whether a value is a `kind: List` or a typed list response such as ServiceList. */
+function isList(value: unknown): value is ListObject {
+  return (
+    isRecord(value) &&
+    typeof value['kind'] === 'string' &&
+    value['kind'].endsWith('List') &&
+    Array.isArray(value['items'])
+  )
+}
+
+/**
+ * Yields the items of a List, or the value itself. Items of a typed list inherit its apiVersion and kind. As in
+ * kubectl, nested Lists are not flattened.
+ */
+function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPath }> {
+  if (!isList(value)) {
+    yield { item: value, path: [] }
+    return
+  }
+  const { apiVersion } = value
+  const kind = value.kind.slice(0, -'List'.length)
+  const defaults = kind === '' ? {} : { apiVersion, kind }
+  for (const [index, item] of value.items.entries())
+    yield { item: isRecord(item) ? { ...defaults, ...item } : item, path: ['items', index] }
+}
+
+const NESTED_LIST_MESSAGE = 'a List stands in a List, and kubectl opens only the outer one; move the items up'
+const NESTED_LIST_RESULT: ExtractionResult = {
+  broken: true,
+  problems: [{ ...createGeneralProblem('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
+}
+
+/** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
+function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Problem[] {
+  if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer')
+    return []
+  const unknown: UnknownField[] = []
+  pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })
+  return toUnknownFieldProblems(unknown, ref, () => undefined)
+}
+
+/** Builds an object schema from space-separated field names. Only the fields in `checked` have a nested schema. */
+function buildObjectSchema(names: string, checked: StructuralSchema['properties'] = {}): StructuralSchema {
+  const fields = names.split(' ').map((name) => [name, { type: 'string' }] as const)
+  return { type: 'object', properties: { ...Object.fromEntries(fields), ...checked } }
+}
+
+const SERVICE_PORT_SCHEMA = buildObjectSchema('appProtocol name nodePort port protocol targetPort')
+const SERVICE_SCHEMA = buildObjectSchema('apiVersion kind status', {
+  metadata: OBJECT_META_SCHEMA,
+  spec: buildObjectSchema(
+    'allocateLoadBalancerNodePorts clusterIP clusterIPs externalIPs externalName externalTrafficPolicy healthCheckNodePort internalTrafficPolicy ipFamilies ipFamilyPolicy loadBalancerClass loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses selector sessionAffinity sessionAffinityConfig trafficDistribution type',
+    { ports: { type: 'array', items: SERVICE_PORT_SCHEMA } },
+  ),
+})
+
+function checkNamespace(object: KubeObject, namespace: string): Problem | undefined {
+  if (!isMetallbCoreGroup(object.apiVersion) || object.metadata.namespace === namespace) return undefined
+  return {
+    severity: 'error',
+    object: toObjectRef(object),
+    field: 'metadata.namespace',
+    code: 'wrongNamespace',
+    message: `${object.kind} ${object.metadata.name} is in namespace ${object.metadata.namespace} but only counts in ${namespace}; move it there, or set --namespace if MetalLB runs elsewhere`,
+    transient: false,
+  }
+}

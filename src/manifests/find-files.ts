@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds and reads the manifest files in a directory tree, for the daemons and the CLI. */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { getErrorCode } from '../lib/errors.ts'
+import type { ManifestProblemCode } from './problem-codes.ts'
+import { describeFileError } from './store/errors.ts'
+
+/**
+ * Maximum size of a manifest file; larger files are rejected without being read. 10,000 Services need 5 MB, so a file
+ * of this size is a mistake.
+ */
+export const MAX_MANIFEST_BYTES = 32 * 1024 * 1024
+/**
+ * Maximum number of manifests and directories to visit. Symbolic links can lead to the whole file system, or to the
+ * same files by millions of paths.
+ */
+const MAX_VISITED_PATHS = 50_000
+
+export type FileReadResult =
+  | Readonly<{ type: 'read'; id: string; bytes: Uint8Array }>
+  | Readonly<{ type: 'unchanged' }>
+  | Readonly<{ type: 'gone' }>
+  | Readonly<{ type: 'refused'; id: string; code: ManifestProblemCode; message: string }>
+
+/**
+ * Reads a file unless its ID still equals `knownId`. The ID changes when the file is modified or replaced. Never
+ * throws.
+ */
+export function readFileIfChanged(path: string, knownId?: string): FileReadResult {
+  try {
+    const stat = statSync(path, { bigint: true })
+    const id = [stat.dev, stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs].join('.')
+    if (id === knownId) return { type: 'unchanged' }
+    if (stat.isDirectory()) return { type: 'gone' }
+    // Reading a pipe that has no writer would block.
+    if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is no regular file` }
+    if (stat.size > MAX_MANIFEST_BYTES) {
+      const message = `${path} has ${stat.size} bytes; at most ${MAX_MANIFEST_BYTES} are read, so split it`
+      return { type: 'refused', id, code: 'tooLarge', message }
+    }
+    return { type: 'read', id, bytes: readFileSync(path) }
+  } catch (thrown) {
+    if (['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return { type: 'gone' }
+    return { type: 'refused', id: '', code: 'unreadable', message: `cannot read ${path}: ${describeFileError(thrown)}` }
+  }
+}
+
+/**
+ * Callbacks for a directory walk. `enter` is called before a directory is listed, and `fail` for each path within it
+ * that cannot be read.
+ */
+type WalkCallbacks = Readonly<{
+  enter?(dir: string): void
+  fail(path: string, thrown: unknown): void
+}>
+
+/**
+ * Yields the paths of all YAML and JSON files in a directory tree, except hidden ones, which editors use for backup
+ * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
+ * read or the tree has more than MAX_VISITED_PATHS entries.
+ */
+export function* walkManifestFiles(
+  dir: string,
+  visitor: WalkCallbacks,
+  ancestorIds = '',
+  seen = { paths: 0 },
+): Generator<string> {
+  const { dev, ino } = statSync(dir)
+  const id = `/${dev}.${ino}/`
+  if (ancestorIds.includes(id)) return
+  visitor.enter?.(dir)
+  for (const entry of readdirSync(dir, { withFileTypes: true })) {
+    if (entry.name.startsWith('.')) continue
+    const path = join(dir, entry.name)
+    try {
+      const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
+      if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
+      if (++seen.paths > MAX_VISITED_PATHS)
+        throw new Error(`with its links, it has more than ${MAX_VISITED_PATHS} manifests`)
+      if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
+      else yield path
+    } catch (thrown) {
+      if (seen.paths > MAX_VISITED_PATHS) throw thrown
+      visitor.fail(path, thrown)
+    }
+  }
+}
+
+/** Compares paths bytewise, like `LC_ALL=C sort`. JavaScript's default string order is by UTF-16 code units instead. */
+export function comparePaths(a: string, b: string): number {
+  return a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b))
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
+import { dirname } from 'node:path'
+import { buildObjectKey } from '../lib/kube-object.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
+import type { ExtractedObject } from './extract-objects.ts'
+import type { ManifestEntry, ManifestFile } from './parse-manifest.ts'
+import { METALLB_KINDS } from './schema.ts'
+import type { SourcePosition } from './source-position.ts'
+
+/** One definition of an object in a manifest file. */
+type Occurrence = Readonly<{ file: string; entry: ManifestEntry }>
+
+export type ManifestObjects = Readonly<{
+  /** One entry per object, in reading order. If an object is defined several times, the last valid definition wins. */
+  entries: readonly ExtractedObject[]
+  /** Problems of files and objects, including duplicate definitions, each with file, line and column. */
+  problems: readonly Problem[]
+  /** Number of ignored objects by apiVersion and kind, such as `apps/v1 Deployment`. */
+  ignored: ReadonlyMap<string, number>
+  /** Adds the file, line and column to a problem that concerns one of the objects. */
+  locate(problem: Problem): Problem
+  /** Returns the text of a 1-based line of a file, which is named as in the problems. */
+  getLine(file: string, line: number): string | undefined
+}>
+
+/** Merges the objects and problems of several manifest files, and reports duplicate definitions. */
+export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObjects {
+  const texts = new Map(files.map(({ file, text }) => [file, text]))
+  const occurrences = groupOccurrences(files)
+  const winners = new Map([...occurrences].map(([key, group]) => [key, selectEffective(group)]))
+  const locateOccurrence = ({ file, entry }: Occurrence, field: string) => ({
+    file,
+    ...texts.get(file)?.locateField(entry.location, field),
+  })
+  const duplicates = [...occurrences.values()].filter(isInvalidDuplicate).map((group) => {
+    return createDuplicateProblem(
+      selectEffective(group).entry.ref,
+      group.map((occurrence) => locateOccurrence(occurrence, '')),
+    )
+  })
+  const ignored = new Map<string, number>()
+  for (const kind of files.flatMap(({ foreign }) => foreign)) ignored.set(kind, (ignored.get(kind) ?? 0) + 1)
+  return {
+    entries: Array.from(winners.values(), ({ entry }) => entry),
+    problems: [...collapseUnrendered(files.flatMap(({ problems }) => problems)), ...duplicates],
+    ignored,
+    locate: (problem) => {
+      const { kind, namespace, name } = problem.object
+      const occurrence = winners.get(buildObjectKey(kind, namespace, name))
+      if (problem.file !== undefined || !occurrence) return problem
+      return { ...problem, ...locateOccurrence(occurrence, problem.field) }
+    },
+    getLine: (file, line) => texts.get(file)?.getLine(line),
+  }
+}
+
+/** Groups all definitions of objects in the manifest files by object key. */
+export function groupOccurrences(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
+  const occurrences = new Map<string, Occurrence[]>()
+  for (const { file, entries } of files) {
+    for (const entry of entries) {
+      const others = occurrences.get(entry.key)
+      if (others) others.push({ file, entry })
+      else occurrences.set(entry.key, [{ file, entry }])
+    }
+  }
+  return occurrences
+}
+
+function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
+  const winner = occurrences.findLast(({ entry }) => entry.object !== null) ?? occurrences.at(-1)
+  if (!winner) throw new RangeError('an object stands somewhere')
+  return winner
+}
+
+/**
+ * Reports whether repeated definitions of an object are an error. Different directories may each define a shared object
+ * such as a Namespace, but not a Service or MetalLB object.
+ */
+function isInvalidDuplicate(occurrences: readonly Occurrence[]): boolean {
+  const [first, ...others] = occurrences
+  if (!first || others.length === 0) return false
+  const { kind } = first.entry.ref
+  return (
+    kind === 'Service' || METALLB_KINDS.has(kind) || others.some(({ file }) => dirname(file) === dirname(first.file))
+  )
+}
+
+function createDuplicateProblem(
+  object: ObjectRef,
+  positions: readonly (Readonly<{ file: string }> & Partial<SourcePosition>)[],
+): Problem {
+  const locations = positions.map(({ file, getLine }) => (getLine === undefined ? file : `${file}:${getLine}`))
+  const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
+  const message = `${name} stands at ${locations.join(' and ')}; the last of these counts, so remove the others`
+  return {
+    severity: 'error',
+    object,
+    field: '',
+    code: 'duplicateObject',
+    message,
+    transient: false,
+    ...positions.at(-1),
+  }
+}
+
+/**
+ * Collapses similar `unrendered` warnings into the first one plus a count, because a chart has many templates with the
+ * same problem.
+ */
+function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
+  const groups = Map.groupBy(problems, ({ code, file = '', object }) => {
+    if (code !== 'unrendered') return ''
+    return object.kind === '' ? file.replace(/(^|\/)templates\/.*/, '$1templates') : `values ${object.kind}`
+  })
+  const others = groups.get('') ?? []
+  groups.delete('')
+  const collapsed = [...groups.values()].flatMap(([first, ...more]) => {
+    if (!first || more.length === 0) return first ?? []
+    return { ...first, message: `${first.message} (and ${more.length} more like it)` }
+  })
+  return [...others, ...collapsed]
+}

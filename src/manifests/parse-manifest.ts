@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+/** An object extracted from a manifest file, with its location in that file. */
+import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { tryParseJson } from '../lib/unstructured.ts'
+import { decodeManifestText } from './decode-text.ts'
+import { type ExtractedObject, type ExtractOptions, extractObjects } from './extract-objects.ts'
+import { checkForTemplate, mayContainMetallbObjects, OTHER_DOCUMENTS } from './foreign-documents.ts'
+import { getYamlTokenBudget, parseYamlDocument } from './parse-yaml.ts'
+import type { TextDiagnostic } from './problem-codes.ts'
+import { type ManifestLocation, ManifestText } from './source-position.ts'
+import { MAX_YAML_DEPTH } from './yaml-to-json.ts'
+
+export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>
+
+/**
+ * Objects and problems parsed from a file or document. `broken` means that at least one unidentifiable object could not
+ * be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that `isRelevantKind` excludes.
+ */
+type ParsedContents = Readonly<{
+  entries: readonly ManifestEntry[]
+  problems: readonly Problem[]
+  broken: boolean
+  foreign: readonly string[]
+}>
+
+/** A parsed manifest file: its objects, problems and text at the time it was read. */
+export type ManifestFile = ParsedContents & Readonly<{ file: string; text: ManifestText }>
+
+/** The name and raw content of a file. */
+export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
+
+/**
+ * One YAML or JSON document, which spans the character offsets `start` to `end`. `value` is null if it is empty or has
+ * a syntax error.
+ */
+type ManifestDocument = Readonly<{ start: number; end: number; value: unknown; diagnostics: readonly TextDiagnostic[] }>
+
+/**
+ * Parses a manifest file into objects and problems; `file` is used only in the problems. It yields between steps so
+ * that a large file does not block the event loop.
+ */
+export function* parseManifestFile({ file, bytes }: FileBytes, options: ExtractOptions): Generator<void, ManifestFile> {
+  const { diagnostic, ...decoded } = decodeManifestText(bytes)
+  const text = new ManifestText(decoded.text)
+  const undecoded = { start: 0, end: text.text.length, value: null, diagnostics: diagnostic ? [diagnostic] : [] }
+  const parts: ParsedContents[] = []
+  for (const document of diagnostic ? [undecoded] : parseDocuments(text)) {
+    const part = yield* extractDocument(document, text, options)
+    parts.push(options.allowForeignDocuments ? dropForeignProblems(part, document, text) : part)
+  }
+  return {
+    file,
+    text,
+    entries: parts.flatMap(({ entries }) => entries),
+    problems: parts.flatMap(({ problems }) => problems.map((problem) => ({ ...problem, file }))),
+    broken: parts.some(({ broken }) => broken),
+    foreign: parts.flatMap(({ foreign }) => foreign),
+  }
+}
+
+/** Returns a ManifestFile that has no objects and one problem, for a file that could not be read. */
+export function createUnreadableManifest(file: string, diagnostic: Omit<TextDiagnostic, 'offset'>): ManifestFile {
+  const problems = [{ ...toProblem(diagnostic), file }]
+  return { file, text: new ManifestText(''), entries: [], problems, broken: true, foreign: [] }
+}
+
+/**
+ * Yields the documents of a file. As in kubectl, a file that starts with a brace is tried as JSON first, and otherwise
+ * parsed as YAML, which includes flow style.
+ */
+function* parseDocuments(text: ManifestText): Generator<ManifestDocument> {
+  const { length } = text.text
+  const json = tryParseJsonDocument(text.text)
+  if (json !== null) return yield { start: 0, end: length, value: json, diagnostics: [] }
+  let tokenBudget = getYamlTokenBudget(length)
+  for (const { start, end } of splitDocuments(text.text)) {
+    const { tokens, contents, ...document } = parseYamlDocument(text.text.slice(start, end), tokenBudget)
+    text.cacheDocument(start, contents)
+    yield { start, end, ...document }
+    tokenBudget -= tokens
+    // The token budget is exhausted, so further documents would also be rejected.
+    if (tokenBudget < 0) return
+  }
+}
+
+/**
+ * Parses a file as JSON. Returns null if it is not JSON or is nested too deeply; the YAML parser then reports the error
+ * and its position.
+ */
+function tryParseJsonDocument(text: string): unknown {
+  const value = /^\s*\{/.test(text) ? tryParseJson(text) : undefined
+  return value === undefined || exceedsDepth(value, MAX_YAML_DEPTH) ? null : value
+}
+
+function exceedsDepth(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  return levels === 0 || Object.values(value).some((child) => exceedsDepth(child, levels - 1))
+}
+
+/**
+ * Yields the ranges of the YAML documents in a text. A document ends at a line of `---` or `...`, optionally followed
+ * by a comment.
+ */
+function* splitDocuments(text: string): Generator<{ start: number; end: number }> {
+  let start = 0
+  for (const { index, 0: line } of text.matchAll(/^(?:---|\.\.\.)[ \t]*(?:#.*)?(?:\r?\n|$)/gm)) {
+    // A directive belongs to the document that follows the separator.
+    if (text.startsWith('%', start)) continue
+    if (index > start) yield { start, end: index }
+    start = index + line.length
+  }
+  yield { start, end: text.length }
+}
+
+function* extractDocument(
+  { start, end, value, diagnostics }: ManifestDocument,
+  text: ManifestText,
+  options: ExtractOptions,
+): Generator<void, ParsedContents> {
+  const entries: ManifestEntry[] = []
+  const objectProblems: Readonly<{ problem: Problem; location: ManifestLocation }>[] = []
+  const foreign: string[] = []
+  let broken = diagnostics.some(({ severity }) => severity === 'error')
+  for (const { path, ...found } of value === null ? [] : extractObjects(value, options)) {
+    const location = { start, end, path }
+    if (found.extracted) entries.push({ ...found.extracted, location })
+    if (found.foreign !== undefined) foreign.push(found.foreign)
+    for (const problem of found.problems ?? []) objectProblems.push({ problem, location })
+    broken ||= found.broken ?? false
+    yield
+  }
+  const problems = [
+    ...diagnostics.map((diagnostic) => ({
+      ...toProblem(diagnostic, entries[0]?.ref),
+      ...text.getPosition(start + diagnostic.offset),
+    })),
+    ...objectProblems.map(({ problem, location }) => ({ ...problem, ...text.locateField(location, problem.field) })),
+  ]
+  return { entries, problems, broken, foreign }
+}
+
+function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, object?: ObjectRef): Problem {
+  const problem = createGeneralProblem(severity, code, message)
+  return object ? { ...problem, object } : problem
+}
+
+/**
+ * Drops the problems of a document that is unrelated to MetalLB, and replaces the syntax errors of a template by one
+ * `unrendered` warning.
+ */
+function dropForeignProblems(
+  part: ParsedContents,
+  { start, end }: ManifestDocument,
+  text: ManifestText,
+): ParsedContents {
+  if (part.problems.length === 0) return part
+  const document = text.text.slice(start, end)
+  const isUnparsed = part.broken && part.entries.length === 0
+  if (!mayContainMetallbObjects(document))
+    return { ...part, problems: [], foreign: isUnparsed ? [OTHER_DOCUMENTS] : part.foreign }
+  const template = isUnparsed ? checkForTemplate(document) : null
+  if (!template) return part
+  return { ...part, problems: [{ ...toProblem(template), ...text.getPosition(start + template.offset) }] }
+}

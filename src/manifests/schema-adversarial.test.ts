@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that malicious input cannot crash or hang schema validation, or pollute prototypes. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { isWithinOneCpuSecond } from '../../test/fuzz/cpu-budget.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { type SchemaValidationResult, validateStructure } from './schema.ts'
+
+const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
+
+function validate(kind: string, sections: unknown): SchemaValidationResult {
+  const object: KubeObject = Object.assign({ apiVersion: 'metallb.io/v1beta1', kind, metadata: META }, sections)
+  return validateStructure(object)
+}
+
+const parse = (json: string): unknown => JSON.parse(json)
+const buildNested = (open: string, close: string, depth: number) => parse(open.repeat(depth) + close.repeat(depth))
+const buildHugeList = <T>(entry: (index: number) => T) => Array.from({ length: 100_000 }, (_, index) => entry(index))
+const deepMap = parse(`${'{"a":'.repeat(5000)}1${'}'.repeat(5000)}`)
+
+const ADVERSARIAL_CASES: [name: string, kind: string, sections: unknown, first: string][] = [
+  [
+    '__proto__ as a field',
+    'IPAddressPool',
+    parse('{"spec":{"addresses":[],"__proto__":{"autoAssign":false}}}'),
+    'spec.__proto__',
+  ],
+  ['__proto__ as a top-level key', 'L2Advertisement', parse('{"__proto__":{"spec":{}}}'), ''],
+  [
+    'constructor as a field',
+    'IPAddressPool',
+    parse('{"spec":{"addresses":[],"constructor":{"prototype":{"x":1}}}}'),
+    'spec.constructor',
+  ],
+  [
+    'hasOwnProperty as a field',
+    'IPAddressPool',
+    parse('{"spec":{"addresses":[],"hasOwnProperty":1,"toString":2}}'),
+    'spec.hasOwnProperty',
+  ],
+  [
+    'a list nested 5,000 levels deep',
+    'IPAddressPool',
+    { spec: { addresses: buildNested('[', ']', 5000) } },
+    'spec.addresses[0]',
+  ],
+  ['a map nested 5,000 levels deep', 'IPAddressPool', { spec: deepMap }, 'spec.addresses'],
+  ['an unknown field nested 5,000 levels deep', 'L2Advertisement', { spec: { deep: deepMap } }, 'spec.deep'],
+  ['100,000 addresses', 'IPAddressPool', { spec: { addresses: buildHugeList(() => '192.0.2.1/32') } }, ''],
+  [
+    '100,000 entries of the wrong type',
+    'IPAddressPool',
+    { spec: { addresses: buildHugeList((i) => i) } },
+    'spec.addresses[0]',
+  ],
+  [
+    '100,000 invalid selectors',
+    'L2Advertisement',
+    { spec: { nodeSelectors: buildHugeList(() => ({ matchExpressions: [{ key: 1 }] })) } },
+    'spec.nodeSelectors[0].matchExpressions[0].operator',
+  ],
+  [
+    '100,000 unknown fields',
+    'L2Advertisement',
+    { spec: Object.fromEntries(buildHugeList((i) => [`field${i}`, i])) },
+    'spec.field0',
+  ],
+  [
+    '100,000 labels',
+    'L2Advertisement',
+    { metadata: { ...META, labels: Object.fromEntries(buildHugeList((i) => [`l${i}`, 'x'])) } },
+    '',
+  ],
+  ['a 1 MB field name', 'L2Advertisement', { spec: { ['x'.repeat(1e6)]: 1 } }, `spec["${'x'.repeat(64)}"]`],
+  ['a 1 MB object name', 'L2Advertisement', { metadata: { ...META, name: `${'a'.repeat(1e6)}!` } }, 'metadata.name'],
+  [
+    'a name crafted for regex backtracking',
+    'L2Advertisement',
+    { metadata: { ...META, name: `${'a.-'.repeat(1e5)}!` } },
+    'metadata.name',
+  ],
+  [
+    'a condition type crafted for regex backtracking',
+    'ConfigurationState',
+    {
+      status: {
+        conditions: [
+          {
+            type: `${'a.'.repeat(1e5)}!`,
+            status: 'True',
+            reason: 'A',
+            message: '',
+            lastTransitionTime: '2026-01-31T12:00:00Z',
+          },
+        ],
+      },
+    },
+    'status.conditions[0].type',
+  ],
+  [
+    'a NaN value',
+    'IPAddressPool',
+    { spec: { addresses: [], serviceAllocation: { priority: Number.NaN } } },
+    'spec.serviceAllocation.priority',
+  ],
+]
+for (const [name, kind, sections, firstField] of ADVERSARIAL_CASES) {
+  test(`validateStructure handles ${name} within one second`, async () => {
+    assert.ok(await isWithinOneCpuSecond(() => validate(kind, sections)))
+    const { problems } = validate(kind, sections)
+    assert.equal(problems[0]?.field ?? '', firstField)
+    assert.ok(problems.length <= 202, `${problems.length} problems`)
+    assert.ok(problems.every(({ message }) => message.length < 1000))
+    assert.equal(Object.hasOwn(Object.prototype, 'autoAssign'), false)
+    assert.equal(({} as Record<string, unknown>)['x'], undefined)
+  })
+}
+
+test('validateStructure lists 100 problems and summarizes the rest as a count', () => {
+  const { problems } = validate('IPAddressPool', { spec: { addresses: buildHugeList((index) => index) } })
+  assert.equal(problems.length, 101)
+  assert.equal(
+    problems.at(-1)?.message,
+    'IPAddressPool subject has 99900 more problems of this sort; cure those listed first',
+  )
+})
+
+test('validateStructure preserves __proto__ as a label key', () => {
+  const result = validate('L2Advertisement', parse('{"spec":{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}}'))
+  assert.ok(result.ok)
+  assert.equal(JSON.stringify(result.object['spec']), '{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}')
+})
+
+test('validateStructure terminates on a self-referencing object', () => {
+  const spec: Record<string, unknown> = { addresses: [] }
+  spec['serviceAllocation'] = spec
+  const { ok, problems } = validate('IPAddressPool', { spec })
+  assert.deepEqual([ok, problems.length], [true, 2])
+})

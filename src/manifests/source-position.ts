@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Maps fields of a manifest to lines and columns. Positions are not stored during parsing; the document is parsed again
+ * when a problem needs one. JSON is parsed as YAML, of which it is a subset.
+ */
+import { isMap, isScalar, isSeq, Lexer, type ParsedNode } from 'yaml'
+import { parseYamlDocument } from './parse-yaml.ts'
+import type { FieldPath } from './prune-and-default.ts'
+import { getNodeOffset } from './yaml-to-json.ts'
+
+/** A position in a text file. `line` and `column` are 1-based. */
+export type SourcePosition = Readonly<{ getLine: number; column: number }>
+
+/**
+ * Location of an object in a manifest file: its document spans the character offsets `start` to `end`, and the object
+ * is at `path` within it.
+ */
+export type ManifestLocation = Readonly<{ start: number; end: number; path: FieldPath }>
+
+/** The text of one manifest file, with lookups from offsets and field paths to lines and columns. */
+export class ManifestText {
+  readonly text: string
+  #lineStarts: readonly number[] | null = null
+  /**
+   * The most recently parsed document. It is cached only until the next event loop iteration, because it uses a lot of
+   * memory.
+   */
+  #lastDocument: Readonly<{ start: number; contents: ParsedNode | null }> | null = null
+
+  constructor(text: string) {
+    this.text = text
+  }
+
+  /** Returns the line and column of a character offset. */
+  getPosition(offset: number): SourcePosition {
+    this.#lineStarts ??= findLineStarts(this.text)
+    let [low, high] = [0, this.#lineStarts.length]
+    while (high - low > 1) {
+      const middle = (low + high) >> 1
+      if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle
+      else high = middle
+    }
+    return { getLine: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 }
+  }
+
+  /** Returns the line with the given 1-based number without its line break, or undefined if there is none. */
+  getLine(number: number): string | undefined {
+    this.#lineStarts ??= findLineStarts(this.text)
+    const start = this.#lineStarts[number - 1]
+    return start === undefined ? undefined : this.text.slice(start, this.#lineStarts[number]).replace(/\r?\n$/, '')
+  }
+
+  /** Returns the position of a field of an object in this file, or of its nearest existing parent. */
+  locateField({ start, end, path }: ManifestLocation, field: string): SourcePosition {
+    const document = this.text.slice(start, end)
+    if (this.#lastDocument?.start !== start)
+      this.cacheDocument(start, isCheapToReparse(document) ? parseYamlDocument(document).contents : null)
+    const contents = this.#lastDocument?.contents
+    const offset = contents
+      ? findFieldOffset(contents, [...path, ...parseFieldPath(field)])
+      : Math.max(0, document.search(/\S/))
+    return this.getPosition(start + offset)
+  }
+
+  /** Caches the syntax tree of a document that was just parsed, because its problems may be located next. */
+  cacheDocument(start: number, contents: ParsedNode | null): void {
+    if (!this.#lastDocument) setImmediate(() => (this.#lastDocument = null))
+    this.#lastDocument = { start, contents }
+  }
+}
+
+/** Length below which a document is always cheap to parse, whatever its content. */
+const SMALL_DOCUMENT_CHARS = 1000
+
+/**
+ * Reports whether a document looks hand-written and can be parsed again within half a second. If not, its problems
+ * point to its first line. Counting the tokens takes a fifth of the time of parsing them.
+ */
+function isCheapToReparse(document: string): boolean {
+  if (document.length < SMALL_DOCUMENT_CHARS) return true
+  let tokenBudget = Math.min(300_000, 500 + document.length * 0.6)
+  for (const _ of new Lexer().lex(document)) if (--tokenBudget < 0) return false
+  return true
+}
+
+function findLineStarts(text: string): number[] {
+  const starts = [0]
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) starts.push(at + 1)
+  return starts
+}
+
+function findFieldOffset(root: ParsedNode, path: FieldPath): number {
+  let node: unknown = root
+  let offset = root.range[0]
+  for (let at = 0; at < path.length; ) {
+    const step = findChild(node, path.slice(at))
+    if (!step) return offset
+    at += step.consumed
+    node = step.node
+    offset = step.offset
+  }
+  return offset
+}
+
+type ChildMatch = Readonly<{ node: unknown; offset: number; consumed: number }>
+
+/**
+ * Finds the child of a YAML node for the next part of a field path. A key that contains dots may span several parts, so
+ * their combinations are also tried.
+ */
+function findChild(node: unknown, path: FieldPath): ChildMatch | undefined {
+  if (isSeq(node)) {
+    const child = node.items[Number(path[0])]
+    return child === undefined ? undefined : { node: child, offset: getNodeOffset(child), consumed: 1 }
+  }
+  if (!isMap(node)) return undefined
+  for (let consumed = 1; consumed <= path.length; consumed++) {
+    const name = path.slice(0, consumed).join('.')
+    const pair = node.items.findLast(({ key }) => isScalar(key) && String(key.value) === name)
+    if (pair) return { node: pair.value, offset: getNodeOffset(pair.key), consumed }
+  }
+  return undefined
+}
+
+/** Parses a field path such as `spec.addresses[1]` or `metadata.labels["a.b/c"]` into keys and indexes. */
+export function parseFieldPath(field: string): FieldPath {
+  const steps: (string | number)[] = []
+  for (const [, plain, index, quoted, bare] of field.matchAll(
+    /([^.[\]]+)|\[(?:(\d+)|"((?:[^"\\]|\\.)*)"|([^\]]*))\]/g,
+  )) {
+    if (index !== undefined) steps.push(Number(index))
+    else steps.push(plain ?? (quoted === undefined ? (bare ?? '') : quoted.replaceAll(/\\(.)/g, '$1')))
+  }
+  return steps
+}

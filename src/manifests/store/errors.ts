@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+import { getErrorCode, getErrorMessage, OperationalError } from '../../lib/errors.ts'
+
+export type DirectoryErrorDetails =
+  | { code: 'noDirectory'; path: string }
+  | { code: 'cannotWatch'; path: string }
+  | { code: 'cannotWrite'; path: string }
+  | { code: 'locked'; path: string; pid: number }
+
+const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
+  EACCES: 'permission denied',
+  EPERM: 'not permitted',
+  EROFS: 'the file system is read-only',
+  ENOSPC: 'no space left',
+  EDQUOT: 'the disk quota is used up',
+  EMFILE: 'too many open files',
+  ENFILE: 'too many open files',
+  EISDIR: 'it is a directory',
+  ENOTDIR: 'it is not a directory',
+  ELOOP: 'it is a loop of links',
+  EIO: 'the disk failed to read or write',
+  ENOENT: 'it does not exist',
+}
+
+/** Returns a human-readable description of a failed file system call. */
+export function describeFileError(thrown: unknown): string {
+  const code = getErrorCode(thrown)
+  return MESSAGE_BY_ERRNO[code] ?? (code === '' ? getErrorMessage(thrown) : code)
+}
+
+/** Runs a file system write for `path`, and converts any failure into OperationalError `cannotWrite`. */
+export function runFileWrite(path: string, action: (path: string) => void): void {
+  try {
+    action(path)
+  } catch (thrown) {
+    throw new OperationalError<DirectoryErrorDetails>(
+      { code: 'cannotWrite', path },
+      `cannot write ${path}: ${describeFileError(thrown)}`,
+      thrown,
+    )
+  }
+}
+
+/**
+ * Creates the error for a failed directory watch. It names the inotify limit, because inotify reports it as ENOSPC,
+ * which suggests a full disk.
+ */
+export function createFileWatchError(path: string, cause: unknown): OperationalError<DirectoryErrorDetails> {
+  const isLimitReached = ['ENOSPC', 'EMFILE'].includes(getErrorCode(cause))
+  const reason = isLimitReached
+    ? 'the limit of watches is reached; raise fs.inotify.max_user_watches'
+    : describeFileError(cause)
+  return new OperationalError({ code: 'cannotWatch', path }, `cannot watch ${path} for changes: ${reason}`, cause)
+}

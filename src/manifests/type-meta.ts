@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Describes why a manifest lacks a valid apiVersion, kind or metadata, which every Kubernetes object must have. */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
+import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
+import type { ObjectRef } from '../lib/problem.ts'
+import { isRecord, toStringMap, type UnstructuredObject } from '../lib/unstructured.ts'
+import { quoteForMessage } from './decode-text.ts'
+import { isClusterScoped, isMetallbCoreGroup, isMetallbCrdGroup } from './kinds.ts'
+import type { ManifestProblemCode } from './problem-codes.ts'
+
+export type InvalidObject = Diagnostic<ManifestProblemCode> & Readonly<{ object: ObjectRef; field: string }>
+export type ParseObjectResult =
+  | Readonly<{ ok: true; object: KubeObject }>
+  | Readonly<{ ok: false; error: InvalidObject }>
+
+/**
+ * Validates the apiVersion, kind and metadata of a parsed document and returns it as a Kubernetes object. `namespace`
+ * is the default for metallb.io objects.
+ */
+export function parseKubeObject(value: unknown, namespace: string): ParseObjectResult {
+  if (!isRecord(value))
+    return createNotAnObjectError('', `this document is ${describeType(value)}; expected a Kubernetes object`)
+  const { apiVersion, kind, metadata } = value
+  if (!isNonEmptyString(apiVersion))
+    return createNotAnObjectError('apiVersion', `${describeMissingField('apiVersion', value)} for example \`v1\``)
+  if (!isNonEmptyString(kind))
+    return createNotAnObjectError('kind', `${describeMissingField('kind', value)} for example \`Service\``)
+  if (!isRecord(metadata))
+    return createNotAnObjectError(
+      'metadata',
+      `${describeMissingField('metadata', value)} the name of this ${kind} in it`,
+    )
+  const identity = parseObjectRef({ apiVersion, kind, metadata }, namespace)
+  if (!identity.ok) return identity
+  const rest = parseOptionalMetadata(identity.ref, metadata)
+  if (!rest.ok) return rest
+  // The remaining metadata of a MetalLB object is kept for schema validation. That of other objects is never read.
+  const extraMetadata = isMetallbCrdGroup(apiVersion) ? metadata : {}
+  const meta: ObjectMeta = {
+    ...extraMetadata,
+    name: identity.ref.name,
+    namespace: identity.ref.namespace,
+    ...rest.meta,
+  }
+  return { ok: true, object: { ...value, apiVersion, kind, metadata: meta } }
+}
+
+function createNotAnObjectError(field: string, message: string): ParseObjectResult {
+  return { ok: false, error: { object: { kind: '', namespace: '', name: '' }, field, code: 'notAnObject', message } }
+}
+
+function describeMissingField(field: string, value: UnstructuredObject): string {
+  const found = value[field]
+  if (found === undefined || found === null || found === '') return `${field} is missing; expected`
+  return `${field} is ${JSON.stringify(found).slice(0, 80)}; expected`
+}
+
+function describeType(value: unknown): string {
+  if (Array.isArray(value)) return 'a list'
+  return typeof value === 'string' ? 'text' : `a ${typeof value}`
+}
+
+function isNonEmptyString(value: unknown): value is string {
+  return typeof value === 'string' && value !== ''
+}
+
+type ObjectHeader = Readonly<{ apiVersion: string; kind: string; metadata: UnstructuredObject }>
+type ParseFailure = Readonly<{ ok: false; error: InvalidObject }>
+
+function parseObjectRef(
+  { apiVersion, kind, metadata }: ObjectHeader,
+  metallbNamespace: string,
+): { ok: true; ref: ObjectRef } | ParseFailure {
+  const clusterScoped = isClusterScoped(apiVersion, kind)
+  const fallback = isMetallbCoreGroup(apiVersion) ? metallbNamespace : 'default'
+  const namespace = clusterScoped ? '' : (metadata['namespace'] ?? fallback)
+  const name = metadata['name'] ?? ''
+  const ref = { kind, namespace: toDisplayString(namespace), name: toDisplayString(name) }
+  const fail = (field: string, code: ManifestProblemCode, message: string): ParseFailure => {
+    return { ok: false, error: { object: ref, field: `metadata.${field}`, code, message } }
+  }
+  if (name === '' && isNonEmptyString(metadata['generateName']))
+    return fail('generateName', 'noName', `generateName makes a new ${kind} at each reading; give it a metadata.name`)
+  if (name === '') return fail('name', 'noName', `this ${kind} has no metadata.name`)
+  if (!isNonEmptyString(name) || !isValidName(name, kind))
+    return fail('name', 'invalidName', describeInvalidName(name, kind))
+  if (!clusterScoped && (!isNonEmptyString(namespace) || !DNS_LABEL.test(namespace)))
+    return fail('namespace', 'invalidName', describeInvalidName(namespace, 'Namespace'))
+  return { ok: true, ref: { kind, namespace: ref.namespace, name } }
+}
+
+function toDisplayString(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+// These match RFC 1123 labels as Kubernetes validates them. A subdomain is a sequence of labels joined by dots.
+const DNS_LABEL = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
+const DNS_SUBDOMAIN = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/
+
+/** Reports whether a name is valid: a DNS label for a Service, and a DNS subdomain for all other relevant kinds. */
+function isValidName(name: string, kind: string): boolean {
+  return kind === 'Service' ? DNS_LABEL.test(name) : name.length <= 253 && DNS_SUBDOMAIN.test(name)
+}
+
+function describeInvalidName(name: unknown, kind: string): string {
+  const quote = typeof name === 'number' || typeof name === 'boolean' ? '; put it in quotes to make it text' : ''
+  const found = JSON.stringify(typeof name === 'string' ? name.slice(0, 80) : name).slice(0, 82)
+  return `${found} is no name for a ${kind}: expected lower case letters, digits and hyphens${quote}`
+}
+
+type OptionalMetadata = Omit<ObjectMeta, 'name' | 'namespace'>
+
+function parseOptionalMetadata(
+  object: ObjectRef,
+  metadata: UnstructuredObject,
+): { ok: true; meta: OptionalMetadata } | ParseFailure {
+  for (const field of ['labels', 'annotations']) {
+    const map = metadata[field] ?? {}
+    if (!isRecord(map))
+      return createMetadataError(object, field, `metadata.${field} is ${describeType(map)}; expected keys with text`)
+    const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
+    if (!invalidEntry) continue
+    const [key, value] = invalidEntry
+    const message = `metadata.${field} ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, 80)}; expected text, so put it in quotes`
+    return createMetadataError(object, `${field}[${JSON.stringify(key)}]`, message)
+  }
+  return {
+    ok: true,
+    meta: {
+      labels: toStringMap(metadata['labels']),
+      annotations: toStringMap(metadata['annotations']),
+      ...(isNonEmptyString(metadata['creationTimestamp']) && { creationTimestamp: metadata['creationTimestamp'] }),
+      ...(isNonEmptyString(metadata['deletionTimestamp']) && { deletionTimestamp: metadata['deletionTimestamp'] }),
+      ...(isNonEmptyString(metadata['uid']) && { uid: metadata['uid'] }),
+      ...(isNonEmptyString(metadata['resourceVersion']) && { resourceVersion: metadata['resourceVersion'] }),
+    },
+  }
+}
+
+function createMetadataError(object: ObjectRef, field: string, message: string): ParseFailure {
+  return { ok: false, error: { object, field: `metadata.${field}`, code: 'invalidMetadata', message } }
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts YAML nodes to plain values the way kubectl converts YAML to JSON: keys become strings, the last duplicate
+ * key wins, and aliases and `<<` merges are expanded. Alias expansion is limited to prevent "billion laughs" attacks.
+ */
+import { type Alias, isAlias, isCollection, isMap, isNode, isScalar, type Node, type YAMLMap } from 'yaml'
+import { isRecord } from '../lib/unstructured.ts'
+import { quoteForMessage } from './decode-text.ts'
+import type { TextDiagnostic } from './problem-codes.ts'
+
+/**
+ * Maximum nesting depth of a manifest. Kubernetes objects have about 20 levels. Recursive functions rely on this limit.
+ */
+export const MAX_YAML_DEPTH = 100
+
+export const TOO_DEEP_MESSAGE = `more than ${MAX_YAML_DEPTH} levels of nesting; no Kubernetes object is that deep`
+
+/**
+ * Maximum number of nodes that alias expansion may copy in one document. Real manifests with anchors copy a few dozen.
+ */
+const MAX_COPIED_NODES = 10_000
+
+/** Maximum number of duplicate key warnings per document. Beyond it, they share a cause that the first ones reveal. */
+const MAX_DUPLICATE_KEY_WARNINGS = 100
+
+type ConversionState = {
+  warnings: TextDiagnostic[]
+  error: TextDiagnostic | null
+  anchors: Map<string, Node>
+  depth: number
+  /** The outermost alias that is being expanded, if any. */
+  alias: Alias | null
+  /** Number of nodes that alias expansion has copied so far. */
+  copied: number
+}
+
+/**
+ * Converts the root node of a YAML document to a JSON value, with any diagnostics. The value is null if there is an
+ * error.
+ */
+export function yamlToJsonValue(
+  contents: Node | null,
+): Readonly<{ value: unknown; diagnostics: readonly TextDiagnostic[] }> {
+  const state: ConversionState = { warnings: [], error: null, anchors: new Map(), depth: 0, alias: null, copied: 0 }
+  const value = convertNode(contents, state)
+  return state.error ? { value: null, diagnostics: [state.error] } : { value, diagnostics: state.warnings }
+}
+
+function convertNode(node: unknown, state: ConversionState): unknown {
+  if (state.error) return null
+  if (state.alias && ++state.copied > MAX_COPIED_NODES) {
+    const message = `the aliases of this document copy more than ${MAX_COPIED_NODES} values; write the values out`
+    return recordError(node, { code: 'tooManyAliases', message }, state)
+  }
+  if (isAlias(node)) return convertAlias(node, state)
+  if (!isScalar(node) && !isCollection(node)) return null
+  if (node.anchor !== undefined) state.anchors.set(node.anchor, node)
+  if (isScalar(node)) return node.value
+  // The parser has checked the nesting depth of the text, but not that of expanded aliases.
+  if (state.depth === MAX_YAML_DEPTH) return recordError(node, { code: 'tooDeep', message: TOO_DEEP_MESSAGE }, state)
+  state.depth++
+  const value = isMap(node) ? convertMap(node, state) : node.items.map((item) => convertNode(item, state))
+  state.depth--
+  return value
+}
+
+function convertAlias(alias: Alias, state: ConversionState): unknown {
+  const target = state.anchors.get(alias.source)
+  if (!target) {
+    const message = `not valid YAML: the document has no anchor ${quoteForMessage(alias.source)} above this alias`
+    return recordError(alias, { code: 'notYaml', message }, state)
+  }
+  const outer = state.alias
+  state.alias ??= alias
+  const value = convertNode(target, state)
+  state.alias = outer
+  return value
+}
+
+function convertMap(map: YAMLMap, state: ConversionState): Record<string, unknown> {
+  const entries = new Map<string, unknown>()
+  const merged: unknown[] = []
+  const repeated: { name: string; key: unknown }[] = []
+  for (const { key, value } of map.items) {
+    // The yaml library represents the merge key `<<` as a symbol.
+    if (isScalar(key) && typeof key.value === 'symbol') {
+      merged.push(convertNode(value, state))
+      continue
+    }
+    const name = convertKey(key, state)
+    if (entries.has(name)) repeated.push({ name, key })
+    entries.set(name, convertNode(value, state))
+  }
+  if (!state.alias) warnAboutDuplicateKeys(repeated, state)
+  for (const source of merged.flat()) {
+    for (const [name, value] of Object.entries(isRecord(source) ? source : {}))
+      if (!entries.has(name)) entries.set(name, value)
+  }
+  // Object.fromEntries defines own properties, so `__proto__` is an ordinary key.
+  return Object.fromEntries(entries)
+}
+
+function convertKey(key: unknown, state: ConversionState): string {
+  const value = convertNode(key, state)
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return String(value)
+  recordError(key, { code: 'notYaml', message: 'not valid as JSON: this key is no text' }, state)
+  return ''
+}
+
+/**
+ * Records one warning for the duplicate keys of a mapping. At the top level of a document, the likely cause is a
+ * missing `---` before the first of them.
+ */
+function warnAboutDuplicateKeys(
+  repeated: readonly Readonly<{ name: string; key: unknown }>[],
+  state: ConversionState,
+): void {
+  const [first] = repeated
+  if (!first || state.warnings.length >= MAX_DUPLICATE_KEY_WARNINGS) return
+  const names = [...new Set(repeated.map(({ name }) => name))].slice(0, MAX_DUPLICATE_KEY_WARNINGS)
+  const keys = `${names.length === 1 ? 'the key' : 'the keys'} ${names.map(quoteForMessage).join(', ')}`
+  const hint = state.depth === 1 ? 'is `---` missing?' : 'remove the others'
+  const message = `${keys} stand${names.length === 1 ? 's' : ''} here again, and the last value of a key counts; ${hint}`
+  state.warnings.push({ severity: 'warning', code: 'duplicateKey', message, offset: getNodeOffset(first.key) })
+}
+
+function recordError(
+  node: unknown,
+  diagnostic: Pick<TextDiagnostic, 'code' | 'message'>,
+  state: ConversionState,
+): null {
+  state.error ??= { ...diagnostic, severity: 'error', offset: getNodeOffset(state.alias ?? node) }
+  return null
+}
+
+/** Returns the character offset at which a YAML node starts. */
+export function getNodeOffset(node: unknown): number {
+  return isNode(node) ? (node.range?.[0] ?? 0) : 0
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBfdProfile,
+  buildBgpAdvertisement,
+  buildCommunity,
+  buildCoreObject,
+  buildHostnameSelector,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
+import { formatIp } from '../net/ip.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from './merge-last-good.ts'
+
+const onNodes = (...names: string[]) => ({ nodeSelectors: [buildHostnameSelector(...names)] })
+const withPeerAddress = (last: number) => ({ peerAddress: `10.0.0.${last}` })
+const invalidSelector = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
+
+const START = [
+  buildNodeObject('n1', { a: 'y' }),
+  buildNodeObject('n2', { b: 'y' }),
+  buildPoolObject('a', ['192.0.2.0/24']),
+  buildL2Advertisement('all'),
+  buildBgpAdvertisement('all'),
+  buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1) }),
+  buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(2) }),
+]
+
+/** Changes that are applied together. A string is the key of an object to delete. */
+type Step = readonly (KubeObject | string)[]
+const buildDeletion = (kind: string, name: string) => `${kind}/${NAMESPACE}/${name}`
+
+/** Applies the steps in order, and returns the final merged configuration. */
+function applySteps(...steps: readonly Step[]): MergedConfig {
+  const objects = new Map<string, KubeObject>()
+  let merged = EMPTY_MERGED_CONFIG
+  for (const step of steps) {
+    for (const change of step) {
+      if (typeof change === 'string') objects.delete(change)
+      else objects.set(getObjectKey(change), change)
+    }
+    const given = { objects: [...objects.values()], unusable: [] }
+    merged = mergeLastGood(given, merged.lastGood, { namespace: NAMESPACE })
+  }
+  return merged
+}
+
+/**
+ * Returns one line per node with its peers and its BGPAdvertisements and their pools, such as `n1 one@10.0.0.1 all+a`.
+ */
+function summarizeBgp({ model }: MergedConfig): string[] {
+  return [...(model?.nodes.keys() ?? [])].map((name) => {
+    const peers = (model?.peers ?? []).filter(({ nodes }) => nodes.has(name))
+    const ads = [...(model?.bgpByPool ?? [])].flatMap(([of, all]) =>
+      all.filter(({ nodes }) => nodes.has(name)).map((ad) => `${ad.name}+${of}`),
+    )
+    return [name, ...peers.map((item) => `${item.name}@${item.address && formatIp(item.address)}`), ...ads].join(' ')
+  })
+}
+
+const summarizePools = ({ model }: MergedConfig) => model?.pools.map(({ name }) => name).join() ?? 'none'
+const summarizeLayer2 = ({ model }: MergedConfig) =>
+  [...(model?.l2ByPool ?? [])].flatMap(([of, all]) => all.map(({ name }) => `${name}+${of}`)).join()
+const summarizeStaleParts = ({ staleParts }: MergedConfig) =>
+  staleParts.map(
+    ({ part, nodes, hasStandIn }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasStandIn ? '' : ' (nothing)'}`,
+  )
+
+const N1 = 'n1 one@10.0.0.1 all+a'
+const N2 = 'n2 two@10.0.0.2 all+a'
+
+const CASES: [
+  name: string,
+  steps: Step[],
+  expected: { pools?: string; layer2?: string; bgp?: string[]; held: string[] },
+][] = [
+  ['applies a valid configuration completely', [START], { pools: 'a', layer2: 'all+a', bgp: [N1, N2], held: [] }],
+  [
+    'blocks all pool changes on an invalid pool and applies the other parts',
+    [
+      START,
+      [
+        buildPoolObject('b', ['x']),
+        buildPoolObject('c', ['10.1.0.0/24']),
+        buildL2Advertisement('new', { interfaces: ['eth0'] }),
+        buildPeerObject('three', { ...onNodes('n2'), ...withPeerAddress(3) }),
+      ],
+    ],
+    {
+      pools: 'a',
+      layer2: 'all+a,new+a',
+      bgp: [N1, 'n2 three@10.0.0.3 two@10.0.0.2 all+a'],
+      held: ['pools everywhere'],
+    },
+  ],
+  [
+    'keeps the last good Layer 2 advertisements on an error and applies them to a new pool',
+    [START, [buildL2Advertisement('new', invalidSelector), buildPoolObject('b', ['10.1.0.0/24'])]],
+    { pools: 'a,b', layer2: 'all+a,all+b', bgp: [`${N1} all+b`, `${N2} all+b`], held: ['layer2 everywhere'] },
+  ],
+  [
+    'keeps the last good BGP configuration only on the nodes that an invalid BGPPeer selects, and adds a new pool',
+    [
+      START,
+      [
+        buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(9), bfdProfile: 'x' }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+        buildPoolObject('b', ['10.1.0.0/24']),
+      ],
+    ],
+    { pools: 'a,b', bgp: [`${N1} all+b`, 'n2 two@10.0.0.8 all+a all+b'], held: ['bgp n1'] },
+  ],
+  [
+    'keeps the last good BGP configuration on all nodes for an invalid Community',
+    [
+      START,
+      [
+        buildCommunity('c', { name: 'gold', value: 'x' }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+      ],
+    ],
+    { bgp: [N1, N2], held: ['bgp everywhere'] },
+  ],
+  [
+    'keeps the last good BGP configuration on all nodes for an invalid node selector',
+    [
+      START,
+      [buildPeerObject('three', invalidSelector), buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
+    ],
+    { bgp: [N1, N2], held: ['bgp everywhere'] },
+  ],
+  [
+    'keeps each node at its own last good state when errors arrive one node at a time',
+    [
+      START,
+      [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1), bfdProfile: 'x' })],
+      [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
+      [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(9), bfdProfile: 'x' })],
+      [buildPoolObject('b', ['x'])],
+    ],
+    { bgp: [N1, 'n2 two@10.0.0.8 all+a'], held: ['pools everywhere', 'bgp everywhere'] },
+  ],
+  [
+    'restores the last good state for a Node that is deleted and recreated',
+    [START, [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })], ['Node//n1'], [buildNodeObject('n1')]],
+    { bgp: [N1, N2], held: ['bgp n1'] },
+  ],
+  [
+    'keeps a peer when its BFDProfile is deleted',
+    [
+      [
+        ...START,
+        buildBfdProfile('x'),
+        buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1), bfdProfile: 'x' }),
+      ],
+      [buildDeletion('BFDProfile', 'x')],
+    ],
+    { bgp: [N1, N2], held: ['bgp n1'] },
+  ],
+  [
+    'keeps an advertisement without a new pool that is narrower than its aggregate',
+    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('b', ['10.1.0.0/28'])]],
+    { pools: 'a,b', bgp: [N1, N2], held: ['bgp everywhere'] },
+  ],
+  [
+    'keeps an advertisement when its pool shrinks below its aggregate',
+    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('a', ['192.0.2.0/28'])]],
+    { bgp: [N1, N2], held: ['bgp everywhere'] },
+  ],
+  [
+    "keeps a node's peer when a new label makes two peers conflict on it",
+    [
+      [
+        ...START,
+        buildPeerObject('one', { nodeSelectors: [{ matchLabels: { a: 'y' } }] }),
+        buildPeerObject('two', { nodeSelectors: [{ matchLabels: { b: 'y' } }] }),
+      ],
+      [buildNodeObject('n2', { a: 'y', b: 'y' })],
+    ],
+    { bgp: ['n1 one@192.0.2.254 all+a', 'n2 two@192.0.2.254 all+a'], held: ['bgp n2'] },
+  ],
+  [
+    'keeps the last good BGP configuration on all nodes for a bgpextras ConfigMap',
+    [
+      START,
+      [
+        buildCoreObject('ConfigMap', 'bgpextras', { data: { extras: 'x' } }),
+        buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
+      ],
+    ],
+    { bgp: [N1, N2], held: ['bgp everywhere'] },
+  ],
+  [
+    'returns no model when the pools were never valid',
+    [[...START, buildPoolObject('b', [])]],
+    { pools: 'none', held: ['pools everywhere (nothing)'] },
+  ],
+  [
+    'announces nothing over Layer 2 when that part was never valid',
+    [[...START, buildL2Advertisement('z', invalidSelector)]],
+    { pools: 'a', layer2: '', bgp: [N1, N2], held: ['layer2 everywhere (nothing)'] },
+  ],
+  [
+    'announces nothing over BGP on a node where it was never valid, also after the next change',
+    [
+      [...START, buildPeerObject('three', { ...onNodes('n1'), bfdProfile: 'x' })],
+      [buildPoolObject('b', ['10.1.0.0/24'])],
+    ],
+    { layer2: 'all+a,all+b', bgp: ['n1', `${N2} all+b`], held: ['bgp n1 (nothing)'] },
+  ],
+]
+for (const [name, steps, { pools, layer2, bgp: expectedBgp, held }] of CASES) {
+  test(`mergeLastGood ${name}`, () => {
+    const merged = applySteps(...steps)
+    assert.deepEqual(summarizeStaleParts(merged), held)
+    if (pools !== undefined) assert.equal(summarizePools(merged), pools)
+    if (layer2 !== undefined) assert.equal(summarizeLayer2(merged), layer2)
+    if (expectedBgp !== undefined) assert.deepEqual(summarizeBgp(merged), expectedBgp)
+  })
+}
+
+test('mergeLastGood applies a fix immediately and drops the stale snapshots', () => {
+  const merged = applySteps(
+    START,
+    [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })],
+    [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(7) })],
+  )
+  assert.deepEqual([summarizeStaleParts(merged), summarizeBgp(merged)], [[], ['n1 one@10.0.0.7 all+a', N2]])
+  assert.deepEqual(merged.lastGood.bgp.newer, [])
+})
+
+test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
+  const { model } = applySteps(START, [buildPoolObject('b', ['x']), buildPoolObject('c', ['10.1.0.0/24'])])
+  assert.deepEqual(
+    model?.heldPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
+    [['b'], ['c', '10.1.0.0/24']],
+  )
+})
+
+test('mergeLastGood bounds its snapshots and falls back to the last valid one when errors arrive node by node', () => {
+  const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
+  const all = names.map((name) => buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(1) }))
+  const errors = names.map(
+    (name): Step => [buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(2), bfdProfile: 'x' })],
+  )
+  const merged = applySteps([...names.map((name) => buildNodeObject(name)), ...all], ...errors)
+  assert.deepEqual(
+    summarizeBgp(merged),
+    names.toSorted().map((name) => `${name} ${name}@10.0.0.1`),
+  )
+  assert.ok(merged.lastGood.bgp.newer.length <= 3)
+})

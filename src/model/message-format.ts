@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Formats names and user-supplied strings for messages. */
+import { findClosestMatch } from '../lib/did-you-mean.ts'
+
+const MAX_QUOTE_LENGTH = 60
+/** Maximum length of a Kubernetes object name. */
+const MAX_NAME_LENGTH = 253
+const MAX_LIST_ITEMS = 3
+/**
+ * Maximum number of names searched for a "did you mean" suggestion, so that a list of ten thousand wrong names is still
+ * processed quickly.
+ */
+const MAX_SUGGESTION_CANDIDATES = 100
+
+/** Quotes a user-supplied string for a message, escaping line breaks and truncating it to 60 characters. */
+export function quote(text: string): string {
+  return JSON.stringify(text.length > MAX_QUOTE_LENGTH ? `${text.slice(0, MAX_QUOTE_LENGTH)}…` : text)
+}
+
+/** Returns a user-supplied name unchanged, or quoted and truncated if it is longer than any valid Kubernetes name. */
+export function truncateName(text: string): string {
+  return text.length > MAX_NAME_LENGTH ? quote(text) : text
+}
+
+/** Returns the `name` of each object, in order. */
+export function getNames(items: Iterable<Readonly<{ name: string }>>): readonly string[] {
+  return Array.from(items, ({ name }) => name)
+}
+
+/** Formats names as an English list of at most three: `a`, `a and b`, `a, b and c`, or `a, b, c and 4 more`. */
+export function formatList(names: readonly string[]): string {
+  const first = names.slice(0, MAX_LIST_ITEMS).map(truncateName)
+  if (names.length > MAX_LIST_ITEMS) return `${first.join(', ')} and ${names.length - MAX_LIST_ITEMS} more`
+  return first.length < 2 ? first.join('') : `${first.slice(0, -1).join(', ')} and ${first.at(-1)}`
+}
+
+/**
+ * Joins at most three clauses, which may contain commas, with a separator such as `; ` or ` or `. Examples: `a; b` and
+ * `a; b; c; 4 more`.
+ */
+export function joinClauses(clauses: readonly string[], separator: string): string {
+  const rest = clauses.length - MAX_LIST_ITEMS
+  return [...clauses.slice(0, MAX_LIST_ITEMS), ...(rest > 0 ? [`${rest} more`] : [])].join(separator)
+}
+
+/**
+ * Returns a hint for an unknown `name`: the closest existing name, or else a list of the existing names. `names` must
+ * be sorted.
+ */
+export function suggestAlternatives(name: string, names: readonly string[], what: string): string {
+  const closest = findClosestMatch(name, names.slice(0, MAX_SUGGESTION_CANDIDATES))
+  if (closest !== undefined) return `did you mean ${closest}?`
+  return names.length === 0 ? `there are no ${what}, create one` : `the ${what} there are: ${formatList(names)}`
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the network information that a speaker reports about its node in the status of its ConfigurationState. */
+import { createHash } from 'node:crypto'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { type Cidr, cidrContains, formatCidr, formatRange, parseCidr } from '../net/prefix.ts'
+import type { Pool } from './pool.ts'
+
+/**
+ * A network to which a speaker's node is attached: an entry of `status.networks`. All addresses are in canonical form
+ * and inside `prefix`, and empty lists are omitted.
+ */
+export type ReportedNetwork = Readonly<{
+  prefix: string
+  /** Addresses of the speaker's node, which the Node object may not list. */
+  nodeAddresses?: readonly string[]
+  gateways?: readonly string[]
+  nameServers?: readonly string[]
+}>
+
+/**
+ * A free address of a pool that answered a probe: an entry of `status.externalHosts`. `node` names the Node that has the MAC
+ * address, if the speaker knows one.
+ */
+export type ExternalHost = Readonly<{ address: string; mac: string; node?: string }>
+
+/**
+ * An address on an interface of the speaker's node that the Node object does not list: an entry of
+ * `status.interfaceAddresses`.
+ */
+export type InterfaceAddress = Readonly<{ address: string; interface: string }>
+
+/** Everything that one speaker reports about the networks and hosts to which its node is connected. */
+export type NodeNetworkInfo = Readonly<{
+  networks: readonly ReportedNetwork[]
+  strangers: readonly ExternalHost[]
+  interfaceAddresses: readonly InterfaceAddress[]
+  /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
+  probedNetworks: readonly string[]
+  /** IDs (see `getPoolProbeId`) of the pools that this speaker has probed, most recent first. */
+  probedPools: readonly string[]
+}>
+
+export const EMPTY_NODE_NETWORK_INFO: NodeNetworkInfo = {
+  networks: [],
+  strangers: [],
+  interfaceAddresses: [],
+  probedNetworks: [],
+  probedPools: [],
+}
+
+/** Limits on the entries that are read from one speaker's status, because its node may be compromised. */
+export const MAX_REPORTED_NETWORKS = 16
+const MAX_ADDRESSES_PER_ROLE = 8
+export const MAX_EXTERNAL_HOSTS = 256
+export const MAX_INTERFACE_ADDRESSES = 64
+export const MAX_PROBED_POOLS = 64
+/** Maximum length of a reported name: the longest object name plus the hash that `getPoolProbeId` appends. */
+const MAX_NAME_LENGTH = 270
+
+const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const
+const INTERFACE_NAME = /^[\w.@:+-]{1,15}$/
+const MAC = /^[\da-f]{2}(:[\da-f]{2}){5}$/
+
+/**
+ * Builds a `status.networks` entry from a prefix and the addresses of each role. Invalid addresses and addresses
+ * outside the prefix are dropped.
+ */
+export function buildReportedNetwork(
+  network: Cidr,
+  getAddresses: (role: (typeof ROLES)[number]) => readonly unknown[],
+): ReportedNetwork {
+  const lists = ROLES.flatMap((role) => {
+    const ips = getAddresses(role).flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
+    const inside = [...new Set(ips.filter((ip) => cidrContains(network, ip)).map(formatIp))]
+    return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
+  })
+  return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
+}
+
+/** Parses `status.networks` of a ConfigurationState. Malformed entries are skipped. */
+export function parseReportedNetworks(status: unknown): readonly ReportedNetwork[] {
+  return getNestedList(status, 'networks')
+    .slice(0, MAX_REPORTED_NETWORKS)
+    .flatMap((entry) => {
+      const network = parseCidr(getNestedString(entry, 'prefix'))
+      return network
+        ? buildReportedNetwork(network, (role) => getNestedList(entry, role).slice(0, MAX_ADDRESSES_PER_ROLE))
+        : []
+    })
+}
+
+/** Parses `status.externalHosts` of a ConfigurationState. Malformed entries are skipped. */
+export function parseExternalHosts(status: unknown): readonly ExternalHost[] {
+  return getNestedList(status, 'externalHosts')
+    .slice(0, MAX_EXTERNAL_HOSTS)
+    .flatMap((entry) => {
+      const [ip, mac, node] = [
+        parseIp(getNestedString(entry, 'address')),
+        getNestedString(entry, 'mac'),
+        getNestedString(entry, 'node'),
+      ]
+      return ip && MAC.test(mac) ? { address: formatIp(ip), mac, ...(isName(node) && { node }) } : []
+    })
+}
+
+/**
+ * Parses `status.interfaceAddresses` of a ConfigurationState. An interface name with unusual characters is replaced
+ * with `(unknown)`.
+ */
+export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddress[] {
+  return getNestedList(status, 'interfaceAddresses')
+    .slice(0, MAX_INTERFACE_ADDRESSES)
+    .flatMap((entry) => {
+      const [ip, name] = [parseIp(getNestedString(entry, 'address')), getNestedString(entry, 'interface')]
+      return ip ? { address: formatIp(ip), interface: INTERFACE_NAME.test(name) ? name : '(unknown)' } : []
+    })
+}
+
+/** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */
+export function parseProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> {
+  return {
+    probedNetworks: getNestedList(status, 'probedNetworks').slice(0, MAX_REPORTED_NETWORKS).filter(isName),
+    probedPools: getNestedList(status, 'probedPools').slice(0, MAX_PROBED_POOLS).filter(isName),
+  }
+}
+
+/**
+ * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a pool is probed again when its
+ * ranges change.
+ */
+export function getPoolProbeId({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
+  const ranges = blocks.map(({ range }) => formatRange(range)).join()
+  return `${name}/${createHash('sha256').update(ranges).digest('hex').slice(0, 8)}`
+}
+
+function isName(value: unknown): value is string {
+  return typeof value === 'string' && value !== '' && value.length <= MAX_NAME_LENGTH
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Determines whether an address is on-link, that is, reachable without a gateway (RFC 4861 §2.1). This depends on the
+ * routing table, not on the prefix lengths of local addresses (RFC 5942), because DHCPv6 and many clouds assign a /128
+ * or /32 and add a route.
+ *
+ * This pure implementation suits checking many addresses. It ignores policy rules and more specific routes through a
+ * gateway. For a single important destination, such as a BGP peer, use `LinkMonitor.lookUpRoute`.
+ */
+import { type Ip, parseIp } from './ip.ts'
+import { formatLinkAddress, type Link } from './links.ts'
+import { type Cidr, cidrContains, parseCidr } from './prefix.ts'
+
+/** An interface on which a destination is on-link, and this node's address on that interface. */
+export type OnLinkMatch = Readonly<{ link: Link; localIp: Ip }>
+
+/**
+ * Returns the interface with the longest on-link prefix that contains `ip`, and the local address on it. Returns null
+ * if no such interface has an address of that IP family. A local address is on-link on its own interface.
+ */
+export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch | null {
+  let best: (OnLinkMatch & Readonly<{ prefixBits: number }>) | null = null
+  for (const link of links) {
+    const addresses = link.addresses.flatMap(({ address }) => parseIp(address) ?? [])
+    const candidates = addresses.filter(({ family }) => family === ip.family)
+    const [first] = candidates
+    if (!first) continue
+    for (const prefix of listOnLinkPrefixes(link)) {
+      if (!cidrContains(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
+      best = {
+        link,
+        localIp: candidates.find((candidate) => cidrContains(prefix, candidate)) ?? first,
+        prefixBits: prefix.prefixBits,
+      }
+    }
+    if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
+  }
+  return best && { link: best.link, localIp: best.localIp }
+}
+
+function listOnLinkPrefixes({ onLinkPrefixes, addresses }: Link): readonly Cidr[] {
+  return (onLinkPrefixes ?? addresses.map(formatLinkAddress)).flatMap((text) => parseCidr(text) ?? [])
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Rate limit for accepting TCP connections, by source. Accepting a connection costs a third of a millisecond even if it
+ * is then rejected, and a rejected client can reconnect immediately. The kernel therefore randomly drops three of four
+ * new connections from a source that exceeds the limit. A legitimate client at that source retries after a second and
+ * gets through.
+ *
+ * Speakers connect with a TTL of 255, which every router decrements, and connections that arrive with TTL 255 always
+ * pass. A Pod that uses its Node's address therefore cannot lock out that Node's speaker.
+ */
+import type { Server, Socket } from 'node:net'
+import { setBounded } from '../lib/bounded-map.ts'
+import { getSourceKey } from '../lib/connection-limiter.ts'
+import { parseIp } from '../net/ip.ts'
+import {
+  BPF_AND,
+  BPF_JUMP_EQUAL,
+  BPF_JUMP_GREATER_OR_EQUAL,
+  BPF_LOAD_BYTE,
+  BPF_LOAD_WORD,
+  BPF_RETURN,
+  type BpfInstruction,
+  bpfStatement,
+  encodeBpfProgram,
+} from './bpf-filter.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { getSocketDescriptor } from './socket-descriptor.ts'
+
+const WINDOW_MS = 1000
+/**
+ * Number of connections per window at which a source is throttled. It exceeds the needs of a busy API server or a
+ * memberlist member.
+ */
+const MAX_CONNECTIONS_PER_WINDOW = 128
+const THROTTLE_DURATION_MS = 10_000
+const ACCEPT_ONE_IN = 4
+/** Maximum number of throttled sources. A new source replaces the oldest. */
+const MAX_THROTTLED_SOURCES = 32
+
+/**
+ * Special BPF offsets of the IP header and of a random number (linux/filter.h). Ordinary offsets address the TCP
+ * payload.
+ */
+const SKF_NET_OFF = 0xfff0_0000
+const SKF_RANDOM_OFF = 0xffff_f038
+const IP_VERSION_MASK = 0xf0
+const MAX_TTL = 255
+/** Return values of the filter, which select the listener that receives the connection (see `tcpChoose`). */
+const SERVER = 0
+const SINK = 1
+
+/**
+ * Applies the per-source accept rate limit to a server. Call it before the server listens. Unix sockets are exempt,
+ * because they check the peer's user ID.
+ */
+export function limitAcceptRate(server: Server): void {
+  const limiter = new AcceptRateLimiter()
+  const throttle = createThrottler(server)
+  let timer: NodeJS.Timeout | undefined
+  const update = () => {
+    clearTimeout(timer)
+    const sources = limiter.listThrottledSources(performance.now())
+    throttle(sources)
+    if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
+  }
+  server.on('connection', ({ remoteAddress }: Socket) => {
+    if (remoteAddress !== undefined && limiter.recordConnection(getSourceKey(remoteAddress), performance.now()))
+      update()
+  })
+  server.once('close', () => {
+    clearTimeout(timer)
+    throttle([])
+  })
+}
+
+/** Counts connections per source and identifies the sources that exceed the rate limit. */
+export class AcceptRateLimiter {
+  readonly #counts = new Map<string, number>()
+  readonly #untilMs = new Map<string, number>()
+  #windowMs = 0
+
+  /** Records a connection. Returns true if its source becomes throttled as a result. */
+  recordConnection(source: string, nowMs: number): boolean {
+    if (nowMs - this.#windowMs >= WINDOW_MS) {
+      this.#counts.clear()
+      this.#windowMs = nowMs
+    }
+    const count = (this.#counts.get(source) ?? 0) + 1
+    this.#counts.set(source, count)
+    if (count < MAX_CONNECTIONS_PER_WINDOW) return false
+    const isNew = !this.#untilMs.has(source)
+    setBounded(this.#untilMs, { key: source, value: nowMs + THROTTLE_DURATION_MS, maxSize: MAX_THROTTLED_SOURCES })
+    return isNew
+  }
+
+  /** Returns the sources that are currently throttled. */
+  listThrottledSources(nowMs: number): readonly string[] {
+    for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
+    return [...this.#untilMs.keys()]
+  }
+}
+
+/**
+ * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
+ * all connections pass.
+ */
+function createThrottler(server: Server): (sources: readonly string[]) => void {
+  let sink = -1
+  return (sources) => {
+    const native = loadNativeAddon()
+    const fd = getSocketDescriptor(server)
+    if (fd !== null && sources.length > 0) {
+      if (sink < 0) sink = native.tcpPit(fd)
+      if (sink < 0 || native.tcpChoose(fd, encodeBpfProgram(buildThrottleFilter(sources))) === 0) return
+    }
+    if (sink >= 0) native.tcpClose(sink)
+    sink = -1
+  }
+}
+
+/**
+ * Returns a BPF program that diverts three of four connections from the given sources to a listener that never accepts
+ * them. An IPv6 source is a /64.
+ */
+export function buildThrottleFilter(sources: readonly string[]): BpfInstruction[] {
+  return [...sources.flatMap(buildSourceFilter), bpfStatement(BPF_RETURN, SERVER)]
+}
+
+function buildSourceFilter(source: string): readonly BpfInstruction[] {
+  const ip = parseIp(source)
+  if (ip === undefined) return []
+  const word = (shift: bigint) => Number(BigInt.asUintN(32, ip.bits >> shift))
+  return ip.family === 'ipv4'
+    ? guardWithConditions([matchIpVersion(4), matchWord(12, word(0n))], buildRandomDrop(8))
+    : guardWithConditions([matchIpVersion(6), matchWord(8, word(96n)), matchWord(12, word(64n))], buildRandomDrop(7))
+}
+
+type BpfCondition = Readonly<{ load: readonly BpfInstruction[]; k: number }>
+
+function matchIpVersion(version: 4 | 6): BpfCondition {
+  return { load: [bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF), bpfStatement(BPF_AND, IP_VERSION_MASK)], k: version << 4 }
+}
+
+function matchWord(at: number, k: number): BpfCondition {
+  return { load: [bpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
+}
+
+/** Returns BPF instructions that run `decide` if all conditions match, and otherwise continue after it. */
+function guardWithConditions(
+  conditions: readonly BpfCondition[],
+  decide: readonly BpfInstruction[],
+): readonly BpfInstruction[] {
+  return conditions.reduceRight(
+    (rest, { load, k }) => [...load, { code: BPF_JUMP_EQUAL, jt: 0, jf: rest.length, k }, ...rest],
+    decide,
+  )
+}
+
+/**
+ * Returns BPF instructions that accept packets with TTL 255 and one in four of the others. The parameter is the offset
+ * of the TTL or hop limit in the IP header.
+ */
+function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
+  return [
+    bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF + ttlOffset),
+    { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: MAX_TTL },
+    bpfStatement(BPF_LOAD_WORD, SKF_RANDOM_OFF),
+    { code: BPF_JUMP_GREATER_OR_EQUAL, jt: 1, jf: 0, k: 2 ** 32 / ACCEPT_ONE_IN },
+    bpfStatement(BPF_RETURN, SERVER),
+    bpfStatement(BPF_RETURN, SINK),
+  ]
+}

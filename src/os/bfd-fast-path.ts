@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The Linux implementation of the BFD fast path. It wraps the sockets, sessions and counters of the native thread that
+ * sends and receives BFD packets.
+ */
+import { close } from 'node:fs'
+import { OperationalError } from '../lib/errors.ts'
+import type { BfdFastPathCounters, BfdSessionCounters } from '../net/bfd-counters.ts'
+import type {
+  BfdEchoConfig,
+  BfdFastPath,
+  BfdFastPathListener,
+  BfdFastPathPeer,
+  BfdFastPathSession,
+  FastPathId,
+} from '../net/bfd-fast-path.ts'
+import { asByteView } from '../net/bytes.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { ipFromBytes, ipToBytes, mapToIpv6, unmapIpv4 } from '../net/ip-bytes.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
+import { createSystemError } from './errors.ts'
+import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
+
+const EVENT_PACKET = 0
+const EVENT_DETECT_TIMEOUT = 1
+const EVENT_ECHO_TIMEOUT = 3
+const EADDRINUSE = -98
+const EADDRNOTAVAIL = -99
+const EAFNOSUPPORT = -97
+const ENODEV = -19
+const COUNTER_COUNT = 9
+const SESSION_COUNTER_COUNT = 5
+/** Maximum length of an interface name: the kernel's IFNAMSIZ without the terminating NUL. */
+const MAX_INTERFACE_NAME_BYTES = 15
+const EMPTY = new Uint8Array(0)
+
+/**
+ * Starts the native BFD thread. If the thread wakes more than `lateMs` late, that is treated as a process pause
+ * (SIGSTOP, a suspended machine); 0 disables this. Throws an OperationalError with code `noAddon` or `system`.
+ */
+export function startBfdFastPath({ lateMs = 50 }: { lateMs?: number } = {}): BfdFastPath {
+  return new LinuxBfdFastPath(lateMs)
+}
+
+class LinuxBfdFastPath implements BfdFastPath {
+  readonly #native = loadNativeAddon()
+  readonly #handle: NativeHandle
+  /**
+   * Generation numbers of each session's latest configuration. A timeout detected under an older generation is ignored.
+   */
+  readonly #generations = new Map<FastPathId, { socket: FastPathId; number: number; echo: number }>()
+  #listener: BfdFastPathListener | undefined
+  #finalCounters: BfdFastPathCounters | undefined
+
+  constructor(lateMs: number) {
+    const opened = this.#native.bfdOpen(lateMs, (kind, session, socket, value, from, bytes) => {
+      if (kind === EVENT_PACKET) this.#onPacket(session, socket, { ttl: value, from, bytes })
+      else if (kind === EVENT_ECHO_TIMEOUT) {
+        if (this.#generations.get(session)?.echo === value) this.#listener?.onEchoTimeout?.(session)
+      } else if (kind !== EVENT_DETECT_TIMEOUT) this.#listener?.onPaused(value)
+      else if (this.#generations.get(session)?.number === value) this.#listener?.onDetectionTimeout(session)
+    })
+    if (typeof opened === 'number') throw createSystemError(opened, 'start the BFD reflex')
+    this.#handle = opened
+  }
+
+  listen(listener: BfdFastPathListener): void {
+    this.#listener = listener
+  }
+
+  openSocket(local: SocketAddress, { ttl, device }: Readonly<{ ttl: number; device?: string }>): FastPathId {
+    const result = this.#native.bfdOpenSocket(this.#handle, encodeAddress(local), ttl, encodeDevice(device))
+    if (result < 0) throw toNetworkError(result, `receive on UDP ${local.address} port ${local.port}`)
+    return result
+  }
+
+  closeSocket(socket: FastPathId): void {
+    for (const [session, generations] of this.#generations)
+      if (generations.socket === socket) this.#generations.delete(session)
+    this.#native.bfdCloseSocket(this.#handle, socket)
+    this.#closeUnusedDescriptors()
+  }
+
+  openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId {
+    const { to, remotePort, discriminator, minTtl, source, device, auth } = peer
+    const result = this.#native.bfdOpenSession(
+      this.#handle,
+      socket,
+      encodeAddress(to),
+      remotePort ?? -1,
+      discriminator,
+      minTtl,
+      source ? encodeAddress({ address: source.address, port: 0 }) : EMPTY,
+      encodeDevice(device),
+      auth ? Uint8Array.of(...auth.sendKey, ...auth.receiveKey) : EMPTY,
+    )
+    if (result < 0) {
+      const from = source ? ` from ${source.address}` : ''
+      throw toNetworkError(result, `open a session with ${to.address}${from}${device ? ` by ${device}` : ''}`)
+    }
+    this.#generations.set(result, { socket, number: 0, echo: 0 })
+    return result
+  }
+
+  setSession(session: FastPathId, state: BfdFastPathSession, now: boolean): void {
+    const generations = this.#generations.get(session)
+    if (!generations) return
+    generations.number = (generations.number + 1) % 2 ** 32
+    const { intervalUs, detectMult, detectUs, packet, expected } = state
+    const numbers = Float64Array.of(generations.number, intervalUs, detectMult, detectUs, now ? 1 : 0)
+    const result = this.#native.bfdOrder(this.#handle, session, asByteView(numbers), packet, expected)
+    if (result < 0) throw toNetworkError(result, 'change a BFD session')
+  }
+
+  send(session: FastPathId, packet: Uint8Array): void {
+    this.#native.bfdSend(this.#handle, session, packet) // Failures only increment a counter.
+  }
+
+  setEcho(session: FastPathId, echo: BfdEchoConfig | null): void {
+    const generations = this.#generations.get(session)
+    if (!generations) return
+    generations.echo = (generations.echo + 1) % 2 ** 32
+    const numbers = Float64Array.of(generations.echo, echo?.intervalUs ?? 0, echo?.detectUs ?? 0)
+    const result = this.#native.bfdOrderEcho(this.#handle, session, asByteView(numbers))
+    if (result < 0) throw toNetworkError(result, 'send BFD echoes')
+    this.#closeUnusedDescriptors()
+  }
+
+  sessionCounters(session: FastPathId): BfdSessionCounters {
+    const counts = new BigUint64Array(SESSION_COUNTER_COUNT)
+    if (!this.#finalCounters) this.#native.bfdReadSession(this.#handle, session, asByteView(counts))
+    const [controlIn = 0, controlOut = 0, echoIn = 0, echoOut = 0, looped = 0] = Array.from(counts, Number)
+    return { controlIn, controlOut, echoIn, echoOut, looped }
+  }
+
+  isDeviceDeleted(session: FastPathId): boolean {
+    return this.#generations.has(session) && this.#native.bfdIsCutOff(this.#handle, session) === 1
+  }
+
+  closeSession(session: FastPathId): void {
+    this.#generations.delete(session)
+    this.#native.bfdCloseSession(this.#handle, session)
+    this.#closeUnusedDescriptors()
+  }
+
+  heartbeat(withinMs: number): void {
+    this.#native.bfdBeat(this.#handle, withinMs)
+  }
+
+  counters(): BfdFastPathCounters {
+    if (this.#finalCounters) return this.#finalCounters
+    const counts = new BigUint64Array(COUNTER_COUNT)
+    this.#native.bfdRead(this.#handle, asByteView(counts))
+    const [sent = 0, unsent = 0, accepted = 0, delivered = 0, unproven = 0, ...dropped] = Array.from(counts, Number)
+    const [ttl = 0, flood = 0, oversized = 0, byInterface = 0] = dropped
+    return {
+      sent,
+      sendErrors: unsent,
+      accepted,
+      reported: delivered,
+      unproven,
+      dropped: { ttl, flood, oversized, interface: byInterface },
+    }
+  }
+
+  close(): void {
+    this.#finalCounters ??= this.counters()
+    this.#generations.clear()
+    this.#native.bfdClose(this.#handle)
+  }
+
+  /**
+   * Closes the descriptors that the native thread no longer uses. This is asynchronous, because closing a packet socket
+   * takes milliseconds.
+   */
+  #closeUnusedDescriptors(): void {
+    for (let fd = this.#native.bfdUnused(this.#handle); fd >= 0; fd = this.#native.bfdUnused(this.#handle))
+      close(fd, () => undefined)
+  }
+
+  #onPacket(session: number, socket: number, packet: { ttl: number; from: Uint8Array; bytes: Uint8Array }): void {
+    if (session >= 0 && !this.#generations.has(session)) return // The session was closed while this event was queued.
+    this.#listener?.onPacket({
+      socket,
+      session: session < 0 ? null : session,
+      from: decodeAddress(packet.from),
+      ttl: packet.ttl < 0 ? null : packet.ttl,
+      bytes: packet.bytes,
+    })
+  }
+}
+
+/** Encodes a socket address as 16 address bytes, with IPv4 as ::ffff:a.b.c.d, followed by the port. */
+function encodeAddress({ address, port }: SocketAddress): Uint8Array {
+  const ip = parseIp(address)
+  if (!ip) throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, `'${address}' is no IP address`)
+  return Uint8Array.of(...ipToBytes(mapToIpv6(ip)), port >> 8, port & 0xff)
+}
+
+function encodeDevice(device: string | undefined): Uint8Array {
+  const name = Buffer.from(device ?? '')
+  if (name.length > MAX_INTERFACE_NAME_BYTES || name.includes(0))
+    throw createSystemError(ENODEV, `use the interface '${device}'`)
+  return name
+}
+
+function decodeAddress(bytes: Uint8Array): SocketAddress {
+  const [high = 0, low = 0] = bytes.subarray(16)
+  return { address: formatIp(unmapIpv4(ipFromBytes(bytes, 'ipv6'))), port: (high << 8) | low }
+}
+
+function toNetworkError(result: number, action: string): Error {
+  if (result === EADDRINUSE)
+    return new OperationalError<NetworkErrorDetails>(
+      { code: 'addressInUse' },
+      `cannot ${action}: another process does already`,
+    )
+  if (result === EADDRNOTAVAIL)
+    return new OperationalError<NetworkErrorDetails>(
+      { code: 'noAddress' },
+      `cannot ${action}: this node does not have the address`,
+    )
+  if (result === EAFNOSUPPORT)
+    return new OperationalError<NetworkErrorDetails>(
+      { code: 'noAddress' },
+      `cannot ${action}: the socket is of the other IP family`,
+    )
+  return createSystemError(result, action)
+}

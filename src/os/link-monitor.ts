@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Monitors the network interfaces of this network namespace through netlink, and re-reads them whenever the kernel
+ * reports a change. Needs no capability.
+ */
+import { OperationalError } from '../lib/errors.ts'
+import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts'
+import { createSystemError } from './errors.ts'
+import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
+import { decodeLinks } from './netlink.ts'
+import { isVrrpRunning } from './procfs.ts'
+import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
+
+/** Minimum interval between two reads of the link list during a burst of changes. */
+const MIN_READ_INTERVAL_MS = 20
+/**
+ * Delay after a read as a multiple of its duration, so that reading a very large list takes at most a quarter of the
+ * time.
+ */
+const READ_BACKOFF_FACTOR = 3
+/** Retry interval after a failed read. The usual causes, no free descriptor or no kernel memory, are transient. */
+const RETRY_MS = 1000
+
+/**
+ * Starts monitoring the network interfaces. Throws an OperationalError with code `noAddon`, or `system` if netlink is
+ * unavailable. If a later read fails, the last list stays in use, the read is retried every second, and the callback
+ * receives the first error.
+ */
+export function startLinkMonitor(onError: (error: Error) => void = () => {}): LinkMonitor {
+  return new LinuxLinkMonitor(onError)
+}
+
+class LinuxLinkMonitor implements LinkMonitor {
+  readonly #native = loadNativeAddon()
+  readonly #watch: NativeHandle
+  readonly #listeners: (() => void)[] = []
+  #links: readonly Link[]
+  #closed = false
+  readonly #onError: (error: Error) => void
+  #timer: NodeJS.Timeout | undefined
+  #isFailing = false
+  #notBeforeMs = 0
+
+  constructor(onError: (error: Error) => void) {
+    this.#onError = onError
+    // Subscribe before reading, so that a change during the read triggers another read.
+    const watch = this.#native.linksWatch(() => this.#onKernelEvent())
+    if (typeof watch === 'number') throw createSystemError(watch, 'watch the network interfaces')
+    this.#watch = watch
+    this.#links = this.#read()
+  }
+
+  list(): readonly Link[] {
+    return this.#links
+  }
+
+  lookUpRoute(query: RouteQuery): KernelRoute | null {
+    return lookUpRoute(query, this.#links)
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  close(): void {
+    if (this.#closed) return
+    this.#closed = true
+    clearTimeout(this.#timer)
+    this.#native.linksUnwatch(this.#watch)
+  }
+
+  #read(): Link[] {
+    const dump = this.#native.linksDump()
+    if (typeof dump === 'number') throw createSystemError(dump, 'list the network interfaces')
+    const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
+    const routes = dumpDirectRoutes()
+    return routes ? addOnLinkPrefixes(links, routes) : links
+  }
+
+  /**
+   * Handles a change notification. The first change is read immediately; changes during the backoff are read together
+   * when it ends.
+   */
+  #onKernelEvent(): void {
+    const waitMs = this.#notBeforeMs - performance.now()
+    if (waitMs <= 0) this.#reread()
+    else if (!this.#timer || this.#isFailing) this.#rereadAfter(waitMs)
+  }
+
+  #rereadAfter(delayMs: number): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => this.#reread(), delayMs).unref()
+  }
+
+  /**
+   * Re-reads the links and notifies the listeners if they differ. The kernel also reports irrelevant changes, such as
+   * statistics and IPv6 settings.
+   */
+  #reread(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    if (this.#closed) return
+    const startedMs = performance.now()
+    const links = this.#readOrRetry()
+    const endedMs = performance.now()
+    this.#notBeforeMs = endedMs + Math.max(MIN_READ_INTERVAL_MS, READ_BACKOFF_FACTOR * (endedMs - startedMs))
+    if (!links || JSON.stringify(links) === JSON.stringify(this.#links)) return
+    this.#links = links
+    for (const listener of this.#listeners) listener()
+  }
+
+  #readOrRetry(): Link[] | null {
+    try {
+      const links = this.#read()
+      this.#isFailing = false
+      return links
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (!this.#isFailing) this.#onError(thrown)
+      this.#isFailing = true
+      this.#rereadAfter(RETRY_MS)
+      return null
+    }
+  }
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "addon-fast-path.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+bool addon_reflex_report(struct addon_reflex *handle, const void *event, size_t len) {
+  void *copy = malloc(len);
+  if (!copy) return false;
+  memcpy(copy, event, len);
+  if (napi_call_threadsafe_function(handle->report, copy, napi_tsfn_nonblocking) == napi_ok) return true;
+  free(copy);
+  return false;
+}
+
+/* Called on JavaScript's thread. Without `env`, the queue is being emptied, and the handle may no longer exist. */
+static void call_listener(napi_env env, napi_value listener, void *context, void *event) {
+  struct addon_reflex *handle = context;
+  napi_value arguments[ADDON_EVENT_ARGUMENTS];
+  napi_value self = NULL;
+  if (env && handle->reflex) {
+    size_t count = handle->kind->read(env, handle, event, arguments);
+    if (count > 0 && listener && napi_get_undefined(env, &self) == napi_ok)
+      napi_call_function(env, self, listener, count, arguments, NULL);
+  }
+  free(event);
+}
+
+static void stop(void *data) {
+  struct addon_reflex *handle = data;
+  handle->kind->close(handle->reflex);
+  handle->reflex = NULL;
+  napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
+}
+
+/* A reflex that was never closed runs until the process ends, like a socket. Then `stop` has run before this. */
+static void finalize(napi_env env, void *data, void *hint) {
+  (void)env;
+  (void)hint;
+  struct addon_reflex *handle = data;
+  if (!handle->reflex) free(handle);
+}
+
+napi_value addon_reflex_open(napi_env env, napi_callback_info info, const struct addon_reflex_kind *kind) {
+  napi_value arguments[2];
+  napi_value name = NULL;
+  napi_value result = NULL;
+  uint32_t pause_ms = 0;
+  if (!addon_arguments(env, info, 2, arguments)) return NULL;
+  napi_get_value_uint32(env, arguments[0], &pause_ms);
+  napi_create_string_utf8(env, kind->name, NAPI_AUTO_LENGTH, &name);
+  struct addon_reflex *handle = calloc(1, sizeof *handle);
+  if (!handle || napi_create_threadsafe_function(env, arguments[1], NULL, name, kind->events_queued, 1, NULL, NULL,
+                                                 handle, call_listener, &handle->report) != napi_ok) {
+    free(handle);
+    napi_throw_error(env, NULL, "out of memory");
+    return NULL;
+  }
+  handle->kind = kind;
+  napi_unref_threadsafe_function(env, handle->report); /* the reflex alone does not keep the process running */
+  int error = kind->open(handle, pause_ms);
+  if (error == 0) {
+    /* Hooks run in reverse order, so this one runs while the function for reports still exists. */
+    napi_add_env_cleanup_hook(env, stop, handle);
+    napi_create_external(env, handle, finalize, NULL, &result);
+    return result;
+  }
+  napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
+  free(handle);
+  return addon_number(env, error);
+}
+
+void *addon_reflex_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments) {
+  if (!addon_arguments(env, info, count, arguments)) return NULL;
+  struct addon_reflex *handle = addon_external(env, arguments[0]);
+  if (handle && !handle->reflex) napi_throw_error(env, NULL, "the reflex is closed");
+  return handle ? handle->reflex : NULL;
+}
+
+napi_value addon_reflex_beat(napi_env env, napi_callback_info info) {
+  napi_value arguments[2];
+  uint32_t within_ms = 0;
+  if (!addon_arguments(env, info, 2, arguments)) return NULL;
+  struct addon_reflex *handle = addon_external(env, arguments[0]);
+  napi_get_value_uint32(env, arguments[1], &within_ms);
+  if (handle && handle->reflex) handle->kind->beat(handle->reflex, within_ms);
+  return NULL;
+}
+
+napi_value addon_reflex_close(napi_env env, napi_callback_info info) {
+  napi_value arguments[1];
+  if (!addon_arguments(env, info, 1, arguments)) return NULL;
+  struct addon_reflex *handle = addon_external(env, arguments[0]);
+  if (handle && handle->reflex) {
+    napi_remove_env_cleanup_hook(env, stop, handle);
+    stop(handle);
+  }
+  return NULL;
+}

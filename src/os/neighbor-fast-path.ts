@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The Linux implementation of the ARP and NDP fast path. It passes the claimed addresses to the native thread that
+ * sends the replies.
+ */
+import { formatMac } from '../net/bytes.ts'
+import type { Link } from '../net/links.ts'
+import {
+  type AddressUpdate,
+  ARP_DROP_REASONS,
+  type FrameSendResult,
+  getNeighborProtocol,
+  type LinkAttachment,
+  type LinkSelection,
+  NDP_DROP_REASONS,
+  type NeighborCounters,
+  type NeighborFastPath,
+  type NeighborFastPathListener,
+  type NeighborProtocol,
+} from '../net/neighbor-fast-path.ts'
+import { createSystemError } from './errors.ts'
+import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
+import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
+import { formatAddressKey, NeighborTableSync, parseAddressKey } from './neighbor-table-sync.ts'
+
+const ECANCELED = -125
+/** Event kinds of the native neighbour thread. The values must match its C enum. */
+const EVENT_SUSPENDED = 0
+const EVENT_LINK_DOWN = 2
+
+/**
+ * Starts the native thread that replies to ARP and NDP. After a process pause longer than `pauseMs`, it stops replying
+ * until `confirm` is called; 0 disables this. Throws an OperationalError with code `noCapability` or `noAddon`.
+ */
+export function startNeighborFastPath({ pauseMs }: { pauseMs: number }): NeighborFastPath {
+  return new LinuxNeighborFastPath(pauseMs)
+}
+
+class LinuxNeighborFastPath implements NeighborFastPath {
+  readonly #native = loadNativeAddon()
+  readonly #handle: NativeHandle
+  readonly #protocols: Readonly<Record<NeighborProtocol, NeighborTableSync>>
+  readonly #groups = new NdpMulticastGroups(this.#native)
+  #listener: NeighborFastPathListener | undefined
+
+  constructor(pauseMs: number) {
+    const opened = this.#native.neighborOpen(pauseMs, (kind, pausedMs, key, index, mac) => {
+      if (kind === EVENT_SUSPENDED) this.#listener?.onSuspended(pausedMs)
+      else if (kind === EVENT_LINK_DOWN) this.#groups.renew(index)
+      else this.#listener?.onConflict({ ip: formatAddressKey(key), index, mac: formatMac(mac) })
+    })
+    if (typeof opened === 'number') throw createSystemError(opened, 'open a packet socket')
+    this.#handle = opened
+    this.#protocols = {
+      arp: new NeighborTableSync(this.#native, opened, 'arp'),
+      ndp: new NeighborTableSync(this.#native, opened, 'ndp'),
+    }
+  }
+
+  listen(listener: NeighborFastPathListener): void {
+    this.#listener = listener
+  }
+
+  attach(protocol: NeighborProtocol, link: Link): void {
+    this.#protocols[protocol].attach(link)
+    if (protocol === 'arp') return
+    try {
+      this.#groups.attach(link, this.#protocols.ndp.table)
+    } catch (error) {
+      this.detach({ protocol, index: link.index })
+      throw error
+    }
+  }
+
+  detach({ protocol, index }: LinkAttachment): void {
+    this.#protocols[protocol].detach(index)
+    if (protocol === 'ndp') this.#groups.detach(index)
+  }
+
+  update(changes: readonly AddressUpdate[]): void {
+    const changed = new Set<NeighborTableSync>()
+    const groupChanges: (readonly [key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null])[] = []
+    for (const { ip, links } of changes) {
+      const name = getNeighborProtocol(ip)
+      const protocol = this.#protocols[name]
+      const key = parseAddressKey(ip)
+      if (name === 'ndp') groupChanges.push([key, protocol.table.get(key), links])
+      protocol.set(key, links)
+      changed.add(protocol)
+    }
+    // Update the tables first, because joining thousands of multicast groups takes the kernel a tenth of a second.
+    for (const protocol of changed) protocol.swap()
+    for (const groupChange of groupChanges) this.#groups.change(...groupChange)
+    if (groupChanges.length > 0) this.#groups.processChanges()
+  }
+
+  send({ protocol, index }: LinkAttachment, frame: Uint8Array): FrameSendResult {
+    const result = this.#protocols[protocol].send(index, frame)
+    if (result === 0) return 'sent'
+    return result === ECANCELED ? 'suspended' : 'lost'
+  }
+
+  confirm(): void {
+    this.#native.neighborConfirm(this.#handle)
+  }
+
+  heartbeat(withinMs: number): void {
+    this.#native.neighborBeat(this.#handle, withinMs)
+  }
+
+  counters(): NeighborCounters {
+    const arp = this.#protocols.arp.read()
+    const ndp = this.#protocols.ndp.read()
+    return {
+      addresses: [...arp.addresses, ...ndp.addresses],
+      drops: { arp: mapDropsByName(ARP_DROP_REASONS, arp.drops), ndp: mapDropsByName(NDP_DROP_REASONS, ndp.drops) },
+    }
+  }
+
+  close(): void {
+    this.#groups.close()
+    this.#native.neighborClose(this.#handle)
+  }
+}
+
+/** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
+function mapDropsByName<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: one entry for each name
+  return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>
+}

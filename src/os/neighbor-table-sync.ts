@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the native fast path's address table and BPF filters for one protocol (ARP or NDP) in sync with the claimed
+ * addresses.
+ */
+import { close } from 'node:fs'
+import { asByteView, parseMac } from '../net/bytes.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes } from '../net/ip-bytes.ts'
+import type { Link } from '../net/links.ts'
+import type { LinkSelection, NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import {
+  type BpfInstruction,
+  buildArpFilter,
+  buildNdpFilter,
+  computePrefixCover,
+  EMPTY_PREFIX_COVER,
+  encodeBpfProgram,
+  isSamePrefixCover,
+  toArpFilterKey,
+  toNdpFilterKey,
+} from './bpf-filter.ts'
+import { createSystemError } from './errors.ts'
+import type { NativeAddon, NativeHandle } from './native-addon.ts'
+import { NeighborTable } from './neighbor-table.ts'
+
+const ENOMEM = -12
+const ENODEV = -19
+/**
+ * Maximum number of values in a BPF filter. A longer list uses up the kernel's socket option memory and gains little.
+ */
+const MAX_FILTER_VALUES = 256
+/** Smaller limits to try if the kernel has no memory for the filter (net.core.optmem_max). */
+const FALLBACK_FILTER_LIMITS = [64, 16, 1]
+const NO_FILTER = new Uint8Array(0)
+/**
+ * Number of native drop codes, including the unused code 0. Must match NEIGHBOR_DROPS in the native neighbor-table.h.
+ */
+export const DROP_CODE_COUNT = 11
+
+/** Parameters of each protocol. `code` is its value in the native addon's protocol enum. */
+const PROTOCOL_PARAMS = {
+  arp: { code: 0, keyBytes: 4, toFilterKey: toArpFilterKey, filter: buildArpFilter },
+  ndp: { code: 1, keyBytes: 16, toFilterKey: toNdpFilterKey, filter: buildNdpFilter },
+} as const
+
+export type NeighborProtocolCounters = Readonly<{
+  addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
+  /** Counts of dropped frames, indexed by native drop code. */
+  drops: BigUint64Array
+}>
+
+/**
+ * Programs the native fast path for ARP or NDP. `attach` throws an OperationalError with a code such as `noLink` or
+ * `linkDown`; the other methods throw with code `system`.
+ */
+export class NeighborTableSync {
+  readonly #native: NativeAddon
+  readonly #handle: NativeHandle
+  readonly #params: (typeof PROTOCOL_PARAMS)[NeighborProtocol]
+  readonly #links = new Map<number, Link>()
+  readonly table: NeighborTable
+  #cover = EMPTY_PREFIX_COVER
+  /** Whether addresses were added or removed since the filters were built. */
+  #isFilterStale = false
+
+  constructor(native: NativeAddon, handle: NativeHandle, protocol: NeighborProtocol) {
+    this.#native = native
+    this.#handle = handle
+    this.#params = PROTOCOL_PARAMS[protocol]
+    this.table = new NeighborTable(this.#params.keyBytes, this.#params.toFilterKey)
+  }
+
+  attach(link: Link): void {
+    const mac = parseMac(link.mac ?? '') ?? new Uint8Array(6)
+    const { code } = this.#params
+    const result = this.#attachFilterWithFallback((filter) =>
+      this.#native.neighborAttach(this.#handle, code, link.index, mac, filter),
+    )
+    if (result < 0) throw createSystemError(result, `open a packet socket on interface ${link.name}`)
+    this.#links.set(link.index, link)
+  }
+
+  detach(index: number): void {
+    this.#links.delete(index)
+    const descriptor = this.#native.neighborDetach(this.#handle, this.#params.code, index)
+    // Close asynchronously, because the kernel waits 10 ms for the socket's readers and a thousand links may be removed
+    // at once.
+    if (descriptor >= 0) close(descriptor, () => {})
+  }
+
+  /** Sets the links on which an address is announced, or releases it with null. Takes effect with `swap`. */
+  set(key: Uint8Array, links: LinkSelection | null): void {
+    this.#isFilterStale = this.table.set(key, links) || this.#isFilterStale
+  }
+
+  swap(): void {
+    const { keys, firsts, counts, indexes, numbers } = this.table.getArrays()
+    // The filter accepts a new address before the table contains it. A request in between is treated as having arrived
+    // before the claim.
+    if (this.#isFilterStale) this.#updateFilters(numbers)
+    this.#isFilterStale = false
+    const arrays = [keys, asByteView(firsts), asByteView(counts), asByteView(indexes)] as const
+    const result = this.#native.neighborSwap(this.#handle, this.#params.code, ...arrays)
+    if (result < 0) throw createSystemError(result, `claim ${firsts.length} addresses`)
+  }
+
+  /** Sends a frame on an interface. Returns 0 or a negative errno. */
+  send(index: number, frame: Uint8Array): number {
+    return this.#native.neighborSend(this.#handle, this.#params.code, index, frame)
+  }
+
+  read(): NeighborProtocolCounters {
+    const { keys, firsts } = this.table.getArrays()
+    const { code, keyBytes } = this.#params
+    const counts = new BigUint64Array(2 * firsts.length)
+    const drops = new BigUint64Array(DROP_CODE_COUNT)
+    this.#native.neighborRead(this.#handle, code, asByteView(counts), asByteView(drops))
+    const addresses = Array.from(firsts, (_, i) => ({
+      ip: formatAddressKey(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
+      requests: Number(counts[2 * i]),
+      replies: Number(counts[2 * i + 1]),
+    }))
+    return { addresses, drops }
+  }
+
+  /** Rebuilds the BPF filter for the given keys and, if it changed, attaches it on every link. */
+  #updateFilters(numbers: Uint32Array): void {
+    const next = computePrefixCover(numbers, MAX_FILTER_VALUES)
+    if (isSamePrefixCover(this.#cover, next)) return
+    this.#cover = next
+    const { code } = this.#params
+    for (const link of this.#links.values()) {
+      const result = this.#attachFilterWithFallback((filter) =>
+        this.#native.neighborFilter(this.#handle, code, link.index, filter),
+      )
+      // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
+      // missed.
+      if (result < 0 && result !== ENODEV) throw createSystemError(result, `filter on ${link.name}`)
+    }
+  }
+
+  /**
+   * Tries the exact filter first, then coarser ones while the kernel is out of memory, and finally no filter, which
+   * accepts all frames of the EtherType.
+   */
+  #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
+    const { numbers } = this.table.getArrays()
+    const tryProgram = (program: readonly BpfInstruction[]) => attempt(encodeBpfProgram(program))
+    let result = tryProgram(this.#params.filter(this.#cover))
+    for (const limit of FALLBACK_FILTER_LIMITS) {
+      if (result !== ENOMEM) break
+      result = tryProgram(this.#params.filter(computePrefixCover(numbers, limit)))
+    }
+    return result === ENOMEM ? attempt(NO_FILTER) : result
+  }
+}
+
+/** Converts an IP address in canonical form to its 4 or 16 wire bytes. */
+export function parseAddressKey(text: string): Uint8Array {
+  return ipToBytes(parseIp(text) ?? IPV6_UNSPECIFIED)
+}
+
+/** Formats an IP address of 4 or 16 bytes in canonical form. */
+export function formatAddressKey(key: Uint8Array): string {
+  return formatIp(ipFromBytes(key, key.length === 4 ? 'ipv4' : 'ipv6'))
+}

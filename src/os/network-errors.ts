@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
+
+/** Error code and human-readable description for each socket errno. */
+const ERRNO_DESCRIPTIONS: Readonly<Record<string, readonly [NetworkErrorDetails['code'], string]>> = {
+  EADDRINUSE: ['addressInUse', 'something else on this machine listens there'],
+  EADDRNOTAVAIL: ['noAddress', 'this machine has no such address'],
+  EACCES: ['system', 'the kernel does not permit it; ports below 1024 take the capability NET_BIND_SERVICE'],
+  ECONNREFUSED: ['refused', 'nobody listens there'],
+  ECONNRESET: ['system', 'the other side broke the connection'],
+  EPIPE: ['system', 'the other side broke the connection'],
+  EHOSTUNREACH: ['unreachable', 'the host is not reachable'],
+  EHOSTDOWN: ['unreachable', 'the host is not reachable'],
+  ENETUNREACH: ['unreachable', 'there is no route to it'],
+  ENETDOWN: ['unreachable', 'the interface towards it is down'],
+  ETIMEDOUT: ['timeout', 'no answer'],
+}
+
+/**
+ * Converts a socket error to an OperationalError. `action` completes the message "cannot …" and should name the
+ * address.
+ */
+export function toNetworkError(thrown: unknown, action: string): OperationalError<NetworkErrorDetails> {
+  const name: unknown = Reflect.get(Object(thrown), 'code')
+  const [code, description] = (typeof name === 'string' && ERRNO_DESCRIPTIONS[name]) || [
+    'system',
+    getErrorMessage(thrown),
+  ]
+  return new OperationalError({ code }, `cannot ${action}: ${description}`, thrown)
+}
+
+/** Formats a socket address for messages, for example `10.0.0.1 port 7946`. */
+export function formatSocketAddress({ address, port }: SocketAddress): string {
+  return `${address} port ${port}`
+}

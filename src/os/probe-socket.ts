@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Packet sockets for sending probes on a link. They receive the replies regardless of firewall rules. */
+import { close, readSync, writeSync } from 'node:fs'
+import type { Link } from '../net/links.ts'
+import type { NeighborProtocol, ProbeSocket } from '../net/neighbor-fast-path.ts'
+import {
+  BPF_LOAD_BYTE,
+  BPF_LOAD_HALF,
+  BPF_LOAD_WORD,
+  BPF_RETURN,
+  type BpfInstruction,
+  bpfStatement,
+  encodeBpfProgram,
+  requireEtherType,
+  requireOneOf,
+} from './bpf-filter.ts'
+import { createSystemError } from './errors.ts'
+import { loadNativeAddon } from './native-addon.ts'
+
+const ETHER_TYPES = { arp: 0x0806, ndp: 0x86dd } as const
+/**
+ * BPF conditions that match ARP replies, or neighbour advertisements whose ICMPv6 header directly follows the IPv6
+ * header.
+ */
+const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]>> = {
+  arp: [bpfStatement(BPF_LOAD_HALF, 20), ...requireOneOf(2)],
+  ndp: [bpfStatement(BPF_LOAD_BYTE, 20), ...requireOneOf(58), bpfStatement(BPF_LOAD_BYTE, 54), ...requireOneOf(136)],
+}
+const WHOLE_FRAME = 0xffff_ffff
+/** Size of the receive buffer. A longer frame is truncated and then fails to parse as a reply. */
+const MAX_FRAME_BYTES = 1514
+
+/**
+ * Opens a packet socket that receives all ARP replies or neighbour advertisements on a link. Throws an OperationalError
+ * with code `noCapability`, `noLink`, `linkDown` or `system`.
+ */
+export function openProbeSocket(protocol: NeighborProtocol, link: Link): ProbeSocket {
+  return openPacketSocket(link, ETHER_TYPES[protocol], REPLY_FILTERS[protocol])
+}
+
+/**
+ * Opens a packet socket that receives all TCP packets from an IPv4 address, given as a 32-bit number. Throws an
+ * OperationalError with code `noCapability`, `noLink`, `linkDown` or `system`.
+ */
+export function openTcpCaptureSocket(from: number, link: Link): ProbeSocket {
+  const isTcp = [bpfStatement(BPF_LOAD_BYTE, 23), ...requireOneOf(6)]
+  return openPacketSocket(link, 0x0800, [...isTcp, bpfStatement(BPF_LOAD_WORD, 26), ...requireOneOf(from)])
+}
+
+function openPacketSocket(link: Link, etherType: number, conditions: readonly BpfInstruction[]): ProbeSocket {
+  const filter = encodeBpfProgram([
+    ...requireEtherType(etherType),
+    ...conditions,
+    bpfStatement(BPF_RETURN, WHOLE_FRAME),
+  ])
+  const descriptor = loadNativeAddon().packetOpen(etherType, link.index, filter)
+  if (descriptor < 0) throw createSystemError(descriptor, `open a packet socket on interface ${link.name}`)
+  const buffer = new Uint8Array(MAX_FRAME_BYTES)
+  return {
+    send(frame) {
+      tryIo(() => writeSync(descriptor, frame))
+    },
+    receive() {
+      const length = tryIo(() => readSync(descriptor, buffer))
+      return length === null ? null : buffer.subarray(0, length)
+    },
+    // Close asynchronously, because the kernel waits about 10 ms for the socket's readers.
+    close: () => close(descriptor, () => {}),
+  }
+}
+
+/** Runs a non-blocking read or write. Returns null if no frame is waiting, the queue is full, or the link is down. */
+function tryIo(work: () => number): number | null {
+  // Every poll ends with an error, and capturing its stack trace would cost more than the probe itself.
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  try {
+    return work()
+  } catch {
+    return null
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
+  }
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the routes, neighbours and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
+import { readFileSync } from 'node:fs'
+import { endianness } from 'node:os'
+import { formatIp } from '../net/ip.ts'
+import { ipFromBytes } from '../net/ip-bytes.ts'
+
+const IPV4_CONF_DIR = '/proc/sys/net/ipv4/conf'
+const ROUTES_PATH = '/proc/net/route'
+const IPV6_ROUTES_PATH = '/proc/net/ipv6_route'
+/** In a Pod with hostNetwork, the kubelet writes the node's name servers to this file. */
+const RESOLV_CONF_PATH = '/etc/resolv.conf'
+const ARP_TABLE_PATH = '/proc/net/arp'
+const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
+/** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
+const VRRP_SOCKET = /:00(?:70|33)$/
+const RP_FILTER_STRICT = 1
+const ZERO_ADDRESS_HEX = '00000000'
+
+/**
+ * Returns whether a link uses strict reverse-path filtering, which drops packets whose sender is routed through another
+ * link. The higher of the `all` and per-link `rp_filter` settings applies.
+ */
+export function hasStrictRpFilter(link: string): boolean {
+  return (
+    Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/rp_filter`)))) ===
+    RP_FILTER_STRICT
+  )
+}
+
+/**
+ * Returns whether the kernel replies to ARP requests on a link for the addresses of other links (`arp_ignore`).
+ * kube-proxy's strictARP disables this by setting 1.
+ */
+export function repliesToArpForOtherLinks(link: string): boolean {
+  return [0, 3].includes(
+    Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/arp_ignore`)))),
+  )
+}
+
+/** Returns the interface of the IPv4 default route, or null if there is none. */
+export function readDefaultRouteInterface(): string | null {
+  return parseDefaultRouteInterface(readOrEmpty(ROUTES_PATH))
+}
+
+/** Returns the addresses of this node's default gateways and name servers. */
+export function readGatewaysAndNameServers(): Readonly<Record<'gateways' | 'nameServers', readonly string[]>> {
+  return {
+    gateways: parseDefaultGateways(readOrEmpty(ROUTES_PATH), readOrEmpty(IPV6_ROUTES_PATH)),
+    nameServers: parseNameServers(readOrEmpty(RESOLV_CONF_PATH)),
+  }
+}
+
+/**
+ * Parses the default gateways from the contents of /proc/net/route and /proc/net/ipv6_route. Other routes are ignored,
+ * because CNI plugins add one per node.
+ */
+export function parseDefaultGateways(routes: string, routes6: string): readonly string[] {
+  const ipv4 = parseDefaultRoutes(routes).map(([, , gateway = '']) => {
+    const bytes = Buffer.from(gateway, 'hex')
+    return ipFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
+  })
+  const ipv6 = parseRows(`no heading\n${routes6}`).flatMap(([, prefixBits, , , gateway = '']) => {
+    return prefixBits === '00' ? ipFromBytes(Buffer.from(gateway, 'hex'), 'ipv6') : []
+  })
+  return [...ipv4, ...ipv6].filter(({ bits }) => bits !== 0n).map(formatIp)
+}
+
+/** Parses the name server addresses from the contents of resolv.conf(5). */
+export function parseNameServers(resolver: string): readonly string[] {
+  return Array.from(resolver.matchAll(/^nameserver[ \t]+([\da-f.:]+)/gim), ([, address = '']) => address)
+}
+
+/**
+ * Returns the IPv4 default gateway that has this MAC address in the kernel's neighbour table, or null if there is none.
+ */
+export function findGatewayByMac(mac: string): string | null {
+  return (
+    parseDefaultGateways(readOrEmpty(ROUTES_PATH), '').find((gateway) => lookUpNeighborMac(gateway) === mac) ?? null
+  )
+}
+
+/**
+ * Returns whether a VRRP daemon runs in this network namespace. This detects keepalived with both multicast and unicast
+ * peers.
+ */
+export function isVrrpRunning(): boolean {
+  return RAW_SOCKETS.some((path) => parseRows(readOrEmpty(path)).some(([, local = '']) => VRRP_SOCKET.test(local)))
+}
+
+/** Returns the MAC address of an on-link IPv4 address from the kernel's ARP table, or null if it is unknown. */
+export function lookUpNeighborMac(ip: string): string | null {
+  return findMacInArpTable(readOrEmpty(ARP_TABLE_PATH), ip)
+}
+
+/**
+ * Parses the contents of /proc/net/route and returns the interface of the default route with the lowest metric, or
+ * null.
+ */
+export function parseDefaultRouteInterface(routes: string): string | null {
+  return parseDefaultRoutes(routes).toSorted((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0] ?? null
+}
+
+function parseDefaultRoutes(routes: string): readonly (readonly string[])[] {
+  return parseRows(routes).filter(
+    ([, destination, , , , , , mask]) => destination === ZERO_ADDRESS_HEX && mask === ZERO_ADDRESS_HEX,
+  )
+}
+
+/**
+ * Returns the MAC address of `ip` from the contents of /proc/net/arp, or null. Unresolved entries, whose MAC address is
+ * all zeros, are ignored.
+ */
+export function findMacInArpTable(neighbours: string, ip: string): string | null {
+  const row = parseRows(neighbours).find(([address, , , mac]) => address === ip && mac !== '00:00:00:00:00:00')
+  return row?.[3] ?? null
+}
+
+function parseRows(table: string): readonly (readonly string[])[] {
+  return table
+    .split('\n')
+    .slice(1)
+    .map((line) => line.trim().split(/\s+/))
+}
+
+/** Reads a file, or returns '' if it is missing, as happens without IPv6 or for a link that was just deleted. */
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch {
+    return ''
+  }
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { UnusableInterface } from '../lib/unusable-interface.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Cidr } from '../net/prefix.ts'
+import type { HealthCheckKey, MixedHealthCheckIndex } from './health-check.ts'
+import type { NodeSubnetIndex } from './node-subnet-index.ts'
+
+/**
+ * Failback state of a speaker that runs with --l2-failback. `epoch` orders the speakers by when they rejoined (higher
+ * is later). `holdDown` is true until the speaker has failed back.
+ */
+export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
+
+/**
+ * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
+ */
+export type LinkOutage = Readonly<{
+  /** Name of the interface that lost carrier. */
+  link: string
+  /**
+   * What the node knows about the other speakers.
+   *
+   * - `listed`: the memberlist is unchanged since before the outage.
+   * - `announcing`: the speaker started without carrier, or it observed a peer taking over one of its addresses.
+   * - `unreachable`: the attempt to rejoin timed out, and no message from a peer has arrived since.
+   */
+  peers: 'listed' | 'announcing' | 'unreachable'
+  /** The interfaces on which the node may still answer ARP/NDP. */
+  intactLinks: readonly string[] | 'all'
+  /** Interfaces that lost and regained carrier, on which the node may have missed a takeover. Defaults to none. */
+  restoredLinks?: readonly string[]
+  /** The drain and failback state that this node last published to its peers. */
+  published?: Readonly<{ node: string; isDrained: boolean; failback: FailbackState | undefined }> | undefined
+  /** The subnets in which the node has an address, but not on any intact interface. */
+  lostNetworks: readonly Cidr[]
+  /** Whether the node must not announce BGP routes. */
+  withholdsRoutes: boolean
+}>
+
+/**
+ * The planner's input: all configuration and membership state, apart from the Service itself, that decides which node
+ * announces a Service.
+ */
+export type ClusterState = Readonly<{
+  model: ConfigModel
+  /** Names of the nodes whose speaker is alive. */
+  speakers: ReadonlySet<string>
+  /**
+   * The interfaces of each node. A node without an entry is assumed to have every interface that an advertisement may
+   * name.
+   */
+  interfaces: ReadonlyMap<string, Pick<ReadonlySet<string>, 'has'>>
+  /** The interfaces without carrier, by node. Defaults to none. */
+  noCarrier?: ReadonlyMap<string, ReadonlySet<string>>
+  /** The interfaces on which a node's ARP/NDP responder cannot run, by node. Defaults to none. */
+  unusable?: ReadonlyMap<string, readonly UnusableInterface[]>
+  /** The subnets in which each node has an address; absent if unknown. */
+  networks?: NodeSubnetIndex
+  /**
+   * Whether an upstream MetalLB speaker is in the memberlist. Its Layer 2 election ignores carrier state, subnets and
+   * the out-of-service taint. All speakers must elect the same node, so the metallb-ts speakers then ignore them too.
+   */
+  hasLegacySpeaker?: boolean
+  /**
+   * Whether a terminating endpoint that still serves is treated as ready, as in MetalLB. All speakers must elect the
+   * same node, so this is set while any member is an upstream MetalLB speaker or runs with
+   * --prefer-ready-endpoints=false.
+   */
+  treatsTerminatingAsReady?: boolean
+  /** Nodes whose speaker is alive but cannot answer ARP/NDP. Defaults to none. */
+  l2Disabled?: ReadonlySet<string>
+  /**
+   * For each health check, the nodes that fail it while another node passes it. A health check that all nodes pass or
+   * all nodes fail has no entry and excludes no node. Defaults to no entries.
+   */
+  failingHealthChecks?: Pick<ReadonlyMap<HealthCheckKey, ReadonlySet<string>>, 'get'>
+  /**
+   * Shared addresses whose Services have different health checks, which Layer 2 therefore ignores. Defaults to none.
+   */
+  mixedHealthChecks?: Pick<MixedHealthCheckIndex, 'has'>
+  /** Drained nodes, which announce only what no other node can. Defaults to none. */
+  drained?: ReadonlySet<string>
+  /**
+   * Nodes whose speakers do not support draining, such as upstream MetalLB's. They expect a drained node to keep
+   * answering on Layer 2, so they would not take over from it. Defaults to none.
+   */
+  legacySpeakers?: ReadonlySet<string>
+  /**
+   * Failback state by node. It is absent if any speaker in the memberlist runs without --l2-failback, in which case a
+   * returning node preempts immediately.
+   */
+  failback?: ReadonlyMap<string, FailbackState> | undefined
+  /** Nodes that have no established BGP session and therefore announce no routes. Defaults to none. */
+  noBgpSession?: ReadonlySet<string>
+  /**
+   * The single-active Services that the local node currently has a permit to announce, by `namespace/name`. If absent,
+   * the Services' annotations decide.
+   */
+  permits?: Pick<ReadonlySet<string>, 'has'>
+  /** Set while the local node's memberlist interface has an outage. */
+  linkOutage?: LinkOutage | undefined
+  /** Value of the --ignore-exclude-lb flag. */
+  ignoreExcludeLabel: boolean
+  /**
+   * Whether the local node is in graceful shutdown and keeps announcing its BGP routes. The planner then ignores the
+   * reasons why it is leaving.
+   */
+  draining?: boolean
+}>
+
+/**
+ * Input of a plan for one node: the cluster state and the name of the node. The planner calls `dependsOn` with the
+ * dependencies of its result.
+ */
+export type PlanContext = Readonly<{
+  clusterState: ClusterState
+  node: string
+  dependsOn?: ((...dependencies: PlanDependency[]) => void) | undefined
+}>
+
+/** Reports whether a cached plan may change because `node` joined, left or changed, given the new cluster state. */
+export type PlanDependencyPredicate = (node: string, clusterState: ClusterState) => boolean
+
+/** A dependency of a cached plan: the name of a node that must not change, or a predicate over changed nodes. */
+export type PlanDependency = string | PlanDependencyPredicate

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { planConnectionForwarding, type ResetRisk } from './conn-forwarding.ts'
+import { rankCandidates } from './election.ts'
+import { OnLinkNodeSet } from './on-link-nodes.ts'
+
+/** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
+type ForwardingCase = Readonly<{
+  self: number
+  nodes?: number
+  owners?: readonly number[]
+  drained?: readonly number[]
+  /** Nodes with Pods. Setting this selects externalTrafficPolicy Local. */
+  pods?: readonly number[]
+  /** The subset of `pods` that is terminating. */
+  terminating?: readonly number[]
+  withoutRules?: readonly number[]
+  offSegment?: readonly number[]
+  routed?: true
+  /** Whether the owners announced the address for another Service. */
+  moved?: true
+}>
+
+function planCase({
+  self,
+  nodes = 30,
+  owners = [],
+  drained = [],
+  pods,
+  terminating = [],
+  withoutRules = [],
+  offSegment = [],
+  routed,
+  moved,
+}: ForwardingCase): Readonly<{ hops: number[]; returnTo: number | undefined; resetRisk: ResetRisk | undefined }> {
+  const names = rankCandidates({
+    candidates: Array.from({ length: nodes }, (_, at) => `n${at}`),
+    ads: [],
+    ip: '10.0.0.1',
+  })
+  const toNames = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
+  const ads = routed
+    ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('tor', names)] }
+    : { l2: [buildL2Advertisement(names)] }
+  const clusterState = buildClusterState(
+    { nodes: names.map((name) => buildNode(name)), ...ads },
+    { drained: new Set(toNames(drained)) },
+  )
+  const linked = names.flatMap((name, at) => {
+    return offSegment.includes(at)
+      ? []
+      : { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !withoutRules.includes(at) }
+  })
+  const segment = new OnLinkNodeSet(linked, (name) => toNames(drained).includes(name))
+  const isL2Owner =
+    !routed && self === (pods ?? [...names.keys()]).find((at) => ![...drained, ...terminating].includes(at))
+  const context = {
+    clusterState,
+    node: names[self] ?? '',
+    segments: { ipv4: segment, ipv6: segment },
+    owners: toNames(owners),
+    announcers: moved && { source: 'default/old Local', current: toNames(owners), former: [] },
+    isL2Owner,
+  }
+  const svc = buildService({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
+  const endpoints = (pods ?? [0]).map((at) => ({
+    ...buildReadyEndpoint(names[at] ?? ''),
+    ...(terminating.includes(at) && { isTerminating: true as const }),
+  }))
+  const [forwarding] = planConnectionForwarding(svc, endpoints, context).forwardings
+  const hops = forwarding?.targets.map(({ name }) => names.indexOf(name)) ?? []
+  return {
+    hops,
+    resetRisk: forwarding?.resetRisk,
+    returnTo: forwarding?.returnTo && names.indexOf(forwarding.returnTo.name),
+  }
+}
+
+const CASES: readonly (readonly [string, ForwardingCase, readonly number[]])[] = [
+  ['forwards from a restarted owner to its successors in the election', { self: 0 }, [1, 1, 2]],
+  ['forwards from the successor to the drained former owner', { self: 1, owners: [0], drained: [0] }, [0, 0, 2]],
+  ['forwards to the previous owners first', { self: 0, owners: [20, 9] }, [20, 20, 9]],
+  ['lets a target continue with its local owner history', { self: 20, owners: [20, 9, 7] }, [0, 9, 7]],
+  ['forwards from any other node to the current owner', { self: 25 }, [0, 0, 0]],
+  ['forwards from a top-ranked node among 1,000 nodes', { self: 7, nodes: 1000 }, [0, 0, 0]],
+  ['does not forward from a lower-ranked node among 1,000 nodes', { self: 8, nodes: 1000 }, []],
+  ['forwards only to nodes with Pods under policy Local', { self: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
+  [
+    'forwards first to the owner for the previous Service under policy Local',
+    { self: 3, pods: [3, 11, 17], owners: [5], moved: true },
+    [5, 5, 11],
+  ],
+  [
+    'skips the owner for the previous Service if it has no forwarding rules',
+    { self: 3, pods: [3, 11, 17], owners: [5], moved: true, withoutRules: [5] },
+    [11, 11, 17],
+  ],
+  ['has no targets for a single Pod under policy Local', { self: 3, pods: [3] }, []],
+  [
+    'keeps the node of a terminating Pod as a target under policy Local',
+    { self: 17, pods: [3, 17], terminating: [3], owners: [3] },
+    [3, 3, 3],
+  ],
+  ['uses a node without the forwarding agent as the last hop', { self: 0, owners: [1], withoutRules: [1] }, [2, 2, 1]],
+  [
+    'uses a node without the forwarding agent as the first hop if there is no other',
+    { self: 0, nodes: 2, withoutRules: [1] },
+    [1, 1, 1],
+  ],
+  ['does not forward to a node in another subnet', { self: 0, owners: [1], offSegment: [1, 2] }, [3, 3, 4]],
+  ['forwards in a cycle among four BGP nodes', { self: 3, nodes: 4, routed: true }, [0, 0, 0]],
+  [
+    'ends the BGP cycle at a node without the forwarding agent',
+    { self: 3, nodes: 4, routed: true, withoutRules: [0] },
+    [1, 1, 0],
+  ],
+  [
+    'forwards in a cycle among the BGP nodes with Pods under policy Local',
+    { self: 9, routed: true, pods: [2, 9, 20] },
+    [20, 20, 20],
+  ],
+  ['forwards to the adjacent nodes among many BGP nodes', { self: 10, routed: true }, [9, 12, 7]],
+  [
+    'keeps the node of a terminating Pod as a target among many BGP nodes',
+    { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
+    [2, 5, 7],
+  ],
+  ['uses a drained BGP node as the last hop', { self: 10, routed: true, drained: [9] }, [8, 12, 9]],
+]
+for (const [name, spec, expected] of CASES) {
+  test(`planConnectionForwarding ${name}`, () => assert.deepEqual(planCase(spec).hops, expected))
+}
+
+/** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
+function findLastNode(spec: ForwardingCase): number {
+  let self = spec.self
+  for (let hop = 0; hop < 4 && !spec.withoutRules?.includes(self); hop++) {
+    const { hops, returnTo } = planCase({ ...spec, self })
+    const next = hops.length === 0 ? undefined : (hops[hop] ?? returnTo)
+    if (next === undefined) break
+    self = next
+  }
+  return self
+}
+
+for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
+  test(`planConnectionForwarding returns an unclaimed packet to the ingress node among ${nodes} nodes`, () => {
+    const all = Array.from({ length: nodes }, (_, at) => at)
+    assert.equal(findLastNode({ self: 0, nodes }), 0)
+    assert.equal(findLastNode({ self: 0, nodes, pods: all, owners: all.toReversed() }), 0)
+    assert.equal(findLastNode({ self: 0, nodes, pods: [0], owners: all.toReversed(), moved: true }), 0)
+    assert.deepEqual(
+      all.map((self) => findLastNode({ self, nodes, routed: true })),
+      all,
+    )
+  })
+}
+
+const SIX_PODS = { self: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
+const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ResetRisk }>[] = [
+  { title: 'all targets have the forwarding rules', spec: { self: 0, pods: [0, 1, 2] } },
+  {
+    title: 'a target has no forwarding rules',
+    spec: { self: 0, pods: [0, 1, 2], withoutRules: [2] },
+    risk: 'targetWithoutRules',
+  },
+  { title: 'six nodes announce over BGP', spec: SIX_PODS },
+  { title: 'one of four nodes is drained', spec: { ...SIX_PODS, pods: [0, 1, 2, 3], drained: [3] } },
+  { title: 'one of six nodes is drained', spec: { ...SIX_PODS, drained: [4] }, risk: 'tooManyNodes' },
+  { title: 'one of six Pods is terminating', spec: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
+]
+for (const { title, spec, risk } of RISKS) {
+  test(`planConnectionForwarding reports a reset risk only if an unclaimed packet does not return: ${title}`, () => {
+    assert.deepEqual([planCase(spec).resetRisk, findLastNode(spec) === spec.self], [risk, risk === undefined])
+  })
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Indexes the nodes on which each Service's plan depends (plan/dependencies.ts), so that a membership change replans only
+ * the affected Services.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './cluster-state.ts'
+import { canTrackDependencies, DEPENDS_ON_ALL_NODES } from './dependencies.ts'
+
+/**
+ * Maximum number of node predicates per Service. Queries can repeat between two plans and add more; above the limit,
+ * the Service depends on all nodes.
+ */
+const MAX_PREDICATES = 16
+/**
+ * Maximum number of changed nodes to evaluate. Above it, replanning all Services is cheaper than running the
+ * predicates.
+ */
+const MAX_CHANGED_NODES = 64
+const NONE: readonly never[] = []
+
+/** Maps each Service to the nodes on which its plan depends. */
+export class PlanDependencyIndex {
+  readonly #node: string
+  /** Dependencies by Service key, as node names and as node predicates. Few Services have predicates. */
+  readonly #nodeNames = new Map<string, readonly string[]>()
+  readonly #predicates = new Map<string, readonly PlanDependencyPredicate[]>()
+
+  constructor(node: string) {
+    this.#node = node
+  }
+
+  /**
+   * Creates the plan context for a query about the Service `key`. The dependencies that the query records are kept
+   * until `forget` is called.
+   */
+  createContext(key: string, cluster: ClusterState): PlanContext {
+    const node = this.#node
+    return canTrackDependencies(cluster)
+      ? { clusterState: cluster, node, dependsOn: (...dependencies) => this.#record(key, dependencies) }
+      : { clusterState: cluster, node }
+  }
+
+  /** Drops the dependencies of a Service. Call it before the Service is replanned and when it is deleted. */
+  forget(key: string): void {
+    this.#nodeNames.delete(key)
+    this.#predicates.delete(key)
+  }
+
+  /**
+   * Returns the Services whose plans may differ between two cluster states that differ only in the `changed` nodes.
+   * Returns null if all Services must be replanned.
+   */
+  findAffected(changed: ReadonlySet<string>, before: ClusterState, now: ClusterState): readonly string[] | null {
+    // The member view does not know that the local Node is being removed. Like a drained node, it must react when BGP
+    // sessions on other nodes change.
+    const isLeaving = Boolean(now.model.nodes.get(this.#node)?.leaving)
+    if (isLeaving && !isDeepStrictEqual(before.noBgpSession, now.noBgpSession)) return null
+    if (changed.size === 0) return []
+    if (
+      !canTrackDependencies(before) ||
+      !canTrackDependencies(now) ||
+      changed.has(this.#node) ||
+      changed.size > MAX_CHANGED_NODES
+    )
+      return null
+    const keys: string[] = []
+    for (const node of changed) {
+      // forEach does not allocate a pair per entry, which makes it five times faster without V8's optimizing compilers.
+      this.#nodeNames.forEach((names, key) => void (names.includes(node) && keys.push(key)))
+      for (const [key, predicates] of this.#predicates)
+        if (predicates.some((predicate) => predicate(node, now))) keys.push(key)
+    }
+    return keys
+  }
+
+  #record(key: string, dependencies: readonly PlanDependency[]): void {
+    for (const dependency of dependencies) {
+      if (typeof dependency === 'string')
+        this.#nodeNames.set(key, appendUnique(this.#nodeNames.get(key) ?? NONE, dependency))
+      else {
+        const predicates = appendUnique(this.#predicates.get(key) ?? NONE, dependency)
+        this.#predicates.set(key, predicates.length > MAX_PREDICATES ? [DEPENDS_ON_ALL_NODES] : predicates)
+      }
+    }
+  }
+}
+
+/**
+ * Returns the list with `item` appended unless it is already present. `concat` allocates no spare capacity, which
+ * matters with one list per Service.
+ */
+function appendUnique<Item>(items: readonly Item[], item: Item): readonly Item[] {
+  return items.includes(item) ? items : items.concat([item])
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the per-node health check of a Service: an HTTP port that each node probes on itself before it announces.
+ */
+
+import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+
+/** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */
+export type NodeHealthCheck = Readonly<{ port: number; path: '/' | '/healthz' }>
+
+/** String form of a node health check for use as a map key, such as `8080/` or `32100/healthz`. */
+export type HealthCheckKey = `${number}${NodeHealthCheck['path']}`
+
+type HealthCheckedService = Pick<AnnouncedService, 'annotations' | 'healthCheckNodePort'>
+
+/**
+ * Returns the health check that a Service's healthCheckNodePort annotation requests, or null if the annotation is
+ * missing or not a valid port. If the port equals spec.healthCheckNodePort, kube-proxy serves it under /healthz.
+ */
+export function parseServiceHealthCheck(service: HealthCheckedService): NodeHealthCheck | null {
+  const value = getAnnotation(service, 'healthCheckNodePort')
+  if (value === undefined || !/^[1-9]\d{0,4}$/.test(value)) return null
+  const port = Number(value)
+  if (port > 65_535) return null
+  return { port, path: port === service.healthCheckNodePort ? '/healthz' : '/' }
+}
+
+/** Formats a node health check as a map key. Equal health checks have equal keys. */
+export function formatHealthCheckKey({ port, path }: NodeHealthCheck): HealthCheckKey {
+  return `${port}${path}`
+}
+
+/** Parses a health check key, such as `8080/`, into its port and path. */
+export function parseHealthCheckKey(key: HealthCheckKey): NodeHealthCheck {
+  return { port: Number.parseInt(key, 10), path: key.endsWith('/healthz') ? '/healthz' : '/' }
+}
+
+/**
+ * Tracks the shared addresses whose Services request different health checks, or where only some request one. Layer 2
+ * ignores health checks for these addresses, because each check could elect a different node. As in the election, only
+ * a Service's first address is considered.
+ */
+export class MixedHealthCheckIndex {
+  /** The Services that may share an address, by address and then by health check key ('' for none). */
+  readonly #servicesByAddress = new Map<string, Map<string, Set<string>>>()
+  readonly #entryByService = new Map<string, Readonly<{ ip: string; healthCheck: string }>>()
+
+  /** Reports whether the Services that share `ip` (in canonical form) have different health checks. */
+  has(ip: string): boolean {
+    return (this.#servicesByAddress.get(ip)?.size ?? 0) > 1
+  }
+
+  /**
+   * Updates the Service `key`, or removes it if `service` is undefined. Returns the Services whose health check starts
+   * or stops being ignored as a result.
+   */
+  set(key: string, service: AnnouncedService | undefined): readonly string[] {
+    const first = service && hasAnnotation(service, 'allow-shared-ip') && parseIp(service.ingress[0]?.ip ?? '')
+    const healthCheck = first && parseServiceHealthCheck(service)
+    const [before, now] = [
+      this.#entryByService.get(key),
+      first ? { ip: formatIp(first), healthCheck: healthCheck ? formatHealthCheckKey(healthCheck) : '' } : null,
+    ]
+    const wasMixed = new Map([before, now].flatMap((item) => (item ? [[item.ip, this.has(item.ip)]] : [])))
+    if (before) this.#remove(key, before)
+    if (now) {
+      const healthChecks = this.#servicesByAddress.get(now.ip) ?? new Map<string, Set<string>>()
+      this.#servicesByAddress.set(
+        now.ip,
+        healthChecks.set(now.healthCheck, (healthChecks.get(now.healthCheck) ?? new Set<string>()).add(key)),
+      )
+      this.#entryByService.set(key, now)
+    }
+    const changed = [...wasMixed].flatMap(([ip, was]) =>
+      this.has(ip) === was ? [] : [...(this.#servicesByAddress.get(ip) ?? [])],
+    )
+    return changed.flatMap(([checkKey, services]) => (checkKey === '' ? [] : [...services]))
+  }
+
+  #remove(key: string, { ip, healthCheck }: Readonly<{ ip: string; healthCheck: string }>): void {
+    const healthChecks = this.#servicesByAddress.get(ip)
+    this.#entryByService.delete(key)
+    healthChecks?.get(healthCheck)?.delete(key)
+    if (healthChecks?.get(healthCheck)?.size === 0) healthChecks.delete(healthCheck)
+    if (healthChecks?.size === 0) this.#servicesByAddress.delete(ip)
+  }
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Indexes the nodes by subnet, to find those that are on-link for a Service address. Hosts send ARP and NDP requests
+ * only within their subnet.
+ */
+import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
+import type { Cidr } from '../net/prefix.ts'
+
+/** The nodes that have an address in each subnet, keyed by the number of host bits and then by the network bits. */
+type SubnetTable = Map<bigint, Map<bigint, Set<string>>>
+
+/** Index from IP subnet to the nodes that have an address in it. */
+export class NodeSubnetIndex {
+  #knownNodes = new Set<string>()
+  readonly #tables: Readonly<Record<IpFamily, SubnetTable>> = { ipv4: new Map(), ipv6: new Map() }
+
+  /** Creates the index from each node's subnets. A node without an entry is treated as being in every subnet. */
+  constructor(networks: ReadonlyMap<string, readonly Cidr[]>) {
+    for (const [node, subnets] of networks) this.set(node, subnets)
+  }
+
+  /** Adds a node that is not in the index yet. */
+  set(node: string, networks: readonly Cidr[]): void {
+    this.#knownNodes.add(node)
+    for (const { family, first, prefixBits } of networks) {
+      const hostBits = BigInt(ADDRESS_BITS[family] - prefixBits)
+      const byPrefix = this.#tables[family].get(hostBits) ?? new Map<bigint, Set<string>>()
+      this.#tables[family].set(hostBits, byPrefix)
+      byPrefix.set(first >> hostBits, (byPrefix.get(first >> hostBits) ?? new Set<string>()).add(node))
+    }
+  }
+
+  /** Removes a node. The cost is linear in the number of subnets in the index. */
+  delete(node: string): void {
+    if (!this.#knownNodes.delete(node)) return
+    for (const table of Object.values(this.#tables)) {
+      for (const [hostBits, byPrefix] of table) {
+        for (const [bits, nodes] of byPrefix) if (nodes.delete(node) && nodes.size === 0) byPrefix.delete(bits)
+        if (byPrefix.size === 0) table.delete(hostBits)
+      }
+    }
+  }
+
+  /** Returns a copy that later changes do not affect. */
+  copy(): NodeSubnetIndex {
+    const copy = new NodeSubnetIndex(new Map())
+    copy.#knownNodes = new Set(this.#knownNodes)
+    for (const family of ['ipv4', 'ipv6'] as const) {
+      for (const [hostBits, byPrefix] of this.#tables[family])
+        copy.#tables[family].set(hostBits, new Map(Array.from(byPrefix, ([bits, nodes]) => [bits, new Set(nodes)])))
+    }
+    return copy
+  }
+
+  /** Reports whether a node has published an address in exactly this subnet. */
+  has(node: string, { family, first, prefixBits }: Cidr): boolean {
+    const hostBits = BigInt(ADDRESS_BITS[family] - prefixBits)
+    return (
+      this.#tables[family]
+        .get(hostBits)
+        ?.get(first >> hostBits)
+        ?.has(node) ?? false
+    )
+  }
+
+  /**
+   * Returns a predicate that reports whether one of a node's subnets contains the address. It costs one lookup per
+   * prefix length in use.
+   */
+  createContainsPredicate({ family, bits }: Ip): (node: string) => boolean {
+    const found: ReadonlySet<string>[] = []
+    for (const [hostBits, byPrefix] of this.#tables[family]) {
+      const nodes = byPrefix.get(bits >> hostBits)
+      if (nodes) found.push(nodes)
+    }
+    return (node) => found.some((nodes) => nodes.has(node)) || !this.#knownNodes.has(node)
+  }
+}

@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildLabelSelector,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+  type ClusterStateSpec,
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { FLEET_PERMITS_ANNOTATION, FLEET_RANK_ANNOTATION } from '../model/fleet-annotations.ts'
+import type { Service } from '../model/service.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { NodeSubnetIndex } from './node-subnet-index.ts'
+import {
+  checkAdvertised,
+  checkAnnounced,
+  checkSessionsEstablished,
+  getNotAnnouncedReport,
+  isNotAnnouncedReporter,
+} from './not-announced.ts'
+
+const NODES = [buildNode('a'), buildNode('b')]
+const ON_A: readonly Endpoint[] = [buildReadyEndpoint('a')]
+const NAMES = ['a', 'b']
+const SHARED = { annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }
+
+const REASON_CASES: [string, ClusterStateSpec, Partial<Service>, readonly Endpoint[], RegExp][] = [
+  [
+    'reports an address that is in no pool',
+    {},
+    { ingress: [{ ip: '192.0.2.1' }] },
+    ON_A,
+    /^ipNotAllowed: no single IPAddressPool/,
+  ],
+  [
+    'reports a pool without an advertisement',
+    { nodes: NODES },
+    {},
+    ON_A,
+    /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  ],
+  [
+    'reports a cluster without Nodes',
+    { l2: [buildL2Advertisement(NAMES)] },
+    {},
+    ON_A,
+    /^noMatchingAdvertisement: there are no Nodes/,
+  ],
+  [
+    'reports that the only advertisement selects other Services',
+    { nodes: NODES, l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })] },
+    {},
+    ON_A,
+    /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  ],
+  [
+    'reports a Layer 2 Service without endpoints',
+    { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    {},
+    [],
+    /^noEndpoints: .* no endpoint that can serve/,
+  ],
+  [
+    'reports that all Layer 2 nodes have the exclude label',
+    { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
+    {},
+    ON_A,
+    /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
+  ],
+  ['returns null if a node announces on Layer 2', { nodes: NODES, l2: [buildL2Advertisement(['b'])] }, {}, ON_A, /^$/],
+  [
+    'returns null if nodes announce over BGP',
+    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    {},
+    ON_A,
+    /^$/,
+  ],
+  [
+    'reports a BGP Service without a peer',
+    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)] },
+    {},
+    ON_A,
+    /^noPeer: /,
+  ],
+  [
+    'reports a BGP Service without endpoints',
+    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    {},
+    [],
+    /^noEndpoints: /,
+  ],
+  [
+    'reports a Service that other clusters serve',
+    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    { annotations: { 'fleet.metallb.io/rank': 'withdrawn' } },
+    [],
+    /^clusterWithdrawn: /,
+  ],
+  [
+    'reports a multi-cluster address that is advertised only on Layer 2',
+    { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    SHARED,
+    ON_A,
+    /^sharedByClusters: /,
+  ],
+  [
+    'prefers the BGP reason for a multi-cluster address',
+    { nodes: NODES, l2: [buildL2Advertisement(NAMES)], bgp: [buildBgpAdvertisement(NAMES)] },
+    SHARED,
+    ON_A,
+    /^noPeer: /,
+  ],
+  [
+    'prefers a Layer 2 sharing conflict to the BGP reason',
+    {
+      nodes: NODES,
+      l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })],
+      bgp: [buildBgpAdvertisement(NAMES)],
+    },
+    { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
+    ON_A,
+    /^sharedIPWithServiceSelector: /,
+  ],
+]
+for (const [name, spec, fields, endpoints, expected] of REASON_CASES) {
+  test(`checkAnnounced ${name}`, () => {
+    const status = checkAnnounced(buildService(fields), endpoints, buildClusterState(spec))
+    assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
+    const configStatus = checkAdvertised(buildService(fields), buildClusterState(spec))
+    if (configStatus) assert.deepEqual(configStatus, status)
+  })
+}
+
+const WITH_MEMBERLIST = { networks: new NodeSubnetIndex(new Map()) }
+const BGP = { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
+const ETH9 = { nodes: NODES, l2: [buildL2Advertisement(['a'], { name: 'lan', interfaces: ['eth9'] })] }
+const buildSingleActiveFields = (rank: string) => ({
+  annotations: { [FLEET_PERMITS_ANNOTATION]: 'x', [FLEET_RANK_ANNOTATION]: rank },
+})
+const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
+
+const REPORT_CASES: [string, ClusterStateSpec, Partial<ClusterState>, Partial<Service>, RegExp][] = [
+  ['reports nothing if a node announces', BGP, WITH_MEMBERLIST, {}, /^$/],
+  ['leaves a missing advertisement to the leading controller', { nodes: NODES }, WITH_MEMBERLIST, {}, /^$/],
+  [
+    'reports a missing speaker on the only Layer 2 node',
+    { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
+    ONLY_A,
+    {},
+    /^speakerSilent: no speaker runs on b,/,
+  ],
+  [
+    'reports a missing speaker on the only BGP node',
+    { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
+    ONLY_A,
+    {},
+    /^speakerSilent: no speaker runs on b,/,
+  ],
+  [
+    'reports that no node has the advertised interface',
+    ETH9,
+    { ...WITH_MEMBERLIST, interfaces: new Map([['a', new Set()]]) },
+    {},
+    /^announceFailed: .* eth9.*; a has eth0$/,
+  ],
+  ['reports a missing interface without a memberlist', ETH9, {}, {}, /^announceFailed: .* eth9.*; a has eth0$/],
+  [
+    'reports an unreachable owner without a memberlist',
+    { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
+    {},
+    {},
+    /^speakerSilent: no speaker runs on b,/,
+  ],
+  [
+    'reports a single-active Service on standby as withdrawn',
+    BGP,
+    WITH_MEMBERLIST,
+    buildSingleActiveFields('withdrawn'),
+    /^clusterWithdrawn: /,
+  ],
+  [
+    'reports that a standby cluster could not serve a single-active Service',
+    { ...BGP, peers: [] },
+    WITH_MEMBERLIST,
+    buildSingleActiveFields('withdrawn'),
+    /^noPeer: /,
+  ],
+  [
+    'reports a missing permit for a single-active Service that this cluster should serve',
+    BGP,
+    WITH_MEMBERLIST,
+    buildSingleActiveFields('0'),
+    /^speakerSilent: the speakers have no permit/,
+  ],
+  [
+    'reports nothing for a single-active Service with a permit',
+    BGP,
+    { ...WITH_MEMBERLIST, permits: new Set(['default/web']) },
+    buildSingleActiveFields('0'),
+    /^$/,
+  ],
+]
+for (const [name, spec, stateFields, fields, expected] of REPORT_CASES) {
+  test(`getNotAnnouncedReport ${name}`, () => {
+    const reporter = {
+      clusterState: buildClusterState(spec, stateFields),
+      node: 'a',
+      interfaces: new Set(['eth0']),
+      arpInterfaces: ['eth0'],
+    }
+    const status = getNotAnnouncedReport(buildService(fields), ON_A, reporter)
+    assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
+  })
+}
+
+test('isNotAnnouncedReporter selects one metallb-ts speaker per Service, or every speaker without a memberlist', () => {
+  const nodes = ['a', 'b', 'metallb']
+  const listReporters = (legacySpeakers: readonly string[], key: string) => {
+    const clusterState = buildClusterState({}, { speakers: new Set(nodes), legacySpeakers: new Set(legacySpeakers) })
+    return nodes.filter((name) => isNotAnnouncedReporter(key, { clusterState, node: name })).join()
+  }
+  const keys = Array.from({ length: 20 }, (_, at) => `default/web-${at}`)
+  assert.deepEqual(new Set(keys.map((key) => listReporters(['metallb'], key))), new Set(NAMES))
+  assert.equal(listReporters(nodes, 'default/web'), nodes.join())
+})
+
+test('isNotAnnouncedReporter never selects a speaker on an unreachable node, which the leader would ignore', () => {
+  const clusterState = buildClusterState(
+    { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })] },
+    { speakers: new Set(NAMES) },
+  )
+  for (let at = 0; at < 20; at++) assert.ok(isNotAnnouncedReporter(`default/web-${at}`, { clusterState, node: 'a' }))
+})
+
+test('checkAdvertised returns null only if an advertisement of the pool selects a node', () => {
+  assert.equal(checkAdvertised(buildService(), buildClusterState({ nodes: NODES }))?.reason, 'noMatchingAdvertisement')
+  assert.equal(
+    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement([])] }))?.reason,
+    'noMatchingAdvertisement',
+  )
+  assert.equal(
+    checkAdvertised(buildService({ ingress: [{ ip: '192.0.2.1' }] }), buildClusterState({}))?.reason,
+    'ipNotAllowed',
+  )
+  assert.equal(
+    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement(['a'])] })),
+    null,
+  )
+  assert.equal(
+    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] })),
+    null,
+  )
+})
+
+test('checkSessionsEstablished names each BGPPeer with its cause and nodes if all sessions are down', () => {
+  const peers = [buildPeer('tor', NAMES), buildPeer('spine', ['b'])]
+  const spec = buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers })
+  const sessionsDown = [
+    { node: 'b', peer: 'tor', reason: 'refused' },
+    { node: 'a', peer: 'tor', reason: 'refused' },
+    { node: 'b', peer: 'spine', reason: '' },
+    { node: 'b', peer: 'unused', reason: 'x' },
+  ]
+  const found = checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown })
+  const message =
+    'no router is sent the routes of default/web: a and b have no session with BGPPeer tor: refused; ' +
+    'b has no session with BGPPeer spine'
+  assert.deepEqual(found, { reason: 'noSession', message })
+  const others = sessionsDown.filter(({ peer: name }) => name !== 'spine')
+  assert.equal(checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown: others }), null)
+})

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tracks the nodes that share a link with the local node, and can therefore be targets of connection forwarding. */
+import type { Ip } from '../net/ip.ts'
+
+export type OnLinkNode = Readonly<{
+  name: string
+  /** The node's address on the link. */
+  address: Ip
+  /** Whether the node has the rules to forward a packet further. A node without them can only be the last hop. */
+  canForward: boolean
+}>
+
+/** An L2Advertisement or a BGPAdvertisement. */
+type NodeSelectingAdvertisement = Readonly<{ name: string; nodes: ReadonlySet<string> }>
+
+/**
+ * The on-link nodes of one IP family, including the local node. Create a new instance when the configuration or the
+ * membership changes.
+ */
+export class OnLinkNodeSet {
+  /** The nodes sorted by address, which is the order in which routers keep next hops. */
+  readonly nodes: readonly OnLinkNode[]
+  /** The nodes that are withdrawing their routes while they still have connections. */
+  readonly leaving: ReadonlySet<OnLinkNode>
+  readonly #indexByName: ReadonlyMap<string, number>
+  readonly #selected = new Map<string, readonly OnLinkNode[]>()
+  readonly #staying = new WeakMap<readonly OnLinkNode[], readonly OnLinkNode[]>()
+
+  constructor(nodes: readonly OnLinkNode[], isLeaving: (name: string) => boolean) {
+    this.nodes = nodes
+    this.leaving = new Set(nodes.filter(({ name }) => isLeaving(name)))
+    this.#indexByName = new Map(nodes.map(({ name }, index) => [name, index]))
+  }
+
+  /** Returns the on-link node with the given name, if there is one. */
+  get(name: string): OnLinkNode | undefined {
+    return this.nodes[this.indexOf(name)]
+  }
+
+  /** Returns a node's index in `nodes`, or -1 if it is not on-link. */
+  indexOf(name: string): number {
+    return this.#indexByName.get(name) ?? -1
+  }
+
+  /** Returns the on-link nodes with the given names, without duplicates and in address order. */
+  resolve(names: Iterable<string>): readonly OnLinkNode[] {
+    const indexes = [...new Set(names)].map((name) => this.indexOf(name)).toSorted((a, b) => a - b)
+    return indexes.flatMap((index) => this.nodes[index] ?? [])
+  }
+
+  /**
+   * Returns the on-link nodes that any of the advertisements selects. The result is cached for all Services with the
+   * same advertisements.
+   */
+  filterSelected(
+    l2: readonly NodeSelectingAdvertisement[],
+    bgp: readonly NodeSelectingAdvertisement[],
+    isExcluded: (node: string) => boolean,
+  ): readonly OnLinkNode[] {
+    const key = [l2, bgp].map((ads) => ads.map(({ name }) => name).join()).join(' ')
+    const isSelected = ({ name }: OnLinkNode) =>
+      [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isExcluded(name)
+    const found = this.#selected.get(key) ?? this.nodes.filter(isSelected)
+    this.#selected.set(key, found)
+    return found
+  }
+
+  /** Returns the given nodes without those that are leaving. The result is cached per list. */
+  excludeLeaving(nodes: readonly OnLinkNode[]): readonly OnLinkNode[] {
+    const found = this.#staying.get(nodes) ?? nodes.filter((node) => !this.leaving.has(node))
+    this.#staying.set(nodes, found)
+    return found
+  }
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Prefers nodes with ready endpoints to nodes with only terminating ones. With externalTrafficPolicy Local, a node
+ * sends traffic only to its local Pods. A terminating Pod soon refuses new connections, so its node announces only if
+ * no node with a ready endpoint can. kube-proxy orders endpoints the same way (KEP-1669).
+ */
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import type { ClusterState } from './cluster-state.ts'
+
+const NO_NODES: ReadonlySet<string> = new Set()
+
+/**
+ * Returns the nodes that have a serving endpoint of the Service but no ready one. The result is empty with policy
+ * Cluster, where kube-proxy chooses among all endpoints, and while terminating endpoints are treated as ready for
+ * MetalLB compatibility.
+ */
+export function findTerminatingNodes(
+  { externalTrafficPolicy }: Pick<AnnouncedService, 'externalTrafficPolicy'>,
+  endpoints: readonly Endpoint[],
+  { treatsTerminatingAsReady }: Pick<ClusterState, 'treatsTerminatingAsReady'>,
+): ReadonlySet<string> {
+  if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
+  if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
+  const nodes = new Set(endpoints.flatMap(({ isTerminating, nodeName }) => (isTerminating && nodeName) || []))
+  for (const { canServe, isTerminating, nodeName } of endpoints) {
+    if (canServe && !isTerminating && nodeName !== null) nodes.delete(nodeName)
+  }
+  return nodes
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The read-only admin API endpoints under /api/v1/ that describe one running daemon as JSON. */
+import { buildTextResponse, type HttpResponse } from './http-response.ts'
+
+export const DAEMON_ADMIN_ENDPOINTS = ['state', 'plan', 'peers', 'members', 'history'] as const
+export type DaemonAdminEndpoint = (typeof DAEMON_ADMIN_ENDPOINTS)[number]
+
+/**
+ * The admin API endpoints that describe the whole cluster, which only controllers serve, and `fleet`, which describes
+ * several clusters and is served only by fleet controllers. Their handlers may have to query the API server.
+ */
+export const CLUSTER_ADMIN_ENDPOINTS = ['status', 'explain', 'doctor', 'moves', 'fleet'] as const
+export type ClusterAdminEndpoint = (typeof CLUSTER_ADMIN_ENDPOINTS)[number]
+
+type ResponseBody = Readonly<Record<string, unknown>>
+
+/**
+ * The handlers of the admin API, one per endpoint, called on each request. A field of the result may be a generator. It
+ * is streamed as a JSON array item by item, so that 10,000 Services are never held in memory as text.
+ */
+export type AdminApiHandlers = Readonly<Record<DaemonAdminEndpoint, () => ResponseBody>> &
+  Partial<ClusterAdminApiHandlers>
+
+/** The handlers of the cluster-wide admin API endpoints. `params` holds the URL query parameters. */
+export type ClusterAdminApiHandlers = Readonly<
+  Record<ClusterAdminEndpoint, (params: URLSearchParams) => Promise<ResponseBody>>
+>
+
+export const ALL_ADMIN_ENDPOINTS = [...DAEMON_ADMIN_ENDPOINTS, ...CLUSTER_ADMIN_ENDPOINTS] as const
+export type AdminEndpoint = (typeof ALL_ADMIN_ENDPOINTS)[number]
+
+const API_PREFIX = '/api/v1/'
+
+/** Returns the admin API endpoint among `names` that a URL path refers to, or null if there is none. */
+export function matchAdminEndpoint<N extends AdminEndpoint>(path: string, names: readonly N[]): N | null {
+  return names.find((name) => path === buildAdminPath(name)) ?? null
+}
+
+/** Builds the URL path of an admin API endpoint, with `params` as its query string. */
+export function buildAdminPath(name: AdminEndpoint, params: Readonly<Record<string, string>> = {}): string {
+  const query = new URLSearchParams(params).toString()
+  return `${API_PREFIX}${name}${query && `?${query}`}`
+}
+
+/**
+ * Serves an admin API endpoint as JSON, or responds with status 404 if this daemon has no handler for it. The URL
+ * parameter `only` is a comma-separated list of the fields to return; generators of other fields do not run.
+ */
+export async function serveAdminEndpoint(
+  handlers: AdminApiHandlers,
+  name: AdminEndpoint,
+  url: string,
+): Promise<HttpResponse> {
+  const handler = handlers[name]
+  if (!handler && name === 'fleet') return buildTextResponse(404, 'only a fleet controller knows the other clusters')
+  if (!handler) return buildTextResponse(404, `only a controller knows the ${name} of the cluster`)
+  const params = new URLSearchParams(url.replace(/^[^?]*/s, ''))
+  const only = params.get('only')?.split(',')
+  const fields = Object.entries(await handler(params)).filter(([field]) => only?.includes(field) ?? true)
+  return { status: 200, type: 'application/json', chunks: streamJsonObject(Object.fromEntries(fields)) }
+}
+
+/**
+ * Serializes an object as JSON in chunks, followed by a newline. A generator field becomes an array with one item per
+ * line.
+ */
+export function* streamJsonObject(fields: Readonly<Record<string, unknown>>): Generator<string> {
+  let separator = '{'
+  for (const [name, value] of Object.entries(fields)) {
+    yield `${separator}\n${JSON.stringify(name)}: `
+    separator = ','
+    if (isGenerator(value)) yield* streamJsonArray(value)
+    else yield JSON.stringify(value) ?? 'null'
+  }
+  yield separator === '{' ? '{}\n' : '\n}\n'
+}
+
+function* streamJsonArray(items: Iterable<unknown>): Generator<string> {
+  let separator = '['
+  for (const item of items) {
+    yield `${separator}\n${JSON.stringify(item) ?? 'null'}`
+    separator = ','
+  }
+  yield separator === '[' ? '[]' : '\n]'
+}
+
+function isGenerator(value: unknown): value is Generator {
+  return typeof value === 'object' && value !== null && 'next' in value && Symbol.iterator in value
+}

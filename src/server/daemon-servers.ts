@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Starts the HTTP servers of a daemon: health probes, metrics, and the admin API on the local socket. */
+
+import type { CommonFlags } from '../flags/daemon-flags.ts'
+import { splitCommaList } from '../flags/flag-types.ts'
+import type { KubeApi } from '../kube/api.ts'
+import type { Clock } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import type { AdminCommands } from './admin-commands.ts'
+import { DelegatedAuthorizer } from './delegated-auth.ts'
+import { startHealthServer } from './health.ts'
+import { createRequestListener } from './http-response.ts'
+import { createHttpServer, createHttpsServer, type ListenErrorDetails, type ListeningServer } from './http-server.ts'
+import { openLocalSocket } from './local-socket.ts'
+import {
+  createAuthorizedHandler,
+  createLocalAdminHandler,
+  createPublicMetricsHandler,
+  type ReadHandlerSources,
+} from './read-handlers.ts'
+import type { ReadinessChecks } from './readiness.ts'
+import { type BindPort, bindPortOnce, RetryingPortBinder } from './retrying-binder.ts'
+import type { RunDirectory } from './run-directory.ts'
+import { createSelfSignedCertificate, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
+import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
+
+type ServerFlags = Pick<
+  CommonFlags,
+  | 'port'
+  | 'metrics-secure'
+  | 'secure-port'
+  | 'metrics-cert-dir'
+  | 'tls-min-version'
+  | 'tls-cipher-suites'
+  | 'tls-curve-preferences'
+  | 'health-probe-port'
+>
+
+export type DaemonServersOptions = ReadHandlerSources &
+  Readonly<{
+    component: string
+    flags: ServerFlags
+    readiness: ReadinessChecks
+    directory: RunDirectory
+    /** Returns the admin commands that the local socket accepts, or null while the daemon cannot execute any. */
+    adminCommands?: () => AdminCommands | null
+    /**
+     * Returns the API client for token reviews, or null until it has been created. The field itself is null outside a
+     * cluster, where HTTPS is unavailable.
+     */
+    api: (() => KubeApi | null) | null
+    clock: Clock
+    log: Log
+  }>
+
+export type DaemonServers = Readonly<{
+  /** The bound ports; null for a server that is disabled. */
+  healthPort: number | null
+  metricsPort: number | null
+  /** The path of the local socket, or an abstract name that starts with NUL. */
+  socketPath: string | null
+  /** Returns one message for each port of a speaker that another process is using. */
+  portConflicts: () => readonly string[]
+  close(): Promise<void>
+}>
+
+/** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing guides expect plain HTTP. */
+const HTTPS_METRICS_PORT = 9120
+/**
+ * The default ports in a cluster. With --manifests no port is opened by default, because several daemons may share a
+ * machine.
+ */
+const DEFAULT_METRICS_PORT = 7472
+const DEFAULT_HEALTH_PORT = 17_472
+
+/**
+ * Starts the health, metrics and local admin servers that the flags enable. On failure, closes the servers already
+ * started and throws an OperationalError with code `createFlagError`, or `taken` if a port is in use. A speaker instead starts
+ * without a port that is in use and binds it later.
+ */
+export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
+  const { component, flags, readiness, clock, log } = options
+  const binder = new RetryingPortBinder(clock, log)
+  const bind: BindPort = component === 'speaker' ? (server, request) => binder.bind(server, request) : bindPortOnce
+  const started: { close(): Promise<void> }[] = []
+  const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
+    if (listener) started.push(listener)
+    return listener
+  }
+  const close = async () => {
+    await Promise.all(started.map((listener) => listener.close()))
+  }
+  try {
+    // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
+    const host = component === 'speaker' ? '127.0.0.1' : undefined
+    const healthPort = flags['health-probe-port'] ?? (options.api ? DEFAULT_HEALTH_PORT : 0)
+    const health = track(healthPort === 0 ? null : await startHealthServer(readiness, { port: healthPort, host }, bind))
+    const metricsPort = flags.port ?? (options.api ? DEFAULT_METRICS_PORT : 0)
+    const port = flags['secure-port']
+    const metrics = track(
+      metricsPort === 0 || metricsPort === port ? null : await startMetricsServer(options, metricsPort, bind),
+    )
+    const secure = track(
+      port
+        ? await startSecureMetricsServer(options, { port, flag: 'secure-port', settings: getTlsSettings(flags) }, bind)
+        : null,
+    )
+    const socket = track(await openLocalSocket(options, createLocalAdminHandler(options), log))
+    const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
+    log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
+    return {
+      healthPort: health?.port ?? null,
+      metricsPort: metrics?.port ?? null,
+      socketPath: socket?.path ?? null,
+      portConflicts: () => binder.listConflicts(),
+      close,
+    }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+/**
+ * Returns the TLS settings that the --tls-* flags specify for all servers of a daemon. Throws an OperationalError with
+ * code `createFlagError` if they are invalid.
+ */
+export function getTlsSettings(flags: ServerFlags): TlsSettings {
+  const result = parseTlsFlags({
+    minVersion: flags['tls-min-version'],
+    cipherSuites: splitCommaList(flags['tls-cipher-suites']),
+    curves: splitCommaList(flags['tls-curve-preferences']),
+  })
+  if (!result.ok) throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, result.message)
+  return result.settings
+}
+
+async function startMetricsServer(
+  options: DaemonServersOptions,
+  port: number,
+  bind: BindPort,
+): Promise<ListeningServer> {
+  const { flags } = options
+  const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
+  if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT)
+    return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
+  const server = createHttpServer(createRequestListener('the metrics listener', createPublicMetricsHandler(options)))
+  return await bind(server, { port, flag: 'port' })
+}
+
+type SecureServerOptions = Readonly<{ port: number; flag: 'port' | 'secure-port'; settings: TlsSettings }>
+
+async function startSecureMetricsServer(
+  options: DaemonServersOptions,
+  { port, flag, settings }: SecureServerOptions,
+  bind: BindPort,
+): Promise<ListeningServer> {
+  const { flags, api, clock, log, readiness } = options
+  let authorizer: DelegatedAuthorizer | null = null
+  const { 'metrics-cert-dir': directory } = flags
+  if (!api) {
+    const hint = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
+    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: ${hint}`
+    throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
+  }
+  const getAuthorizer = () => {
+    const client = authorizer === null ? api() : null
+    if (client) authorizer = new DelegatedAuthorizer(client, clock)
+    return authorizer
+  }
+  const handler = createAuthorizedHandler(options, getAuthorizer, log)
+  const server = createHttpsServer(
+    { ...settings, ALPNProtocols: ['http/1.1'] },
+    createRequestListener('the secure metrics listener', handler),
+  )
+  const onChange = (certificate: TlsKeyPair) => server.setSecureContext({ ...settings, ...certificate })
+  if (directory === '') onChange(await createSelfSignedCertificate(clock))
+  const listener = await bind(server, { port, flag })
+  const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
+  const certificateWatch =
+    directory === '' ? null : watchCertificateDirectory({ directory, clock, log, onChange, onState })
+  return {
+    port: listener.port,
+    close: async () => {
+      certificateWatch?.close()
+      await listener.close()
+    },
+  }
+}

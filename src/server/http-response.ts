@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Sends HTTP responses in slices, so that rendering 10,000 metric series does not block the event loop. */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import { runInBackground } from '../lib/background-task.ts'
+import { OperationalError } from '../lib/errors.ts'
+import { FairScheduler, type ScheduleWork } from '../lib/fair-scheduler.ts'
+
+export type HttpResponse = Readonly<{
+  status: number
+  type: string
+  chunks: Iterable<string>
+  /** Response headers other than Content-Type. */
+  headers?: Readonly<Record<string, string>>
+}>
+export type RequestHandler = (request: IncomingMessage, path: string) => HttpResponse | Promise<HttpResponse>
+/** Executes a request whose method is neither GET nor HEAD. Returns null if the request is not a known command. */
+export type CommandHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
+
+/** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
+const SLICE_CHARACTERS = 65_536
+
+/** Builds a one-line text/plain HTTP response. */
+export function buildTextResponse(status: number, text: string): HttpResponse {
+  return { status, type: 'text/plain; charset=utf-8', chunks: [`${text}\n`] }
+}
+
+/**
+ * Creates an HTTP request listener that passes GET and HEAD requests to `handleRead` and other methods to
+ * `handleCommand`. Responds with status 405 if no command handles the request.
+ */
+export function createRequestListener(
+  name: string,
+  handleRead: RequestHandler,
+  handleCommand?: CommandHandler,
+): RequestListener {
+  const scheduler = new FairScheduler()
+  return (request, response) => {
+    const handling = handle(request, response, {
+      handleRead,
+      handleCommand,
+      schedule: scheduler.forConnection(request.socket),
+    })
+    runInBackground(name, handling.catch(ignoreClientGone))
+  }
+}
+
+function ignoreClientGone(error: unknown): void {
+  if (!(error instanceof OperationalError && error.kind.code === 'gone')) throw error
+}
+
+async function handle(
+  request: IncomingMessage,
+  response: ServerResponse,
+  {
+    handleRead,
+    handleCommand,
+    schedule,
+  }: Readonly<{ handleRead: RequestHandler; handleCommand: CommandHandler | undefined; schedule: ScheduleWork }>,
+): Promise<void> {
+  request.resume() // Request bodies are ignored.
+  const { method = '', url = '/' } = request
+  const isRead = method === 'GET' || method === 'HEAD'
+  const path = url.replace(/\?.*$/s, '')
+  const result = await schedule(() => {
+    return isRead
+      ? handleRead(request, path)
+      : (handleCommand?.(method, path) ?? buildTextResponse(405, 'this is read-only: GET or HEAD'))
+  })
+  const headers = { ...result.headers, 'Content-Type': result.type, 'X-Content-Type-Options': 'nosniff' }
+  response.writeHead(result.status, headers)
+  if (method !== 'HEAD') await sendChunks(response, result.chunks, schedule)
+  response.end()
+}
+
+async function sendChunks(response: ServerResponse, chunks: Iterable<string>, schedule: ScheduleWork): Promise<void> {
+  const rest = chunks[Symbol.iterator]()
+  let slice: string
+  do {
+    slice = await schedule(() => joinNextSlice(rest))
+    if (!response.write(slice)) await waitForDrain(response)
+  } while (slice.length >= SLICE_CHARACTERS && !response.destroyed)
+}
+
+/** Joins the next chunks of a response into a slice of at least SLICE_CHARACTERS. The last slice may be shorter. */
+function joinNextSlice(chunks: Iterator<string>): string {
+  let slice = ''
+  while (slice.length < SLICE_CHARACTERS) {
+    const { done, value } = chunks.next()
+    if (done === true) break
+    slice += value
+  }
+  return slice
+}
+
+/** Resolves when the response buffer has drained or the client has disconnected. */
+async function waitForDrain(response: ServerResponse): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  response.once('drain', resolve).once('close', resolve)
+  await promise
+  response.off('drain', resolve).off('close', resolve)
+}

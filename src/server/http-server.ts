@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Creates, starts and closes HTTP servers with timeouts and connection limits. */
+import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer as createSecureServer, type Server as SecureServer, type ServerOptions } from 'node:https'
+import type { ListenOptions } from 'node:net'
+import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.ts'
+import { HttpConnectionLimiter } from '../lib/http-connection-limiter.ts'
+import { limitAcceptRate } from '../os/accept-rate-limit.ts'
+
+export type ListenErrorDetails = Readonly<{ code: 'badCertificate' | 'badFlag' | 'taken' | 'system' }>
+
+/**
+ * Maximum number of connections per HTTP server. A metrics scraper needs only one, and excess connections must not
+ * consume memory or lock out the kubelet.
+ */
+const MAX_CONNECTIONS = 64
+/** Timeout in milliseconds for receiving the request headers. Request bodies are ignored. */
+const HEADERS_TIMEOUT_MS = 5000
+const IDLE_TIMEOUT_MS = 60_000
+
+const TIMEOUT_OPTIONS = {
+  headersTimeout: HEADERS_TIMEOUT_MS,
+  requestTimeout: HEADERS_TIMEOUT_MS,
+  connectionsCheckingInterval: HEADERS_TIMEOUT_MS,
+  keepAliveTimeout: IDLE_TIMEOUT_MS,
+}
+
+/** Creates a plain HTTP server with timeouts, a connection limit and an accept rate limit. */
+export function createHttpServer(listener: RequestListener): Server {
+  return applyConnectionLimits(createServer(TIMEOUT_OPTIONS, listener))
+}
+
+/**
+ * Creates an HTTPS server with timeouts, a connection limit and an accept rate limit. `options` holds the certificate,
+ * the key and the TLS settings.
+ */
+export function createHttpsServer(options: ServerOptions, listener: RequestListener): SecureServer {
+  const server = createSecureServer({ ...TIMEOUT_OPTIONS, ...options, handshakeTimeout: HEADERS_TIMEOUT_MS }, listener)
+  return applyConnectionLimits(server)
+}
+
+function applyConnectionLimits<S extends Server | SecureServer>(server: S): S {
+  new HttpConnectionLimiter({ limit: MAX_CONNECTIONS, costPerConnection: 1 }).attach(server)
+  limitAcceptRate(server)
+  return server
+}
+
+/**
+ * A server that is listening. `port` is the bound port, which the kernel chooses if 0 was requested. It is 0 for a Unix
+ * socket.
+ */
+export type ListeningServer = Readonly<{ port: number; close(): Promise<void> }>
+
+/**
+ * Starts a server and resolves once it is listening. Throws an OperationalError with code `taken` if the address is in
+ * use, and `system` otherwise. `name` identifies the server in the error message.
+ */
+export async function listen(
+  server: Server | SecureServer,
+  options: ListenOptions,
+  name: string,
+): Promise<ListeningServer> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  server.once('listening', resolve).once('error', reject).listen(options)
+  try {
+    await promise
+  } catch (error) {
+    const isInUse = getErrorCode(error) === 'EADDRINUSE'
+    const message = isInUse ? `${name}: another process listens there` : `${name}: ${getErrorMessage(error)}`
+    throw new OperationalError<ListenErrorDetails>({ code: isInUse ? 'taken' : 'system' }, message, error)
+  } finally {
+    server.off('listening', resolve).off('error', reject)
+  }
+  const address = server.address()
+  const port = typeof address === 'object' && address !== null ? address.port : 0
+  return { port, close: () => closeServer(server) }
+}
+
+/** Closes idle connections at once and the others after 500 ms. Resolves when no connection is left. */
+async function closeServer(server: Server | SecureServer): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  server.close(() => resolve())
+  server.closeIdleConnections()
+  const forceCloseTimer = setTimeout(() => server.closeAllConnections(), 500)
+  await promise
+  clearTimeout(forceCloseTimer)
+}

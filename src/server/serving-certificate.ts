@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Provides the serving certificate of an HTTPS server. It is either self-signed or reloaded every second from a
+ * directory such as a mounted Secret.
+ */
+import { readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { createSecureContext } from 'node:tls'
+import type { Clock, Timer } from '../lib/clock.ts'
+import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import type { ListenErrorDetails } from './http-server.ts'
+
+/** A TLS certificate and its private key, both PEM-encoded. */
+export type TlsKeyPair = Readonly<{ cert: string; key: string }>
+
+const POLL_INTERVAL_MS = 1000
+const YEAR_MS = 365 * 24 * 3600 * 1000
+const HOUR_MS = 3600 * 1000
+
+/**
+ * Creates a self-signed certificate for /metrics, used if none is configured. As with MetalLB, Prometheus is configured
+ * not to verify it. It is valid for ten years, longer than any process runs, and is backdated by an hour to tolerate
+ * clock skew.
+ */
+export async function createSelfSignedCertificate(clock: Clock): Promise<TlsKeyPair> {
+  const { createSelfSignedCertificate: makeCertificate } = await import('../lib/x509.ts')
+  const nowMs = clock.wallMs()
+  const validity = { notBeforeMs: nowMs - HOUR_MS, notAfterMs: nowMs + 10 * YEAR_MS }
+  return await makeCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
+}
+
+/**
+ * Reads tls.crt and tls.key from a directory. Returns null if they equal `previous`. Throws an OperationalError with
+ * code `badCertificate` if they cannot be used.
+ */
+function readCertificate(directory: string, previous: TlsKeyPair | null): TlsKeyPair | null {
+  try {
+    const [cert = '', key = ''] = ['tls.crt', 'tls.key'].map((name) => readFileSync(join(directory, name), 'utf8'))
+    if (cert === previous?.cert && key === previous.key) return null
+    createSecureContext({ cert, key })
+    return { cert, key }
+  } catch (error) {
+    const message = `the certificate in ${directory} cannot be used: ${getErrorMessage(error)}`
+    throw new OperationalError<ListenErrorDetails>({ code: 'badCertificate' }, message, error)
+  }
+}
+
+type CertificateWatchOptions = Readonly<{
+  directory: string
+  clock: Clock
+  log: Log
+  /** Called with the first usable certificate and with each new one. */
+  onChange(certificate: TlsKeyPair): void
+  /** Called with the error if there is no usable certificate at startup, and with null once there is one. */
+  onState(notReadyReason: string | null): void
+}>
+
+/**
+ * Loads the certificate from a directory immediately and then polls it for changes. Nothing can be served until the
+ * first usable certificate is loaded. After that, an unusable certificate is logged and the previous one stays in use.
+ */
+export function watchCertificateDirectory({ directory, clock, log, onChange, onState }: CertificateWatchOptions): {
+  close(): void
+} {
+  let timer: Timer | undefined
+  let current: TlsKeyPair | null = null
+  let lastLogged = ''
+  const reportError = (reason: string) => {
+    if (reason === lastLogged) return
+    lastLogged = reason
+    if (current) return log.warn(`${reason}; the one before stays in use`, { file: directory })
+    log.error(`${reason}; nothing is served with it until this is repaired`, { event: 'unusableFile', file: directory })
+    onState(reason)
+  }
+  const poll = () => {
+    timer = clock.after(POLL_INTERVAL_MS, poll)
+    try {
+      const certificate = readCertificate(directory, current)
+      if (certificate) {
+        onChange(certificate)
+        if (current || lastLogged) log.info('certificate changed', { event: 'certificateRenewed', file: directory })
+        if (!current) onState(null)
+        current = certificate
+      }
+      lastLogged = ''
+    } catch (error) {
+      reportError(getErrorMessage(error))
+    }
+  }
+  poll()
+  return { close: () => timer?.cancel() }
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Loads the HTML file of the web UI, which is installed next to the bundle. tools/build-ui.ts builds it from the UI
+ * sources.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const MODULE_DIRECTORY = import.meta.dirname
+const CANDIDATE_PATHS = [join(MODULE_DIRECTORY, 'page.html'), join(MODULE_DIRECTORY, '../../../build/page.html')]
+
+export const UI_MISSING_MESSAGE = 'there is no page.html beside the program; in a checkout, run: make build'
+
+/** Returns the HTML of the web UI, or null if it has not been built or the bundle was copied without it. */
+export function readUiHtml(): string | null {
+  const path = CANDIDATE_PATHS.find((candidate) => existsSync(candidate))
+  return path === undefined ? null : readFileSync(path, 'utf8')
+}
+
+/** The element of the web UI into which data is embedded. tools/build-ui.ts emits it. */
+const DATA_PLACEHOLDER = '<script type="application/json" id="data"></script>'
+
+/** Embeds JSON data in the HTML of the web UI. `<` is escaped, so that the data cannot close its script element. */
+export function embedUiData(html: string, data: object): string {
+  const text = JSON.stringify(data).replaceAll('<', '\\u003c')
+  return html.replace(DATA_PLACEHOLDER, () => DATA_PLACEHOLDER.replace('><', () => `>${text}<`))
+}

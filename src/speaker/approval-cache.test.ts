@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/approved-addresses.ts'
+import { ApprovalCache } from './approval-cache.ts'
+
+test('ApprovalCache approves only the listed Service and address, and keeps the list when the ConfigMap is deleted', () => {
+  const metadata = { name: APPROVED_ADDRESSES_CONFIG_MAP, namespace: 'metallb-system', labels: {}, annotations: {} }
+  const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { addresses: 'a/gw fd00::1' } }
+  const cache = new ApprovalCache()
+  assert.equal(cache.isAllowed('a/gw', 'fd00::1'), false)
+  assert.deepEqual(cache.apply({ type: 'applied', object }), ['fd00::1'])
+  cache.apply({ type: 'deleted', object })
+  assert.deepEqual([cache.isAllowed('a/gw', 'fd00::1'), cache.isAllowed('b/gw', 'fd00::1')], [true, false])
+})

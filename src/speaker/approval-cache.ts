@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { ObjectEvent } from '../lib/kube-object.ts'
+import { formatApproval, parseApprovals } from '../model/approved-addresses.ts'
+
+/**
+ * Caches the addresses that the controller has approved for Services of other load balancer classes
+ * (model/approved-addresses.ts).
+ */
+export class ApprovalCache {
+  #approvals: ReadonlySet<string> = new Set()
+
+  /**
+   * Applies a watch event for the approvals ConfigMap and returns the addresses whose approvals changed. Deletions are
+   * ignored, because the controller recreates the ConfigMap and no address may be withdrawn in the meantime.
+   */
+  apply({ type, object }: ObjectEvent): readonly string[] {
+    if (type === 'deleted') return []
+    const before = this.#approvals
+    this.#approvals = parseApprovals(object)
+    return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))
+  }
+
+  /**
+   * Returns whether a Service (`namespace/name`) of another load balancer class is approved to use the address (in
+   * canonical form).
+   */
+  isAllowed(service: string, address: string): boolean {
+    return this.#approvals.has(formatApproval(service, address))
+  }
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Derives the BFD session configuration for a BGPPeer: single-hop (RFC 5881) or multihop (RFC 5883). Performs no I/O.
+ */
+import type { BfdSessionConfig } from '../../bfd/session-manager.ts'
+import type { BfdProfile } from '../../model/bfd-profile.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp } from '../../net/ip.ts'
+import type { KernelRoute, Link } from '../../net/links.ts'
+import { hasAddress, listPeerLinks } from './local-addresses.ts'
+
+/** Default BFD interval. The defaults in this file match FRR's, which the guides assume. */
+const DEFAULT_INTERVAL_MS = 300
+const DEFAULT_ECHO_INTERVAL_MS = 50
+const DEFAULT_DETECT_MULT = 3
+const DEFAULT_MIN_TTL = 254
+
+/** The local interfaces, route and current session from which a BGP peer's BFD session is configured. */
+export type BfdPathState = Readonly<{
+  links: readonly Link[]
+  /** The route to the peer's address; null if there is none. */
+  route: KernelRoute | null
+  /** Link-local address of the router on the peer's interface; null if none has been discovered. */
+  neighbour: string | null
+  /** The peer's current BFD configuration if its session is Up or has not yet been declared down; otherwise null. */
+  live: BfdSessionConfig | null
+}>
+
+/**
+ * Returns the BFD session configuration for a peer with a BFD profile: single-hop on the peer's link, or multihop if
+ * ebgpMultiHop is set or the route to the peer has a gateway. Returns null if the peer's address is not yet known or
+ * the local address is missing. A session that is Up but has lost its link, local address or router advertisements is
+ * left unchanged, so that BFD itself detects the failure and ends the BGP session.
+ */
+export function buildBfdSessionConfig(peer: Peer, profile: BfdProfile, path: BfdPathState): BfdSessionConfig | null {
+  const found = deriveSessionConfig(peer, profile, path)
+  const { live } = path
+  if (!live || !matchesPeer(peer, live)) return found
+  const isLost = found === null || (live.link !== null && found.link === null && !peer.ebgpMultiHop)
+  return isLost ? { ...live, profile: profile.name, timers: buildBfdTimers(profile) } : found
+}
+
+/** Returns whether a running BFD session still matches the peer's configuration. */
+function matchesPeer({ address, interface: link, sourceAddress, vrf }: Peer, live: BfdSessionConfig): boolean {
+  if (live.device !== vrf) return false
+  if (link !== null) return live.link === link
+  if (sourceAddress && formatIp(sourceAddress) !== live.local) return false
+  return address !== null && formatIp(address) === live.address
+}
+
+function deriveSessionConfig(
+  peer: Peer,
+  profile: BfdProfile,
+  { links: all, neighbour, route }: BfdPathState,
+): BfdSessionConfig | null {
+  const links = listPeerLinks(peer, all)
+  const shared = { name: peer.name, device: peer.vrf, profile: profile.name, timers: buildBfdTimers(profile) }
+  if (peer.interface !== null) {
+    const link = links.find(({ name }) => name === peer.interface)
+    if (neighbour === null || !link?.linkLocal) return null
+    return { ...shared, address: neighbour, local: link.linkLocal, link: link.name }
+  }
+  const { address, sourceAddress } = peer
+  if (!address || (sourceAddress && !hasAddress(sourceAddress, links))) return null
+  const onLinkRoute = route?.isOnLink && !peer.ebgpMultiHop ? route : null
+  const localAddress = sourceAddress ? formatIp(sourceAddress) : onLinkRoute?.source
+  // For a multihop session, the kernel chooses the source address from the route.
+  const local = localAddress ?? (address.family === 'ipv4' ? '0.0.0.0' : '::')
+  return { ...shared, address: formatIp(address), local, link: onLinkRoute?.link ?? null }
+}
+
+function buildBfdTimers(profile: BfdProfile): BfdSessionConfig['timers'] {
+  const { transmitMs, receiveMs, detectMultiplier, echoMode, echoMs, passiveMode, minimumTtl } = profile
+  return {
+    transmitMs: transmitMs ?? DEFAULT_INTERVAL_MS,
+    receiveMs: receiveMs ?? DEFAULT_INTERVAL_MS,
+    detectMult: detectMultiplier ?? DEFAULT_DETECT_MULT,
+    echoMs: echoMode ? (echoMs ?? DEFAULT_ECHO_INTERVAL_MS) : null,
+    passive: passiveMode,
+    minTtl: minimumTtl ?? DEFAULT_MIN_TTL,
+  }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { BgpDialBlocker, BgpPeerEvent } from '../../bgp/peer-config.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import type { PeerRoute } from '../../plan/bgp.ts'
+
+/**
+ * A change in the state of a BGP session.
+ * - `impossible`: no session can be established until the BGPPeer or the speaker is reconfigured. Reported once.
+ * - `renamed`: another BGPPeer has taken over this peer's sessions.
+ * - `conflictsChanged`: a conflict with another daemon's session has begun or ended.
+ */
+export type BgpSessionEvent =
+  | BgpPeerEvent
+  | Readonly<{ type: 'impossible'; peer: string; why: string }>
+  | Readonly<{ type: 'renamed'; peer: string }>
+  | Readonly<{ type: 'conflictsChanged' }>
+
+/**
+ * The event type with which a session that is not dialed is reported, by reason. A conflict is treated as a failed
+ * attempt, which becomes a Kubernetes Event only if it persists, because it is expected for a few seconds during a
+ * migration from MetalLB.
+ */
+export const DIAL_BLOCKER_EVENT_TYPES: Partial<Record<BgpDialBlocker['reason'], 'impossible' | 'failed'>> = {
+  notListening: 'impossible',
+  bgpSessionConflict: 'failed',
+}
+
+/** The interface through which the speaker announces Service routes to its BGP peers. */
+export interface BgpAnnouncer {
+  /** Whether this node is in graceful shutdown: it still announces routes, but with the lowest preference. */
+  readonly isDraining: boolean
+  /** Whether the speaker accepts incoming BGP connections. */
+  readonly listens: boolean
+  /** The reasons why this node currently cannot have a session with some of its BGPPeers, by peer name. */
+  readonly unusablePeers: ReadonlyMap<string, string>
+  /** Sets the listener that is called when `isDraining` or `unusablePeers` changes. */
+  onChange(listener: () => void): void
+  /** Applies a changed configuration to the BGP sessions. */
+  applyConfig(model: ConfigModel): void
+  /** Replaces all routes that this node announces for the Service. */
+  set(service: string, routes: readonly PeerRoute[]): void
+  /**
+   * Signals that `set` was called once for every Service, so any other route that a peer still has from this node is
+   * stale.
+   */
+  onInitialPlanComplete(): void
+  /** Signals that all pending Services were planned and passed to `set`. */
+  onPlansApplied(): void
+  /** Ends each BGP session according to the capabilities negotiated with its router. */
+  stop(): Promise<void>
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import type { Node } from '../../model/node.ts'
+import { BgpDrainController, getNodeDrainReason, type NodeDrainReason } from './graceful-shutdown.ts'
+
+const makeNode = (fields: Partial<Node> = {}): Node => ({
+  name: 'n1',
+  labels: {},
+  addresses: [],
+  networkUnavailable: false,
+  isUnreachable: false,
+  outOfService: false,
+  excluded: false,
+  leaving: null,
+  drain: null,
+  failbackRequest: null,
+  cordoned: false,
+  ...fields,
+})
+const DEFAULTS = { ignoreExcludeLabel: false, daemonSetDeleted: false, drainOnCordon: false }
+const IGNORE_LABEL = { ...DEFAULTS, ignoreExcludeLabel: true }
+const DAEMON_SET_DELETED = { ...DEFAULTS, daemonSetDeleted: true }
+
+const REASONS: readonly (readonly [string, Node | undefined, typeof DEFAULTS, NodeDrainReason['code'] | null])[] = [
+  ['nothing', makeNode(), DEFAULTS, null],
+  ['null for an unknown Node', undefined, DEFAULTS, null],
+  ['null for a Node whose network is unavailable', makeNode({ networkUnavailable: true }), DEFAULTS, null],
+  ['nodeBeingDeleted for a Node that is being deleted', makeNode({ leaving: 'deleted' }), DEFAULTS, 'nodeBeingDeleted'],
+  [
+    'nodeShuttingDown for a Node that is shutting down',
+    makeNode({ leaving: 'shuttingDown', excluded: true }),
+    DEFAULTS,
+    'nodeShuttingDown',
+  ],
+  [
+    'nodeLabeledExcludeBalancers for a Node with the exclude label',
+    makeNode({ excluded: true }),
+    DEFAULTS,
+    'nodeLabeledExcludeBalancers',
+  ],
+  ['null if the exclude label is ignored', makeNode({ excluded: true }), IGNORE_LABEL, null],
+  [
+    'nodeBeingDeleted even if the exclude label is ignored',
+    makeNode({ excluded: true, leaving: 'deleted' }),
+    IGNORE_LABEL,
+    'nodeBeingDeleted',
+  ],
+  ['nodeDrained for a Node with the drain annotation', makeNode({ drain: 'new kernel' }), DEFAULTS, 'nodeDrained'],
+  [
+    'nodeDrained for an empty drain annotation on a Node with the exclude label',
+    makeNode({ drain: '', excluded: true }),
+    DEFAULTS,
+    'nodeDrained',
+  ],
+  ['null for a cordoned Node by default', makeNode({ cordoned: true }), DEFAULTS, null],
+  [
+    'nodeDrained for a cordoned Node with --drain-on-cordon',
+    makeNode({ cordoned: true }),
+    { ...DEFAULTS, drainOnCordon: true },
+    'nodeDrained',
+  ],
+  ['daemonSetDeleted if the DaemonSet is deleted', makeNode(), DAEMON_SET_DELETED, 'daemonSetDeleted'],
+  ['daemonSetDeleted even for an unknown Node', undefined, DAEMON_SET_DELETED, 'daemonSetDeleted'],
+]
+for (const [name, input, settings, code] of REASONS) {
+  test(`getNodeDrainReason returns ${name}`, () => {
+    const leaving = getNodeDrainReason(input, settings)
+    assert.equal(leaving?.code ?? null, code)
+    if (code?.startsWith('node')) assert.match(leaving?.message ?? '', /^node n1 is /)
+  })
+}
+
+const NODE_DELETED: NodeDrainReason = { code: 'nodeBeingDeleted', message: 'node n1 is being deleted' }
+const NODE_SHUTTING_DOWN: NodeDrainReason = { code: 'nodeShuttingDown', message: 'node n1 is shutting down' }
+
+function start(drainMs: number) {
+  const clock = new SimClock()
+  const transitions: string[] = []
+  const drain = new BgpDrainController({
+    clock,
+    drainMs,
+    onChange: (state) => transitions.push(`${clock.monotonicMs()} ${state.phase}`),
+  })
+  return { clock, transitions, drain }
+}
+
+test('BgpDrainController drains a leaving node and withdraws its routes after the drain time', async () => {
+  const { clock, transitions, drain } = start(3000)
+  drain.update(null)
+  await clock.advance(1000)
+  assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'stays' }, null])
+  drain.update(NODE_DELETED)
+  assert.deepEqual(drain.state, { phase: 'draining', leaving: NODE_DELETED, sinceMs: 1000 })
+  await clock.advance(2999)
+  assert.deepEqual([drain.state.phase, drain.remainingMs], ['draining', 1])
+  await clock.advance(1)
+  assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'left', leaving: NODE_DELETED, announced: true }, 0])
+  assert.deepEqual(transitions, ['1000 draining', '4000 left'])
+})
+
+test('BgpDrainController does not restart the timer for a repeated or changed reason', async () => {
+  const { clock, transitions, drain } = start(3000)
+  drain.update(NODE_DELETED)
+  await clock.advance(2000)
+  drain.update({ ...NODE_DELETED })
+  drain.update(NODE_SHUTTING_DOWN)
+  assert.deepEqual(drain.state, { phase: 'draining', leaving: NODE_SHUTTING_DOWN, sinceMs: 0 })
+  await clock.advance(1000)
+  drain.update(NODE_DELETED)
+  assert.deepEqual(drain.state, { phase: 'left', leaving: NODE_DELETED, announced: true })
+  assert.deepEqual(transitions, ['0 draining', '3000 left'])
+})
+
+test('BgpDrainController cancels the drain when the reason clears, before or after the withdrawal', async () => {
+  const { clock, transitions, drain } = start(3000)
+  drain.update(NODE_DELETED)
+  await clock.advance(1000)
+  drain.update(null)
+  await clock.advance(10_000)
+  assert.deepEqual(transitions, ['0 draining', '1000 stays'])
+  drain.update(NODE_DELETED)
+  await clock.advance(5000)
+  drain.update(null)
+  drain.update(null)
+  assert.deepEqual(transitions.slice(2), ['11000 draining', '14000 left', '16000 stays'])
+  assert.equal(clock.pendingTimerCount, 0)
+})
+
+test('BgpDrainController withdraws immediately if the drain time is 0', () => {
+  const { clock, transitions, drain } = start(0)
+  drain.update(NODE_DELETED)
+  assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'left', leaving: NODE_DELETED, announced: true }, 0])
+  drain.update(null)
+  assert.deepEqual(transitions, ['0 left', '0 stays'])
+  assert.equal(clock.pendingTimerCount, 0)
+})
+
+test('BgpDrainController skips draining for a node that has announced nothing', () => {
+  const { clock, transitions, drain } = start(3000)
+  drain.update(NODE_DELETED, { announced: false })
+  assert.deepEqual(transitions, ['0 left'])
+  assert.equal(clock.pendingTimerCount, 0)
+})
+
+test('BgpDrainController makes no transition after stop', async () => {
+  const { clock, transitions, drain } = start(3000)
+  drain.update(NODE_DELETED)
+  drain.stop()
+  await clock.advance(5000)
+  assert.deepEqual(transitions, ['0 draining'])
+})
+
+test('BgpDrainController allows onChange to call update re-entrantly', async () => {
+  const clock = new SimClock()
+  const transitions: string[] = []
+  const drain: BgpDrainController = new BgpDrainController({
+    clock,
+    drainMs: 3000,
+    onChange: ({ phase }) => {
+      transitions.push(phase)
+      if (phase === 'draining') drain.update(null)
+    },
+  })
+  drain.update(NODE_DELETED)
+  await clock.advance(5000)
+  assert.deepEqual([transitions, drain.state.phase, clock.pendingTimerCount], [['draining', 'stays'], 'stays', 0])
+})

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * BGP graceful shutdown (RFC 8326). Moves traffic away from a node that is about to leave: its routes are first
+ * announced with the lowest preference for the drain time, and only then withdrawn.
+ */
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { isNodeDrained, type Node } from '../../model/node.ts'
+
+/** The reason why a node drains and withdraws its BGP routes. */
+export type NodeDrainReason = Readonly<{
+  code: 'nodeBeingDeleted' | 'nodeShuttingDown' | 'nodeDrained' | 'nodeLabeledExcludeBalancers' | 'daemonSetDeleted'
+  /** Human-readable reason, used in logs and in the shutdown communication sent to peers. */
+  message: string
+}>
+
+type DrainSettings = Readonly<{ ignoreExcludeLabel: boolean; daemonSetDeleted: boolean; drainOnCordon: boolean }>
+
+/**
+ * Returns the reason why this node must stop announcing routes, or null if it may continue. An unknown Node is not a
+ * reason.
+ */
+export function getNodeDrainReason(node: Node | undefined, settings: DrainSettings): NodeDrainReason | null {
+  const { ignoreExcludeLabel, daemonSetDeleted, drainOnCordon } = settings
+  if (daemonSetDeleted) return { code: 'daemonSetDeleted', message: 'the DaemonSet of the speakers is being deleted' }
+  if (node?.leaving === 'deleted') return { code: 'nodeBeingDeleted', message: `node ${node.name} is being deleted` }
+  if (node?.leaving === 'shuttingDown') {
+    return { code: 'nodeShuttingDown', message: `node ${node.name} is shutting down` }
+  }
+  if (node && isNodeDrained(node, { onCordon: drainOnCordon })) {
+    const note = node.drain ? ` (${node.drain})` : ''
+    return { code: 'nodeDrained', message: `node ${node.name} is drained${note}` }
+  }
+  if (node?.excluded !== true || ignoreExcludeLabel) return null
+  return { code: 'nodeLabeledExcludeBalancers', message: `node ${node.name} is excluded from external load balancers` }
+}
+
+/**
+ * Phase of a node's BGP graceful shutdown. `draining`: routes are announced with the lowest preference. `left`: they
+ * are withdrawn. `announced` is false if the node never had routes because it was excluded from the start.
+ */
+export type BgpDrainState =
+  | Readonly<{ phase: 'stays' }>
+  | Readonly<{ phase: 'draining'; leaving: NodeDrainReason; sinceMs: number }>
+  | Readonly<{ phase: 'left'; leaving: NodeDrainReason; announced: boolean }>
+
+export type BgpDrainControllerOptions = Readonly<{
+  clock: Clock
+  /**
+   * How long routes are announced with the lowest preference before they are withdrawn; 0 withdraws them immediately.
+   */
+  drainMs: number
+  /** Called on each phase transition. */
+  onChange(state: BgpDrainState): void
+}>
+
+/**
+ * State machine for the BGP graceful shutdown of a node. It returns to `stays` when the reason for draining goes away.
+ */
+export class BgpDrainController {
+  readonly #options: BgpDrainControllerOptions
+  #state: BgpDrainState = { phase: 'stays' }
+  #timer: Timer | undefined
+
+  constructor(options: BgpDrainControllerOptions) {
+    this.#options = options
+  }
+
+  get state(): BgpDrainState {
+    return this.#state
+  }
+
+  /** Milliseconds until the routes are withdrawn; 0 if they already are, null if the node is not draining. */
+  get remainingMs(): number | null {
+    const state = this.#state
+    if (state.phase !== 'draining') return state.phase === 'left' ? 0 : null
+    const { clock, drainMs } = this.#options
+    return Math.max(0, state.sinceMs + drainMs - clock.monotonicMs())
+  }
+
+  /**
+   * Applies the result of `getNodeDrainReason`. A new reason replaces the previous one without restarting the timer.
+   * `announced` is false if this node has not announced anything yet and so has nothing to drain.
+   */
+  update(leaving: NodeDrainReason | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
+    const state = this.#state
+    if (leaving === null) {
+      if (state.phase !== 'stays') this.#enter({ phase: 'stays' })
+    } else if (state.phase !== 'stays') {
+      this.#state = { ...state, leaving }
+    } else if (announced && this.#options.drainMs > 0) {
+      this.#enter({ phase: 'draining', leaving, sinceMs: this.#options.clock.monotonicMs() })
+    } else {
+      this.#enter({ phase: 'left', leaving, announced })
+    }
+  }
+
+  /** Cancels the drain timer, so that the phase no longer advances. */
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  #enter(state: BgpDrainState): void {
+    const { clock, drainMs, onChange } = this.#options
+    this.#timer?.cancel()
+    this.#state = state
+    if (state.phase === 'draining') {
+      this.#timer = clock.after(drainMs, () => {
+        if (this.#state.phase === 'draining')
+          this.#enter({ phase: 'left', leaving: this.#state.leaving, announced: true })
+      })
+    }
+    onChange(state)
+  }
+}

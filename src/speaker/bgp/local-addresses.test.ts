@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildNode, buildPeer } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { buildLink } from '../../../test/framework/fake/link-builder.ts'
+import { SimLinks } from '../../../test/framework/fake/network-links.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import type { Link } from '../../net/links.ts'
+import { findOnLinkInterface } from '../../net/on-link.ts'
+import { hasAddress, listPeerLinks, selectNextHops, selectRouterId } from './local-addresses.ts'
+
+const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+
+function makeLink(name: string, linkLocal: string | null, ...prefixes: readonly string[]): Link {
+  const addresses = prefixes.map((text) => {
+    const [address = '', bits] = text.split('/')
+    return { address, prefixBits: Number(bits) }
+  })
+  return buildLink({ index: 1, name, mac: null, linkLocal, addresses })
+}
+
+const LO = makeLink('lo', null, '127.0.0.1/8', '::1/128')
+const WIDE = makeLink('eth0', 'fe80::1', '10.0.0.5/8', '2001:db8::5/64')
+const NARROW = makeLink('eth1', 'fe80::2', '10.1.0.5/24')
+const SIX = makeLink('eth2', 'fe80::3', '2001:db8:2::5/64')
+const LINKS = [LO, WIDE, NARROW, SIX]
+
+const ON_LINK_CASES: [string, string, string | null][] = [
+  ['by the only prefix that contains it', '10.9.9.9', 'eth0 10.0.0.5'],
+  ['by the longest matching prefix', '10.1.0.1', 'eth1 10.1.0.5'],
+  ['IPv6', '2001:db8:2::1', 'eth2 2001:db8:2::5'],
+  ['behind a router as not on a link', '192.0.2.1', null],
+]
+for (const [name, address, expected] of ON_LINK_CASES) {
+  test(`onLink resolves an address: ${name}`, () => {
+    const found = findOnLinkInterface(mustParseIp(address), LINKS)
+    assert.equal(found && `${found.link.name} ${formatIp(found.localIp)}`, expected)
+  })
+}
+
+test("listPeerLinks and selectRouterId use only a VRF's links, even if its addresses overlap with the default VRF", () => {
+  const red = { ...makeLink('red', null), index: 7 }
+  const inRed = { ...makeLink('eth8', 'fe80::8', '10.1.0.77/24'), index: 8, hasMaster: true, master: 7 }
+  const all = [inRed, red, NARROW]
+  const listNames = (vrf: string | null) => listPeerLinks({ vrf }, all).map(({ name }) => name)
+  assert.deepEqual(
+    [listNames('red'), listNames(null), listNames('blue')],
+    [['eth8', 'red'], ['red', 'eth1', 'eth8'], []],
+  )
+  const getRouterId = (vrf: string | null) =>
+    selectRouterId(makePeer('10.1.0.1', { vrf }), { name: 'n1', known: undefined }, all)
+  assert.deepEqual([getRouterId('red'), getRouterId(null)], [0x0a_01_00_4d, 0x0a_01_00_05])
+})
+
+test('hasAddress finds assigned and link-local addresses and rejects others', () => {
+  assert.deepEqual(
+    ['10.1.0.5', 'fe80::3', '10.1.0.6'].map((text) => hasAddress(mustParseIp(text), LINKS)),
+    [true, true, false],
+  )
+})
+
+const makePeer = (text: string, fields: Partial<Peer> = {}) =>
+  buildPeer('tor', ['n1'], { address: mustParseIp(text), ...fields })
+const unnumbered = buildPeer('tor', ['n1'], { address: null, interface: 'eth0' })
+
+/** Next hop cases. The expected value lists the IPv4, IPv6 and link-local next hops. */
+const NEXT_HOPS: [string, Peer, string, string][] = [
+  ["adds the link's IPv6 address for an IPv4 session", makePeer('10.9.9.9'), '10.0.0.5', '10.0.0.5 2001:db8::5 -'],
+  ['returns only IPv4 on a link without IPv6', makePeer('10.1.0.1'), '10.1.0.5', '10.1.0.5 - -'],
+  [
+    'includes the link-local address for an on-link IPv6 peer',
+    makePeer('2001:db8::1'),
+    '2001:db8::5',
+    '10.0.0.5 2001:db8::5 fe80::1',
+  ],
+  [
+    'omits the link-local address for an IPv6 peer behind a router',
+    makePeer('2001:db8:9::1'),
+    '2001:db8::5',
+    '10.0.0.5 2001:db8::5 -',
+  ],
+  ["uses the interface's addresses for an unnumbered peer", unnumbered, 'fe80::1%eth0', '10.0.0.5 2001:db8::5 fe80::1'],
+  ['keeps a local address that is no longer on any link', makePeer('10.9.9.9'), '10.0.0.99', '10.0.0.99 - -'],
+]
+for (const [name, bgpPeer, local, expected] of NEXT_HOPS) {
+  test(`selectNextHops ${name}`, () => {
+    const route = bgpPeer.address && new SimLinks(LINKS).lookUpRoute({ to: bgpPeer.address, from: null, device: null })
+    const { ipv4, ipv6, linkLocal } = selectNextHops(bgpPeer, local, { links: LINKS, route })
+    assert.equal([ipv4, ipv6, linkLocal].map((one) => (one ? formatIp(one) : '-')).join(' '), expected)
+  })
+}
+
+const NODE = buildNode('n1', { addresses: [mustParseIp('2001:db8::5'), mustParseIp('198.51.100.7')] })
+const ROUTER_IDS: [string, Peer, readonly Link[], string][] = [
+  ['the configured routerID', makePeer('10.1.0.1', { routerId: mustParseIp('192.0.2.9') }), LINKS, '192.0.2.9'],
+  ['the sourceAddress', makePeer('10.1.0.1', { sourceAddress: mustParseIp('10.0.0.5') }), LINKS, '10.0.0.5'],
+  ["the local address on the peer's link", makePeer('10.1.0.1'), LINKS, '10.1.0.5'],
+  ["the link's IPv4 address for an IPv6 peer", makePeer('2001:db8::1'), LINKS, '10.0.0.5'],
+  ["the interface's IPv4 address for an unnumbered peer", unnumbered, LINKS, '10.0.0.5'],
+  ["the Node's IPv4 address if the link has none", makePeer('2001:db8:2::1'), LINKS, '198.51.100.7'],
+  ["the Node's IPv4 address for a peer behind a router", makePeer('192.0.2.1'), LINKS, '198.51.100.7'],
+]
+for (const [name, bgpPeer, links, expected] of ROUTER_IDS) {
+  test(`selectRouterId uses ${name}`, () => {
+    const getRouterId = selectRouterId(bgpPeer, { name: 'n1', known: NODE }, links)
+    assert.equal(formatIp({ family: 'ipv4', bits: BigInt(getRouterId) }), expected)
+  })
+}
+
+test('selectRouterId falls back to a checksum of the node name without any IPv4 address, as MetalLB does', () => {
+  // The CRC-32 of "123456789" is cbf43926, and its bytes are stored in little-endian order.
+  const getRouterId = selectRouterId(makePeer('192.0.2.1'), { name: '123456789', known: undefined }, [])
+  assert.equal(getRouterId.toString(16), '2639f4cb')
+})

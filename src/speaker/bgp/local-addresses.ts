@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Selects the local addresses of a BGP session: source address, next hops and router ID. Performs no I/O. */
+import { crc32 } from 'node:zlib'
+import type { NextHopAddresses } from '../../bgp/outbound-attributes.ts'
+import type { Node } from '../../model/node.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp, type Ip, type IpFamily, parseIp } from '../../net/ip.ts'
+import type { KernelRoute, Link } from '../../net/links.ts'
+import { findOnLinkInterface } from '../../net/on-link.ts'
+
+/**
+ * Returns the links that can lead to a BGP peer. For a peer in a VRF, these are the VRF device and its members.
+ * Otherwise they are all links, those without a master first, because separate networks may use the same addresses.
+ */
+export function listPeerLinks({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
+  if (vrf === null)
+    return [...links.filter(({ hasMaster }) => !hasMaster), ...links.filter(({ hasMaster }) => hasMaster)]
+  const device = links.find(({ name }) => name === vrf)
+  return device ? links.filter((link) => link === device || link.master === device.index) : []
+}
+
+/** Returns whether the address is assigned to one of the links. */
+export function hasAddress(ip: Ip, links: readonly Link[]): boolean {
+  const text = formatIp(ip)
+  return links.some(({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text))
+}
+
+/** Returns the addresses that were assigned to a link in `before` and to none in `now`. */
+export function listRemovedAddresses(before: readonly Link[], now: readonly Link[]): ReadonlySet<string> {
+  return collectAddresses(before).difference(collectAddresses(now))
+}
+
+function collectAddresses(links: readonly Link[]): Set<string> {
+  return new Set(
+    links.flatMap(({ addresses, linkLocal }) => addresses.map((one) => one.address).concat(linkLocal ?? [])),
+  )
+}
+
+/**
+ * Returns the BGP next hops for a session whose local address is `local` (optionally with a zone): that address, the
+ * first address of the other family on the same link, and the link-local address if the peer is on that link (RFC 2545
+ * §3). `route` is the kernel's route to the peer.
+ */
+export function selectNextHops(
+  peer: Peer,
+  local: string,
+  { links: all, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
+): NextHopAddresses {
+  const links = listPeerLinks(peer, all)
+  const [text = ''] = local.split('%')
+  const localIp = parseIp(text)
+  const link = links.find(
+    ({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text),
+  )
+  const named = peer.interface === null ? link : links.find(({ name }) => name === peer.interface)
+  const selectByFamily = (family: IpFamily): Ip | null => {
+    if (localIp?.family === family && text !== named?.linkLocal) return localIp
+    return named ? findFirstAddress(family, named) : null
+  }
+  const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === named?.name)
+  return {
+    ipv4: selectByFamily('ipv4'),
+    ipv6: selectByFamily('ipv6'),
+    linkLocal: isOnLink ? selectLinkLocal(localIp, named) : null,
+  }
+}
+
+/** Returns the link-local next hop, or null for an IPv4 session, which does not need one. */
+function selectLinkLocal(localIp: Ip | undefined, link: Link | undefined): Ip | null {
+  if (localIp?.family !== 'ipv6' || !link) return null
+  return link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
+}
+
+/**
+ * Returns the BGP router ID for a peer (RFC 4271 §4.2, RFC 6286), in MetalLB's order of preference: the configured ID,
+ * the session's local IPv4 address, an IPv4 address of the session's link, an IPv4 address of the Node, and finally a
+ * CRC-32 of the node name. Never returns 0.
+ */
+export function selectRouterId(
+  peer: Peer,
+  node: Readonly<{ name: string; known: Node | undefined }>,
+  all: readonly Link[],
+): number {
+  const links = listPeerLinks(peer, all)
+  const link =
+    peer.address === null
+      ? links.find(({ name }) => name === peer.interface)
+      : (links.find((one) => peer.sourceAddress && hasAddress(peer.sourceAddress, [one])) ??
+        findOnLinkInterface(peer.sourceAddress ?? peer.address, links)?.link)
+  const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
+  const candidates = [
+    peer.routerId,
+    peer.sourceAddress,
+    onLinkAddress,
+    link && findFirstAddress('ipv4', link),
+    node.known?.addresses.find(({ family }) => family === 'ipv4'),
+  ]
+  const found = candidates.find((ip) => ip?.family === 'ipv4')
+  if (found) return Number(found.bits)
+  const checksum = Buffer.alloc(4)
+  checksum.writeUInt32LE(crc32(node.name))
+  return checksum.readUInt32BE() || 1
+}
+
+function findFirstAddress(family: IpFamily, { addresses }: Link): Ip | null {
+  for (const { address } of addresses) {
+    const ip = parseIp(address)
+    if (ip?.family === family) return ip
+  }
+  return null
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Metrics of the BGP and BFD sessions with BGP peers, with MetalLB's names where it has one. BFD sessions between
+ * speakers are not included.
+ */
+import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
+import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import type { BgpMessageCounts, BgpSessionCounts } from '../../bgp/session-status.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { MetricSample } from '../../lib/metric-types.ts'
+import { formatIp } from '../../net/ip.ts'
+import {
+  type BgpPeerDisplayConfig,
+  type BgpPeerStats,
+  isEstablished,
+  selectRepresentativeSessions,
+} from './peer-stats.ts'
+
+const PEER_LABELS = ['peer', 'vrf'] as const
+type PeerSample = MetricSample<(typeof PEER_LABELS)[number]>
+
+/** A metric's name, help text and value accessor. */
+type MetricDefinition<From> = readonly [name: string, help: string, value: (from: From) => number]
+
+/**
+ * Registers the Prometheus metrics of the BGP and BFD sessions. All are read at scrape time, so that a peer's series
+ * disappear with it.
+ */
+export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured, bfd }: BgpPeerStats): void {
+  const collectBgp = (value: (view: BgpPeerStatus) => number, merge = sum, from = peers()): Iterable<PeerSample> => {
+    const views = Iterator.from(from).filter(appliesToThisNode)
+    const samples = views.map((view): PeerSample => [buildBgpLabels(view, configured(view.name)), value(view)])
+    return mergeSamples(samples, merge)
+  }
+  const collectBfd = (value: (session: BfdSessionStatus) => number, merge = sum): Iterable<PeerSample> => {
+    const samples = Iterator.from(bfd()).map((session): PeerSample => {
+      return [buildBfdLabels(session, configured(session.names[0] ?? '')), value(session)]
+    })
+    return mergeSamples(samples, merge)
+  }
+  metrics
+    .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
+    .setCollector(() =>
+      collectBgp((view) => Number(isEstablished(view)), Math.min, selectRepresentativeSessions(peers())),
+    )
+  metrics
+    .gauge('metallb_bfd_session_up', 'Whether the BFD session is up: 1 or 0.', PEER_LABELS)
+    .setCollector(() => collectBfd(({ state }) => Number(state === 'Up'), Math.min))
+  for (const [name, help, value] of GAUGES) {
+    metrics.gauge(name, help, PEER_LABELS).setCollector(() => collectBgp(value))
+  }
+  for (const [name, help, value] of COUNTERS) {
+    metrics.counter(name, help, PEER_LABELS).setCollector(() => collectBgp(({ session }) => value(session.counters)))
+  }
+  for (const [name, help, value] of BFD_COUNTERS) {
+    metrics.counter(name, help, PEER_LABELS).setCollector(() => collectBfd(value))
+  }
+}
+
+const GAUGES: readonly MetricDefinition<BgpPeerStatus>[] = [
+  [
+    'metallb_bgp_announced_prefixes_total',
+    'Prefixes that the peer was told and has not lost.',
+    (view) => (isEstablished(view) ? view.routes.sent : 0),
+  ],
+  [
+    'metallb_bgp_pending_prefixes_total',
+    'Prefixes that are still to be looked at for the peer.',
+    ({ routes }) => routes.pending,
+  ],
+  [
+    'metallb_bgp_failed_attempts',
+    'Attempts in a row that have failed: the more, the longer the pause before the next.',
+    ({ session }) => session.attempts,
+  ],
+]
+
+const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
+  ['metallb_bgp_updates_total', 'UPDATEs sent.', ({ sent }) => sent.update],
+  ['metallb_bgp_updates_total_received', 'UPDATEs received.', ({ received }) => received.update],
+  ['metallb_bgp_opens_sent', 'OPENs sent.', ({ sent }) => sent.open],
+  ['metallb_bgp_opens_received', 'OPENs received.', ({ received }) => received.open],
+  ['metallb_bgp_notifications_sent', 'NOTIFICATIONs sent.', ({ sent }) => sent.notification],
+  ['metallb_bgp_notifications_received', 'NOTIFICATIONs received.', ({ received }) => received.notification],
+  ['metallb_bgp_keepalives_sent', 'KEEPALIVEs sent.', ({ sent }) => sent.keepalive],
+  ['metallb_bgp_keepalives_received', 'KEEPALIVEs received.', ({ received }) => received.keepalive],
+  ['metallb_bgp_route_refresh_sent', 'ROUTE-REFRESHes sent.', ({ sent }) => sent.routeRefresh],
+  ['metallb_bgp_route_refresh_received', 'ROUTE-REFRESHes received.', ({ received }) => received.routeRefresh],
+  ['metallb_bgp_total_sent', 'Messages sent.', ({ sent }) => sumMessageCounts(sent)],
+  ['metallb_bgp_total_received', 'Messages received that could be read.', ({ received }) => sumMessageCounts(received)],
+  ['metallb_bgp_malformed_total', 'Messages received that could not be read.', ({ malformed }) => malformed],
+  [
+    'metallb_bgp_flawed_updates_total',
+    'UPDATEs received with a flaw that does not end a session.',
+    ({ flaws: updateErrors }) => updateErrors,
+  ],
+  ['metallb_bgp_session_up_events', 'How often the session was established.', ({ ups }) => ups],
+  ['metallb_bgp_session_down_events', 'How often an established session has ended.', ({ downs }) => downs],
+  [
+    'metallb_bgp_session_failures_total',
+    'Attempts to establish the session that have failed.',
+    ({ failures }) => failures,
+  ],
+]
+
+const BFD_COUNTERS: readonly MetricDefinition<BfdSessionStatus>[] = [
+  ['metallb_bfd_control_packet_input', 'Control packets received.', ({ counters }) => counters.controlIn],
+  ['metallb_bfd_control_packet_output', 'Control packets sent.', ({ counters }) => counters.controlOut],
+  ['metallb_bfd_echo_packet_input', 'Echoes of ours that came back.', ({ counters }) => counters.echoIn],
+  ['metallb_bfd_echo_packet_output', 'Echoes sent.', ({ counters }) => counters.echoOut],
+  ['metallb_bfd_session_up_events', 'How often the session came up.', ({ upEvents }) => upEvents],
+  ['metallb_bfd_session_down_events', 'How often the session went down.', ({ downEvents }) => downEvents],
+]
+
+/**
+ * Returns whether this node exports metrics for the peer. A peer with a sourceAddress applies only to the node that has
+ * that address, even if it selects all nodes, so the other nodes must not report a down session. A node that had the
+ * session and then lost the address must report it.
+ */
+function appliesToThisNode({ withheld: dialBlocker, session }: BgpPeerStatus): boolean {
+  return dialBlocker?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0
+}
+
+function sumMessageCounts(counts: BgpMessageCounts): number {
+  return Object.values(counts).reduce(sum, 0)
+}
+
+/**
+ * Returns the labels of a BGP session. `peer` is `192.0.2.1:179`, `2001:db8::1:179` (without brackets, as in MetalLB),
+ * or `eth0:179` for an unnumbered peer, whose address is not always known.
+ */
+function buildBgpLabels({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): PeerSample[0] {
+  const address = peer?.address ? formatIp(peer.address) : to?.address
+  const host = peer?.interface ?? address ?? name
+  const port = peer?.port ?? to?.port
+  return { peer: port === undefined ? host : `${host}:${port}`, vrf: peer?.vrf ?? null }
+}
+
+/**
+ * Returns the labels of a BFD session, with the address (without a port) or the interface as the peer label. If several
+ * BGPPeers share the session, the `peer` argument is the first of them.
+ */
+function buildBfdLabels({ address }: BfdSessionStatus, peer: BgpPeerDisplayConfig | undefined): PeerSample[0] {
+  return { peer: peer?.interface ?? address, vrf: peer?.vrf ?? null }
+}
+
+/** Merges samples that have the same labels, because Prometheus rejects duplicate series. */
+function mergeSamples(samples: Iterable<PeerSample>, merge: (a: number, b: number) => number): Iterable<PeerSample> {
+  const byLabels = new Map<string, PeerSample>()
+  for (const [labels, value] of samples) {
+    const key = `${labels.vrf ?? ''} ${labels.peer}`
+    const existing = byLabels.get(key)
+    byLabels.set(key, [labels, existing ? merge(existing[1], value) : value])
+  }
+  return byLabels.values()
+}
+
+function sum(a: number, b: number): number {
+  return a + b
+}

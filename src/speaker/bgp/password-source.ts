@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { buildPendingSecret, getPasswordSecretName, parsePasswordCopy } from '../../model/password-copy.ts'
+
+/**
+ * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer
+ * delay is reported as a missing Secret.
+ */
+const PASSWORD_WAIT_MS = 2000
+
+type DeferredPeer = Readonly<{ event: ObjectEvent; timer: Timer }>
+
+/**
+ * An object source that unpacks the aggregated BGP password Secret (see `parsePasswordCopy`), the only Secret that the speaker
+ * watches, into the original Secrets. A BGPPeer that references a Secret missing from the copy is deferred briefly,
+ * after which the model reports the missing Secret. A copied password stays known even if the copy is deleted, so that
+ * no session ends because of that.
+ */
+export class BgpPasswordSource implements ObjectSource {
+  readonly #source: ObjectSource
+  readonly #clock: Clock
+  #onEvents: ObjectListener['onEvents'] = () => {}
+  /** Names of the Secrets in the aggregated copy. */
+  #copied: ReadonlySet<string> = new Set()
+  /** BGPPeers that are waiting for their password, by name. */
+  readonly #deferred = new Map<string, DeferredPeer>()
+  #hasStarted = false
+
+  constructor(source: ObjectSource, clock: Clock) {
+    this.#source = source
+    this.#clock = clock
+  }
+
+  start({ onEvents, onProblems }: ObjectListener): Promise<void> {
+    this.#onEvents = onEvents
+    return this.#source.start({ onEvents: (events) => this.#handleEvents(events), onProblems })
+  }
+
+  refresh(): Promise<void> {
+    return this.#source.refresh()
+  }
+
+  locate(problem: Problem): Problem {
+    return this.#source.locate(problem)
+  }
+
+  stop(): Promise<void> {
+    for (const { timer } of this.#deferred.values()) timer.cancel()
+    return this.#source.stop()
+  }
+
+  #handleEvents(events: readonly ObjectEvent[]): void {
+    const forwarded: ObjectEvent[] = []
+    for (const event of events) {
+      const { kind } = event.object
+      if (kind === 'Secret') forwarded.push(...this.#unpack(event))
+      else if (kind !== 'BGPPeer' || !this.#defer(event)) forwarded.push(event)
+    }
+    for (const [name, { event }] of this.#deferred) {
+      if (!this.#hasStarted || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
+    }
+    this.#hasStarted = true
+    this.#onEvents(forwarded)
+  }
+
+  #unpack({ type, object }: ObjectEvent): readonly ObjectEvent[] {
+    if (type === 'deleted') return []
+    const secrets = parsePasswordCopy(object)
+    this.#copied = new Set(secrets.map((secret) => secret.object.metadata.name))
+    return secrets
+  }
+
+  /** Defers a BGPPeer event whose password has not been copied yet. Returns false if the event can be delivered now. */
+  #defer(event: ObjectEvent): boolean {
+    const { name } = event.object.metadata
+    this.#deferred.get(name)?.timer.cancel()
+    this.#deferred.delete(name)
+    if (event.type === 'deleted' || this.#isCopied(event.object)) return false
+    const timer = this.#clock.after(PASSWORD_WAIT_MS, () => this.#onEvents(this.#release(name)))
+    this.#deferred.set(name, { event, timer })
+    return true
+  }
+
+  #isCopied(peer: KubeObject): boolean {
+    const name = getPasswordSecretName(peer)
+    return name === '' || this.#copied.has(name)
+  }
+
+  #release(name: string): ObjectEvent[] {
+    const deferred = this.#deferred.get(name)
+    if (!deferred) return []
+    deferred.timer.cancel()
+    this.#deferred.delete(name)
+    const { object } = deferred.event
+    if (this.#isCopied(object)) return [deferred.event]
+    return [
+      { type: 'applied', object: buildPendingSecret(getPasswordSecretName(object), object.metadata.namespace) },
+      deferred.event,
+    ]
+  }
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Manages the BFD sessions with BGP peers. The BFD fast path thread starts with the first peer that has a BFD profile
+ * and keeps running.
+ */
+import {
+  type BfdSessionConfig,
+  BfdSessionManager,
+  type BfdSessionManagerOptions,
+  type BfdSessionStatus,
+} from '../../bfd/session-manager.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
+
+type BfdCallbacks = Pick<BfdSessionManagerOptions, 'onUp' | 'onDown' | 'onPeerRestart'>
+type PeerBfdOptions = Omit<BfdSessionManagerOptions, 'fastPath' | keyof BfdCallbacks> &
+  Readonly<{ openFastPath(): BfdFastPath }>
+
+/** Returns the interface index of a link or VRF device, or null if there is none of that name. */
+export type InterfaceIndexLookup = (device: string) => number | null
+
+/** Runs the BFD sessions of the BGP peers that have a BFD profile. */
+export class BgpPeerBfdManager {
+  readonly #options: PeerBfdOptions
+  readonly #callbacks: BfdCallbacks
+  #sessions: BfdSessionManager | null = null
+  #configs: readonly BfdSessionConfig[] = []
+  /**
+   * Interface index of each device when its sessions were opened. A socket stays bound to that index even if the device
+   * is recreated.
+   */
+  readonly #indexes = new Map<string, number>()
+  #lastError = ''
+  #isQuiet = false
+
+  constructor(options: PeerBfdOptions, callbacks: BfdCallbacks) {
+    this.#options = options
+    this.#callbacks = callbacks
+  }
+
+  /** Sets the desired BFD sessions and closes all others. */
+  configure(configs: readonly BfdSessionConfig[], getIndex: InterfaceIndexLookup): void {
+    this.#configs = configs
+    if (configs.length > 0) this.#sessions ??= this.#tryOpen()
+    const recreated = this.#findRecreatedDevices(getIndex)
+    if (recreated.size > 0)
+      this.#sessions?.configure(configs.filter((config) => !recreated.has(getBoundDevice(config))))
+    this.#sessions?.configure(configs)
+  }
+
+  /** Returns whether the peer's BFD session is Up, or null if it has none. */
+  isUp(name: string): boolean | null {
+    return this.#sessions?.isUp(name) ?? null
+  }
+
+  /**
+   * Returns the peer's BFD configuration while its session is Up or has not yet been declared down, and null otherwise.
+   */
+  getLiveConfig(name: string): BfdSessionConfig | null {
+    return this.#isLive(name) ? (this.#configs.find((config) => config.name === name) ?? null) : null
+  }
+
+  onBgpEstablished(name: string): void {
+    this.#sessions?.onBgpUp(name)
+  }
+
+  views(): Iterable<BfdSessionStatus> {
+    return this.#sessions?.listStatuses() ?? []
+  }
+
+  /** Returns the number of dropped BFD packets by reason. */
+  drops(): Readonly<Record<string, number>> {
+    return this.#sessions?.getDropCounts() ?? {}
+  }
+
+  /** Suppresses warnings about BFD sessions going down, because the speaker is closing them itself. */
+  stopReporting(): void {
+    this.#isQuiet = true
+  }
+
+  close(): void {
+    this.#sessions?.close()
+    this.#sessions = null
+  }
+
+  /**
+   * Returns the devices that were recreated under the same name and have no live session on the old device. Updates the
+   * stored indexes.
+   */
+  #findRecreatedDevices(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
+    const devices = new Set(this.#configs.map(getBoundDevice))
+    for (const device of this.#indexes.keys()) if (!devices.has(device)) this.#indexes.delete(device)
+    const busy = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
+    const recreated = new Set<string>()
+    for (const device of devices) {
+      const [before, now] = [this.#indexes.get(device), getIndex(device)]
+      if (now === null || now === before || (before !== undefined && busy.has(device))) continue
+      if (before !== undefined) recreated.add(device)
+      this.#indexes.set(device, now)
+    }
+    return recreated
+  }
+
+  #isLive(name: string): boolean {
+    return this.isUp(name) === true || this.#sessions?.isInRestartGrace(name) === true
+  }
+
+  #tryOpen(): BfdSessionManager | null {
+    const { openFastPath, clock, random, log: baseLog } = this.#options
+    const warn: Log['warn'] = (...line) => (this.#isQuiet ? undefined : baseLog.warn(...line))
+    try {
+      return new BfdSessionManager({
+        fastPath: openFastPath(),
+        clock,
+        random,
+        log: { ...baseLog, warn },
+        ...this.#callbacks,
+      })
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (this.#lastError !== thrown.message)
+        baseLog.warn(`there is no BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
+      this.#lastError = thrown.message
+      return null
+    }
+  }
+}
+
+/** Returns the device to which a BFD session's sockets are bound, or '' if they are unbound. */
+function getBoundDevice({ link, device }: BfdSessionConfig): string {
+  return link ?? device ?? ''
+}

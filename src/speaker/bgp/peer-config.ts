@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Translates a BGPPeer into this node's session configuration: the OPEN parameters and the transport to the peer.
+ * Performs no I/O.
+ */
+import type { AddressFamily } from '../../bgp/codec/message.ts'
+import type { BgpSessionConfig } from '../../bgp/negotiate.ts'
+import type { BgpDialBlocker, BgpPeerConfig, BgpPeerTransport } from '../../bgp/peer-config.ts'
+import { NOT_LISTENING_MESSAGE } from '../../model/parse-peer.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp } from '../../net/ip.ts'
+import type { Link } from '../../net/links.ts'
+import type { NodeDrainReason } from './graceful-shutdown.ts'
+import { hasAddress, listPeerLinks } from './local-addresses.ts'
+
+/** The node state, in addition to the BGPPeer, from which a BGP session is configured. */
+export type BgpPeerContext = Readonly<{
+  node: string
+  routerId: number
+  links: readonly Link[]
+  /** Link-local address of the router on the peer's interface; null if none has been discovered. */
+  neighbour: string | null
+  /** Whether BFD with this peer is up; null if it has no BFD profile. */
+  bfdUp: boolean | null
+  /** Whether the BFD profile requires BFD to be up before BGP connects. */
+  strictStart: boolean
+  /** Whether the speaker accepts incoming BGP connections (--bgp-listen). */
+  listens: boolean
+  /** The reason why this node must have no sessions; null if it may have them. */
+  leaving: NodeDrainReason | null
+}>
+
+/** Default BGP hold time, as in MetalLB's native mode. */
+const DEFAULT_HOLD_TIME_MS = 90_000
+/**
+ * Base for the minimum TTL of GTSM (RFC 5082 §3): a packet sent with TTL 255 arrives over n hops with a TTL of at least
+ * 256 - n.
+ */
+const GTSM_TTL_BASE = 256
+
+/** Builds the configuration of this node's BGP session with a peer. */
+export function buildBgpPeerConfig(peer: Peer, context: BgpPeerContext): BgpPeerConfig {
+  return { name: peer.name, config: buildSessionConfig(peer, context), transport: buildTransport(peer, context) }
+}
+
+/** Blocks dialing the peer if `conflicts` has a message for its session name. */
+export function blockIfConflicting(config: BgpPeerConfig, conflicts: ReadonlyMap<string, string>): BgpPeerConfig {
+  const message = conflicts.get(config.name)
+  return message === undefined ? config : { ...config, transport: blockDial('bgpSessionConflict', message) }
+}
+
+function buildSessionConfig(peer: Peer, { node, routerId }: BgpPeerContext): BgpSessionConfig {
+  const { gracefulRestart } = peer
+  const families = listAddressFamilies(peer)
+  return {
+    localAsn: peer.localAsn ?? peer.myAsn,
+    remoteAs: peer.remoteAs,
+    routerId,
+    holdMs: peer.holdMs ?? DEFAULT_HOLD_TIME_MS,
+    keepaliveMs: peer.keepaliveMs,
+    connectMs: peer.connectMs,
+    passive: peer.passive,
+    families,
+    ...(peer.address === null && !peer.dualStackAddressFamily && { isAnyFamilyEnough: true }),
+    extendedNextHop: peer.address?.family !== 'ipv4' && families.includes('ipv4'),
+    gracefulRestart: gracefulRestart && { restartSeconds: Math.round(gracefulRestart.restartMs / 1000) },
+    hostname: node,
+  }
+}
+
+function listAddressFamilies({ address, dualStackAddressFamily }: Peer): readonly AddressFamily[] {
+  return address === null || dualStackAddressFamily ? ['ipv4', 'ipv6'] : [address.family]
+}
+
+function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
+  const { sourceAddress, vrf, password, ttlSecurityHops } = peer
+  if (context.leaving) return blockDial('nodeLeaving', context.leaving.message)
+  if (peer.passive && !context.listens) return blockDial('notListening', NOT_LISTENING_MESSAGE)
+  if (sourceAddress && !hasAddress(sourceAddress, listPeerLinks(peer, context.links)))
+    return blockDial('sourceAddressMissing', describeMissingSource(peer, context))
+  if (context.strictStart && context.bfdUp === false)
+    return blockDial('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
+  const address = resolvePeerAddress(peer, context)
+  if (typeof address !== 'string') return { dial: null, withheld: address }
+  const dial = {
+    to: { address, port: peer.port },
+    ...(sourceAddress && { from: formatIp(sourceAddress) }),
+    ...(vrf !== null && { device: vrf }),
+    ...(password !== null && { md5: password }),
+    ...(ttlSecurityHops !== null && { minTtl: GTSM_TTL_BASE - ttlSecurityHops }),
+  }
+  return { dial, withheld: null }
+}
+
+/**
+ * Returns the peer's address, or the zoned link-local address of the router for an unnumbered peer, or the reason why
+ * it cannot be dialed.
+ */
+function resolvePeerAddress(
+  { address, interface: link }: Peer,
+  { links, neighbour }: BgpPeerContext,
+): string | BgpDialBlocker {
+  if (address) return formatIp(address)
+  const name = link ?? ''
+  if (!links.some((one) => one.name === name))
+    return { reason: 'interfaceMissing', message: `this node has no interface ${name}` }
+  if (neighbour !== null) return `${neighbour}%${name}`
+  return { reason: 'noNeighbour', message: `no router has been heard on interface ${name} yet` }
+}
+
+function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext): string {
+  return `node ${node} does not have the sourceAddress ${sourceAddress ? formatIp(sourceAddress) : ''}`
+}
+
+function blockDial(reason: BgpDialBlocker['reason'], message: string): BgpPeerTransport {
+  return { dial: null, withheld: { reason, message } }
+}

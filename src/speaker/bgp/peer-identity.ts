@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Identifies BGPPeers by their endpoints, to detect renamed and readdressed peers between two configurations. Performs
+ * no I/O.
+ */
+
+import type { Peer } from '../../model/peer.ts'
+import { describePeerEndpoint } from '../../model/peer-conflicts.ts'
+import { formatIp } from '../../net/ip.ts'
+
+/**
+ * Pairs each removed BGPPeer of a node with an added one that leads to the same router. This happens when a new BGPPeer
+ * replaces an old one, and also when the new one is deleted while the old one still exists.
+ */
+export function findRenamedPeers(
+  before: readonly Peer[],
+  after: readonly Peer[],
+): readonly Readonly<{ from: string; to: string }>[] {
+  const gone = new Map(subtractByName(before, after).map((peer) => [describePeerEndpoint(peer), peer.name]))
+  return subtractByName(after, before).flatMap((peer) => {
+    const from = gone.get(describePeerEndpoint(peer))
+    return from === undefined ? [] : { from, to: peer.name }
+  })
+}
+
+function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
+  const names = new Set(others.map(({ name }) => name))
+  return peers.filter(({ name }) => !names.has(name))
+}
+
+/** Returns whether a BGPPeer's address, interface or source address has changed. */
+export function hasPeerEndpointChanged(before: Peer, after: Peer): boolean {
+  return before.name === after.name && formatEndpointKey(before) !== formatEndpointKey(after)
+}
+
+function formatEndpointKey({ address, interface: link, sourceAddress }: Peer): string {
+  return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
+}
+
+/** Formats a peer as `address:port` or `interface:port`, like the peer label of MetalLB's metrics. */
+export function formatPeerAddress({ address, interface: link, port }: Peer): string {
+  return `${address ? formatIp(address) : link}:${port}`
+}

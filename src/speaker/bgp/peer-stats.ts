@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Read-only view of a running speaker's BGP and BFD sessions, for the looking glass and the metrics. It is computed on
+ * demand.
+ */
+import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
+import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import type { AdvertisedRoute, SuppressedRoute } from '../../bgp/rib.ts'
+import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import type { Peer } from '../../model/peer.ts'
+
+/** The BGPPeer fields that are displayed with its session. Excludes the password. */
+export type BgpPeerDisplayConfig = Pick<
+  Peer,
+  'address' | 'interface' | 'port' | 'vrf' | 'remoteAs' | 'bfdProfile' | 'passive' | 'ebgpMultiHop'
+>
+
+/** Returns whether a BGP session is in the Established state. */
+export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatus['session'], 'state'> }>): boolean {
+  return session.state === 'Established'
+}
+
+/**
+ * Returns the sessions that represent the health of each BGPPeer. An unnumbered peer with several routers is
+ * represented by its established sessions if it has any, because any host on the link can claim to be a router.
+ */
+export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): readonly BgpPeerStatus[] {
+  const all = [...views]
+  const up = new Set(all.filter(isEstablished).map(({ name }) => bgpPeerOf(name)))
+  return all.filter((view) => (up.has(bgpPeerOf(view.name)) ? isEstablished(view) : view.name === bgpPeerOf(view.name)))
+}
+
+/** Accessors for the current state of the speaker's BGP sessions, BFD sessions and routes. */
+export type BgpPeerStats = Readonly<{
+  node: string
+  peers(): Iterable<BgpPeerStatus>
+  /** Returns the BGPPeer of this name, or undefined if it was deleted. */
+  configured(name: string): BgpPeerDisplayConfig | undefined
+  sent(name: string): Iterable<AdvertisedRoute>
+  suppressed(name: string): Iterable<SuppressedRoute>
+  /** Returns the messages about other daemons' sessions between the same addresses, by session name. */
+  conflicts?(): ReadonlyMap<string, string>
+  /** Returns the reason why the speaker cannot check for conflicting sessions, or null if it can. */
+  conflictCheckFailure?(): string | null
+  bfd(): Iterable<BfdSessionStatus>
+  /** Returns the number of dropped BFD packets by reason. Absent without BFD. */
+  bfdDropped?(): Readonly<Record<string, number>>
+}>

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * BGP looking glass of the admin API: the sessions with BGP peers, the routes sent to them, and the suppressed routes
+ * with their reasons. Routes are in separate flat lists that name their peer, so that ten thousand of them can be
+ * streamed one by one.
+ */
+import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
+import { formatAsPath, formatCapability, formatCommunity, formatRouterId, getSenderAsn } from '../../bgp/format.ts'
+import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import type { AdvertisedRoute } from '../../bgp/rib.ts'
+import { type BgpSessionStatus, describeCapabilityLimits, type TimestampedError } from '../../bgp/session-status.ts'
+import type { UnstructuredObject } from '../../lib/unstructured.ts'
+import { formatIp } from '../../net/ip.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import type { BgpPeerDisplayConfig, BgpPeerStats } from './peer-stats.ts'
+
+/** Builds the admin API's `peers` response. Its lists are generated lazily, and it contains no secrets. */
+export function buildPeersResponse(stats: BgpPeerStats): UnstructuredObject {
+  const conflictCheckFailure = stats.conflictCheckFailure?.()
+  return {
+    node: stats.node,
+    peers: listPeers(stats),
+    ...(conflictCheckFailure && { conflictCheckFailure }),
+    bfd: listBfdSessions(stats),
+    ...(stats.bfdDropped && { bfdDropped: stats.bfdDropped() }),
+    routes: listSentRoutes(stats),
+    held: listSuppressedRoutes(stats),
+  }
+}
+
+function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Generator<UnstructuredObject> {
+  const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
+  for (const view of peers()) {
+    const bfdSession = sessions.get(view.name)
+    yield {
+      ...toIdentityFields(view, configured(view.name)),
+      ...toSessionFields(view),
+      conflict: conflicts?.().get(view.name) ?? null,
+      bfd: bfdSession ? toBfdFields(bfdSession) : null,
+    }
+  }
+}
+
+/** Returns the fields that identify a peer, from its BGPPeer if that still exists. */
+function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): UnstructuredObject {
+  const address = peer?.address ? formatIp(peer.address) : (to?.address ?? null)
+  return {
+    name,
+    address,
+    interface: peer?.interface ?? null,
+    port: peer?.port ?? to?.port ?? null,
+    vrf: peer?.vrf ?? null,
+    expectedAsn: peer?.remoteAs ?? null,
+    passive: peer?.passive ?? false,
+    multihop: peer?.ebgpMultiHop ?? false,
+    bfdProfile: peer?.bfdProfile ?? null,
+  }
+}
+
+function toSessionFields({ session, withheld, routes, received }: BgpPeerStatus): UnstructuredObject {
+  const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
+  return {
+    state,
+    since: formatTimestamp(sinceMs),
+    enabled,
+    withheld,
+    limits: describeCapabilityLimits(session),
+    local,
+    remote,
+    dialledBy: remote === null ? null : isAccepted ? 'peer' : 'us',
+    localAsn: getSenderAsn(sent),
+    peerAsn,
+    routerId: formatRouterId(sent.routerId),
+    peerRouterId: session.received === null ? null : formatRouterId(session.received.routerId),
+    ...toNegotiatedFields(session),
+    lastError: toErrorFields(lastError),
+    lastDown: toErrorFields(lastDown),
+    attempts: session.attempts,
+    flaps: session.flaps,
+    waitingBytes: session.waitingBytes,
+    counters: session.counters,
+    routes,
+    received,
+  }
+}
+
+function toNegotiatedFields({ sent, received, families, stale, ...session }: BgpSessionStatus): UnstructuredObject {
+  const { holdMs, keepaliveMs, timersMs } = session
+  return {
+    families,
+    staleFamilies: stale,
+    timers: {
+      offeredHoldMs: sent.holdSeconds * 1000,
+      peerHoldMs: received === null ? null : received.holdSeconds * 1000,
+      holdMs,
+      keepaliveMs,
+      leftMs: Object.fromEntries(Object.entries(timersMs).map(([name, ms]) => [name, Math.round(ms)])),
+    },
+    capabilities: {
+      sent: sent.capabilities.map(formatCapability),
+      received: received === null ? null : received.capabilities.map(formatCapability),
+      leftOut: session.leftOut,
+      lacking: session.missingCapabilities,
+    },
+  }
+}
+
+function* listBfdSessions({ bfd }: BgpPeerStats): Generator<UnstructuredObject> {
+  for (const one of bfd()) yield { peers: one.names, ...toBfdFields(one) }
+}
+
+function toBfdFields(session: BfdSessionStatus): UnstructuredObject {
+  const { names: _, sinceMs, lastDown, ...rest } = session
+  return { ...rest, since: formatTimestamp(sinceMs), lastDown: toErrorFields(lastDown) }
+}
+
+function toErrorFields(error: TimestampedError | null): UnstructuredObject | null {
+  return error && { why: error.why, at: formatTimestamp(error.atMs) }
+}
+
+function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<UnstructuredObject> {
+  for (const { name } of peers()) {
+    for (const route of sent(name)) yield { peer: name, ...toRouteFields(route) }
+  }
+}
+
+function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: AdvertisedRoute): UnstructuredObject {
+  const { origin, asPath = [], med = null, localPref = null, communities = [], largeCommunities = [] } = attributes
+  return {
+    prefix: formatCidr(prefix),
+    nextHops: nextHops.map(formatIp),
+    asPath: formatAsPath(asPath),
+    origin,
+    med,
+    localPref,
+    communities: communities.map(formatCommunity),
+    largeCommunities,
+  }
+}
+
+function* listSuppressedRoutes({ peers, suppressed }: BgpPeerStats): Generator<UnstructuredObject> {
+  for (const { name } of peers()) {
+    for (const { prefix, why } of suppressed(name)) yield { peer: name, prefix: formatCidr(prefix), why }
+  }
+}
+
+function formatTimestamp(ms: number): string {
+  return new Date(ms).toISOString()
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import { formatList } from '../../model/message-format.ts'
+import { isEstablished } from './peer-stats.ts'
+
+/**
+ * Maximum time that readiness waits for the first BGP sessions. It is longer than routers need to establish a session.
+ * An unresponsive router must not block a rolling update, and delays it by this time per node.
+ */
+const FIRST_SESSION_TIMEOUT_MS = 10_000
+
+/**
+ * Returns the reason why a starting speaker is not ready, or null. The speaker waits for one session with each BGP
+ * peer, so that a rolling update withdraws the next node's routes only after this node's are restored. `elapsedMs` is
+ * the time since the BGPPeers were loaded.
+ */
+export function checkFirstSessions(
+  peers: Iterable<Pick<BgpPeerStatus, 'name' | 'withheld' | 'session'>>,
+  elapsedMs: number,
+): string | null {
+  if (elapsedMs >= FIRST_SESSION_TIMEOUT_MS) return null
+  const missing = [...peers].filter((peer) => isExpected(peer) && peer.session.counters.ups === 0)
+  return missing.length === 0 ? null : `waits for the first session with ${formatList(missing.map(({ name }) => name))}`
+}
+
+/**
+ * Returns whether readiness waits for the peer. This includes a session conflict: during a migration, MetalLB's FRR
+ * holds the session until the controller removes it from this node.
+ */
+function isExpected({ withheld: dialBlocker }: Pick<BgpPeerStatus, 'withheld'>): boolean {
+  return dialBlocker === null || dialBlocker.reason === 'bgpSessionConflict'
+}
+
+/** Returns whether this node has BGP peers but no established session, and therefore announces no routes. */
+export function areAllBgpSessionsDown(
+  peers: readonly Readonly<{ session: Pick<BgpPeerStatus['session'], 'state'> }>[],
+): boolean {
+  return peers.length > 0 && !peers.some(isEstablished)
+}

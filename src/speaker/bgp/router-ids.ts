@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { Link } from '../../net/links.ts'
+import { selectRouterId } from './local-addresses.ts'
+
+/**
+ * Caches the router ID of each BGPPeer until a different one is configured, so that link changes do not reset sessions.
+ */
+export class RouterIdCache {
+  readonly #ids = new Map<string, number>()
+
+  get(peer: Peer, node: Parameters<typeof selectRouterId>[1], links: readonly Link[]): number {
+    if (peer.routerId) return Number(peer.routerId.bits)
+    const name = bgpPeerOf(peer.name)
+    const id = this.#ids.get(name) ?? selectRouterId(peer, node, links)
+    this.#ids.set(name, id)
+    return id
+  }
+
+  rename(from: string, to: string): void {
+    const id = this.#ids.get(from)
+    if (id !== undefined) this.#ids.set(to, id)
+  }
+
+  /** Drops the cached router IDs of all BGPPeers that are not in `names`. */
+  retainOnly(names: ReadonlySet<string>): void {
+    for (const name of this.#ids.keys()) if (!names.has(name)) this.#ids.delete(name)
+  }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Logs the state changes of BGP sessions, and each distinct failure reason once. */
+import type { BgpDialBlocker, BgpPeerEvent } from '../../bgp/peer-config.ts'
+import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import type { Log } from '../../lib/log.ts'
+import type { BgpDrainState } from './graceful-shutdown.ts'
+
+const DRAIN_MESSAGES = {
+  stays: 'this node stays, and announces as before',
+  draining: 'this node is to leave: routers are asked to prefer others',
+  left: 'this node leaves: from now on it announces only what no other node can',
+} as const
+
+/** Logs BGP session events and drain transitions without repeating identical failures. */
+export class BgpSessionLogger {
+  readonly #log: Log
+  /** The last logged reason for each peer that is not up, so that repeated failures are logged once. */
+  readonly #lastLogged = new Map<string, string>()
+  #isLeaving = false
+
+  constructor(log: Log) {
+    this.#log = log
+  }
+
+  /** Logs a BGP session event. `address` is the peer as labelled in the metrics. */
+  logEvent(event: BgpPeerEvent, address: string): void {
+    const fields = { peer: address, bgpPeer: bgpPeerOf(event.peer), protocol: 'bgp' }
+    if (event.type === 'up') {
+      this.#lastLogged.delete(event.peer)
+      this.#log.info('session up', { event: 'sessionUp', ...fields })
+      if (event.warning) this.#log.warn(event.warning, { event: 'sessionLimited', ...fields })
+    } else if (event.type === 'down') {
+      this.#lastLogged.set(event.peer, event.why)
+      this.#log.warn(`session down: ${event.why}`, { event: 'sessionDown', ...fields })
+    } else if (this.#lastLogged.get(event.peer) === event.why) {
+      this.#log.debug?.(`session not up: ${event.why}`, { event: 'sessionFailed', ...fields })
+    } else {
+      this.#lastLogged.set(event.peer, event.why)
+      this.#log.warn(`session not up: ${event.why}`, { event: 'sessionFailed', ...fields })
+    }
+  }
+
+  /** Logs that a peer is not dialed. Returns true if that state or its reason is new. */
+  logBlocked(peer: string, { reason, message }: BgpDialBlocker): boolean {
+    if (this.#lastLogged.get(peer) === message) return false
+    this.#lastLogged.set(peer, message)
+    // BgpConflictDetector has already logged a warning with this message.
+    if (reason === 'bgpSessionConflict') return true
+    this.#log.info(`BGP peer ${peer} is not dialled: ${message}`, {
+      event: 'sessionWithheld',
+      bgpPeer: peer,
+      code: reason,
+    })
+    return true
+  }
+
+  /**
+   * Logs a graceful shutdown transition. Only the first step is logged at info level, and none for an explicitly
+   * drained node, whose drain result is logged separately.
+   */
+  logDrain(state: BgpDrainState): void {
+    const wasLeaving = this.#isLeaving
+    this.#isLeaving = state.phase !== 'stays'
+    const why = state.phase === 'stays' ? '' : `: ${state.leaving.message}`
+    const isDetail = state.phase !== 'stays' && (wasLeaving || state.leaving.code === 'nodeDrained')
+    const write = isDetail ? this.#log.debug : this.#log.info
+    write?.(`${DRAIN_MESSAGES[state.phase]}${why}`, { event: 'drain' })
+  }
+
+  /** Drops the state of peers that this node no longer has. */
+  forget(exists: (peer: string) => boolean): void {
+    for (const peer of this.#lastLogged.keys()) if (!exists(peer)) this.#lastLogged.delete(peer)
+  }
+}

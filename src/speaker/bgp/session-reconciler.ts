@@ -1,0 +1,426 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles the BGP and BFD sessions with the configuration. The desired sessions follow from the BGPPeers that select
+ * this node, its links, the routers discovered on them, and the BFD state. Any change recomputes them without
+ * disturbing unchanged sessions. The BFD and BGP implementations are independent and are coupled only by `#onBfdDown`.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { BgpStopReason } from '../../bgp/fsm.ts'
+import type { PeerRoute } from '../../bgp/originated-routes.ts'
+import { type BgpPeerConfig, type BgpPeerEvent, findSessionBlocker } from '../../bgp/peer-config.ts'
+import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { BgpServer } from '../../bgp/server.ts'
+import { buildCapabilityWarning } from '../../bgp/session-status.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { sleep, withTimeout } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { ignoresExcludeLabel, type Node } from '../../model/node.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import type { AdminCommands } from '../../server/admin-commands.ts'
+import { buildBfdSessionConfig } from './bfd-config.ts'
+import { type BgpAnnouncer, type BgpSessionEvent, DIAL_BLOCKER_EVENT_TYPES } from './bgp-announcer.ts'
+import { BgpDebugLog } from './debug-log.ts'
+import {
+  BgpDrainController,
+  type BgpDrainState,
+  getNodeDrainReason,
+  type NodeDrainReason,
+} from './graceful-shutdown.ts'
+import { listRemovedAddresses, selectNextHops } from './local-addresses.ts'
+import { BgpPeerBfdManager } from './peer-bfd.ts'
+import { blockIfConflicting, buildBgpPeerConfig } from './peer-config.ts'
+import { findRenamedPeers, formatPeerAddress, hasPeerEndpointChanged } from './peer-identity.ts'
+import { PeerRouteMonitor } from './peer-route-monitor.ts'
+import { type BgpPeerStats, isEstablished, selectRepresentativeSessions } from './peer-stats.ts'
+import { checkFirstSessions } from './readiness.ts'
+import { RouterIdCache } from './router-ids.ts'
+import { BgpConflictDetector } from './session-conflict-detector.ts'
+import { BgpSessionLogger } from './session-log.ts'
+import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
+import { chooseSessionStopReason, createDrainStopReason } from './shutdown-message.ts'
+import { UnnumberedPeerDiscovery } from './unnumbered-peers.ts'
+
+/** Maximum time to wait at shutdown for routers to accept the pending UPDATEs. */
+const FLUSH_TIMEOUT_MS = 2000
+
+/** Keeps this node's BGP and BFD sessions in sync with its BGPPeers, and announces routes over them. */
+export class BgpSessionReconciler implements BgpAnnouncer {
+  readonly #options: BgpSessionReconcilerOptions
+  readonly #bgp: BgpServer
+  readonly #bfd: BgpPeerBfdManager
+  readonly #unnumbered: UnnumberedPeerDiscovery
+  readonly #drain: BgpDrainController
+  readonly #sessionLog: BgpSessionLogger
+  readonly #debug: BgpDebugLog
+  readonly #detector: BgpConflictDetector
+  readonly #routes: PeerRouteMonitor
+  readonly #routerIds = new RouterIdCache()
+  #model: ConfigModel | null = null
+  #peers: readonly Peer[] = []
+  /** The peers of the previous configuration, whose final events may still arrive. */
+  #peersBefore: readonly Peer[] = []
+  /** Whether the speaker is shutting down, so that its sessions are no longer reconciled. */
+  #isFrozen = false
+  /**
+   * Set once this node has withdrawn its routes. It then has no sessions until the drain is cancelled or it is the only
+   * node that can announce a Service.
+   */
+  #leftReason: NodeDrainReason | null = null
+  #stopping: Promise<void> | null = null
+  #unusablePeers: ReadonlyMap<string, string> = new Map()
+  #configuredAtMs: number | null = null
+  /** How each session ends at shutdown, by session name. */
+  readonly #stopReasons = new Map<string, BgpStopReason>()
+  #notifyChange: () => void = () => {}
+  #notifySession: (event: BgpSessionEvent) => void = () => {}
+  readonly #statsListeners: (() => void)[] = []
+
+  constructor(options: BgpSessionReconcilerOptions) {
+    const { links, sockets, clock, random, log, drainMs } = options
+    this.#options = options
+    this.#sessionLog = new BgpSessionLogger(log)
+    // An operator enables these messages explicitly, so they are logged at any log level. They are not recorded in the
+    // history.
+    this.#debug = new BgpDebugLog(createLog('info'), this.stats)
+    const onChange = () => {
+      this.#reconcile()
+      this.#notifySession({ type: 'conflictsChanged' })
+    }
+    this.#detector = new BgpConflictDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
+    this.#routes = new PeerRouteMonitor(options, () => {
+      this.#reconcile()
+      this.#bgp.addressesChanged()
+    })
+    this.#bgp = new BgpServer({
+      sockets: this.#detector.guard(sockets),
+      clock,
+      random,
+      restarting: true,
+      resolveNextHops: (name, local) => this.#selectNextHops(name, local),
+      onEvent: (event) => this.#onPeerEvent(event),
+      acceptedOpenWithoutCapabilities: async (name) => {
+        const peer = this.#findPeer(name)
+        return peer !== undefined && (await options.acceptedOpenWithoutCapabilities?.(peer)) === true
+      },
+      onFault: (error) => log.warn(error.message, { event: 'bgpListening' }),
+      onMessage: (...message) => this.#debug.message(...message),
+    })
+    this.#bfd = new BgpPeerBfdManager(options, {
+      onUp: (names) => this.#onBfdUp(names),
+      onDown: (names, reason, { peerIndependent }) => this.#onBfdDown(names, reason, peerIndependent),
+      onPeerRestart: (name, onBroken) => this.#bgp.probe(name, onBroken),
+    })
+    this.#unnumbered = new UnnumberedPeerDiscovery(
+      () => options.openRouters(),
+      log,
+      () => this.#reconcile(),
+    )
+    this.#drain = new BgpDrainController({ clock, drainMs, onChange: (state) => this.#onDrainChange(state) })
+    let known = links.list()
+    links.onChange(() => {
+      this.#reconcile()
+      this.#bgp.addressesChanged(listRemovedAddresses(known, links.list()))
+      known = links.list()
+    })
+  }
+
+  /** Opens the --bgp-listen port, if set. Rejects with an OperationalError on failure. */
+  async start(): Promise<void> {
+    if (this.#options.listen) await this.#bgp.listen(this.#options.listen)
+  }
+
+  onChange(listener: () => void): void {
+    this.#notifyChange = listener
+  }
+
+  /** Sets the listener for BGP sessions that come up, go down or cannot be attempted. */
+  onSession(listener: (event: BgpSessionEvent) => void): void {
+    this.#notifySession = listener
+  }
+
+  /** Registers a listener that is called when the state of a session in `stats` may have changed. */
+  onStatsChange(listener: () => void): void {
+    this.#statsListeners.push(listener)
+  }
+
+  get isDraining(): boolean {
+    return this.#drain.state.phase === 'draining'
+  }
+
+  get listens(): boolean {
+    return this.#options.listen !== null
+  }
+
+  get unusablePeers(): ReadonlyMap<string, string> {
+    return this.#unusablePeers
+  }
+
+  /** A message naming the BGP sessions that a starting speaker waits for before it is ready; null if there are none. */
+  get notReadyReason(): string | null {
+    if (this.#configuredAtMs === null) return null
+    return checkFirstSessions(
+      selectRepresentativeSessions(this.#bgp.peers()),
+      this.#options.clock.monotonicMs() - this.#configuredAtMs,
+    )
+  }
+
+  applyConfig(model: ConfigModel): void {
+    const { node, clock, drainOnCordon } = this.#options
+    this.#configuredAtMs ??= clock.monotonicMs()
+    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
+    const announced = this.#model?.nodes.has(node) ?? false
+    const before = this.#peers
+    this.#peersBefore = before
+    this.#model = model
+    this.#peers = model.peers.filter(({ nodes }) => nodes.has(node))
+    for (const { from, to } of findRenamedPeers(before, this.#peers)) this.#rename(from, to)
+    const leaving = getNodeDrainReason(model.nodes.get(node), {
+      ignoreExcludeLabel,
+      drainOnCordon,
+      daemonSetDeleted: false,
+    })
+    this.#drain.update(leaving, { announced })
+    this.#reconcile(
+      new Set(
+        this.#peers.filter((peer) => before.some((one) => hasPeerEndpointChanged(one, peer))).map(({ name }) => name),
+      ),
+    )
+  }
+
+  /**
+   * Keeps a peer's sessions running under its new name. If more than the name changed, `#reconcile` resets them as for
+   * any other change.
+   */
+  #rename(from: string, to: string): void {
+    this.#bgp.rename(from, to)
+    this.#routerIds.rename(from, to)
+    this.#options.log.info(`BGPPeer ${to} takes over from BGPPeer ${from}`, { event: 'sessionRenamed', bgpPeer: to })
+    this.#notifySession({ type: 'renamed', peer: from })
+    const up = selectRepresentativeSessions(this.#bgp.peers()).find((view) => view.name === to && isEstablished(view))
+    if (up) this.#notifySession({ type: 'up', peer: to, local: null, ...buildCapabilityWarning(up.session) })
+  }
+
+  set(service: string, routes: readonly PeerRoute[]): void {
+    this.#bgp.set(service, routes)
+  }
+
+  onInitialPlanComplete(): void {
+    this.#bgp.markPlanned()
+  }
+
+  /**
+   * Closes the sessions of a drained node. By now it has withdrawn all routes that other nodes can announce, and its
+   * sessions end once those withdrawals are sent, unless it still has routes. A node that was excluded from the start
+   * keeps its sessions, as kubeadm control plane nodes do with MetalLB.
+   */
+  onPlansApplied(): void {
+    const { state } = this.#drain
+    if (state.phase !== 'left' || !state.announced || this.#isFrozen) return
+    if (this.#bgp.hasRoutes) return this.#resumeSessions()
+    if (this.#leftReason) return
+    this.#leftReason = state.leaving
+    runInBackground('taking leave of routers', this.#cease(state.leaving))
+  }
+
+  /** The current state of the BGP and BFD sessions, for metrics and admin API responses. */
+  get stats(): BgpPeerStats {
+    return {
+      node: this.#options.node,
+      peers: () => this.#bgp.peers(),
+      configured: (name) => this.#findPeer(name),
+      sent: (name) => this.#bgp.sent(name),
+      suppressed: (name) => this.#bgp.listSuppressed(name),
+      conflicts: () => this.#detector.conflicts,
+      conflictCheckFailure: () => this.#detector.failure,
+      bfd: () => this.#bfd.views(),
+      bfdDropped: () => this.#bfd.drops(),
+    }
+  }
+
+  /** The BGP commands that the admin API accepts at run time. */
+  get adminCommands(): AdminCommands {
+    return this.#debug
+  }
+
+  stop(): Promise<void> {
+    this.#stopping ??= this.#shutDown()
+    return this.#stopping
+  }
+
+  async #shutDown(): Promise<void> {
+    const { node, isRemoved, drainOnCordon } = this.#options
+    const nodes = this.#model?.nodes ?? new Map<string, Node>()
+    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, nodes)
+    // Whether another speaker will start matters only if a peer retains the routes through graceful restart.
+    const mayReturn = this.#peers.some(({ gracefulRestart }) => gracefulRestart !== null)
+    const daemonSetDeleted = mayReturn && isRemoved !== undefined && (await isRemoved())
+    this.#isFrozen = true
+    this.#drain.stop()
+    this.#routes.close()
+    this.#detector.close()
+    const leaving = getNodeDrainReason(nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted })
+    const views = [...this.#bgp.peers()]
+    for (const { name, session } of views) {
+      const peer = this.#findPeer(name) ?? { gracefulRestart: null }
+      this.#stopReasons.set(name, chooseSessionStopReason(peer, leaving, session))
+    }
+    const getStopReason = (name: string) => this.#stopReasons.get(name) ?? { kind: 'drain' as const, text: '' }
+    const drained = views.filter(
+      ({ name, session, routes }) =>
+        session.state === 'Established' && routes.sent > 0 && getStopReason(name).kind === 'drain',
+    )
+    if (drained.length > 0) await this.#drainPeers(drained.map(({ name }) => name))
+    this.#bfd.stopReporting()
+    await this.#bgp.close(getStopReason)
+    this.#bfd.close()
+    this.#unnumbered.close()
+  }
+
+  /** Drains the routes of these peers. The drain time starts when the UPDATEs have been sent to all of them. */
+  async #drainPeers(names: readonly string[]): Promise<void> {
+    const { clock, drainMs } = this.#options
+    if (drainMs === 0) return
+    for (const name of names) this.#bgp.drain(true, name)
+    await this.#flushUpdates()
+    const remainingMs = this.#drain.remainingMs ?? drainMs
+    if (remainingMs > 0) await sleep(clock, remainingMs)
+  }
+
+  async #cease(leaving: NodeDrainReason): Promise<void> {
+    await this.#flushUpdates()
+    if (this.#isFrozen || this.#leftReason !== leaving) return
+    this.#bgp.configure([], createDrainStopReason(leaving.message))
+    this.#reconcile()
+  }
+
+  /** Resolves when all pending UPDATEs have been sent, or after a timeout for slow routers. */
+  async #flushUpdates(): Promise<void> {
+    await withTimeout(this.#options.clock, FLUSH_TIMEOUT_MS, this.#bgp.waitForFlush())
+  }
+
+  /**
+   * Computes and applies the desired BGP and BFD sessions. `moved` holds the peers whose configured endpoints changed.
+   */
+  #reconcile(moved: ReadonlySet<string> = new Set()): void {
+    if (this.#isFrozen || !this.#model) return
+    const links = this.#options.links.list()
+    this.#unnumbered.watch(this.#peers.flatMap((peer) => peer.interface ?? []))
+    const up = new Set([...this.#bgp.peers()].filter(isEstablished).map(({ to }) => to?.address))
+    const sessions = this.#peers.flatMap((peer) => this.#unnumbered.listSessions(peer, up))
+    // A conflict also blocks BFD, because the router would attribute the packets to the other daemon's BFD session.
+    const blocked = this.#detector.configure(
+      sessions.map((one) => this.#buildPeerConfig(one.peer, one.neighbour, false)),
+    )
+    const bfdConfigs = (this.#leftReason ? [] : sessions).flatMap(({ peer, neighbour }) => {
+      if (!peer.bfd || blocked.has(peer.name)) return []
+      const path = { links, neighbour, route: this.#routes.lookUp(peer), live: this.#bfd.getLiveConfig(peer.name) }
+      return buildBfdSessionConfig(peer, peer.bfd, path) ?? []
+    })
+    this.#routes.watch(this.#peers)
+    this.#bfd.configure(bfdConfigs, (device) => links.find(({ name }) => name === device)?.index ?? null)
+    const peerConfigs = sessions.map(({ peer, neighbour }) =>
+      blockIfConflicting(this.#buildPeerConfig(peer, neighbour), blocked),
+    )
+    // A session survives the loss of its path, but not a reconfiguration to a path that does not exist yet.
+    const ended = peerConfigs.filter(({ name, transport }) => transport.withheld && moved.has(bgpPeerOf(name)))
+    if (ended.length > 0) this.#bgp.configure(peerConfigs.filter((config) => !ended.includes(config)))
+    this.#bgp.configure(peerConfigs)
+    this.#reportBlockedPeers(peerConfigs)
+    this.#updateUnusablePeers()
+    for (const listener of this.#statsListeners) listener()
+  }
+
+  #buildPeerConfig(peer: Peer, neighbour: string | null, strictStart = peer.bfd?.strictStart ?? false): BgpPeerConfig {
+    const { node } = this.#options
+    const links = this.#options.links.list()
+    // While the peer's address is unknown there is no BFD session, which is treated as BFD being down.
+    const bfdUp = peer.bfd ? (this.#bfd.isUp(peer.name) ?? false) : null
+    const routerId = this.#routerIds.get(peer, { name: node, known: this.#model?.nodes.get(node) }, links)
+    const { listens } = this
+    return buildBgpPeerConfig(peer, {
+      links,
+      neighbour,
+      node,
+      bfdUp,
+      strictStart,
+      leaving: this.#leftReason,
+      listens,
+      routerId,
+    })
+  }
+
+  /**
+   * Updates the peers with which this node currently cannot have a session. The result is cached because planning needs
+   * it for every Service.
+   */
+  #updateUnusablePeers(): void {
+    const reasons = selectRepresentativeSessions(this.#bgp.peers()).map(
+      (view) => [view.name, findSessionBlocker(view)] as const,
+    )
+    const unusablePeers = new Map(reasons.flatMap(([name, reason]) => (reason === null ? [] : [[name, reason]])))
+    if (isDeepStrictEqual(unusablePeers, this.#unusablePeers)) return
+    this.#unusablePeers = unusablePeers
+    this.#notifyChange()
+  }
+
+  #reportBlockedPeers(peerConfigs: readonly BgpPeerConfig[]): void {
+    const names = new Set(peerConfigs.map(({ name }) => name))
+    this.#sessionLog.forget((name) => names.has(name))
+    this.#routerIds.retainOnly(names)
+    for (const { name, transport } of peerConfigs) {
+      const isNew = transport.withheld && this.#sessionLog.logBlocked(name, transport.withheld)
+      const type = isNew && DIAL_BLOCKER_EVENT_TYPES[transport.withheld.reason]
+      if (type) this.#notifySession({ type, peer: bgpPeerOf(name), why: transport.withheld.message })
+    }
+  }
+
+  #findPeer(session: string): Peer | undefined {
+    return this.#peers.find(({ name }) => name === bgpPeerOf(session))
+  }
+
+  #selectNextHops(name: string, local: SocketAddress): ReturnType<typeof selectNextHops> {
+    const peer = this.#findPeer(name)
+    if (!peer) return { ipv4: null, ipv6: null, linkLocal: null }
+    return selectNextHops(peer, local.address, { links: this.#options.links.list(), route: this.#routes.lookUp(peer) })
+  }
+
+  #onPeerEvent(event: BgpPeerEvent): void {
+    const bgpPeer = bgpPeerOf(event.peer)
+    const peer = [...this.#peers, ...this.#peersBefore].find(({ name }) => name === bgpPeer)
+    this.#sessionLog.logEvent(event, peer ? formatPeerAddress(peer) : bgpPeer)
+    const others = [...this.#bgp.peers()].filter(({ name }) => name !== event.peer && bgpPeerOf(name) === bgpPeer)
+    if (!others.some(isEstablished)) this.#notifySession({ ...event, peer: bgpPeer })
+    if (event.type === 'up') this.#bfd.onBgpEstablished(event.peer)
+    if (event.type !== 'failed') this.#updateUnusablePeers()
+    for (const listener of this.#statsListeners) listener()
+    const isLate = event.type === 'up' && this.#stopReasons.get(event.peer)?.kind === 'drain'
+    if (isLate) this.#bgp.drain(true, event.peer)
+  }
+
+  #onBfdUp(names: readonly string[]): void {
+    this.#reconcile()
+    for (const name of names) this.#bgp.peerUp(name)
+  }
+
+  /** Ends the BGP sessions of peers whose BFD session went down, without waiting for the hold timer. */
+  #onBfdDown(names: readonly string[], reason: string, isIndependent: boolean): void {
+    for (const name of names) this.#bgp.peerDown(name, reason, isIndependent)
+    this.#reconcile()
+  }
+
+  #onDrainChange(state: BgpDrainState): void {
+    this.#sessionLog.logDrain(state)
+    // Routes keep the GRACEFUL_SHUTDOWN marking until they are withdrawn.
+    this.#bgp.drain(state.phase !== 'stays')
+    if (state.phase === 'stays') this.#resumeSessions()
+    this.#notifyChange()
+  }
+
+  #resumeSessions(): void {
+    if (!this.#leftReason) return
+    this.#leftReason = null
+    this.#reconcile()
+  }
+}

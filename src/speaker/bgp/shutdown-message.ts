@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { BgpStopReason } from '../../bgp/fsm.ts'
+import type { BgpSessionStatus } from '../../bgp/session-status.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { NodeDrainReason } from './graceful-shutdown.ts'
+
+/**
+ * Maximum length of a BGP shutdown communication in bytes (RFC 8203). RFC 9003 allows more, but some routers implement
+ * only RFC 8203.
+ */
+const MAX_SHUTDOWN_MESSAGE_BYTES = 128
+
+/**
+ * Chooses how a stopping speaker ends its session with a BGP peer. A peer that retains the routes through graceful
+ * restart (RFC 4724) gets no NOTIFICATION, unless the node is leaving. All other peers get a shutdown communication
+ * after the routes are drained.
+ */
+export function chooseSessionStopReason(
+  { gracefulRestart }: Pick<Peer, 'gracefulRestart'>,
+  drainReason: NodeDrainReason | null,
+  session: Pick<BgpSessionStatus, 'received'>,
+): BgpStopReason {
+  if (gracefulRestart && drainReason === null && mayKeepRoutes(session)) return { kind: 'handover', text: '' }
+  return createDrainStopReason(drainReason?.message ?? 'the speaker stops')
+}
+
+/**
+ * Returns the stop reason that drains a session's routes and then ends it with `message` as the shutdown communication.
+ */
+export function createDrainStopReason(message: string): BgpStopReason {
+  return { kind: 'drain', text: truncateMessage(`metallb: ${message}`) }
+}
+
+/**
+ * Returns false for a peer whose OPEN lacks the graceful restart capability, because it drops the routes when the
+ * connection closes. A peer that has sent no OPEN yet has no routes to drop.
+ */
+function mayKeepRoutes({ received }: Pick<BgpSessionStatus, 'received'>): boolean {
+  return received === null || received.capabilities.some(({ type }) => type === 'gracefulRestart')
+}
+
+/** Truncates the text to the shutdown communication limit at a UTF-8 character boundary. */
+function truncateMessage(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_SHUTDOWN_MESSAGE_BYTES))
+  return text.slice(0, read)
+}

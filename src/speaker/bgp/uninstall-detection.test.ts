@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { createApiError, ScriptedKubeApi } from '../../../test/framework/fake/scripted-api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../../kube/api.ts'
+import { createLog } from '../../lib/log.ts'
+import { isDaemonSetDeleted, isLastPodWithContainer } from './uninstall-detection.ts'
+
+const makeOwner = (kind: string, name = 'speaker') => ({
+  apiVersion: 'apps/v1',
+  kind,
+  name,
+  uid: 'u1',
+  controller: true,
+})
+const makePod = (...ownerReferences: readonly object[]) => ({
+  metadata: { name: 'speaker-x', deletionTimestamp: '2026-01-01T00:00:00Z', ownerReferences },
+})
+const SPEAKER_POD = makePod(makeOwner('DaemonSet'))
+const makeDaemonSet = (more: object = {}) => ({ metadata: { name: 'speaker', uid: 'u1', ...more } })
+const TERMINATING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
+
+async function runLookup(responses: readonly (KubeError | object)[], podName = 'speaker-x') {
+  const api = new ScriptedKubeApi()
+  api.responses.push(...responses)
+  const lines: string[] = []
+  const log = createLog('info', (line) => lines.push(line))
+  const clock = new SimClock()
+  const deleted = await isDaemonSetDeleted({ api, namespace: 'metallb-system', podName, clock, log })
+  assert.equal(clock.pendingTimerCount, 0)
+  return { deleted, lines, paths: api.requests.map(({ method, path }) => `${method} ${path}`) }
+}
+
+const POD_PATH = 'GET /api/v1/namespaces/metallb-system/pods/speaker-x'
+const SET_PATH = 'GET /apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
+
+test('isDaemonSetDeleted requests only the Pod and its owning DaemonSet', async () => {
+  const { deleted, paths, lines } = await runLookup([
+    makePod(makeOwner('Other', 'x'), makeOwner('DaemonSet')),
+    makeDaemonSet(),
+  ])
+  assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH], []])
+})
+
+const DELETION_CASES: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
+  ['is false if the DaemonSet exists', [SPEAKER_POD, makeDaemonSet()], false],
+  ['is true if the DaemonSet has a deletionTimestamp', [SPEAKER_POD, makeDaemonSet(TERMINATING)], true],
+  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
+  ['is false if a new DaemonSet has the same name', [SPEAKER_POD, makeDaemonSet({ uid: 'u2' })], false],
+  [
+    'is false if a new DaemonSet of the same name is being deleted',
+    [SPEAKER_POD, makeDaemonSet({ uid: 'u2', ...TERMINATING })],
+    false,
+  ],
+  ['is false if the Pod has no owner', [makePod()], false],
+  ['is false if the Pod is owned by a ReplicaSet', [makePod(makeOwner('ReplicaSet'))], false],
+  ['is false if the response is not a Pod', [[]], false],
+  ['is false if ownerReferences is not a list', [{ metadata: { ownerReferences: 'DaemonSet' } }], false],
+  ['is false if the response is not a DaemonSet', [SPEAKER_POD, [TERMINATING]], false],
+  ['is false if deletionTimestamp is not a string', [SPEAKER_POD, makeDaemonSet({ deletionTimestamp: 7 })], false],
+]
+for (const [name, responses, expected] of DELETION_CASES) {
+  test(`isDaemonSetDeleted ${name}`, async () => {
+    const { deleted, lines } = await runLookup(responses)
+    assert.deepEqual([deleted, lines], [expected, []])
+  })
+}
+
+const withContainers = (...names: readonly string[]) => ({
+  ...makeDaemonSet(),
+  spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
+})
+const SUCCESSORS: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
+  [
+    'is false if the Pod template still has the container',
+    [SPEAKER_POD, withContainers('speaker', 'connections')],
+    false,
+  ],
+  ['is true if the container was removed from the Pod template', [SPEAKER_POD, withContainers('speaker')], true],
+  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
+  ['is true if the request is forbidden', [createApiError('forbidden')], true],
+  ['is true if the request is unauthorized', [createApiError('unauthorized')], true],
+  ['is false if the API server is unavailable', [createApiError('unavailable')], false],
+]
+for (const [name, responses, expected] of SUCCESSORS) {
+  test(`isLastPodWithContainer ${name}`, async () => {
+    const api = new ScriptedKubeApi()
+    api.responses.push(...responses)
+    const options = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
+    assert.equal(await isLastPodWithContainer('connections', { ...options, podName: 'speaker-x' }), expected)
+  })
+}
+
+test('isDaemonSetDeleted sends no request if the Pod name is unknown', async () => {
+  const { deleted, paths } = await runLookup([], '')
+  assert.deepEqual([deleted, paths], [false, []])
+})
+
+test('isDaemonSetDeleted returns false and logs once on any API error', async () => {
+  const codes: readonly KubeErrorCode[] = [
+    'forbidden',
+    'unavailable',
+    'timeout',
+    'unauthorized',
+    'throttled',
+    'invalid',
+  ]
+  for (const code of codes) {
+    for (const responses of [[createApiError(code)], [SPEAKER_POD, createApiError(code)]]) {
+      const { deleted, lines } = await runLookup(responses)
+      assert.deepEqual([deleted, lines.length], [false, 1], code)
+    }
+  }
+  const { deleted, lines } = await runLookup([createApiError('notFound')])
+  assert.deepEqual([deleted, lines.length], [false, 1], 'the Pod is not found')
+})
+
+/**
+ * An API client that responds to the first request with `first`, if given. All other requests hang until they are
+ * aborted.
+ */
+class UnresponsiveApi implements KubeApi {
+  readonly #first: object | null
+  requestCount = 0
+
+  constructor(first: object | null) {
+    this.#first = first
+  }
+
+  request({ signal }: KubeRequest): Promise<unknown> {
+    if (this.#first && this.requestCount++ === 0) return Promise.resolve(this.#first)
+    return new Promise((_, reject) => {
+      const error = new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, 'aborted')
+      signal?.addEventListener('abort', () => reject(error))
+    })
+  }
+
+  async *stream(): AsyncGenerator<Buffer> {}
+
+  close(): void {}
+}
+
+for (const [name, first] of [
+  ['the Pod request hangs', null],
+  ['the DaemonSet request hangs', SPEAKER_POD],
+] as const) {
+  test(`isDaemonSetDeleted times out after 500 ms if ${name}`, async () => {
+    const clock = new SimClock()
+    const lines: string[] = []
+    const options = { namespace: 'metallb-system', podName: 'speaker-x', clock }
+    const log = createLog('info', (line) => lines.push(line))
+    let isResolved = false
+    const lookUp = async () => {
+      const deleted = await isDaemonSetDeleted({ ...options, api: new UnresponsiveApi(first), log })
+      isResolved = true
+      return deleted
+    }
+    const pending = lookUp()
+    await clock.advance(499)
+    assert.equal(isResolved, false)
+    await clock.advance(1)
+    assert.equal(await pending, false)
+    assert.match(lines.join(), /no answer within 500 ms/)
+  })
+}

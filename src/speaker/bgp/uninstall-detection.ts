@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { buildResourcePath, DAEMON_SETS, PODS } from '../../kube/resource.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+export type DaemonSetLookupOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  /** Name of the speaker's Pod, configured or discovered; '' if unknown. */
+  podName: string
+  clock: Clock
+  log: Log
+}>
+
+/** Combined timeout for the Pod and DaemonSet requests. It is short because the speaker is shutting down. */
+const LOOKUP_TIMEOUT_MS = 500
+
+/**
+ * Returns whether the DaemonSet of the speaker's Pod is deleted or being deleted, so that no Pod will replace it.
+ * Returns false if that cannot be determined, because a restart is far more common. Never throws.
+ */
+export async function isDaemonSetDeleted(options: DaemonSetLookupOptions): Promise<boolean> {
+  return (await findSuccessor(options)) === 'none'
+}
+
+/**
+ * Returns whether no replacement Pod will have a container of this name. An uninstall often removes the speaker's RBAC
+ * permissions before its Pod is stopped, so a 401 or 403 response yields true. Any other failure yields false. Never
+ * throws.
+ */
+export async function isLastPodWithContainer(container: string, options: DaemonSetLookupOptions): Promise<boolean> {
+  const next = await findSuccessor(options)
+  return typeof next === 'string' ? next !== 'unknown' : !next.includes(container)
+}
+
+/** The container names of the Pod that will replace the speaker's, or the reason why they are not available. */
+type Successor = readonly string[] | 'none' | 'refused' | 'unknown'
+
+async function findSuccessor(options: DaemonSetLookupOptions): Promise<Successor> {
+  const { clock, log, podName } = options
+  if (podName === '') return 'unknown'
+  const timeout = new AbortController()
+  const timer = clock.after(LOOKUP_TIMEOUT_MS, () => timeout.abort())
+  try {
+    return await fetchSuccessor(options, timeout.signal)
+  } catch (thrown) {
+    if (!(thrown instanceof KubeError)) throw thrown
+    const error = timeout.signal.aborted ? `no answer within ${LOOKUP_TIMEOUT_MS} ms` : thrown.message
+    log.info('whether the DaemonSet is being deleted is not known; this counts as a restart', { error })
+    return thrown.kind.code === 'unauthorized' || thrown.kind.code === 'forbidden' ? 'refused' : 'unknown'
+  } finally {
+    timer.cancel()
+  }
+}
+
+async function fetchSuccessor(
+  { api, namespace, podName }: DaemonSetLookupOptions,
+  signal: AbortSignal,
+): Promise<Successor> {
+  const pod = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name: podName }), signal })
+  const owner = getNestedList(pod, 'metadata', 'ownerReferences').find(
+    (one) => getNestedString(one, 'kind') === 'DaemonSet',
+  )
+  const [name, uid] = [getNestedString(owner, 'name'), getNestedString(owner, 'uid')]
+  if (name === '') return 'unknown'
+  try {
+    const found = await api.request({
+      method: 'GET',
+      path: buildResourcePath(DAEMON_SETS, { namespace, name }),
+      signal,
+    })
+    // A new DaemonSet of the same name may already have replaced it and will create its own Pods.
+    const isReplaced = uid !== '' && getNestedString(found, 'metadata', 'uid') !== uid
+    if (!isReplaced && getNestedString(found, 'metadata', 'deletionTimestamp') !== '') return 'none'
+    const containers = ['initContainers', 'containers'].flatMap((kind) =>
+      getNestedList(found, 'spec', 'template', 'spec', kind),
+    )
+    return containers.map((container) => getNestedString(container, 'name'))
+  } catch (thrown) {
+    if (thrown instanceof KubeError && thrown.kind.code === 'notFound') return 'none'
+    throw thrown
+  }
+}

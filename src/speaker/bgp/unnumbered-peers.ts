@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Discovers unnumbered BGP peers from IPv6 router advertisements on the interfaces that BGPPeers name. No socket is
+ * opened until a BGPPeer names an interface.
+ */
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import type { Peer } from '../../model/peer.ts'
+import type { RouterDiscovery } from '../../net/router-discovery.ts'
+
+/** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
+const MAX_SESSIONS_PER_INTERFACE = 4
+
+type DiscoveredSession = Readonly<{ peer: Peer; neighbour: string | null }>
+
+/** Finds the link-local addresses of unnumbered BGP peers and assigns each router a session. */
+export class UnnumberedPeerDiscovery {
+  readonly #open: () => RouterDiscovery
+  readonly #log: Log
+  readonly #onChange: () => void
+  #routers: RouterDiscovery | null = null
+  /** Link-local router addresses by interface. A router's position in the list identifies its session. */
+  readonly #slots = new Map<string, string[]>()
+  #lastError = ''
+
+  constructor(open: () => RouterDiscovery, log: Log, onChange: () => void) {
+    this.#open = open
+    this.#log = log
+    this.#onChange = onChange
+  }
+
+  /** Sets the interfaces on which to listen for router advertisements. */
+  watch(links: readonly string[]): void {
+    for (const link of this.#slots.keys()) if (!links.includes(link)) this.#slots.delete(link)
+    if (links.length === 0 && !this.#routers) return
+    this.#routers ??= this.#tryOpen()
+    this.#routers?.watch([...new Set(links)].toSorted())
+  }
+
+  /**
+   * Returns the named sessions of a BGPPeer. An unnumbered peer has one session per router on its interface, with
+   * `neighbour` set to the router's link-local address. `up` holds the addresses of all established sessions.
+   */
+  listSessions(peer: Peer, up: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
+    if (peer.interface === null) return [{ peer, neighbour: null }]
+    const [first = null, ...others] = this.#assignSlots(peer.interface, up)
+    const more = others.map((neighbour, at) => ({ peer: { ...peer, name: `${peer.name}%${at + 2}` }, neighbour }))
+    return [{ peer, neighbour: first }, ...more]
+  }
+
+  /**
+   * Assigns the routers of a link to session slots. Router advertisements are unauthenticated, so a new router gets a
+   * new slot, or the slot of a router that has stopped advertising and has no session.
+   */
+  #assignSlots(link: string, up: ReadonlySet<string | undefined>): readonly string[] {
+    const advertising = this.#routers?.listRouters(link) ?? []
+    const slots = this.#slots.get(link) ?? []
+    this.#slots.set(link, slots)
+    for (const router of advertising.filter((one) => !slots.includes(one))) {
+      const gone = slots.findIndex((one) => !advertising.includes(one) && !up.has(`${one}%${link}`))
+      if (gone >= 0) slots[gone] = router
+      else if (slots.length < MAX_SESSIONS_PER_INTERFACE) slots.push(router)
+    }
+    return slots
+  }
+
+  close(): void {
+    this.#routers?.close()
+    this.#routers = null
+  }
+
+  #tryOpen(): RouterDiscovery | null {
+    try {
+      const routers = this.#open()
+      routers.onChange(this.#onChange)
+      return routers
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      if (this.#lastError !== thrown.message)
+        this.#log.warn(`routers on interfaces cannot be found: ${thrown.message}`, { event: 'routersNotHeard' })
+      this.#lastError = thrown.message
+      return null
+    }
+  }
+}

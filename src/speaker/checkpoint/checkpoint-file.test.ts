@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import { CheckpointFile } from './checkpoint-file.ts'
+
+const cleanUps: (() => unknown)[] = []
+afterEach(() => {
+  for (const cleanUp of cleanUps.splice(0)) cleanUp()
+})
+
+function createTempPath(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-last-state-'))
+  cleanUps.push(() => rmSync(directory, { recursive: true, force: true }))
+  return join(directory, 'speaker-state')
+}
+
+const makeObject = (name: string, value: unknown): KubeObject => ({
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name, namespace: '', labels: {}, annotations: {} },
+  value,
+})
+const applyEvent = (name: string, value: unknown): ObjectEvent => ({ type: 'applied', object: makeObject(name, value) })
+const deleteEvent = (name: string): ObjectEvent => ({ type: 'deleted', object: makeObject(name, null) })
+
+/** An event whose object JSON.stringify rejects. */
+const UNSERIALIZABLE: ObjectEvent = { type: 'applied', object: makeObject('b', 1n) }
+
+async function writeCheckpoint(path: string, ...steps: readonly (readonly ObjectEvent[])[]): Promise<void> {
+  const checkpoint = new CheckpointFile(path)
+  for (const step of steps) await checkpoint.write(step)
+  checkpoint.close()
+}
+
+function readValues(path: string): readonly unknown[] {
+  const checkpoint = new CheckpointFile(path)
+  try {
+    return checkpoint.read().objects.map(({ value }) => value)
+  } finally {
+    checkpoint.close()
+  }
+}
+
+const HISTORIES: [string, readonly (readonly ObjectEvent[])[], readonly unknown[]][] = [
+  ['nothing', [], []],
+  ['the objects of the first write', [[applyEvent('a', 1), applyEvent('b', 2)]], [1, 2]],
+  ['an object added by a later write', [[applyEvent('a', 1)], [applyEvent('b', 2)]], [1, 2]],
+  ['the latest version of a changed object', [[applyEvent('a', 1), applyEvent('b', 2)], [applyEvent('a', 3)]], [3, 2]],
+  ['only the remaining object after a deletion', [[applyEvent('a', 1), applyEvent('b', 2)], [deleteEvent('a')]], [2]],
+  [
+    'an object that was deleted and created again',
+    [[applyEvent('a', 1)], [deleteEvent('a')], [applyEvent('a', 4)]],
+    [4],
+  ],
+  ['the same objects after the deletion of an unknown object', [[applyEvent('a', 1)], [deleteEvent('x')]], [1]],
+  ['non-ASCII and control characters unchanged', [[applyEvent('a', 'häß\u2028\n\t"\\')]], ['häß\u2028\n\t"\\']],
+]
+for (const [name, steps, expected] of HISTORIES) {
+  test(`CheckpointFile reads back ${name}`, async () => {
+    const path = createTempPath()
+    await writeCheckpoint(path, ...steps)
+    assert.deepEqual(readValues(path), expected)
+  })
+}
+
+test('CheckpointFile replaces the objects of a previous process on its first write', async () => {
+  const path = createTempPath()
+  await writeCheckpoint(path, [applyEvent('a', 1), applyEvent('b', 2)])
+  await writeCheckpoint(path, [applyEvent('b', 3)], [applyEvent('c', 4)])
+  assert.deepEqual(readValues(path), [3, 4])
+})
+
+test('CheckpointFile keeps the previous content if the process is killed during the first write', async () => {
+  const path = createTempPath()
+  await writeCheckpoint(path, [applyEvent('a', 'x'.repeat(300_000))])
+  const checkpoint = new CheckpointFile(path)
+  const writing = checkpoint.write(
+    Array.from({ length: 1000 }, (_, index) => applyEvent(`b${index}`, 'y'.repeat(1000))),
+  )
+  for (let tick = 0; tick < 3; tick++) await nextTurn()
+  assert.ok(existsSync(`${path}-journal`), 'the write must still be in progress')
+  const killed = `${dirname(path)}-killed`
+  cleanUps.push(() => rmSync(killed, { recursive: true, force: true }))
+  cpSync(dirname(path), killed, { recursive: true })
+  await writing
+  checkpoint.close()
+  assert.deepEqual(readValues(join(killed, 'speaker-state')), ['x'.repeat(300_000)])
+})
+
+test('CheckpointFile creates its file with mode 0600', async () => {
+  const path = createTempPath()
+  await writeCheckpoint(path, [applyEvent('a', 1)])
+  assert.equal(statSync(path).mode & 0o777, 0o600)
+})
+
+const UNUSABLE_FILES: [string, (path: string) => void, RegExp][] = [
+  ['contains plain text', (path) => writeFileSync(path, 'hello\n'.repeat(1000)), /file is not a database$/],
+  [
+    'is overwritten with zeros',
+    (path) => writeFileSync(path, Buffer.alloc(5000), { flag: 'r+' }),
+    /file is not a database$/,
+  ],
+  ['is writable by other users', (path) => chmodSync(path, 0o622), /can be written by other users$/],
+  ['is a directory', (path) => (rmSync(path), mkdirSync(path)), /is no file$/],
+  ['is a symlink', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is no file$/],
+  ['has a symlink as its journal', (path) => symlinkSync('/etc/passwd', `${path}-journal`), /-journal is no file$/],
+]
+for (const [name, damage, expected] of UNUSABLE_FILES) {
+  test(`CheckpointFile fails to read a file that ${name} and replaces it on write`, async () => {
+    const path = createTempPath()
+    await writeCheckpoint(path, [applyEvent('a', 1)])
+    damage(path)
+    assert.throws(() => readValues(path), expected)
+    await writeCheckpoint(path, [applyEvent('b', 2)])
+    assert.deepEqual(readValues(path), [2])
+  })
+}
+
+test('CheckpointFile names the path in the error if it is not writable', async () => {
+  const file = createTempPath()
+  writeFileSync(file, '')
+  await assert.rejects(
+    writeCheckpoint(join(file, 'state'), [applyEvent('a', 1)]),
+    /^Fault: cannot write .*\/speaker-state\/state: /,
+  )
+})
+
+test('CheckpointFile is unreadable after a failed write until a later write succeeds', async () => {
+  const path = createTempPath()
+  const checkpoint = new CheckpointFile(path)
+  await checkpoint.write([applyEvent('a', 1), applyEvent('c', 3)])
+  await assert.rejects(checkpoint.write([deleteEvent('a'), UNSERIALIZABLE]), /^Fault: cannot write/)
+  assert.throws(() => readValues(path), /it is out of date, because a write has failed$/)
+  await checkpoint.write([deleteEvent('a'), applyEvent('b', 2)])
+  checkpoint.close()
+  assert.deepEqual(readValues(path), [2, 3])
+})
+
+test("CheckpointFile deletes the previous process's file if the first write fails, so that deleted objects are not restored", async () => {
+  const path = createTempPath()
+  await writeCheckpoint(path, [applyEvent('a', 1)])
+  const checkpoint = new CheckpointFile(path)
+  await assert.rejects(checkpoint.write([UNSERIALIZABLE]), /^Fault: cannot write/)
+  assert.equal(existsSync(path), false)
+  await checkpoint.write([applyEvent('b', 2)])
+  checkpoint.close()
+  assert.deepEqual(readValues(path), [2])
+})
+
+function createSlice(namespace: string, index: number, padding: string): ObjectEvent {
+  const metadata = { name: `s${index}`, namespace, labels: {}, annotations: {} }
+  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, value: namespace, padding }
+  return { type: 'applied', object }
+}
+
+// A row of slightly more than 1000 bytes uses a whole SQLite overflow page.
+for (const chars of [900, 300_000]) {
+  test(`CheckpointFile omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
+    const [path, padding] = [createTempPath(), 'x'.repeat(chars)]
+    const flood = Array.from({ length: 2 ** 25 / (chars + 4000) }, (_, index) => createSlice('a', index, padding))
+    const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
+    await writeCheckpoint(path, neighbours, flood, [createSlice('a', 0, ''), createSlice('b', 0, '')])
+    assert.deepEqual(readValues(path), ['a-b', 'a0', 'b'])
+    assert.ok(statSync(path).size < 14 * 2 ** 20, 'the file and its journal fit into the volume of 32 MiB')
+  })
+}
+
+test('CheckpointFile does not count replaced object versions towards the namespace quota', async () => {
+  const path = createTempPath()
+  await writeCheckpoint(path, ...Array.from({ length: 20 }, () => [createSlice('a', 0, 'x'.repeat(1_000_000))]))
+  assert.deepEqual(readValues(path), ['a'])
+})

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Finding } from '../../diagnostics/finding.ts'
+import { SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-codes.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import { describeOmitted } from './checkpoint-quota.ts'
+
+/** Reports whether the speaker can write its checkpoint: as a metric, and as a finding for `status` and `doctor`. */
+export class CheckpointHealth {
+  #error: string | null = null
+  /** Message that names the namespaces over their checkpoint quota; null if there are none. */
+  #omission: string | null = null
+  #listener: ((findings: readonly Finding[]) => void) | null = null
+
+  registerMetrics(metrics: MetricRegistry): void {
+    metrics
+      .gauge('metallb_speaker_checkpoint_failing', 'Whether the checkpoint for a restart cannot be written.', [])
+      .setCollector(() => [[{}, Number(this.#error !== null)]])
+  }
+
+  /**
+   * Records the result of the latest checkpoint write: its error (null on success) and the namespaces that it omitted.
+   */
+  record(error: string | null, omitted?: ReadonlySet<string>): void {
+    const omission = omitted?.size ? describeOmitted(omitted) : null
+    if (error === this.#error && omission === this.#omission) return
+    this.#omission = omission
+    this.#error = error
+    this.#listener?.(this.#listFindings())
+  }
+
+  /** Calls the listener with the current findings, and again whenever they change. */
+  onFindings(listener: (findings: readonly Finding[]) => void): void {
+    this.#listener = listener
+    listener(this.#listFindings())
+  }
+
+  #listFindings(): readonly Finding[] {
+    const message =
+      this.#error === null
+        ? this.#omission
+        : `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
+    if (message === null) return []
+    return [{ code: 'checkpointFailed', severity: SPEAKER_FINDING_SEVERITIES.checkpointFailed, message, fix: '' }]
+  }
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Limits the space that the Services and EndpointSlices of one namespace use in the speaker's checkpoint. */
+import type { DatabaseSync } from 'node:sqlite'
+import { buildObjectKey, type KubeObject } from '../../lib/kube-object.ts'
+
+/**
+ * Checkpoint quota per namespace in MiB. The volume has 32 MiB, and SQLite's journal can be as large as the changed
+ * rows. 10,000 ordinary Services need 10 MB.
+ */
+const MAX_MIB_PER_NAMESPACE = 12
+/**
+ * Bytes written for a namespace before its size is measured again, so that the cost of one change does not grow with
+ * that size.
+ */
+const MEASURE_AFTER_BYTES = 2 ** 20
+/**
+ * Largest row that SQLite stores inline. The rest of a longer row goes to overflow pages, the last of which can be
+ * nearly empty.
+ */
+const MAX_INLINE_BYTES = 990
+const PAGE_BYTES = 4096
+const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
+/**
+ * SQL condition that matches the keys starting with the parameter. All names are ASCII, and `~` sorts after their
+ * characters.
+ */
+const KEY_PREFIX_SQL = "key > ?1 AND key < ?1 || '~'"
+const MEASURE_SQL = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
+  FROM (SELECT octet_length(key) + octet_length(json) AS bytes FROM objects WHERE ${KEY_PREFIX_SQL})`
+
+/**
+ * Enforces the per-namespace checkpoint quota. A namespace over the quota is omitted entirely, because with only some
+ * of its EndpointSlices a speaker could elect a different node than its peers. It stays omitted until the process
+ * exits, because the speaker has no other copy of the objects.
+ */
+export class CheckpointQuota {
+  /** Bytes written since the last measurement, by namespace. */
+  readonly #unmeasuredBytes = new Map<string, number>()
+  readonly #omitted = new Set<string>()
+
+  /** The namespaces that have exceeded the quota. */
+  get omitted(): ReadonlySet<string> {
+    return this.#omitted
+  }
+
+  /** Returns whether the object may be stored in the checkpoint. */
+  allows({ kind, metadata }: KubeObject): boolean {
+    return !this.#omitted.has(metadata.namespace) || !TENANT_KINDS.includes(kind)
+  }
+
+  /** Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the quota. */
+  charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
+    if (!TENANT_KINDS.includes(kind)) return
+    const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes + (bytes > MAX_INLINE_BYTES ? PAGE_BYTES : 0)
+    this.#unmeasuredBytes.set(namespace, unmeasured < MEASURE_AFTER_BYTES ? unmeasured : 0)
+    if (unmeasured < MEASURE_AFTER_BYTES) return
+    const measure = database.prepare(MEASURE_SQL)
+    const used = listPrefixes(namespace).reduce((sum, prefix) => sum + Number(measure.get(prefix)?.['total']), 0)
+    if (used <= MAX_MIB_PER_NAMESPACE * 2 ** 20) return
+    this.#omitted.add(namespace)
+    deleteRows(database, namespace)
+  }
+
+  /**
+   * Deletes the rows of the omitted namespaces again. Must be called after a rollback, which may have restored them.
+   */
+  enforce(database: DatabaseSync): void {
+    for (const namespace of this.#omitted) deleteRows(database, namespace)
+  }
+}
+
+/**
+ * Returns the log and finding message for namespaces that exceed the checkpoint quota. `namespaces` must not be empty.
+ */
+export function describeOmitted(namespaces: ReadonlySet<string>): string {
+  const [first] = namespaces
+  const more = namespaces.size > 1 ? ` (and ${namespaces.size - 1} more)` : ''
+  return `the Services and EndpointSlices of namespace ${first}${more} exceed ${MAX_MIB_PER_NAMESPACE} MiB in the speaker's checkpoint, so after a restart it does not announce them until the API server answers; delete some of them, then restart the speaker`
+}
+
+function listPrefixes(namespace: string): readonly string[] {
+  return TENANT_KINDS.map((kind) => buildObjectKey(kind, namespace, ''))
+}
+
+function deleteRows(database: DatabaseSync, namespace: string): void {
+  const statement = database.prepare(`DELETE FROM objects WHERE ${KEY_PREFIX_SQL}`)
+  for (const prefix of listPrefixes(namespace)) statement.run(prefix)
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PREFIX_STEP_BITS } from '../../conn-forwarding/codec.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
+import { cidrContains, cidrToRange, formatCidr, parseCidr } from '../../net/prefix.ts'
+import { listAdmittedLinks, listAdmittedSources, MAX_SOURCE_ENTRIES } from './packet-admission.ts'
+
+type LinkCase = [
+  title: string,
+  ingress: string[],
+  own: string,
+  egress: string[],
+  isAsymmetric: boolean,
+  expected: string,
+]
+const LINK_CASES: readonly LinkCase[] = [
+  ['admits no transit interface on a single network', ['eth0'], 'eth0', ['eth0'], false, 'ingress eth0'],
+  [
+    'adds a transit interface when forwarding falls back to the InternalIP',
+    ['ext'],
+    'mgmt',
+    ['mgmt'],
+    false,
+    'ingress ext,transit mgmt',
+  ],
+  [
+    'admits no transit interface if a copy would leave its network',
+    ['ext'],
+    'mgmt',
+    ['mgmt', 'ext'],
+    false,
+    'ingress ext',
+  ],
+  ['allows asymmetric routing within one network', ['ext'], 'ext', ['ext'], true, 'asymmetric ext'],
+  [
+    'requires the strict reverse-path check to forward into another network',
+    ['ext'],
+    'ext',
+    ['ext', 'mgmt'],
+    true,
+    'ingress ext',
+  ],
+  ['omits interface names that nft cannot print', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
+]
+for (const [title, ingress, internalIpLink, egress, isAsymmetric, expected] of LINK_CASES) {
+  test(`listAdmittedLinks: ${title}`, () => {
+    const links = listAdmittedLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
+    assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
+  })
+}
+
+test('listAdmittedLinks relaxes the reverse-path check only where every copy stays in the network', () => {
+  const names = ['a', 'b', 'c']
+  const subsets = Array.from({ length: 8 }, (_, bits) => names.filter((__, at) => bits & (1 << at)))
+  for (const [ingress, egress] of subsets.flatMap((one) => subsets.map((other) => [one, other] as const))) {
+    for (const { name, role } of listAdmittedLinks({
+      ingress,
+      internalIpLink: 'a',
+      egress,
+      isAsymmetric: () => true,
+    })) {
+      assert.ok(role === 'transit' ? name === 'a' : ingress.includes(name))
+      assert.ok(role === 'ingress' || egress.every((link) => link === name))
+    }
+  }
+})
+
+test('listAdmittedSources allows exactly the addresses of a range, for every prefix length', () => {
+  for (const address of ['203.0.113.77', 'a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5']) {
+    const family = address.includes(':') ? 'ipv6' : 'ipv4'
+    for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
+      const original = parseCidr(`${address}/${length}`) ?? assert.fail()
+      const ranges = listAdmittedSources([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
+      const parts = ranges.map(cidrToRange)
+      assert.ok(ranges.every(({ prefixBits }) => prefixBits % PREFIX_STEP_BITS === 0))
+      assert.ok(
+        parts.every(({ last }, at) => cidrContains(original, { family, bits: last }) && last !== parts[at - 1]?.last),
+      )
+      const size = parts.reduce((sum, { first, last }) => sum + last - first + 1n, 0n)
+      assert.equal(size, 1n << BigInt(ADDRESS_BITS[family] - length))
+    }
+  }
+})
+
+const SOURCE_CASES: readonly [title: string, texts: string[], expected: string[] | undefined][] = [
+  ['allows any source if there are no ranges', [], undefined],
+  ['allows any source if a range is 0.0.0.0/0', ['10.0.0.0/8', '0.0.0.0/0'], undefined],
+  ['allows no source if all ranges are of the other IP family', ['::/0'], []],
+  ['allows no source if all ranges are malformed', ['', '10.0.0.0', '10.0.0.0/33'], []],
+  ['removes duplicate ranges', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
+]
+for (const [title, sourceRanges, expected] of SOURCE_CASES) {
+  test(`listAdmittedSources: ${title}`, () => {
+    assert.deepEqual(listAdmittedSources(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
+  })
+}
+
+test('listAdmittedSources limits the entries per Service and reports truncation', () => {
+  const sourceRanges = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
+  for (const ports of [1, 3, 100]) {
+    const { ranges = [], isTruncated } = listAdmittedSources(sourceRanges, 'ipv4', ports)
+    assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_ENTRIES / ports), true])
+  }
+})

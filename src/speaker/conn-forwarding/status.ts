@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
+
+import type { ForwardingCounters } from '../../conn-forwarding/codec.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { MAX_FORWARDING_NODES, type ResetRisk } from '../../plan/conn-forwarding.ts'
+
+/** A snapshot of the connection forwarding state on this node. */
+export type ForwardingStatus = Readonly<{
+  /** Whether the speaker is configured to forward connections. */
+  isForwardingEnabled: boolean
+  /** The reason why connection forwarding is disabled on this node, or null. */
+  disabledReason: string | null
+  /** The reason why the connections of a Service are not forwarded to some nodes, or null. */
+  limitation: string | null
+  /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
+  resetRisk?: Readonly<{ service: string; cause: ResetRisk }> | null
+  /** The error that prevents the forwarding agent from writing rules, or null. */
+  agentError: string | null
+  counters: ForwardingCounters
+}>
+
+/** Interval for polling the forwarding status, which limits how often a changed count is written to the API server. */
+const POLL_INTERVAL_MS = 10_000
+
+const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
+  targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
+  tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_FORWARDING_NODES} nodes announce it by BGP`,
+}
+
+/**
+ * Returns the connection forwarding findings for two consecutive snapshots. An agent that merely restarts between them
+ * causes no finding.
+ */
+export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
+  const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
+  if (disabledReason !== null)
+    return [createFinding('connectionsOff', `open connections are not kept: ${disabledReason}`)]
+  if (agentError !== null && before.agentError !== null) return [createFinding('connectionsProgramMissing', agentError)]
+  if (!isForwardingEnabled) return []
+  const blocked =
+    'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
+  const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
+  // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
+  const cause = isBlocked ? blocked : before.limitation && limitation
+  const findings = cause ? [createFinding('connectionsOff', cause)] : []
+  if (!before.resetRisk || !now.resetRisk) return findings
+  const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
+  return [...findings, createFinding('connectionsResetRisk', message)]
+}
+
+/**
+ * Returns `status.forwardedConnections` for two consecutive snapshots, or null if the node does not forward
+ * connections.
+ */
+export function countForwarded(
+  before: ForwardingStatus,
+  { isForwardingEnabled, disabledReason, agentError, counters }: ForwardingStatus,
+): number | null {
+  return isForwardingEnabled && disabledReason === null && (agentError === null || before.agentError === null)
+    ? counters.found
+    : null
+}
+
+function createFinding(code: SpeakerFindingCode, message: string): Finding {
+  return { code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }
+}
+
+/**
+ * Reports the connection forwarding findings immediately and after each poll, until the returned timer is cancelled.
+ */
+export function reportForwardingStatus(
+  clock: Clock,
+  read: () => ForwardingStatus,
+  report: (findings: readonly Finding[], forwardedConnections: number | null) => void,
+): Timer {
+  let timer: Timer
+  const poll = (before: ForwardingStatus) => {
+    const now = read()
+    report(listForwardingFindings(before, now), countForwarded(before, now))
+    timer = clock.after(POLL_INTERVAL_MS, () => poll(now))
+  }
+  poll(read())
+  return { cancel: () => timer.cancel() }
+}

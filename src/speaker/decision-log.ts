@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Records this node's latest announcement decision for each Service. Only changes are logged; the admin API and the
+ * metrics read all decisions.
+ */
+import type { Log } from '../lib/log.ts'
+import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { SkipReason } from '../plan/skip-reason.ts'
+
+/** The planner's result for one Service and one protocol. */
+type DecisionInput =
+  | Readonly<{ announce: true; ips: readonly string[] }>
+  | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
+
+export const ANNOUNCE_PROTOCOLS = ['layer2', 'bgp'] as const
+export type AnnounceProtocol = (typeof ANNOUNCE_PROTOCOLS)[number]
+
+/**
+ * Whether this node announces a Service over one protocol. If it does not, `ips` is empty, `skipReason` holds the
+ * reason, and `higherRanked` names a node that outranks this one in the election.
+ */
+export type AnnounceDecision = Readonly<{
+  fingerprint: string
+  ips: readonly string[]
+  why: Readonly<Record<string, string>>
+  higherRanked?: string | undefined
+}>
+
+/** Stores the latest announcement decision per Service for one protocol, and logs each change. */
+export class DecisionLog {
+  readonly #node: string
+  readonly #protocol: AnnounceProtocol
+  readonly #log: Log
+  readonly #decisions = new Map<string, AnnounceDecision>()
+  #changeCount = 0
+
+  constructor({ node, log }: Readonly<{ node: string; log: Log }>, protocol: AnnounceProtocol) {
+    this.#node = node
+    this.#protocol = protocol
+    this.#log = log
+  }
+
+  all(): Iterable<readonly [string, AnnounceDecision]> {
+    return this.#decisions
+  }
+
+  /**
+   * Yields the Services for which one of `nodes` outranks this node. They include every Service that this node takes
+   * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
+   */
+  *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
+    for (const key of candidates ?? this.#decisions.keys())
+      if (nodes.has(this.#decisions.get(key)?.higherRanked ?? '')) yield key
+  }
+
+  /** Returns the keys of the Services that this node announces. */
+  listAnnounced(): readonly string[] {
+    return [...this.#decisions].flatMap(([key, { ips }]) => (ips.length > 0 ? [key] : []))
+  }
+
+  /** Number of decisions so far that differed from the previous decision for the same Service. */
+  get changeCount(): number {
+    return this.#changeCount
+  }
+
+  /**
+   * Records a decision for a Service. A null input means that no advertisement of this protocol selects the Service.
+   */
+  record(key: string, input: DecisionInput | null): void {
+    const before = this.#decisions.get(key)
+    if (!before && input === null) return
+    const now = buildDecision(input ?? NOT_ADVERTISED)
+    if (input === null) this.#decisions.delete(key)
+    else this.#decisions.set(key, now)
+    this.#logChange(key, before, now)
+  }
+
+  /** Records that the Service was deleted. */
+  recordDeletion(key: string): void {
+    const before = this.#decisions.get(key)
+    this.#decisions.delete(key)
+    if (before) this.#logChange(key, before, buildDecision(DELETED))
+  }
+
+  #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
+    if (before?.fingerprint === now.fingerprint) return
+    this.#changeCount++
+    const protocol = this.#protocol
+    const origin = `from node "${this.#node}" with protocol "${protocol}"`
+    if (now.ips.length > 0) {
+      const msg = `announcing ${origin}: ${protocol === 'layer2' ? formatLeaderMessage(now.ips, before?.higherRanked) : now.ips.join(', ')}`
+      this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
+      return
+    }
+    const { reason: code = '', message = '' } = now.why
+    if (before && before.ips.length > 0) {
+      const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
+      this.#log.info(`withdrawn ${origin}: ${message}`, fields)
+    } else this.#log.debug?.(`not announcing ${origin}: ${message}`, { service, protocol, code })
+  }
+}
+
+const DELETED = { announce: false, reason: 'serviceDeleted', message: 'the Service was deleted' } as const
+const NOT_ADVERTISED = {
+  announce: false,
+  reason: 'noMatchingAdvertisement',
+  message: 'no advertisement of this protocol selects the Service any more',
+} as const
+
+/**
+ * Formats the log message for winning the Layer 2 election. `previousLeader` is the node that announced the addresses
+ * before, if that was another node.
+ */
+function formatLeaderMessage(ips: readonly string[], previousLeader: string | undefined): string {
+  const suffix = previousLeader === undefined ? '' : ` in place of ${previousLeader}`
+  const protocols = [...new Set(ips.map(getNeighborProtocol))].join(' and ')
+  return `leader for ${ips.join(', ')}${suffix}; gratuitous ${protocols} packets announce it`
+}
+
+function buildDecision(input: DecisionInput): AnnounceDecision {
+  if (!input.announce) {
+    const { reason, message, outrankedBy } = input
+    return { fingerprint: reason, ips: [], why: { reason, message }, higherRanked: outrankedBy ?? undefined }
+  }
+  return { fingerprint: input.ips.join(), ips: input.ips, why: {} }
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { HealthCheckKey } from '../../plan/health-check.ts'
+import { HealthCheckQuota } from './namespace-quota.ts'
+
+const CASES: [string, Readonly<Record<string, readonly HealthCheckKey[]>>, readonly HealthCheckKey[]][] = [
+  ['yields nothing without requests', {}, []],
+  ['orders the checks of one namespace by port', { a: ['100/', '80/healthz', '80/'] }, ['80/', '80/healthz', '100/']],
+  [
+    'interleaves a large namespace with a small one',
+    { a: ['10/', '11/', '12/', '13/'], b: ['80/'] },
+    ['10/', '80/', '11/', '12/', '13/'],
+  ],
+  ['ignores the order in which namespaces were added', { b: ['80/'], a: ['11/', '10/'] }, ['10/', '80/', '11/']],
+  [
+    'yields a check that several namespaces request once',
+    { a: ['80/', '81/'], b: ['10/', '80/'] },
+    ['80/', '10/', '81/'],
+  ],
+]
+for (const [name, requested, expected] of CASES) {
+  test(`HealthCheckQuota.listRoundRobin ${name}`, () => {
+    const quota = new HealthCheckQuota()
+    for (const [namespace, checks] of Object.entries(requested)) {
+      for (const check of checks) for (const service of ['web', 'dns']) quota.add(check, `${namespace}/${service}`)
+    }
+    assert.deepEqual([...quota.listRoundRobin()], expected)
+    assert.equal(quota.size, expected.length)
+  })
+}
+
+test('HealthCheckQuota keeps a health check until its last Service in any namespace is removed', () => {
+  const quota = new HealthCheckQuota()
+  const services = ['a/web', 'a/dns', 'b/web']
+  for (const service of [...services, 'a/web']) quota.add('80/', service)
+  quota.add('81/', 'a/web')
+  for (const [at, namespaces] of [['a', 'b'], ['a', 'b'], ['b']].entries()) {
+    assert.deepEqual(quota.listNamespaces('80/'), namespaces)
+    assert.deepEqual([...quota.listServices('80/')].toSorted(), services.slice(at).toSorted())
+    quota.remove('80/', services[at] ?? '')
+    quota.remove('80/', 'a/unknown')
+  }
+  assert.deepEqual([quota.has('80/'), quota.size, [...quota.listRoundRobin()]], [false, 1, ['81/']])
+})

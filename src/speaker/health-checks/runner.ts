@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs the per-Service health checks on this node. It selects the ports to probe, publishes the results to the
+ * memberlist, and warns about a port that has never passed on any node. The memberlist metadata holds a limited number
+ * of checks, shared fairly between namespaces, and only those are probed. The prober is loaded lazily with the first
+ * Service that needs it.
+ */
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { HealthCheckScheduler, HealthCheckSchedulerOptions } from '../../health/scheduler.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../../plan/health-check.ts'
+import {
+  type HealthCheckResult,
+  type HealthCheckResults,
+  selectHealthChecksThatFit,
+} from '../membership/health-check-codec.ts'
+import type { HealthCheckAggregator } from '../membership/health-check-results.ts'
+import { MAX_HEALTH_CHECK_BYTES } from '../membership/node-meta.ts'
+import type { PlannedService } from '../observer.ts'
+import { HealthCheckQuota } from './namespace-quota.ts'
+
+export type HealthCheckRunnerOptions = Readonly<{
+  clock: Clock
+  log: Log
+  /**
+   * Value of --health-check-annotation, which lets Services name any port. If false, only kube-proxy's health check
+   * port is probed, when a Service names it.
+   */
+  allowsAnyPort: boolean
+  /** Returns the address of the local Node, or null while it is unknown. */
+  address(): string | null
+  /** Publishes this node's health check results to the other members. */
+  publishResults(states: HealthCheckResults): void
+  recordEvent(recordEvent: EventWrite): void
+  /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
+  reportFindings?(findings: readonly Finding[]): void
+  /** Creates the probe function. Defaults to an HTTP probe. */
+  createProbe?(options: Pick<HealthCheckRunnerOptions, 'address'>): HealthCheckSchedulerOptions['probe']
+}>
+
+type CheckRequest = Readonly<{ check: HealthCheckKey; markAnnouncing: boolean; uid: string }>
+
+/** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
+const PUBLISH_INTERVAL_MS = 100
+
+/** Maximum number of Services named in the condition. The others are named once these are fixed. */
+const MAX_LISTED_SERVICES = 3
+
+/** The aggregated health check results of all members. */
+type ClusterResults = Pick<HealthCheckAggregator, 'isPassed' | 'takeChanged'>
+
+/** Probes the health check ports that Services request on this node, and publishes the results to peer speakers. */
+export class HealthCheckRunner {
+  readonly #options: HealthCheckRunnerOptions
+  /** The requested health check, by Service key. */
+  readonly #requests = new Map<string, CheckRequest>()
+  /**
+   * Health checks that this node is not allowed to probe, by Service key. Other nodes may probe them during a rollout
+   * of the flag, and their results affect plans.
+   */
+  readonly #unprobed = new Map<string, HealthCheckKey>()
+  readonly #quota = new HealthCheckQuota()
+  /** The health checks that are probed and published to the memberlist. */
+  #selected: readonly HealthCheckKey[] = []
+  /**
+   * Health checks that peers passed before this node started announcing. They are published as failing until the first
+   * local result is available.
+   */
+  readonly #awaited = new Set<HealthCheckKey>()
+  /** Health checks that have passed on some node since this speaker learned of them. */
+  readonly #everPassed = new Set<HealthCheckKey>()
+  /** Services for which the warning Event has been recorded. */
+  readonly #warned = new Set<string>()
+  /** The warned Services that this node announces and whose health check has still not passed. */
+  readonly #ignored = new Set<string>()
+  /** Services whose health check results have changed since they were planned. */
+  readonly #affected = new Set<string>()
+  #clusterResults: ClusterResults | null = null
+  #scheduler: HealthCheckScheduler | null = null
+  #loading = false
+  #stale = false
+  #closed = false
+  #isAnnouncing = false
+  #isFull = false
+  /** Runs for `PUBLISH_INTERVAL_MS` after each publication. */
+  #publishTimer: Timer | null = null
+  #hasUnpublished = false
+
+  constructor(options: HealthCheckRunnerOptions) {
+    this.#options = options
+  }
+
+  /** Marks this node as announcing. Any health check that is requested later is new to all members. */
+  markAnnouncing(): void {
+    this.#isAnnouncing = true
+  }
+
+  /** Updates the requested health checks from a Service's plan. */
+  onPlanned({ key, uid, healthCheck: requested, l2 }: PlannedService): void {
+    const check =
+      requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
+        ? formatHealthCheckKey(requested)
+        : null
+    if (requested && !check) this.#unprobed.set(key, formatHealthCheckKey(requested))
+    else this.#unprobed.delete(key)
+    const before = this.#requests.get(key)
+    if (!check && !before) return
+    if (check) this.#requests.set(key, { check, markAnnouncing: l2?.announce ?? false, uid })
+    else this.#requests.delete(key)
+    if (check !== before?.check) {
+      if (before) this.#removeRequest(before.check, key)
+      if (check) this.#addRequest(check, key)
+      this.#warned.delete(key)
+      this.#scheduleSync()
+    }
+    this.#warnIfNeverPassed(key)
+  }
+
+  /** Applies the aggregated health check results of all members, and records the Services that they affect. */
+  updateClusterResults(results: ClusterResults): void {
+    this.#clusterResults = results
+    for (const check of this.#selected) if (results.isPassed(check)) this.#everPassed.add(check)
+    for (const service of this.#ignored) this.#warnIfNeverPassed(service)
+    const changed = new Set(results.takeChanged())
+    if (changed.size === 0) return
+    for (const check of changed) for (const service of this.#quota.listServices(check)) this.#affected.add(service)
+    for (const [service, check] of this.#unprobed) if (changed.has(check)) this.#affected.add(service)
+  }
+
+  /** Returns and clears the Services whose health check results have changed since the last call. */
+  takeAffectedServices(): readonly string[] {
+    const services = [...this.#affected]
+    this.#affected.clear()
+    return services
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#publishTimer?.cancel()
+    this.#scheduler?.close()
+  }
+
+  #addRequest(check: HealthCheckKey, service: string): void {
+    const isPassed = this.#clusterResults?.isPassed(check) ?? false
+    if (isPassed) this.#everPassed.add(check)
+    if (isPassed && !this.#isAnnouncing) this.#awaited.add(check)
+    this.#quota.add(check, service)
+  }
+
+  #removeRequest(check: HealthCheckKey, service: string): void {
+    this.#quota.remove(check, service)
+    if (this.#quota.has(check)) return
+    this.#everPassed.delete(check)
+    this.#awaited.delete(check)
+  }
+
+  /**
+   * Schedules one update of the probed checks for all Services that are planned in the current event loop iteration.
+   */
+  #scheduleSync(): void {
+    if (this.#stale) return
+    this.#stale = true
+    queueMicrotask(() => {
+      this.#stale = false
+      if (!this.#closed) this.#sync()
+    })
+  }
+
+  #sync(): void {
+    this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_BYTES)
+    this.#warnIfOverQuota()
+    // Peers must learn which checks this node is waiting for before they include it in elections.
+    if (this.#isAnnouncing) this.#publishThrottled()
+    else this.#publish()
+    if (this.#scheduler) this.#updateScheduler(this.#scheduler)
+    else if (!this.#loading) runInBackground('loading the prober', this.#load())
+  }
+
+  #updateScheduler(scheduler: HealthCheckScheduler): void {
+    scheduler.set(
+      this.#selected.map((check) => ({ ...parseHealthCheckKey(check), tenants: this.#quota.listNamespaces(check) })),
+    )
+  }
+
+  /** Logs a warning once when some health checks do not fit into the metadata. */
+  #warnIfOverQuota(): void {
+    const probed = this.#selected.length
+    const ignored = this.#quota.size - probed
+    if (ignored > 0 && !this.#isFull) {
+      const msg =
+        'Services ask for more health checks than speakers can tell each other of; each namespace has its share'
+      this.#options.log.warn(msg, { details: { probed, ignored } })
+    }
+    this.#isFull = ignored > 0
+  }
+
+  async #load(): Promise<void> {
+    this.#loading = true
+    const [{ HealthCheckScheduler }, { createHttpProbe }] = await Promise.all([
+      import('../../health/scheduler.ts'),
+      import('../../health/probe.ts'),
+    ])
+    if (this.#closed) return
+    const { clock, log, address, createProbe = createHttpProbe } = this.#options
+    this.#scheduler = new HealthCheckScheduler({
+      probe: createProbe({ address }),
+      clock,
+      onChange: (check, state, reason) => {
+        const { port, path } = check
+        const fields = { event: 'healthCheck', details: { port, path } }
+        if (state === 'failing') log.warn(`the health check on port ${port} fails here: ${reason}`, fields)
+        else log.info(`the health check on port ${port} is ${state}`, fields)
+        this.#publishThrottled()
+        const key = formatHealthCheckKey({ port, path: path === '/healthz' ? path : '/' })
+        for (const service of this.#quota.listServices(key)) this.#warnIfNeverPassed(service)
+      },
+    })
+    this.#updateScheduler(this.#scheduler)
+  }
+
+  #publishThrottled(): void {
+    this.#hasUnpublished = true
+    if (this.#publishTimer) return
+    this.#publish()
+    this.#publishTimer = this.#options.clock.after(PUBLISH_INTERVAL_MS, () => {
+      this.#publishTimer = null
+      if (this.#hasUnpublished) this.#publishThrottled()
+    })
+  }
+
+  #publish(): void {
+    this.#hasUnpublished = false
+    const states = new Map<HealthCheckKey, HealthCheckResult>()
+    for (const check of this.#selected) {
+      const state = this.#scheduler?.getStatus(parseHealthCheckKey(check)) ?? 'unknown'
+      if (state === 'passing') this.#everPassed.add(check)
+      if (state !== 'unknown') this.#awaited.delete(check)
+      states.set(check, state !== 'unknown' ? state : this.#awaited.has(check) ? 'failing' : 'pending')
+    }
+    this.#options.publishResults(states)
+  }
+
+  #setIgnored(service: string, isIgnored: boolean): void {
+    if (isIgnored === this.#ignored.has(service)) return
+    if (isIgnored) this.#ignored.add(service)
+    else this.#ignored.delete(service)
+    const services = this.#ignored.values().take(MAX_LISTED_SERVICES).toArray()
+    const message =
+      `the health check of ${services.join(', ')} has passed on no node, so it ` +
+      'is ignored; let the port of the annotation healthCheckNodePort answer 200, or remove the annotation'
+    const concerns = services.map((key) => `Service ${key}`)
+    const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
+    this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
+  }
+
+  /**
+   * Records a warning Event, once per Service, if this node announces the Service although its health check has never
+   * passed on any node.
+   */
+  #warnIfNeverPassed(service: string): void {
+    const request = this.#requests.get(service)
+    const isIgnored =
+      request?.markAnnouncing === true &&
+      !this.#everPassed.has(request.check) &&
+      this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
+    this.#setIgnored(service, isIgnored)
+    if (!isIgnored || this.#warned.has(service)) return
+    const { port, path } = parseHealthCheckKey(request.check)
+    this.#warned.add(service)
+    const [namespace = '', name = ''] = service.split('/')
+    const message =
+      `port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored; ` +
+      `let something answer GET http://<node>:${port}${path}, or remove the annotation`
+    const fields = { type: 'Warning', reason: 'healthCheckNeverPassed', message } as const
+    const uid = request.uid === '' ? {} : { uid: request.uid }
+    this.#options.recordEvent({ object: { kind: 'Service', namespace, name }, ...fields, ...uid })
+  }
+}

@@ -1,0 +1,309 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connects the speaker to a Kubernetes cluster. The speaker announces from the last known API server state as soon as
+ * it has that state, and continues while the API server is unavailable. Status writes start later (status/status-reporter.ts).
+ */
+
+import { statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ConfigDeletionGuard } from '../daemon/config-deletion-guard.ts'
+import { CrdPresenceChecker } from '../daemon/crd-presence.ts'
+import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
+import { type NamespacedApi, readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
+import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
+import { buildPermitIssuerWatch } from '../daemon/permit-issuer.ts'
+import { findSelfPod } from '../daemon/self-pod.ts'
+import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
+import type { SpeakerFlags } from '../flags/daemon-flags.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { createInformerSet, type KubeInformerSet, type WatchedResource } from '../kube/informer-set.ts'
+import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../kube/resource.ts'
+import { ResourceVersionTracker } from '../kube/resource-versions.ts'
+import { runInBackground } from '../lib/background-task.ts'
+import { systemClock as clock, type Timer } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { ObjectSource } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { PASSWORDS_SECRET_NAME } from '../model/password-copy.ts'
+import { BgpPasswordSource } from './bgp/password-source.ts'
+import type { BgpSessionReconcilerOptions } from './bgp/session-reconciler-options.ts'
+import { isDaemonSetDeleted, isLastPodWithContainer } from './bgp/uninstall-detection.ts'
+import { CheckpointFile } from './checkpoint/checkpoint-file.ts'
+import { CheckpointHealth } from './checkpoint/checkpoint-health.ts'
+import { CheckpointSource } from './checkpoint/checkpoint-source.ts'
+import type { SpeakerComponents } from './components.ts'
+import { DrainConnectionCounter } from './conn-forwarding/drain-counter.ts'
+import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
+import { reportForwardingStatus } from './conn-forwarding/status.ts'
+import { canBatchEndpointSliceEvent, canBatchServiceEvent } from './event-priority.ts'
+import { createFreeAddressScanner } from './l2-probe/free-address-scan-setup.ts'
+import { type SpeakerDiscovery, type SpeakerDiscoveryOptions, SpeakerPodDiscovery } from './membership/discovery.ts'
+import { collectNodeFindings } from './node-checks/collect-findings.ts'
+import { checkGossipPort } from './node-checks/gossip-port-check.ts'
+import { NodeCheckRunner } from './node-checks/runner.ts'
+import type { Speaker } from './reconciler.ts'
+import { acceptedOpenWithoutCapabilities } from './status/session-state-client.ts'
+import { reportStartupError } from './status/startup-error.ts'
+import { SpeakerStatusReporter } from './status/status-reporter.ts'
+
+/** Timeout for reading the last known good configuration, when an error leaves this node without a valid one. */
+const RESTORE_TIMEOUT_MS = 2000
+
+/**
+ * The dependencies that differ between a speaker in a Kubernetes cluster and a speaker that reads a directory of
+ * manifests.
+ */
+export type SpeakerEnvironment = Readonly<{
+  /**
+   * The Kubernetes client. It is null for a manifest directory, in which case all optional functions of this type are
+   * unset.
+   */
+  api: KubeApi | null
+  /** Namespace from which metallb.io objects are read. */
+  namespace: string
+  source: ObjectSource
+  /** Creates the discovery that finds peer speakers. */
+  discover: (options: SpeakerDiscoveryOptions) => SpeakerDiscovery
+  /** Reports to the cluster why this speaker cannot start yet. */
+  reportStartupError?: (reason: string) => void
+  /** Reads the last known good configuration that was stored before this process started. */
+  loadLastGoodConfig?: () => Promise<string | null>
+  /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
+  isDaemonSetDeleted?: () => Promise<boolean>
+  /** Returns whether no later Pod on this node will run the connection forwarding agent. */
+  isLastForwardingPod?: () => Promise<boolean>
+  acceptedOpenWithoutCapabilities?: BgpSessionReconcilerOptions['acceptedOpenWithoutCapabilities']
+  /**
+   * Creates the reporter that writes the state of the components to the API server. Start it once the speaker
+   * announces.
+   */
+  createReporter?: (components: SpeakerComponents) => Startable
+}>
+
+/**
+ * Creates the Kubernetes client, informers and status reporter of a speaker. No request is sent until the source is
+ * started. Throws OperationalError if the credentials cannot be read.
+ */
+export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
+  const { log } = daemon
+  const { api, namespace } = await createDaemonKubeClient('speaker', flags)
+  const kubeOptions = { api, namespace, clock, log }
+  const kube = createInformerSet({
+    ...kubeOptions,
+    versions: new ResourceVersionTracker(),
+    resources: listWatchedResources(namespace),
+    random: Math.random,
+  })
+  const { promise: fresh, resolve: onFresh } = Promise.withResolvers<void>()
+  const health = new CheckpointHealth()
+  health.registerMetrics(daemon.metrics)
+  const checkpointSource = await createCheckpointSource(kube, {
+    ...daemon,
+    health,
+    onFresh,
+    keepsPorts: flags.connections === 'find',
+  })
+  const stopping = new AbortController()
+  const { signal } = stopping
+  const crdPresence = new CrdPresenceChecker({ ...kubeOptions, signal })
+  const source = new ConfigDeletionGuard(new BgpPasswordSource(checkpointSource, clock), { crdPresence, clock, log })
+  let podName = flags['pod-name']
+  const node = flags['node-name']
+  const podQuery = { node, labels: flags['ml-labels'] }
+
+  const createReporter = (components: SpeakerComponents): Startable => {
+    const { speaker, forwarding } = components
+    let forwardingTimer: Timer | null = null
+    const reporter = createStatusReporter(components, { ...kubeOptions, kube, flags })
+    health.onFindings((findings) => reporter.setFindings(findings, 'checkpoint'))
+    const check = startNodeCheck(components, reporter, daemon)
+    const freeAddressScan = createFreeAddressScanner(components, (networkInfo) => reporter.setNetworkInfo(networkInfo))
+    const drainCounter = forwarding && createDrainCounter(speaker, forwarding, reporter)
+    const start = async () => {
+      await fresh
+      await speaker.restoreLastGoodConfig() // The speaker may have started without the API server.
+      await speaker.waitUntilIdle()
+      const owner = await findSelfPod({ ...kubeOptions, podName, search: podQuery }, signal)
+      podName = owner?.name ?? podName
+      if (signal.aborted) return
+      freeAddressScan.start()
+      forwardingTimer =
+        forwarding &&
+        reportForwardingStatus(clock, forwarding.read, (found, forwardedConnections) =>
+          reporter.setFindings(found, 'connections', { forwardedConnections }),
+        )
+      await reporter.start(owner)
+    }
+    const stop = async () => {
+      stopping.abort()
+      check.close()
+      forwardingTimer?.cancel()
+      drainCounter?.close()
+      freeAddressScan.close()
+      await reporter.stop()
+    }
+    return { start, stop }
+  }
+  return {
+    api,
+    namespace,
+    source,
+    discover: (discoveryOptions) =>
+      new SpeakerPodDiscovery({ ...kubeOptions, ...discoveryOptions, labels: flags['ml-labels'] }),
+    reportStartupError: (reason) =>
+      runInBackground(
+        'reporting a file',
+        reportStartupError(reason, { ...kubeOptions, node, podName, search: podQuery }),
+      ),
+    loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
+    isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
+    isLastForwardingPod: () => isLastPodWithContainer('connections', { ...kubeOptions, podName }),
+    acceptedOpenWithoutCapabilities: (peer) => acceptedOpenWithoutCapabilities(peer, kubeOptions),
+    createReporter,
+  }
+}
+
+type ReporterDeps = DaemonKubeClient & Readonly<{ kube: KubeInformerSet; flags: SpeakerFlags; log: Log }>
+
+function createStatusReporter(
+  components: SpeakerComponents,
+  { kube, flags, ...kubeOptions }: ReporterDeps,
+): SpeakerStatusReporter {
+  const { speaker, membership, bgpAnnouncer, conflicts, links, excludeInterfaces } = components
+  const { view } = speaker
+  const reporter = new SpeakerStatusReporter({
+    ...kubeOptions,
+    clock,
+    node: flags['node-name'],
+    links,
+    excludeInterfaces,
+    liveSpeakers: () => view.members(),
+    reportsBgp: (service) => view.reportsBgp(service),
+    otherSender: (service) => view.findOtherBgpSender(service),
+    explainNotAnnounced: view.findNotAnnouncedReason,
+    waitUntilReachable: () => kube.waitForApiServer(),
+    waitUntilPlanned: () => speaker.waitUntilIdle(),
+    peers: bgpAnnouncer.stats,
+    getPeerUid: (name) => speaker.getUid({ kind: 'BGPPeer', namespace: kubeOptions.namespace, name }),
+  })
+  membership?.onEvent((event) => reporter.event(event))
+  membership?.onChange(() => {
+    reporter.onMembersChange()
+    reporter.setGossipFindings(
+      checkGossipPort(flags['node-name'], membership.config.bind.port, membership.speakerList.listLivePeers()),
+    )
+  })
+  conflicts.onEvent((event) => reporter.event(event))
+  components.l2Prober.listen({
+    probeReport: (probeReport) =>
+      reporter.setFindings(buildL2ProbeFindings(probeReport), 'look', { l2Probe: buildL2ProbeStatus(probeReport) }),
+    event: (event) => reporter.event(event),
+  })
+  components.membership?.onFindings((findings) => reporter.setFindings(findings, 'health'))
+  components.membership?.failback?.onFindings((findings) => reporter.setFindings(findings, 'failback'))
+  bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
+  return reporter
+}
+
+function createDrainCounter(
+  speaker: Speaker,
+  connections: ConnectionForwarding,
+  reporter: SpeakerStatusReporter,
+): DrainConnectionCounter {
+  const counter = new DrainConnectionCounter({
+    clock,
+    count: () => connections.countOpenConnections(),
+    onCount: (count) => reporter.setOpenConnections(count),
+  })
+  speaker.observe({ onDrainChanged: (result) => counter.setDrained(result !== null) })
+  return counter
+}
+
+/**
+ * Starts the node checks, which rerun whenever the links, the memberlist, the BGP sessions or the configuration change.
+ */
+function startNodeCheck(
+  components: SpeakerComponents,
+  reporter: SpeakerStatusReporter,
+  { portConflicts }: DaemonContext,
+): NodeCheckRunner {
+  const { speaker, membership, bgpAnnouncer, links } = components
+  const check = new NodeCheckRunner({
+    clock,
+    runChecks: () => collectNodeFindings(components, portConflicts()),
+    report: (findings) => reporter.setFindings(findings),
+  })
+  speaker.observe(reporter.observer)
+  speaker.observe({ onConfigProblems: () => check.trigger() })
+  bgpAnnouncer.onSession((sessionEvent) => {
+    reporter.onSessionEvent(sessionEvent)
+    if (sessionEvent.type !== 'failed') check.trigger()
+  })
+  links.onChange(() => check.trigger())
+  membership?.onChange(() => check.trigger())
+  return check
+}
+
+type CheckpointOptions = Pick<DaemonContext, 'directory' | 'log'> &
+  Readonly<{ health: CheckpointHealth; onFresh(): void; keepsPorts: boolean }>
+
+/**
+ * Wraps the informers in a source that checkpoints objects to the run directory, if there is one, so that the speaker
+ * can restart without an API server.
+ */
+async function createCheckpointSource(kube: KubeInformerSet, options: CheckpointOptions): Promise<ObjectSource> {
+  const { directory, log, health, onFresh, keepsPorts } = options
+  const runDirectory = directory.usable ? directory.path : null
+  if (!directory.usable) {
+    log.warn('the last known state stays in memory: a restart will need the API server', { error: directory.reason })
+    health.record(directory.reason)
+  }
+  return new CheckpointSource(kube, {
+    checkpointFile: runDirectory === null ? null : new CheckpointFile(join(runDirectory, 'speaker-state')),
+    storesSecrets: runDirectory !== null && (await isMemoryFilesystem(runDirectory)),
+    clock,
+    log,
+    isApiUnavailable: () => !kube.connection.up,
+    onSynced: onFresh,
+    onWrite: (error, omitted) => health.record(error, omitted),
+    keepsPorts,
+  })
+}
+
+/**
+ * Reads the last known good configuration, or returns null on failure. It sends one request with a short timeout,
+ * because this node announces nothing in the meantime.
+ */
+async function loadLastGoodConfig({ log, ...kubeOptions }: NamespacedApi & { log: Log }): Promise<string | null> {
+  try {
+    return await readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS)
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    log.warn('the last valid configuration cannot be read', { error: thrown.message })
+    return null
+  }
+}
+
+/**
+ * Returns the resources that determine what this node announces. Any Service may become a LoadBalancer, so the
+ * EndpointSlices of all Services are watched, although the speaker caches very little of them (service-cache.ts). Headless
+ * Services are excluded because they have no address to announce.
+ */
+function listWatchedResources(namespace: string): readonly WatchedResource[] {
+  const slices = 'kubernetes.io/service-name,!service.kubernetes.io/headless'
+  return [
+    { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer', canBatch: canBatchServiceEvent },
+    { resource: ENDPOINT_SLICES, labelSelector: slices, canBatch: canBatchEndpointSliceEvent },
+    { resource: SECRETS, namespace, fieldSelector: `metadata.name=${PASSWORDS_SECRET_NAME}` },
+    ...listWatchedConfigResources(namespace),
+    buildPermitIssuerWatch(namespace),
+  ]
+}
+
+/** Filesystem types of tmpfs and ramfs in statfs(2). */
+const MEMORY_FILESYSTEM_TYPES: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6])
+
+async function isMemoryFilesystem(path: string): Promise<boolean> {
+  const { type } = await statfs(path)
+  return MEMORY_FILESYSTEM_TYPES.has(type >>> 0)
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Classifies the replies to an ARP/NDP probe of an announced address. Performs no I/O. */
+
+import type { L2ProbeFailure } from '../../diagnostics/l2-probe-report.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { ArpProxy, ProbeResponders } from './mac-resolver.ts'
+
+/**
+ * State of another node's speaker as seen by the probing node.
+ * - `ours`, `metallb`: a metallb-ts or upstream MetalLB speaker that is in the memberlist.
+ * - `changing`: starting or leaving.
+ * - `unreached`: its Pod exists in Kubernetes, but it is not in the memberlist.
+ * - `otherKey`: not in the memberlist, and gossip messages arrive that cannot be decrypted.
+ * - `none`: there is no speaker, or the memberlist is disabled.
+ */
+export type PeerSpeakerState = 'ours' | 'metallb' | 'changing' | 'unreached' | 'otherKey' | 'none'
+
+/**
+ * The replies to one probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that node's
+ * kernel also replies.
+ */
+export type ProbeReplies = ProbeResponders &
+  Readonly<{ node: string; link: string; owner: string; hasLocalKernelReply: boolean }>
+
+/** The memberlist port and the state of the other speakers, as seen by the probing node. */
+export type ProberMemberlistView = Readonly<{ port: number; getSpeakerState(node: string): PeerSpeakerState }>
+
+/**
+ * Outcome of the L2 probe of an address. `seen`: only the owner replied. `inside`: no failure was observed, but this
+ * node cannot verify the owner's reply. `skipped`: no probe could be sent.
+ */
+export type L2ProbeOutcome = 'seen' | 'inside' | 'unchecked' | 'skipped' | L2ProbeFailure
+
+/**
+ * Remediation for an address conflict. It never suggests removing the address from the other host, where it may be the
+ * API server's virtual IP.
+ */
+const RENUMBER_HINT = 'take the address out of the pool, and give the Service another one'
+const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER_HINT}`
+
+/**
+ * Classifies the replies to a probe as success, unverified or a specific failure. `addressUnresponsive` is valid only
+ * if the probing node can reach the owner's node at all, which the caller must check.
+ */
+export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
+  const { node, link, owner, nodes, strangers: externalHosts } = replies
+  const others = nodes.filter((name) => name !== owner && name !== node)
+  const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
+  const hasOwnerReplied = owner === node || nodes.includes(owner)
+  if (other !== undefined) {
+    const who = hasOwnerReplied
+      ? `${owner} answers, and ${other} answers, too`
+      : `${other} answers in place of ${owner}`
+    return { code: 'otherNodeAnswers', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
+  }
+  if (replies.hasLocalKernelReply && hasOwnerReplied) {
+    return {
+      code: 'otherNodeAnswers',
+      message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,
+    }
+  }
+  if (externalHosts.length > 0) {
+    const where = `station ${externalHosts[0]} answers for the address on interface ${link} of ${node}`
+    return {
+      code: 'addressConflict',
+      message: `${where}; ${RENUMBER_HINT}`,
+    }
+  }
+  if (others.length > 0) return 'unchecked'
+  if (hasOwnerReplied) return owner === node ? 'inside' : 'seen'
+  const cause =
+    memberlist.getSpeakerState(owner) === 'metallb'
+      ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
+      : 'check the interfaces of the L2Advertisement, and what filters ARP and NDP on that node and on the switch'
+  const message = `${owner} should answer, but ${node} hears only the node's own address on interface ${link}; ${cause}`
+  return { code: 'addressDark', message }
+}
+
+function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {
+  switch (memberlist.getSpeakerState(other)) {
+    case 'unreached':
+      return `its speaker is in another ring; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
+    case 'otherKey':
+      return 'its speaker is in another ring, with another key; restart the speakers that have the former key'
+    case 'metallb':
+      return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${KERNEL_REPLY_HINT}`
+    case 'ours':
+    case 'changing':
+    case 'none':
+      return `probably its kernel does; ${KERNEL_REPLY_HINT}`
+  }
+}
+
+/** Returns a single Warning message that lists all detected ARP proxies, or '' if there are none. */
+export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
+  if (proxies.length === 0) return ''
+  const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
+  return `station ${who} answers for many addresses, so its answers are ignored: it is a router with proxy ARP, or an attacker; clients that believe it may miss the Services, so turn proxy ARP off for the pools`
+}

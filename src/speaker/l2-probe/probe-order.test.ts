@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MAX_CONSECUTIVE_NEW_TARGETS, ProbeOrder } from './probe-order.ts'
+
+test("ProbeOrder does not let one namespace's new addresses starve other namespaces or periodic probes", () => {
+  const probeOrder = new ProbeOrder()
+  probeOrder.add('198.51.100.1', 'healthy', 0)
+  for (let at = 0; at < 100; at++) probeOrder.addNew(`192.0.2.${at}`, 'tenant')
+  probeOrder.addNew('198.51.100.2', 'bank')
+  const order = Array.from({ length: 102 }, () => probeOrder.take(60_000, true))
+  assert.deepEqual([order.indexOf('198.51.100.2'), order.indexOf('198.51.100.1')], [1, MAX_CONSECUTIVE_NEW_TARGETS])
+  assert.deepEqual([new Set(order).size, probeOrder.take(60_000, true), probeOrder.dueMs], [102, null, Infinity])
+})

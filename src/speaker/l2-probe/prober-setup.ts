@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { formatIp } from '../../net/ip.ts'
+import type { Link, LinkMonitor } from '../../net/links.ts'
+import { repliesToArpForOtherLinks } from '../../os/procfs.ts'
+import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
+import { isLiveMember } from '../membership/join-loop.ts'
+import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import type { MembershipComponents } from '../membership/setup.ts'
+import type { Speaker } from '../reconciler.ts'
+import type { PeerSpeakerState } from './classify-replies.ts'
+import type { MacResolver } from './mac-resolver.ts'
+import type { ProbeQueue } from './probe-queue.ts'
+import { L2Prober } from './prober.ts'
+
+type L2ProberDeps = Readonly<{
+  speaker: Speaker
+  membership: MembershipComponents | null
+  probeQueue: ProbeQueue
+  macResolver: MacResolver
+  links: Pick<LinkMonitor, 'list'>
+  clock: Clock
+  log: Log
+}>
+
+/** Creates the L2 prober and subscribes it to the speaker's plans. It sends no probes until `start` is called. */
+export function createL2Prober({
+  speaker,
+  membership,
+  probeQueue,
+  macResolver,
+  links,
+  clock,
+  log,
+}: L2ProberDeps): L2Prober {
+  const { node, configuration, listProbeTargets: listTargets } = speaker.view
+  const listNodeAddresses = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
+  const getSpeakerState = (name: string): PeerSpeakerState => {
+    if (!membership) return 'none'
+    const { speakerList: memberlist } = membership
+    const member = memberlist.members().find((one) => one.name === name)
+    const metadata = member && decodeSpeakerMetadata(member.meta)
+    if (member?.state === 'left') return 'changing'
+    if (member && isLiveMember(member)) return !metadata ? 'metallb' : metadata.announces ? 'ours' : 'changing'
+    if (!memberlist.listMissing().some((address) => listNodeAddresses(name).includes(address))) return 'none'
+    return memberlist.hasKeyMismatch ? 'otherKey' : 'unreached'
+  }
+  // An address outside this node's networks is probed on the interface that announces it, or else on the interface of
+  // the Node's address.
+  const findLink = ({ ip, interfaces }: L2ProbeTarget) => {
+    const named = probeQueue.links.find(({ name }) => interfaces !== 'all' && interfaces.includes(name))
+    const nodeLinks =
+      interfaces === 'all' ? listNodeAddresses(node).flatMap((address) => macResolver.findLink(address) ?? []) : []
+    return macResolver.findLink(ip) ?? named ?? nodeLinks[0] ?? null
+  }
+  // kube-proxy in IPVS mode assigns all Service addresses to every node.
+  const doesKernelReply = (ip: string, link: Link) =>
+    !ip.includes(':') &&
+    links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&
+    repliesToArpForOtherLinks(link.name)
+  const memberlist = { port: membership?.config.bind.port ?? 0, getSpeakerState }
+  const { isEnabled } = probeQueue
+  const prober = new L2Prober({
+    node,
+    macResolver,
+    isEnabled,
+    memberlist,
+    listTargets,
+    findLink,
+    doesKernelReply,
+    clock,
+    log,
+  })
+  speaker.observe({ onPlanned: (planned) => prober.onServicePlanned(planned) })
+  return prober
+}

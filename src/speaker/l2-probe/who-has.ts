@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the `who-has` query: an on-demand ARP/NDP probe of one address, subject to the same rate limit as all
+ * other probes.
+ */
+import type { WhoHasResult } from '../../diagnostics/who-has-result.ts'
+import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import type { MembershipView } from '../membership/member-view.ts'
+import type { SpeakerSnapshot } from '../snapshot.ts'
+import type { MacResolver } from './mac-resolver.ts'
+
+type WhoHasDeps = Readonly<{
+  view: Pick<SpeakerSnapshot, 'node' | 'decisions'>
+  memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
+  macResolver: Pick<MacResolver, 'findLink' | 'canProbe' | 'whoHas'>
+  clock: Clock
+}>
+
+/** Timeout for the probe, shorter than the CLI's request timeout. */
+const PROBE_TIMEOUT_MS = 4500
+
+/**
+ * Probes an address and returns the hosts that replied. Returns `instead` with the name of a node that is better placed
+ * to probe, or null if the probe did not finish in time because of the rate limit.
+ */
+export async function whoHas(
+  address: Ip,
+  { view: { node, decisions }, memberlist, macResolver, clock }: WhoHasDeps,
+): Promise<WhoHasResult | Readonly<{ instead: string }> | null> {
+  const ip = formatIp(address)
+  const link = macResolver.findLink(ip)
+  const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
+  const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
+  const canDelegate = (one: string) =>
+    one !== node && isOnNetwork?.(one) && !memberlist?.legacySpeakers.has(one) && !memberlist?.l2Disabled.has(one)
+  const instead = memberlist?.speakers.values().find(canDelegate)
+  // The owner of the address delegates the query, unless it is the only speaker on that network.
+  const canProbe = link !== null && macResolver.canProbe(ip, link)
+  if (instead !== undefined && (!link || isOwner)) return { instead }
+  if (!link) return { node, link: '', isOwner, nodes: [], strangers: [] }
+  if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], strangers: [] }
+  const responders = await withTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
+  return responders ? { node, link: link.name, isOwner, ...responders } : null
+}

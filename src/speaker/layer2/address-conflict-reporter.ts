@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports when another host uses an address that this node announces. It logs a warning and records an
+ * `addressConflict` Event on the Services with that address, at most once a minute per address, and it keeps statistics
+ * for the metrics and the admin API. The conflict detector decides what is a conflict. No packet is ever sent in
+ * response to one.
+ */
+import { buildConflictAnnotations, formatConflict } from '../../diagnostics/conflict-event.ts'
+import { AddressConflictDetector } from '../../l2/conflict-detector.ts'
+import type { L2AddressConflict } from '../../l2/responder.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import type { PlannedService } from '../observer.ts'
+
+export type AddressConflictReporterOptions = Readonly<{
+  node: string
+  clock: Clock
+  log: Log
+  /** Returns whether a MAC address belongs to a speaker in the memberlist. */
+  isMember(mac: string): boolean
+}>
+
+/** An address conflict as shown by the admin API. Times are in ISO 8601 format. */
+export type AddressConflictStatus = Readonly<{
+  ip: string
+  mac: string
+  interface: string
+  since: string
+  lastSeen: string
+  /** Number of frames that were classified as conflicts. */
+  frames: number
+}>
+
+/** Address conflict statistics for the metrics and the admin API. */
+export interface AddressConflictStats {
+  /** Returns the address conflicts seen in the last minute. */
+  active(): Iterable<AddressConflictStatus>
+  /**
+   * Returns the number of conflicting frames from other hosts for each announced address, counted since this node
+   * started announcing it.
+   */
+  counts(): Iterable<readonly [ip: string, frames: number]>
+}
+
+export const NO_ADDRESS_CONFLICTS: AddressConflictStats = { active: () => [], counts: () => [] }
+
+const REPORT_INTERVAL_MS = 60_000
+
+/** Logs address conflicts with other hosts and records Events for them, rate-limited per address. */
+export class AddressConflictReporter implements AddressConflictStats {
+  readonly #options: AddressConflictReporterOptions
+  readonly #detector: AddressConflictDetector
+  /** Services that this node announces, by key. */
+  readonly #announced = new Map<string, PlannedService>()
+  /**
+   * For each address, the number of announced Services that use it and the time at which a conflict was last reported.
+   */
+  readonly #addresses = new Map<string, { services: number; lastReportedMs: number }>()
+  #isSuppressed: (mac: string) => boolean = () => false
+  #recordEvent: ((event: EventWrite) => void) | null = null
+
+  constructor(options: AddressConflictReporterOptions) {
+    this.#options = options
+    this.#detector = new AddressConflictDetector({ isMember: (mac) => options.isMember(mac) })
+  }
+
+  /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
+  onEvent(listener: (event: EventWrite) => void): void {
+    this.#recordEvent = listener
+  }
+
+  /**
+   * Suppresses conflict reports for the MAC addresses that match the predicate; their frames are still counted. It is
+   * meant for Nodes and proxy ARP routers, which another component reports.
+   */
+  suppressReports(isSuppressed: (mac: string) => boolean): void {
+    this.#isSuppressed = isSuppressed
+  }
+
+  /** Updates the set of announced addresses from a Service's plan. */
+  onPlanned(planned: PlannedService): void {
+    const before = this.#announced.get(planned.key)
+    if (planned.l2?.announce)
+      this.#announced.set(planned.key, { ...planned, bgp: null }) // BGP routes are not needed here.
+    else this.#announced.delete(planned.key)
+    for (const ip of listClaimedAddresses(planned)) this.#adjustRefCount(ip, 1)
+    for (const ip of before ? listClaimedAddresses(before) : []) this.#adjustRefCount(ip, -1)
+  }
+
+  /** Records a frame in which another host claims an address that this node announces. */
+  recordConflict(conflict: L2AddressConflict): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (this.#detector.observe(conflict, nowMs) !== 'report') return
+    const address = this.#addresses.get(conflict.ip)
+    if (!address || nowMs - address.lastReportedMs < REPORT_INTERVAL_MS || this.#isSuppressed(conflict.mac)) return
+    address.lastReportedMs = nowMs
+    this.#report(conflict)
+  }
+
+  *active(): Generator<AddressConflictStatus> {
+    const { clock } = this.#options
+    const nowMs = clock.monotonicMs()
+    const wallMs = clock.wallMs() - nowMs
+    const formatTime = (ms: number) => new Date(wallMs + ms).toISOString()
+    for (const { ip, mac, link, sinceMs, lastMs, count } of this.#detector.listActive(nowMs)) {
+      yield { ip, mac, interface: link, since: formatTime(sinceMs), lastSeen: formatTime(lastMs), frames: count }
+    }
+  }
+
+  counts(): Iterable<readonly [ip: string, frames: number]> {
+    return this.#detector.listCounts()
+  }
+
+  #adjustRefCount(ip: string, delta: 1 | -1): void {
+    const address = this.#addresses.get(ip) ?? { services: 0, lastReportedMs: Number.NEGATIVE_INFINITY }
+    address.services += delta
+    if (address.services > 0) {
+      this.#addresses.set(ip, address)
+      this.#detector.track(ip)
+    } else {
+      this.#addresses.delete(ip)
+      this.#detector.untrack(ip)
+    }
+  }
+
+  #report({ ip, mac, link }: L2AddressConflict): void {
+    const { node, log } = this.#options
+    const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
+    const services = holders.map(({ key }) => key)
+    const conflict = { address: ip, mac, interface: link, node }
+    const [message, annotations] = [formatConflict(conflict), buildConflictAnnotations(conflict)]
+    log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
+    for (const { key, uid } of holders) {
+      const [namespace = '', name = ''] = key.split('/')
+      const object = { kind: 'Service', namespace, name }
+      this.#recordEvent?.({
+        object,
+        type: 'Warning',
+        reason: 'addressConflict',
+        message,
+        annotations,
+        ...(uid === '' ? {} : { uid }),
+      })
+    }
+  }
+}
+
+/** Returns the addresses that the plan announces on Layer 2, in canonical form. */
+function listClaimedAddresses({ l2 }: PlannedService): string[] {
+  return l2?.announce ? l2.claims.map(({ ip }) => canonicalizeIp(ip)) : []
+}
+
+function canonicalizeIp(ip: string): string {
+  const parsed = parseIp(ip)
+  return parsed ? formatIp(parsed) : ip
+}

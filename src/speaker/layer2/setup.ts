@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
+import { L2Responder } from '../../l2/responder.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import { createZeroCounters } from '../../lib/metric-types.ts'
+import type { LinkMonitor } from '../../net/links.ts'
+import { ARP_DROP_REASONS, NDP_DROP_REASONS, type NeighborFastPath } from '../../net/neighbor-fast-path.ts'
+import { startLinkMonitor } from '../../os/link-monitor.ts'
+import { startNeighborFastPath } from '../../os/neighbor-fast-path.ts'
+
+export type Layer2ResponderOptions = Readonly<{
+  log: Log
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  /** Value of --gratuitous-arp-interval, in seconds. */
+  repeatSeconds: number
+  /** After a process pause of this length, the speaker verifies address ownership before it replies again. */
+  pauseMs: number
+}>
+
+/**
+ * The ARP/NDP responder and the links that it uses. `l2Disabled` means that this process is not permitted to reply on
+ * Layer 2. It then announces only over BGP, which peer speakers must know.
+ */
+export type Layer2Components = Readonly<{ responder: L2Responder; links: LinkMonitor; l2Disabled: boolean }>
+
+/**
+ * Creates the ARP/NDP responder on this machine's network interfaces. Throws OperationalError `noAddon` if the native
+ * addon is unavailable.
+ */
+export function createLayer2Responder(options: Layer2ResponderOptions): Layer2Components {
+  const { log, excludeInterfaces, repeatSeconds, pauseMs } = options
+  const links = startLinkMonitor((error) => log.warn(`${error.message}; the interfaces known so far stay in use`))
+  const fastPath = openFastPath(pauseMs, log)
+  const responder = new L2Responder({
+    fastPath,
+    links,
+    clock: systemClock,
+    log,
+    excludeInterfaces,
+    repeatMs: repeatSeconds * 1000,
+  })
+  return { responder, links, l2Disabled: fastPath === NOOP_FAST_PATH }
+}
+
+function openFastPath(pauseMs: number, log: Log): NeighborFastPath {
+  try {
+    return startNeighborFastPath({ pauseMs })
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError) || thrown.kind.code !== 'noCapability') throw thrown
+    log.warn(`this node announces by BGP alone, and answers for no address on Layer 2: ${thrown.message}`, {
+      event: 'layer2Mute',
+    })
+    return NOOP_FAST_PATH
+  }
+}
+
+/**
+ * A fast path that never replies, for a speaker that is not permitted to use Layer 2 but still announces BGP routes.
+ */
+const NOOP_FAST_PATH: NeighborFastPath = {
+  listen() {},
+  attach() {},
+  detach() {},
+  update() {},
+  confirm() {},
+  heartbeat() {},
+  close() {},
+  send: () => 'lost',
+  counters: () => ({
+    addresses: [],
+    drops: { arp: createZeroCounters(ARP_DROP_REASONS), ndp: createZeroCounters(NDP_DROP_REASONS) },
+  }),
+}

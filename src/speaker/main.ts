@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
+
+import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import {
+  type DaemonContext,
+  DEFAULT_NAMESPACE,
+  initializeDaemon,
+  runUntilStopped,
+  type Startable,
+} from '../daemon/lifecycle.ts'
+import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
+import type { SpeakerFlags } from '../flags/daemon-flags.ts'
+import type { InterfaceNamePattern } from '../l2/interface-filter.ts'
+import { runInBackground } from '../lib/background-task.ts'
+import { systemClock as clock, getBootTimeMs } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
+import { lookUpNeighborMac } from '../os/procfs.ts'
+import type { AdminCommands } from '../server/admin-commands.ts'
+import { createSpeakerEndpoints } from './admin-endpoints.ts'
+import { createAnnounceLeaseClient } from './announce-lease-client.ts'
+import { registerPeerMetrics } from './bgp/metrics.ts'
+import { areAllBgpSessionsDown } from './bgp/readiness.ts'
+import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
+import type { SpeakerComponents } from './components.ts'
+import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
+import { createConnectionForwarding } from './conn-forwarding/setup.ts'
+import type { SpeakerEnvironment } from './kube-setup.ts'
+import { createMacResolver } from './l2-probe/mac-resolver-setup.ts'
+import { createL2Prober } from './l2-probe/prober-setup.ts'
+import { whoHas } from './l2-probe/who-has.ts'
+import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
+import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
+import { ProbeSourcePolicy } from './layer2/probe-sources.ts'
+import { createLayer2Responder } from './layer2/setup.ts'
+import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
+import { createNodeDiscovery } from './membership/discovery.ts'
+import { buildMembersResponse } from './membership/members-response.ts'
+import { createSpeakerMembership, getPauseThresholdMs } from './membership/setup.ts'
+import {
+  registerForwardingMetrics,
+  registerL2ProbeMetrics,
+  registerMemberlistMetrics,
+  registerSpeakerMetrics,
+} from './metrics.ts'
+import { Speaker } from './reconciler.ts'
+
+/**
+ * Runs the speaker until SIGTERM or SIGINT, then withdraws all announcements. Throws OperationalError if a flag is
+ * invalid or the memberlist port is in use.
+ */
+export async function main(flags: SpeakerFlags, warnings: readonly string[]): Promise<void> {
+  if (flags['node-name'] === '')
+    throw new OperationalError(
+      { code: 'noNodeName' },
+      'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME',
+    )
+  const daemon = await initializeDaemon('speaker', flags, warnings)
+  const { log, readiness, isInCluster } = daemon
+  const waitReason = isInCluster
+    ? 'waits for the API server, and for what it knows of this node'
+    : 'reads the directory'
+  readiness.markNotReady('objects', waitReason)
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, daemon), daemon)
+  const onStartupError = environment?.reportStartupError
+  const settings =
+    environment && (await waitForUsableFiles(() => readSettings(flags, log), { ...daemon, onNotReady: onStartupError }))
+  if (settings) {
+    const components = await createComponents(flags, { ...environment, ...settings }, log)
+    const reporter = environment.createReporter?.(components)
+    registerObservability(components, environment, daemon)
+    await runUntilStopped(daemon, createAnnouncer(components, reporter, daemon))
+  }
+  environment?.api?.close()
+  await daemon.close()
+}
+
+/** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
+function registerObservability(
+  components: SpeakerComponents,
+  { api }: SpeakerEnvironment,
+  { readiness, metrics, flightRecorder, exposed }: DaemonContext,
+): void {
+  const { speaker, membership, bgpAnnouncer } = components
+  readiness.setCheck('configuration', () => checkConfigReady(speaker))
+  readiness.setCheck('name', () => membership?.speakerList.nameConflictReason ?? null)
+  readiness.setCheck('sessions', () => bgpAnnouncer.notReadyReason)
+  const { view } = speaker
+  const { stats: peers } = bgpAnnouncer
+  const buildWhoHasInput = () => ({
+    view,
+    memberlist: membership?.view() ?? null,
+    macResolver: components.macResolver,
+    clock,
+  })
+  const commands: AdminCommands = {
+    debugBgp: (neighbor, on) => bgpAnnouncer.adminCommands.debugBgp(neighbor, on),
+    whoHas: (ip) => whoHas(ip, buildWhoHasInput()),
+  }
+  registerSpeakerMetrics(metrics, view)
+  if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
+  registerL2ProbeMetrics(metrics, components.l2Prober)
+  if (components.forwarding) registerForwardingMetrics(metrics, components.forwarding)
+  registerClientMetrics(metrics, view)
+  registerPeerMetrics(metrics, peers)
+  const endpoints = createSpeakerEndpoints({
+    view,
+    history: flightRecorder,
+    members: () => buildMembersResponse(view, membership),
+    peers,
+  })
+  Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, api })
+}
+
+/**
+ * Returns a task that announces on start and withdraws on stop. It may be stopped while the start is still waiting for
+ * the API server.
+ */
+function createAnnouncer(
+  { speaker, l2Prober, forwarding }: SpeakerComponents,
+  reporter: Startable | undefined,
+  { log, readiness }: DaemonContext,
+): Startable {
+  let isStopping = false
+  const start = async () => {
+    await speaker.start()
+    if (isStopping) return // The stop interrupted the initial sync.
+    l2Prober.start()
+    if (reporter) runInBackground('reporting', reporter.start())
+    readiness.markReady('objects')
+    const reason = checkConfigReady(speaker)
+    if (reason !== null) log.error(`not ready: configuration ${reason}`)
+    await speaker.configured
+    log.info('ready', { node: speaker.view.node })
+  }
+  const stop = async () => {
+    isStopping = true
+    l2Prober.stop()
+    await reporter?.stop() // Stop reporting first, or every restart would emit Events.
+    await (forwarding ? forwarding.stop(() => speaker.stop()) : speaker.stop())
+  }
+  return { start, stop }
+}
+
+async function createEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
+  if (flags.manifests === '') return await (await import('./kube-setup.ts')).createKubeEnvironment(flags, daemon)
+  const { createDirectoryStore } = await import('../manifests/store/directory-store.ts')
+  const namespace = flags.namespace || DEFAULT_NAMESPACE
+  const source = createDirectoryStore(flags.manifests, { namespace, log: daemon.log, role: 'speaker' })
+  return { api: null, namespace, source, discover: createNodeDiscovery }
+}
+
+type FileSettings = Readonly<{ excludeInterfaces: readonly InterfaceNamePattern[]; config: MemberlistConfig | null }>
+type ConfiguredEnvironment = SpeakerEnvironment & FileSettings
+
+/** Reads the speaker's configuration files: the excluded interfaces and the memberlist settings. */
+async function readSettings(flags: SpeakerFlags, log: Log): Promise<FileSettings> {
+  const excludeInterfaces = await readExcludedInterfaces()
+  const cpuLimitMillicores = readCpuLimitMillicores()
+  return { excludeInterfaces, config: await readMemberlistConfig(flags, process.env, { cpuLimitMillicores, log }) }
+}
+
+async function createComponents(
+  flags: SpeakerFlags,
+  environment: ConfiguredEnvironment,
+  log: Log,
+): Promise<SpeakerComponents> {
+  const {
+    namespace,
+    source,
+    discover,
+    loadLastGoodConfig,
+    isDaemonSetDeleted,
+    isLastForwardingPod,
+    acceptedOpenWithoutCapabilities,
+    excludeInterfaces,
+    config,
+  } = environment
+  const node = flags['node-name']
+  const bgp = getBgpFlags(flags)
+  const repeatS = flags['gratuitous-arp-interval']
+  const layer2 = createLayer2Responder({
+    log,
+    excludeInterfaces,
+    repeatSeconds: repeatS,
+    pauseMs: getPauseThresholdMs(config),
+  })
+  const { responder, links, l2Disabled } = layer2
+  const { ignoreExcludeLabel, drainOnCordon } = bgp
+  const probeSources = new ProbeSourcePolicy({ isEnabled: flags['l2-probes'] })
+  const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
+  const probesAnyPort = flags['health-check-annotation']
+  const prefersReady = flags['prefer-ready-endpoints']
+  const refreshObjects = () => source.refresh()
+  const membership =
+    config &&
+    (await createSpeakerMembership({
+      ...common,
+      ...layer2,
+      failback: flags['l2-failback'],
+      prefersReady,
+      config,
+      discover,
+      allowsAnyPort: probesAnyPort,
+      refreshObjects,
+    }))
+  const bgpAnnouncer = await startBgpSessions({
+    ...common,
+    ...bgp,
+    isRemoved: isDaemonSetDeleted,
+    acceptedOpenWithoutCapabilities,
+  })
+  bgpAnnouncer.onStatsChange(() =>
+    membership?.speakerList.updateMetadata({ noBgpSession: areAllBgpSessionsDown([...bgpAnnouncer.stats.peers()]) }),
+  )
+  const conflicts = new AddressConflictReporter({
+    node,
+    clock,
+    log,
+    isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
+  })
+  responder.onConflict((conflict) => conflicts.recordConflict(conflict))
+  const { connections: mode, 'connections-socket': socketPath } = flags
+  const forwarding =
+    mode === 'off'
+      ? null
+      : createConnectionForwarding({ ...common, mode, socketPath, membership, isLastAgent: isLastForwardingPod })
+  const speaker = new Speaker({
+    source,
+    responder,
+    l2Disabled,
+    prefersReady,
+    membership,
+    bgpAnnouncer,
+    conflicts,
+    ...(forwarding && createForwardingHooks(forwarding.ruleSync)),
+    permits: createAnnounceLeaseClient({
+      namespace,
+      trustsAnnotations: environment.api === null,
+      clock,
+      bootMs: getBootTimeMs,
+      log,
+    }),
+    loadLastGoodConfig,
+    log,
+    namespace,
+    node,
+    classes: flags['lb-class'],
+    needsApprovals: flags.manifests === '',
+    ignoreExcludeLabel,
+    drainOnCordon,
+  })
+  probeSources.setSpeaker(speaker)
+  const { macResolver, probeQueue: queries } = createMacResolver({ ...common, view: speaker.view, membership })
+  const l2Prober = createL2Prober({ speaker, membership, probeQueue: queries, macResolver, links, clock, log })
+  // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
+  // resolved them.
+  const isMissingPeerMac = (mac: string) =>
+    membership?.speakerList.listMissing().some((ip) => lookUpNeighborMac(ip) === mac) ?? false
+  conflicts.suppressReports((mac) => macResolver.isNodeOrProxy(mac) || isMissingPeerMac(mac))
+  return {
+    speaker,
+    responder,
+    membership,
+    bgpAnnouncer,
+    conflicts,
+    forwarding,
+    macResolver,
+    l2Prober,
+    links,
+    excludeInterfaces,
+  }
+}
+
+/**
+ * Returns why the configuration keeps the speaker from being ready, or null. A speaker that never had a valid
+ * configuration announces nothing and is not ready, so a rollout that would stop announcements on every node halts at
+ * the first one. After that the speaker stays ready, because an invalid change leaves the last valid configuration in
+ * use.
+ */
+function checkConfigReady({ blockingError }: Speaker): string | null {
+  if (blockingError === null) return null
+  return blockingError === '' ? 'is not read yet' : `is not valid, and there was none before: ${blockingError}`
+}

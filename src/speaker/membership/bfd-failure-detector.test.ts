@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests which peers a speaker in a large memberlist monitors with BFD, and when it declares a neighbor dead.
+ * test/simulation/ tests complete speakers.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import type { MemberView } from '../../gossip/memberlist.ts'
+import { createLog } from '../../lib/log.ts'
+import { fromHex } from '../../net/bytes.ts'
+import { BfdFailureDetector, type BfdMeshCallbacks } from './bfd-failure-detector.ts'
+
+const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)
+/** The metadata of a speaker that announces and accepts BFD sessions on port 7947. */
+const METADATA = fromHex('4d6201 01 0001 01 03 0002 1f0b 08 0008 0123456789abcdef')
+
+/**
+ * Creates a failure detector whose sessions with its initial neighbors are up. `answers` sets whether members respond
+ * to a ping.
+ */
+function createFixture(meta: Uint8Array, { answers = false } = {}) {
+  const clock = new SimClock()
+  const dead: string[] = []
+  const state = { meshPeers: new Array<string>(), up: new Set<string>(), hooks: new Array<BfdMeshCallbacks>() }
+  const buildMember = (name: string, at: number): MemberView => {
+    const identity = { name, address: `10.0.0.${at + 1}`, port: 7946 }
+    return { ...identity, meta, state: dead.includes(name) ? 'dead' : 'alive', incarnation: 1, sinceMs: 0 }
+  }
+  const detector: BfdFailureDetector = new BfdFailureDetector({
+    node: 'node-0',
+    createSessions(hooks) {
+      state.hooks.push(hooks)
+      const set = (peers: readonly { name: string }[]) => void (state.meshPeers = peers.map(({ name }) => name))
+      return { set, isUp: (name) => state.up.has(name), poll: () => false, getState: () => undefined, close() {} }
+    },
+    getGossip: () => ({
+      members: () => NAMES.map(buildMember),
+      join: async () => 0,
+      pingOverTcp: async () => answers,
+      declareDead: (name) => void dead.push(name),
+    }),
+    onLost() {},
+    clock,
+    log: createLog('none'),
+  })
+  const bringSessionsUp = (): void => {
+    state.up = new Set(state.meshPeers)
+    for (const name of state.meshPeers) if (!dead.includes(name)) state.hooks[0]?.onUp(name)
+  }
+  const update = (): void => {
+    for (const [at, name] of NAMES.entries()) detector.onMemberUpdate(buildMember(name, at))
+    detector.syncSessions()
+  }
+  update()
+  bringSessionsUp()
+  const lose = (count: number): void => {
+    for (const name of state.meshPeers.slice(0, count)) {
+      state.up.delete(name)
+      state.hooks[0]?.onLost(name)
+    }
+    update()
+  }
+  return { clock, dead, state, lose, bringSessionsUp }
+}
+
+test('BfdFailureDetector has sessions with 6 neighbors in a memberlist of 60', () => {
+  assert.equal(createFixture(METADATA).state.meshPeers.length, 6)
+})
+
+const FAILURE_CASES: [string, Readonly<{ lost: number; answers?: boolean; bringSessionsUp?: boolean }>, number][] = [
+  ['BfdFailureDetector declares unresponsive new neighbors dead after losing three at once', { lost: 3 }, 6],
+  ['BfdFailureDetector keeps new neighbors that respond to a ping but not to BFD', { lost: 3, answers: true }, 3],
+  [
+    'BfdFailureDetector keeps new neighbors that respond to BFD but not to a ping',
+    { lost: 3, bringSessionsUp: true },
+    3,
+  ],
+  ['BfdFailureDetector does not verify new neighbors after losing only two', { lost: 2 }, 2],
+  [
+    'BfdFailureDetector declares no more members dead after losing all six neighbors, since it may be isolated',
+    { lost: 6 },
+    6,
+  ],
+]
+for (const [name, { lost, answers = false, bringSessionsUp }, expected] of FAILURE_CASES) {
+  test(name, async () => {
+    const fixture = createFixture(METADATA, { answers })
+    const { clock, dead, lose } = fixture
+    lose(lost)
+    await clock.advance(1000)
+    assert.equal(dead.length, lost)
+    if (bringSessionsUp) fixture.bringSessionsUp()
+    await clock.advance(1000)
+    assert.equal(dead.length, expected)
+  })
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * BFD failure detector for the memberlist. It selects the peers with which to run BFD, and resolves disagreements
+ * between BFD and gossip.
+ *
+ * If the gossip port is blocked, a member stays in the memberlist as long as its BFD session is up, so each address
+ * keeps one owner. No gossip updates pass in that state, which is safe only while both sides know each other's
+ * metadata: otherwise a drained node would leave its addresses to a peer that does not know about the drain. A speaker
+ * whose metadata changes therefore closes these sessions, and both sides announce independently.
+ *
+ * In a large memberlist, a member may fail together with all of its BFD peers. Its new neighbors never establish a
+ * session with it, and a session that was never up proves nothing. A speaker that has lost several neighbors at once
+ * therefore also pings the new ones.
+ */
+import type { BfdMeshSessions, MeshPeer } from '../../bfd/mesh-sessions.ts'
+import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { MESH_NEIGHBORS_PER_SIDE, selectBfdMeshPeers } from './bfd-mesh.ts'
+import { isLiveMember } from './join-loop.ts'
+import { LostMemberTracker, toBfdMeshPeer } from './lost-members.ts'
+import { encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
+
+/** Delay before retrying a failed join with a lost member whose BFD session is up again. */
+const REJOIN_RETRY_MS = 1000
+/** Neighbors that are lost within this time are treated as one correlated failure. */
+const CORRELATED_FAILURE_WINDOW_MS = 3000
+/** Time for a new neighbor to establish BFD or respond to a ping. TCP retransmits a lost SYN after a second. */
+const NEIGHBOR_TIMEOUT_MS = 1200
+
+/** The operations on the BFD mesh sessions that the failure detector uses. */
+export type FailureDetectorSessions = Pick<BfdMeshSessions, 'set' | 'isUp' | 'poll' | 'getState' | 'close'>
+
+export type BfdMeshCallbacks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
+
+export type BfdFailureDetectorOptions = Readonly<{
+  node: string
+  /** Creates the BFD mesh sessions, or returns null if BFD is disabled. */
+  createSessions(callbacks: BfdMeshCallbacks): FailureDetectorSessions | null
+  getGossip(): Pick<Memberlist, 'members' | 'join' | 'pingOverTcp' | 'declareDead'>
+  /** Called when BFD detects that a member is dead, just before it is declared dead in the memberlist. */
+  onLost(name: string): void
+  /** Returns the link monitor. Without it, the local link is assumed to be always up. */
+  linkMonitor?: (() => Readonly<{ confirmPeerLoss(name: string): boolean }>) | undefined
+  clock: Clock
+  log: Log
+}>
+
+/** Detects failed peer speakers with BFD and declares them dead in the memberlist. */
+export class BfdFailureDetector {
+  readonly lost = new LostMemberTracker()
+  /** The BFD mesh sessions, or null if BFD is disabled. */
+  readonly sessions: FailureDetectorSessions | null
+  readonly #options: BfdFailureDetectorOptions
+  /** The other live members that run BFD, by name. */
+  readonly #live = new Map<string, MemberView>()
+  /**
+   * Members that have missed a change of the local metadata. They get no BFD session until they are back in the
+   * memberlist.
+   */
+  readonly #staleMembers = new Set<string>()
+  /** The part of the local metadata that affects announcements, and the time of its last change. */
+  #relevantMetadata: Uint8Array = new Uint8Array(0)
+  #changedMs = 0
+  /** Times at which this node declared its most recent members dead, up to the number of mesh neighbors per side. */
+  #failureTimesMs: readonly number[] = []
+  /** This node's live neighbors in the BFD mesh, and the names of those that are being pinged. */
+  #neighbors: readonly MeshPeer[] = []
+  readonly #pinged = new Set<string>()
+  /** Mesh peers whose BFD session has been up. BFD alone decides whether they are alive. */
+  #everUp = new Set<string>()
+  #isClosed = false
+
+  constructor(options: BfdFailureDetectorOptions) {
+    this.#options = options
+    this.sessions = options.createSessions({
+      onUp: (name) => {
+        this.#everUp.add(name)
+        options.log.debug?.('this speaker and another watch each other', { event: 'watchUp', node: name })
+        runInBackground('hearing a lost speaker', this.#rejoin(name))
+      },
+      onLost: (name) => this.#declareDead(name),
+      onEnded: (name) => {
+        if (this.#listBfdOnlyMembers().includes(name)) this.#declareDead(name)
+      },
+    })
+  }
+
+  /** Returns whether the BFD session with a member is up. */
+  isUp(name: string): boolean {
+    return this.sessions?.isUp(name) ?? false
+  }
+
+  /**
+   * Handles a gossip update about a member. For a suspected member, it starts the BFD poll that `hasFreshProof` relies
+   * on.
+   */
+  onMemberUpdate(member: MemberView): void {
+    const { name, state } = member
+    const meshPeer = toBfdMeshPeer(member)
+    this.lost.update(member, meshPeer)
+    if (isLiveMember(member) && meshPeer && name !== this.#options.node) this.#live.set(name, member)
+    else this.#live.delete(name)
+    if (state === 'suspect') this.sessions?.poll(name)
+    else if (state !== 'dead') this.#staleMembers.delete(name)
+  }
+
+  /** Forgets the live members, before a new gossip session reports them again. */
+  clearMembers(): void {
+    this.#live.clear()
+  }
+
+  /**
+   * Returns whether a member stays in the memberlist after its suspicion timeout: it must still respond to BFD polls
+   * and know the current local metadata.
+   */
+  hasFreshProof({ name, lastAckMs = -Infinity }: MemberView): boolean {
+    if (!this.sessions?.poll(name)) return false
+    if (lastAckMs < this.#changedMs) this.#staleMembers.add(name)
+    return !this.#staleMembers.has(name)
+  }
+
+  /**
+   * Handles a change of the local metadata by declaring dead the members that are reachable only over BFD. MAC
+   * addresses are ignored, because they change with every Pod and affect no announcement.
+   */
+  onLocalMetadata(local: SpeakerMetadata): void {
+    const relevant = encodeSpeakerMetadata({ ...local, macs: [], mtu: 0 })
+    if (Buffer.compare(relevant, this.#relevantMetadata) === 0) return
+    this.#relevantMetadata = relevant
+    this.#changedMs = this.#options.clock.monotonicMs()
+    for (const name of this.#listBfdOnlyMembers()) {
+      if (this.#options.linkMonitor?.().confirmPeerLoss(name) === false) continue
+      this.#staleMembers.add(name)
+      this.#options.getGossip().declareDead(name)
+    }
+  }
+
+  /** Updates the BFD sessions to match this node's mesh peers among the live and the lost members. */
+  syncSessions(): void {
+    if (!this.sessions) return
+    const { node } = this.#options
+    const live = this.#live
+    const peers = selectBfdMeshPeers(node, [...live.keys()]).flatMap((name) => live.get(name) ?? [])
+    this.#neighbors = peers.flatMap((member) => toBfdMeshPeer(member) ?? [])
+    const all = [...this.#neighbors, ...this.lost.listMeshPeers(node, live)]
+    for (const name of this.#staleMembers) if (!live.has(name) && !this.lost.get(name)) this.#staleMembers.delete(name)
+    this.sessions.set(all.filter(({ name }) => !this.#staleMembers.has(name)))
+    this.#everUp = this.#everUp.intersection(new Set(all.map(({ name }) => name)))
+    const sinceMs = this.#options.clock.monotonicMs() - (this.#failureTimesMs.at(-MESH_NEIGHBORS_PER_SIDE) ?? -Infinity)
+    for (const neighbor of sinceMs < CORRELATED_FAILURE_WINDOW_MS ? this.#neighbors : [])
+      runInBackground('pinging a speaker', this.#verifyNeighbor(neighbor))
+  }
+
+  /**
+   * Declares a new neighbor dead if it responds to neither BFD nor a ping, unless this node has no BFD session up at
+   * all.
+   */
+  async #verifyNeighbor({ name, start }: MeshPeer): Promise<void> {
+    if (this.#everUp.has(name) || this.#pinged.has(name)) return
+    const { getGossip, clock } = this.#options
+    this.#pinged.add(name)
+    const [hasReplied] = await Promise.all([
+      getGossip().pingOverTcp(name, NEIGHBOR_TIMEOUT_MS),
+      sleep(clock, NEIGHBOR_TIMEOUT_MS),
+    ])
+    this.#pinged.delete(name)
+    if (hasReplied || this.#isClosed || this.#everUp.has(name)) return
+    const isSameInstance = this.#neighbors.some((neighbor) => neighbor.name === name && neighbor.start === start)
+    if (isSameInstance && this.#neighbors.some((neighbor) => this.isUp(neighbor.name))) this.#declareDead(name)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.sessions?.close()
+  }
+
+  /** Returns the suspected members that only their BFD session keeps alive. */
+  #listBfdOnlyMembers(): readonly string[] {
+    const members = this.#options.getGossip().members()
+    return members.flatMap(({ name, state, reachableVia }) =>
+      state === 'suspect' && reachableVia?.way === 'watch' ? name : [],
+    )
+  }
+
+  /**
+   * Rejoins a dead member whose BFD session is up again. That member also considers this node dead, so both sides need
+   * the state exchange.
+   */
+  async #rejoin(name: string): Promise<void> {
+    const address = this.lost.get(name)
+    if (!address || this.#isClosed || !this.isUp(name)) return
+    if ((await this.#options.getGossip().join([address])) > 0) return
+    this.#options.clock.after(REJOIN_RETRY_MS, () => runInBackground('hearing a lost speaker', this.#rejoin(name)))
+  }
+
+  #declareDead(name: string): void {
+    if (this.#options.linkMonitor?.().confirmPeerLoss(name) === false) return
+    this.#failureTimesMs = [...this.#failureTimesMs, this.#options.clock.monotonicMs()].slice(-MESH_NEIGHBORS_PER_SIDE)
+    this.#options.onLost(name)
+    this.#options.getGossip().declareDead(name)
+  }
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Selects the pairs of members that run BFD with each other. All members know the same member set, so both ends of a
+ * session compute the same result.
+ */
+import { hash } from 'node:crypto'
+import { MAX_MEMBERS } from '../../gossip/member-table.ts'
+import { setBounded } from '../../lib/bounded-map.ts'
+
+/** Maximum number of members that form a full BFD mesh. */
+const MAX_FULL_MESH_MEMBERS = 32
+/**
+ * Number of successors, and also of predecessors, on the hash ring with which each member runs BFD when the cluster is
+ * too large for a full mesh.
+ */
+export const MESH_NEIGHBORS_PER_SIDE = 3
+
+/**
+ * Returns the members with which `self` runs BFD, in their order on the hash ring of the SHA-256 of their names. The
+ * relation is symmetric. `self` is treated as a member even if it is not in `members`.
+ */
+export function selectBfdMeshPeers(self: string, members: readonly string[]): string[] {
+  const names = [...new Set(members).add(self)]
+  const unsorted = new Float64Array(names.map(computeHashPosition))
+  const hashRing = unsorted.toSorted()
+  const selfIndex = hashRing.indexOf(computeHashPosition(self))
+  const getNameAtOffset = (step: number) =>
+    names[unsorted.indexOf(hashRing.at((selfIndex + step) % hashRing.length) ?? 0)] ?? ''
+  if (hashRing.length <= MAX_FULL_MESH_MEMBERS) return listOffsets(hashRing.length - 1).map(getNameAtOffset)
+  const steps = listOffsets(MESH_NEIGHBORS_PER_SIDE)
+  return [...steps, ...steps.map((step) => step - MESH_NEIGHBORS_PER_SIDE - 1)].map(getNameAtOffset)
+}
+
+function listOffsets(last: number): number[] {
+  return Array.from({ length: last }, (_, at) => at + 1)
+}
+
+/** Hash ring positions by name. They are cached because each change of one member triggers a pass over all members. */
+const positionCache = new Map<string, number>()
+
+/** Returns a member's position on the hash ring: the first 48 bits of the SHA-256 of its name. */
+function computeHashPosition(name: string): number {
+  const cached = positionCache.get(name)
+  if (cached !== undefined) return cached
+  const value = hash('sha256', name, 'buffer').readUIntBE(0, 6)
+  setBounded(positionCache, { key: name, value, maxSize: MAX_MEMBERS })
+  return value
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Parses MetalLB's /etc/metallb/memberlist/config.json, which replaces the preset and holds all 19 memberlist settings.
+ * As in MetalLB, durations are required strings in Go format, and missing numbers and booleans default to 0 and false.
+ */
+import type { GossipConfig } from '../../gossip/config.ts'
+import { isRecord } from '../../lib/unstructured.ts'
+import { parseDuration } from '../../model/duration.ts'
+
+export type MemberlistFileParseResult =
+  | Readonly<{ ok: true; gossip: GossipConfig; warnings: readonly string[] }>
+  /** `error` is a message fragment that follows the file name. */
+  | Readonly<{ ok: false; error: string }>
+
+const MAX_DURATION_TEXT = '24h'
+const MAX_DURATION_MS = 24 * 3_600_000
+const MAX_INTEGER = 2 ** 31 - 1
+/** Upper limit of UDPBufferSize. Members never send a larger UDP datagram, whatever the file specifies. */
+const MAX_UDP_BYTES = 65_535
+
+/**
+ * Parses a memberlist duration in Go format and returns milliseconds, or undefined if it is invalid. The range is 1 ms
+ * to 24 h, because a shorter timer would monopolize the process. With `zero` set to `off`, 0 is accepted too.
+ */
+export function parseMemberlistDuration(text: string, zero: 'off' | 'refused'): number | undefined {
+  const ms = parseDuration(text)
+  if (ms === undefined || ms > MAX_DURATION_MS) return undefined
+  return ms >= 1 || (ms === 0 && zero === 'off') ? ms : undefined
+}
+
+/** Describes the valid memberlist durations, for use in error messages. */
+export function describeValidDuration(zero: 'off' | 'refused'): string {
+  return `a duration such as "10s", from 1ms to ${MAX_DURATION_TEXT}${zero === 'off' ? ', or "0"' : ''}`
+}
+
+/**
+ * Parses the content of the memberlist config.json into gossip settings and warnings, or returns an error. As in Go,
+ * keys are case-insensitive.
+ */
+export function parseMemberlistConfigFile(text: string): MemberlistFileParseResult {
+  const parsed = parseJson(text)
+  if (!parsed.ok) return parsed
+  if (!isRecord(parsed.value)) return { ok: false, error: 'is no JSON object' }
+  const reader = new SettingsReader(parsed.value)
+  const gossip: GossipConfig = {
+    tcpTimeoutMs: reader.readDuration('TCPTimeout', 'refused'),
+    indirectChecks: reader.readInteger('IndirectChecks'),
+    retransmitMult: reader.readInteger('RetransmitMult'),
+    suspicionMult: reader.readInteger('SuspicionMult'),
+    suspicionMaxTimeoutMult: reader.readInteger('SuspicionMaxTimeoutMult'),
+    pushPullIntervalMs: reader.readDuration('PushPullInterval', 'off'),
+    probeTimeoutMs: reader.readDuration('ProbeTimeout', 'refused'),
+    probeIntervalMs: reader.readDuration('ProbeInterval', 'off'),
+    disableTcpPings: reader.readBoolean('DisableTcpPings'),
+    awarenessMaxMultiplier: reader.readInteger('AwarenessMaxMultiplier'),
+    gossipNodes: reader.readInteger('GossipNodes'),
+    gossipIntervalMs: reader.readDuration('GossipInterval', 'off'),
+    gossipToTheDeadTimeMs: reader.readDuration('GossipToTheDeadTime', 'off'),
+    gossipVerifyIncoming: reader.readBoolean('GossipVerifyIncoming'),
+    gossipVerifyOutgoing: reader.readBoolean('GossipVerifyOutgoing'),
+    enableCompression: reader.readBoolean('EnableCompression'),
+    handoffQueueDepth: reader.readInteger('HandoffQueueDepth'),
+    udpBufferSize: reader.readInteger('UDPBufferSize', MAX_UDP_BYTES),
+    queueCheckIntervalMs: reader.readDuration('QueueCheckInterval', 'off'),
+  }
+  return reader.finish(gossip)
+}
+
+function parseJson(text: string): Readonly<{ ok: true; value: unknown }> | Readonly<{ ok: false; error: string }> {
+  try {
+    const value: unknown = JSON.parse(text)
+    return { ok: true, value }
+  } catch (thrown) {
+    if (!(thrown instanceof SyntaxError)) throw thrown
+    return { ok: false, error: `is no JSON: ${thrown.message}` }
+  }
+}
+
+/** Reads typed settings from the parsed file and collects the validation errors. */
+class SettingsReader {
+  readonly #unread: Map<string, Readonly<{ name: string; value: unknown }>>
+  readonly #missing: string[] = []
+  readonly #missingDurations: string[] = []
+  readonly #errors: string[] = []
+
+  constructor(file: Readonly<Record<string, unknown>>) {
+    // Go treats null as a missing key.
+    const entries = Object.entries(file).filter(([, value]) => value !== null)
+    this.#unread = new Map(entries.map(([name, value]) => [name.toLowerCase(), { name, value }]))
+  }
+
+  readDuration(name: string, zero: 'off' | 'refused'): number {
+    const value = this.#consume(name)
+    const ms = typeof value === 'string' ? parseMemberlistDuration(value, zero) : undefined
+    if (value === undefined) this.#missingDurations.push(name)
+    else if (ms === undefined) this.#addError(name, value, describeValidDuration(zero))
+    return ms ?? 0
+  }
+
+  readInteger(name: string, max = MAX_INTEGER): number {
+    const value = this.#consume(name)
+    if (value === undefined) this.#missing.push(name)
+    else if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max) return value
+    else this.#addError(name, value, `a whole number from 0 to ${max}`)
+    return 0
+  }
+
+  readBoolean(name: string): boolean {
+    const value = this.#consume(name)
+    if (value === undefined) this.#missing.push(name)
+    else if (typeof value !== 'boolean') this.#addError(name, value, 'true or false')
+    return value === true
+  }
+
+  /** Returns the parse result. Call it after reading all settings, because any remaining key is reported as unknown. */
+  finish(gossip: GossipConfig): MemberlistFileParseResult {
+    const { length } = this.#missingDurations
+    const missingMessage = `lacks ${this.#missingDurations.join(', ')}, a duration such as "10s"${length > 1 ? ' each' : ''}`
+    const errors = [...(length > 0 ? [missingMessage] : []), ...this.#errors]
+    if (errors.length > 0) return { ok: false, error: errors.join('; ') }
+    const unknown = [...this.#unread.values()].map(({ name }) => formatValue(name))
+    const warnings = [
+      ...(this.#missing.length > 0 ? [`lacks ${this.#missing.join(', ')}: 0 or false counts, not a default`] : []),
+      ...(unknown.length > 0 ? [`has ${unknown.join(', ')}, which nobody knows`] : []),
+    ]
+    return { ok: true, gossip, warnings }
+  }
+
+  #consume(name: string): unknown {
+    const key = name.toLowerCase()
+    const value = this.#unread.get(key)?.value
+    this.#unread.delete(key)
+    return value
+  }
+
+  #addError(name: string, value: unknown, expected: string): void {
+    this.#errors.push(`has ${name}: ${formatValue(value)}, which is not ${expected}`)
+  }
+}
+
+const MAX_QUOTED_LENGTH = 60
+
+/** Formats an untrusted value as JSON for an error message, truncated to a fixed length. */
+function formatValue(value: unknown): string {
+  const text = JSON.stringify(value)
+  return text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, MAX_QUOTED_LENGTH)}…` : text
+}

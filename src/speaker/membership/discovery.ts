@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import { buildResourcePath, PODS } from '../../kube/resource.ts'
+import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Node } from '../../model/node.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+
+export type SpeakerDiscovery = Readonly<{
+  /**
+   * Returns the memberlist addresses of all known peer speakers. It never rejects, and resolves within about a second.
+   */
+  listPeers(): Promise<readonly SocketAddress[]>
+}>
+
+export type SpeakerDiscoveryOptions = Readonly<{
+  /** Returns the currently known Nodes. */
+  nodes(): Iterable<Pick<Node, 'name' | 'addresses'>>
+  /** The memberlist port, which is the same on all nodes. */
+  port: number
+  /** The local node's name and memberlist address. Only peer addresses of the same IP family are returned. */
+  local: Readonly<{ node: string; address: string }>
+}>
+
+export type PodDiscoveryOptions = SpeakerDiscoveryOptions &
+  Readonly<{
+    api: KubeApi
+    namespace: string
+    /** Label selector for speaker Pods, from --ml-labels. */
+    labels: string
+    clock: Clock
+    log: Log
+  }>
+
+/** The node name and addresses of a Pod or Node. Nothing else is cached, because there may be a thousand of them. */
+type NodeAddresses = Readonly<{ node: string; addresses: readonly Ip[] }>
+
+/** Interval between Pod lists, as in MetalLB. A speaker that starts in between finds this one by itself. */
+const RELIST_INTERVAL_MS = 5 * 60_000
+/** Delay before listing again after a failure. Callers may retry quickly, and the API server may be overloaded. */
+const RETRY_DELAY_MS = 10_000
+/** Maximum time for which a starting speaker waits for the Pod list. The Node addresses are enough to start with. */
+const LIST_WAIT_MS = 1000
+
+/** Creates a discovery that returns the InternalIP addresses of the Nodes, since each of them may run a speaker. */
+export function createNodeDiscovery({ nodes, port, local }: SpeakerDiscoveryOptions): SpeakerDiscovery {
+  return { listPeers: () => Promise.resolve(selectPeerAddresses(listNodeAddresses(nodes()), port, local)) }
+}
+
+/**
+ * Discovers peer speakers by listing their Pods, on first use and then every 5 minutes. If the list fails, it falls
+ * back to the previously listed Pods, or else to the Nodes.
+ */
+export class SpeakerPodDiscovery implements SpeakerDiscovery {
+  readonly #options: PodDiscoveryOptions
+  readonly #slicer = new TimeSlicer()
+  #pods: readonly NodeAddresses[] | null = null
+  #nextListMs = Number.NEGATIVE_INFINITY
+  #refreshing: Promise<void> | null = null
+  /** Code of the last error, so that each error is logged once. It is '' after a success. */
+  #lastErrorCode = ''
+
+  constructor(options: PodDiscoveryOptions) {
+    this.#options = options
+  }
+
+  async listPeers(): Promise<readonly SocketAddress[]> {
+    const { clock, nodes, port, local } = this.#options
+    if (clock.monotonicMs() >= this.#nextListMs) this.#refreshing ??= this.#refresh()
+    if (this.#refreshing) await withTimeout(clock, LIST_WAIT_MS, this.#refreshing)
+    return selectPeerAddresses(
+      this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes()),
+      port,
+      local,
+    )
+  }
+
+  async #refresh(): Promise<void> {
+    const { clock, log } = this.#options
+    try {
+      this.#pods = await this.#listPods()
+      this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
+      if (this.#lastErrorCode !== '') log.info('the Pods of the speakers can be listed again', {})
+      this.#lastErrorCode = ''
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#nextListMs = clock.monotonicMs() + RETRY_DELAY_MS
+      this.#logError(thrown)
+    } finally {
+      this.#refreshing = null
+    }
+  }
+
+  async #listPods(): Promise<readonly NodeAddresses[]> {
+    const { api, namespace, labels } = this.#options
+    const entries: NodeAddresses[] = []
+    await listAllObjects({
+      api,
+      slicer: this.#slicer,
+      signal: new AbortController().signal, // The client aborts the request when it is closed.
+      path: buildResourcePath(PODS, { namespace }),
+      query: { labelSelector: labels },
+      transform(pod) {
+        entries.push(...parsePodAddresses(pod))
+        return null
+      },
+    })
+    return entries
+  }
+
+  #logError(error: OperationalError<{ code: string }>): void {
+    const { code } = error.kind
+    if (code === this.#lastErrorCode || code === 'aborted') return
+    this.#lastErrorCode = code
+    const fallback = this.#pods ? 'those known before count' : 'the addresses of the Nodes are tried'
+    const hint = error instanceof KubeError && code === 'forbidden' ? ' (the right to list pods is missing)' : ''
+    this.#options.log.warn(`the Pods of the speakers cannot be listed${hint}; ${fallback}`, { error: error.message })
+  }
+}
+
+/** Returns the node name and IP addresses of a Pod as a single entry, or no entry if the Pod has terminated. */
+function parsePodAddresses(pod: unknown): NodeAddresses[] {
+  if (['Failed', 'Succeeded'].includes(getNestedString(pod, 'status', 'phase'))) return []
+  const texts = [
+    getNestedString(pod, 'status', 'podIP'),
+    ...getNestedList(pod, 'status', 'podIPs').map((one) => getNestedString(one, 'ip')),
+  ]
+  return [{ node: getNestedString(pod, 'spec', 'nodeName'), addresses: texts.flatMap((text) => parseIp(text) ?? []) }]
+}
+
+type KnownNodes = ReturnType<SpeakerDiscoveryOptions['nodes']>
+
+function listNodeAddresses(nodes: KnownNodes): NodeAddresses[] {
+  return Array.from(nodes, ({ name, addresses }) => ({ node: name, addresses }))
+}
+
+/** Appends its Node's addresses to each Pod, because a Pod may have no address yet, or none of the local IP family. */
+function addNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
+  const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
+  return pods.map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
+}
+
+/**
+ * Returns one socket address per peer in the local IP family, without duplicates. The local address is excluded,
+ * whichever Node or Pod has it.
+ */
+function selectPeerAddresses(
+  entries: readonly NodeAddresses[],
+  port: number,
+  local: SpeakerDiscoveryOptions['local'],
+): readonly SocketAddress[] {
+  const family = local.address.includes(':') ? 'ipv6' : 'ipv4'
+  const others = new Set<string>()
+  for (const { node, addresses } of entries) {
+    const ip = node === local.node ? undefined : addresses.find((one) => one.family === family)
+    if (ip) others.add(formatIp(ip))
+  }
+  others.delete(local.address)
+  return [...others].map((address) => ({ address, port }))
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { fromHex, toHex } from '../../net/bytes.ts'
+import { formatHealthCheckKey, type HealthCheckKey } from '../../plan/health-check.ts'
+import {
+  decodeHealthCheckResults,
+  encodeHealthCheckResults,
+  type HealthCheckResult,
+  type HealthCheckResults,
+  selectHealthChecksThatFit,
+} from './health-check-codec.ts'
+import { MAX_HEALTH_CHECK_BYTES } from './node-meta.ts'
+
+const VECTORS: [string, [HealthCheckKey, HealthCheckResult][], string][] = [
+  ['none', [], ''],
+  ['the lowest port', [['1/', 'passing']], '04'],
+  [
+    'neighbours',
+    [
+      ['2/', 'passing'],
+      ['2/healthz', 'failing'],
+      ['34/', 'passing'],
+    ],
+    '08 03 7e',
+  ],
+  ['the highest port', [['65535/healthz', 'failing']], 'ffff0f'],
+]
+for (const [name, checks, hex] of VECTORS) {
+  test(`the health check codec encodes and decodes a test vector: ${name}`, () => {
+    assert.equal(
+      toHex(Uint8Array.from(encodeHealthCheckResults(new Map(checks.toReversed())))),
+      hex.replaceAll(' ', ''),
+    )
+    assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map(checks))
+  })
+}
+
+test('encodeHealthCheckResults omits pending checks', () => {
+  const checks: [HealthCheckKey, HealthCheckResult][] = [
+    ['1/', 'pending'],
+    ['2/', 'passing'],
+  ]
+  assert.deepEqual(
+    decodeHealthCheckResults(Uint8Array.from(encodeHealthCheckResults(new Map(checks)))),
+    new Map(checks.slice(1)),
+  )
+})
+
+const MALFORMED: [string, string][] = [
+  ['an unterminated varint', '04 80'],
+  ['an overlong varint', '04 80808001 04'],
+  ['a port above 65535', '04 ffff0f 04'],
+]
+for (const [name, hex] of MALFORMED) {
+  test(`decodeHealthCheckResults stops at ${name}`, () =>
+    assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map([['1/', 'passing']])))
+}
+
+const arbitraryResults: fc.Arbitrary<HealthCheckResults> = fc
+  .array(
+    fc.tuple(
+      fc.record({
+        port: fc.integer({ min: 1, max: 65_535 }),
+        path: fc.constantFrom('/' as const, '/healthz' as const),
+      }),
+      fc.constantFrom<HealthCheckResult>('passing', 'failing'),
+    ),
+    { maxLength: 600 },
+  )
+  .map((entries) => new Map(entries.map(([check, state]) => [formatHealthCheckKey(check), state])))
+
+test('health check results survive an encode and decode round trip', () => {
+  fc.assert(
+    fc.property(arbitraryResults, (checks) =>
+      assert.deepEqual(decodeHealthCheckResults(Uint8Array.from(encodeHealthCheckResults(checks))), checks),
+    ),
+  )
+})
+
+const measureEncodedBytes = (checks: readonly HealthCheckKey[], state: HealthCheckResult) =>
+  encodeHealthCheckResults(new Map(checks.map((check) => [check, state]))).length
+
+test('selectHealthChecksThatFit returns the longest prefix that fits, regardless of the results', () => {
+  fc.assert(
+    fc.property(arbitraryResults, fc.integer({ min: -5, max: 500 }), (states, maxBytes) => {
+      const checks = [...states.keys()]
+      const fitting = selectHealthChecksThatFit(checks, maxBytes)
+      assert.deepEqual(fitting, checks.slice(0, fitting.length))
+      assert.ok(fitting.length === 0 || measureEncodedBytes(fitting, 'failing') <= maxBytes)
+      if (fitting.length < checks.length)
+        assert.ok(measureEncodedBytes(checks.slice(0, fitting.length + 1), 'passing') > maxBytes)
+    }),
+  )
+})
+
+for (const [spacing, minCount] of [
+  [163, 190],
+  [30, 380],
+] as const) {
+  test(`the memberlist metadata holds at least ${minCount} health checks whose ports are ${spacing} apart`, () => {
+    const checks = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 1 + at * spacing, path: '/' }))
+    assert.ok(selectHealthChecksThatFit(checks, MAX_HEALTH_CHECK_BYTES).length >= minCount)
+  })
+}

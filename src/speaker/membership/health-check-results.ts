@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { HealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckResults } from './health-check-codec.ts'
+
+/** The members that pass a health check and the members that fail it. */
+type MembersByResult = Readonly<{ passing: Set<string>; failing: Set<string> }>
+
+const NO_RESULTS: HealthCheckResults = new Map()
+
+/**
+ * Aggregates the health check results that members publish. It tracks which checks each change affects, so that a
+ * flapping port replans only the Services that use it.
+ */
+export class HealthCheckAggregator {
+  readonly #resultsByMember = new Map<string, HealthCheckResults>()
+  readonly #membersByCheck = new Map<HealthCheckKey, MembersByResult>()
+  readonly #changed = new Set<HealthCheckKey>()
+  #startingMember: string | null = null
+  #noBgpSession: ReadonlySet<string> = new Set()
+
+  /**
+   * Replaces the health check results of all members, keyed by name. `startingMember` has no results yet and must not
+   * take over from a healthy member. `noBgpSession` lists the members that cannot take over routes because they have no
+   * BGP session.
+   */
+  update(
+    members: ReadonlyMap<string, HealthCheckResults>,
+    { startingMember, noBgpSession }: Readonly<{ startingMember: string | null; noBgpSession: ReadonlySet<string> }>,
+  ): void {
+    for (const name of this.#resultsByMember.keys()) if (!members.has(name)) this.#updateMember(name, NO_RESULTS)
+    for (const [name, states] of members) this.#updateMember(name, states)
+    const isSame = this.#noBgpSession.symmetricDifference(noBgpSession).size === 0
+    this.#noBgpSession = noBgpSession
+    for (const check of isSame ? [] : this.#membersByCheck.keys()) if (this.get(check)?.size) this.#changed.add(check)
+    if (startingMember === this.#startingMember) return
+    this.#startingMember = startingMember
+    for (const check of this.#membersByCheck.keys()) this.#changed.add(check)
+  }
+
+  /** Returns whether at least one member passes the health check. */
+  isPassed(check: HealthCheckKey): boolean {
+    return (this.#membersByCheck.get(check)?.passing.size ?? 0) > 0
+  }
+
+  /**
+   * Returns the members that fail the health check. Returns undefined if no member passes it, in which case the check
+   * has no effect.
+   */
+  get(check: HealthCheckKey): ReadonlySet<string> | undefined {
+    const { passing, failing } = this.#membersByCheck.get(check) ?? {}
+    if (!passing || !failing || passing.size === 0) return undefined
+    const startingMember = this.#startingMember
+    return startingMember === null || passing.has(startingMember) ? failing : new Set([...failing, startingMember])
+  }
+
+  /** Returns and clears the health checks whose effect may have changed since the last call. */
+  takeChanged(): readonly HealthCheckKey[] {
+    const changed = [...this.#changed]
+    this.#changed.clear()
+    return changed
+  }
+
+  #updateMember(name: string, states: HealthCheckResults): void {
+    const before = this.#resultsByMember.get(name) ?? NO_RESULTS
+    if (states === before) return
+    if (states.size > 0) this.#resultsByMember.set(name, states)
+    else this.#resultsByMember.delete(name)
+    for (const check of new Set([...before.keys(), ...states.keys()])) {
+      if (before.get(check) !== states.get(check)) this.#recordResult(check, name, states.get(check))
+    }
+  }
+
+  #recordResult(check: HealthCheckKey, name: string, state: string | undefined): void {
+    const results = this.#membersByCheck.get(check) ?? { passing: new Set(), failing: new Set() }
+    const before = joinSortedNames(this.get(check))
+    for (const [kind, names] of Object.entries(results)) {
+      if (kind === state) names.add(name)
+      else names.delete(name)
+    }
+    if (results.passing.size + results.failing.size > 0) this.#membersByCheck.set(check, results)
+    else this.#membersByCheck.delete(check)
+    if (joinSortedNames(this.get(check)) !== before) this.#changed.add(check)
+  }
+}
+
+function joinSortedNames(nodes: ReadonlySet<string> | undefined): string {
+  return [...(nodes ?? [])].toSorted().join()
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import type { MemberlistCounters } from '../../gossip/memberlist.ts'
+import { createLog } from '../../lib/log.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import { MemberlistJoinLoop } from './join-loop.ts'
+
+const JOIN_TIMEOUT_MS = 10_000
+const peers = Array.from({ length: 40 }, (_, at): SocketAddress => ({ address: `10.0.0.${at + 10}`, port: 7946 }))
+
+test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, so that they do not block live ones', async () => {
+  const clock = new SimClock()
+  const attempts: { atMs: number; address: string }[] = []
+  const joinLoop = new MemberlistJoinLoop({
+    node: 'new',
+    clock,
+    log: createLog('none'),
+    discovery: { listPeers: async () => peers },
+    onDiscovered: () => {},
+    gossip: {
+      members: () => [],
+      counters: (): MemberlistCounters => assert.fail('counters must not be read while joins are pending'),
+      join: (batch) => {
+        for (const { address } of batch) attempts.push({ atMs: clock.monotonicMs(), address })
+        return new Promise((resolve) => clock.after(JOIN_TIMEOUT_MS, () => resolve(0)))
+      },
+    },
+  })
+  const startMs = clock.monotonicMs()
+  void joinLoop.run()
+  await clock.advance(2000)
+  joinLoop.stop()
+  assert.equal(new Set(attempts.map(({ address }) => address)).size, peers.length)
+  assert.deepEqual(
+    [...new Set(attempts.map(({ atMs }) => atMs - startMs))],
+    [0, 250, 500, 750, 1000],
+    'speakers must be contacted in batches',
+  )
+})

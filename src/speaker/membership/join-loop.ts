@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Periodically joins the speakers that are not in the memberlist. It contacts every discovered address in small
+ * batches, once a minute as MetalLB does. If some do not respond, it retries sooner with exponential backoff, since
+ * they may still be starting.
+ */
+import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, type Timer, withTimeout } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import type { SpeakerDiscovery } from './discovery.ts'
+
+const BACKOFF_MS = [500, 1000, 2000, 4000, 8000, 15_000, 30_000]
+const JOIN_INTERVAL_MS = 60_000
+/**
+ * Number of speakers that are contacted at a time. Contacting all at once would cause a million push/pull exchanges in
+ * a cluster of a thousand.
+ */
+const JOIN_BATCH_SIZE = 8
+/**
+ * Time to wait for a batch, which is enough for a live speaker to respond. The next batch then starts while late
+ * responses may still arrive.
+ */
+const BATCH_WAIT_MS = 250
+/** Maximum number of join rounds that undecryptable messages may trigger within `JOIN_INTERVAL_MS`. */
+const MAX_TRIGGERED_ROUNDS = 3
+
+export type MemberlistJoinLoopOptions = Readonly<{
+  node: string
+  gossip: Pick<Memberlist, 'join' | 'members' | 'counters'>
+  discovery: SpeakerDiscovery
+  clock: Clock
+  log: Log
+  /** Called with the speaker addresses each time discovery returns them. */
+  onDiscovered(peers: readonly SocketAddress[]): void
+}>
+
+/** Joins the discovered speakers that are missing from the memberlist, and retries with backoff. */
+export class MemberlistJoinLoop {
+  readonly #options: MemberlistJoinLoopOptions
+  /** The speaker addresses that discovery last returned. */
+  #discovered: readonly SocketAddress[] = []
+  /** Number of consecutive rounds that did not reach all speakers. */
+  #failures = 0
+  /** Number of unreadable gossip messages at the last check. */
+  #unreadableCount = 0
+  #hasKeyMismatch = false
+  /** Times at which unreadable messages triggered join rounds, most recent first. */
+  #triggeredMs: readonly number[] = []
+  #timer: Timer | undefined
+  #stopped = false
+
+  constructor(options: MemberlistJoinLoopOptions) {
+    this.#options = options
+  }
+
+  /** Runs one join round and schedules the next. Resolves when all discovered speakers have been contacted. */
+  async run(): Promise<void> {
+    this.#timer?.cancel()
+    const { discovery, clock, log, gossip, onDiscovered } = this.#options
+    const peers = await discovery.listPeers()
+    if (this.#stopped) return
+    this.#discovered = peers
+    onDiscovered(peers)
+    const contacted = new Set<SocketAddress>()
+    const joins: Promise<number>[] = []
+    for (
+      let batch = this.#selectBatch(peers, contacted);
+      batch.length > 0;
+      batch = this.#selectBatch(peers, contacted)
+    ) {
+      for (const peer of batch) contacted.add(peer)
+      const join = gossip.join(batch)
+      joins.push(join)
+      await withTimeout(clock, BATCH_WAIT_MS, join)
+      if (this.#stopped) return
+    }
+    const joinedCount = (await Promise.all(joins)).reduce((sum, count) => sum + count, 0)
+    if (this.#stopped) return
+    const isComplete = joinedCount === contacted.size
+    if (!isComplete) {
+      log.debug?.(`${joinedCount} of ${contacted.size} speakers answered`)
+      this.#failures++
+      this.#warnIfKeyMismatch()
+    } else [this.#failures, this.#hasKeyMismatch] = [0, false]
+    const delayMs = isComplete ? JOIN_INTERVAL_MS : (BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS)
+    this.#timer?.cancel() // A concurrent round may have finished in the meantime.
+    this.#timer = clock.after(delayMs, () => runInBackground('looking for speakers', this.run()))
+  }
+
+  /** Returns the discovered speaker addresses at which the memberlist has no member. */
+  listMissing(): readonly string[] {
+    const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
+    // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
+    const known = members.filter((member) => isLiveMember(member) || member.state === 'left')
+    const present = new Set(known.map(({ address }) => address))
+    return this.#discovered.flatMap(({ address }) => (present.has(address) ? [] : [address]))
+  }
+
+  /**
+   * Returns whether the rate limit allows an unreadable message to trigger a join round now, and if so records the
+   * round. A speaker with a different key gets no response, so it learns about this memberlist only from this node's
+   * join attempts.
+   */
+  allowTriggeredRound(): boolean {
+    const nowMs = this.#options.clock.monotonicMs()
+    const recent = this.#triggeredMs.filter((atMs) => nowMs - atMs < JOIN_INTERVAL_MS)
+    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < 1000) return false
+    this.#triggeredMs = [nowMs, ...recent]
+    return true
+  }
+
+  /**
+   * Whether speakers are missing while unreadable gossip messages arrive, which suggests that the encryption keys
+   * differ.
+   */
+  get hasKeyMismatch(): boolean {
+    return this.#hasKeyMismatch
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  /**
+   * Returns the next batch of speakers that are not in the memberlist. A few are enough, because each returns all the
+   * members that it knows.
+   */
+  #selectBatch(peers: readonly SocketAddress[], contacted: ReadonlySet<SocketAddress>): SocketAddress[] {
+    const members = this.#options.gossip.members()
+    const joined = new Set(
+      members.flatMap((member) => (isLiveMember(member) ? [`${member.address} ${member.port}`] : [])),
+    )
+    const missing = peers.filter((peer) => !contacted.has(peer) && !joined.has(`${peer.address} ${peer.port}`))
+    // Each node starts at a different peer, to spread the load.
+    const localAddress = members.find(({ name }) => name === this.#options.node)?.address ?? ''
+    const start = Math.max(
+      0,
+      missing.findIndex(({ address }) => address > localAddress),
+    )
+    return [...missing.slice(start), ...missing.slice(0, start)].slice(0, JOIN_BATCH_SIZE)
+  }
+
+  /**
+   * Logs a warning if unreadable messages have arrived while some speakers do not respond. The likely cause is a Secret
+   * that was changed on only some nodes.
+   */
+  #warnIfKeyMismatch(): void {
+    const { notDecrypted, notEncrypted, wrongLabel } = this.#options.gossip.counters().drops
+    const before = this.#unreadableCount
+    this.#unreadableCount = notDecrypted + notEncrypted + wrongLabel
+    if (this.#hasKeyMismatch || this.#unreadableCount === before) return
+    this.#hasKeyMismatch = true
+    const fields = { event: 'otherRing', details: { notDecrypted, notEncrypted, wrongLabel } }
+    this.#options.log.warn(
+      'some speakers do not answer, and what somebody says cannot be read: where keys differ, both announce',
+      fields,
+    )
+  }
+}
+
+/** Returns whether a memberlist member is alive or only suspected. */
+export function isLiveMember({ state }: Pick<MemberView, 'state'>): boolean {
+  return state === 'alive' || state === 'suspect'
+}

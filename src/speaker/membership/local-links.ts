@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the interface information that a speaker publishes in its memberlist metadata, so that all speakers know where
+ * clients can reach it.
+ */
+
+import { isUsableWithCarrier } from '../../l2/interface-filter.ts'
+import type { L2Responder } from '../../l2/responder.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
+import { type Link, listAttachedNetworks } from '../../net/links.ts'
+import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
+import type { Cidr } from '../../net/prefix.ts'
+import type { SpeakerMetadata } from './node-meta.ts'
+
+/** The interface names that L2Advertisements list, and the pools that they announce. */
+export type L2AdvertisementScope = Readonly<{ interfaceNames: ReadonlySet<string>; pools: readonly Pool[] }>
+
+/** Returns the interface names and pools that the L2Advertisements of a configuration refer to. */
+export function buildL2AdvertisementScope({ l2ByPool, pools }: ConfigModel): L2AdvertisementScope {
+  const named = new Set([...l2ByPool.values()].flat().flatMap(({ interfaces }) => interfaces))
+  return { interfaceNames: named, pools: pools.filter(({ name }) => (l2ByPool.get(name) ?? []).length > 0) }
+}
+
+/**
+ * Builds the interface fields of this node's memberlist metadata. `local` holds the links that Layer 2 may use, by
+ * name. Carrier state is published only for interfaces that an advertisement lists. Networks are published even before
+ * they have a pool; otherwise every speaker would consider itself the only one in the network of a new pool.
+ */
+export function buildLinkMetadata(
+  local: ReadonlyMap<string, Link>,
+  { interfaceNames, pools }: L2AdvertisementScope,
+  responder: Pick<L2Responder, 'findUnusable'>,
+): Pick<SpeakerMetadata, 'missingInterfaces' | 'noCarrierInterfaces' | 'networks' | 'macs'> {
+  const links = [...local.values()]
+  // Clients in a network can reach the node only if it replies to that network's protocol (ARP or NDP) on the link.
+  const networks = listAttachedNetworks(
+    links.filter(isUsableWithCarrier).map((link) => {
+      const canReply = (address: string) =>
+        responder.findUnusable(getNeighborProtocol(address), [link.name]).length === 0
+      const addresses = link.addresses.filter(({ address }) => canReply(address))
+      return { ...link, addresses, onLinkPrefixes: link.onLinkPrefixes?.filter(canReply) ?? [] }
+    }),
+  )
+  const hasPool = (network: Cidr) => pools.some((pool) => poolOverlapsNetwork(pool, network))
+  return {
+    missingInterfaces: interfaceNames.difference(local),
+    noCarrierInterfaces: interfaceNames.intersection(
+      new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name]))),
+    ),
+    // The end of each list may not fit into the metadata, so the important entries come first. Most replies are sent
+    // from links that have an address.
+    networks: [...new Set([...networks.filter(hasPool), ...networks])],
+    macs: [...new Set([links.filter(({ addresses }) => addresses.length > 0), links].flatMap(listMacs))],
+  }
+}
+
+function listMacs(links: readonly Link[]): readonly string[] {
+  return links.flatMap(({ mac }) => mac ?? []).toSorted()
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildMembershipView } from '../../../test/framework/builders/speaker/membership-view-fixture.ts'
+import type { HealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckResult } from './health-check-codec.ts'
+import { HealthCheckAggregator } from './health-check-results.ts'
+import { type LiveMember } from './member-view.ts'
+import type { SpeakerMetadata } from './node-meta.ts'
+
+const buildMember = (name: string, fields: Partial<SpeakerMetadata> = {}): LiveMember => ({
+  name,
+  metadata: {
+    announces: true,
+    l2Disabled: false,
+    drained: false,
+    noBgpSession: false,
+    version: '',
+    bfdPort: 0,
+    instanceId: '',
+    healthChecks: new Map(),
+    missingInterfaces: new Set(),
+    noCarrierInterfaces: new Set(),
+    networks: [],
+    macs: [],
+    mtu: 0,
+    ...fields,
+  },
+})
+const createMemberBuilder =
+  (state: HealthCheckResult) =>
+  (name: string, ...checks: HealthCheckKey[]) =>
+    buildMember(name, { healthChecks: new Map(checks.map((check) => [check, state])) })
+const passing = createMemberBuilder('passing')
+const failing = createMemberBuilder('failing')
+const pending = createMemberBuilder('pending')
+const buildStartingMember = (name: string, ...checks: HealthCheckKey[]) => ({
+  ...passing(name, ...checks),
+  isStarting: true,
+})
+const buildLegacyMember = (name: string): LiveMember => ({ name, metadata: null })
+
+const buildView = (members: readonly LiveMember[]) => buildMembershipView(members, new HealthCheckAggregator())
+
+test('the membership view excludes a starting member and includes a member without metadata', () => {
+  const { speakers } = buildView([buildMember('a'), buildMember('b', { announces: false }), buildLegacyMember('c')])
+  assert.deepEqual([...speakers], ['a', 'c'])
+})
+
+test('the membership view marks only the interfaces that a member reports as missing', () => {
+  const { interfaces } = buildView([
+    buildMember('a', { missingInterfaces: new Set(['eth1']) }),
+    buildMember('b'),
+    buildLegacyMember('c'),
+  ])
+  assert.deepEqual([...interfaces.keys()], ['a'])
+  assert.equal(interfaces.get('a')?.has('eth1'), false)
+  assert.equal(interfaces.get('a')?.has('eth0'), true)
+})
+
+test('the membership view keeps a member with Layer 2 disabled as a live speaker', () => {
+  const { speakers, l2Disabled } = buildView([
+    buildMember('a', { l2Disabled: true }),
+    buildMember('b'),
+    buildLegacyMember('c'),
+  ])
+  assert.deepEqual([...speakers], ['a', 'b', 'c'])
+  assert.deepEqual([...l2Disabled], ['a'])
+})
+
+test('the membership view lists drained members, and lists members without metadata as legacy speakers', () => {
+  const { speakers, drained, legacySpeakers } = buildView([
+    buildMember('a', { drained: true }),
+    buildMember('b'),
+    buildLegacyMember('c'),
+  ])
+  assert.deepEqual([...speakers], ['a', 'b', 'c'])
+  assert.deepEqual([[...drained], [...legacySpeakers]], [['a'], ['c']])
+})
+
+const HEALTH_CHECK_CASES: [string, readonly LiveMember[], readonly string[] | null][] = [
+  ['excludes no member when all pass', [passing('a', '80/'), passing('b', '80/')], []],
+  ['excludes a failing member', [passing('a', '80/'), failing('b', '80/')], ['b']],
+  ['has no effect when all members fail', [failing('a', '80/'), failing('b', '80/')], null],
+  ['does not exclude a member without a result', [passing('a', '80/'), buildMember('b'), failing('c', '80/')], ['c']],
+  ['has no effect when the only other member has no result', [failing('a', '80/'), buildMember('b')], null],
+  ['does not exclude a legacy speaker', [failing('a', '80/'), passing('b', '80/'), buildLegacyMember('c')], ['a']],
+  ['has no effect when the only other member is a legacy speaker', [failing('a', '80/'), buildLegacyMember('c')], null],
+  ['ignores a passing result for another port', [passing('a', '81/'), failing('b', '80/')], null],
+  ['ignores a passing result for another path', [passing('a', '80/healthz'), failing('b', '80/')], null],
+  [
+    'has no effect when the only other member is starting',
+    [failing('a', '80/'), { ...buildMember('b', { announces: false }) }],
+    null,
+  ],
+  [
+    'does not exclude a member whose result is pending',
+    [passing('a', '80/'), pending('b', '80/'), failing('c', '80/')],
+    ['c'],
+  ],
+  ['has no effect when the only other result is pending', [failing('a', '80/'), pending('b', '80/')], null],
+  ['excludes the starting local node while a peer passes', [passing('a', '80/'), buildStartingMember('b')], ['b']],
+  [
+    'does not exclude the starting local node while peers are pending',
+    [pending('a', '80/'), buildStartingMember('b')],
+    null,
+  ],
+  ['nobody', [], null],
+]
+for (const [name, members, expected] of HEALTH_CHECK_CASES) {
+  test(`a health check in the membership view: ${name}`, () => {
+    const aggregator = new HealthCheckAggregator()
+    const view = buildMembershipView(members, aggregator)
+    assert.deepEqual([...(view.failingHealthChecks.get('80/') ?? [])], expected ?? [])
+    assert.equal(aggregator.isPassed('80/'), expected !== null)
+  })
+}
+
+test('a BGP session change on a healthy node affects only the health checks that another node fails', () => {
+  const aggregator = new HealthCheckAggregator()
+  const updateBgpSession = (noBgpSession: boolean) => {
+    const healthy = passing('a', '80/', '81/')
+    const members = [
+      { ...healthy, metadata: healthy.metadata && { ...healthy.metadata, noBgpSession } },
+      failing('b', '80/'),
+    ]
+    return { fingerprint: buildMembershipView(members, aggregator).fingerprints, changed: aggregator.takeChanged() }
+  }
+  const { fingerprint } = updateBgpSession(true)
+  assert.deepEqual(updateBgpSession(false), { fingerprint, changed: ['80/'] })
+  assert.deepEqual(updateBgpSession(false), { fingerprint, changed: [] })
+  assert.deepEqual(updateBgpSession(true), { fingerprint, changed: ['80/'] })
+})
+
+const computeFingerprints = (...members: LiveMember[]) =>
+  JSON.stringify(Array.from(buildView(members).fingerprints, String).toSorted())
+
+test('a member fingerprint changes only with metadata that can affect every Service', () => {
+  const base = computeFingerprints(passing('a', '80/'), buildMember('b'))
+  assert.equal(
+    computeFingerprints(buildMember('b', { macs: ['02:00:00:00:00:01'], version: '9' }), passing('a', '80/')),
+    base,
+  )
+  assert.equal(computeFingerprints(failing('a', '80/'), passing('b', '81/')), base)
+  assert.notEqual(computeFingerprints(passing('a', '80/')), base)
+  assert.notEqual(
+    computeFingerprints(passing('a', '80/'), buildMember('b', { missingInterfaces: new Set(['eth1']) })),
+    base,
+  )
+  assert.notEqual(computeFingerprints(passing('a', '80/'), buildMember('b', { announces: false })), base)
+  assert.notEqual(computeFingerprints(passing('a', '80/'), buildMember('b', { l2Disabled: true })), base)
+  const drained = computeFingerprints(passing('a', '80/'), buildMember('b', { drained: true }))
+  assert.notEqual(drained, base)
+  assert.equal(computeFingerprints(passing('a', '80/'), buildMember('b', { noBgpSession: true })), base)
+  assert.notEqual(
+    computeFingerprints(buildMember('a', { noBgpSession: true }), buildMember('b', { drained: true })),
+    drained,
+  )
+})

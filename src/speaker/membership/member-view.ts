@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the planner's view of the memberlist: which nodes may announce, which interfaces each is missing, and whose
+ * health checks fail.
+ */
+
+import type { ClusterState, FailbackState } from '../../plan/cluster-state.ts'
+import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
+import type { HealthCheckAggregator } from './health-check-results.ts'
+import type { SpeakerMetadata } from './node-meta.ts'
+
+/**
+ * A live memberlist member. `metadata` is null for another implementation, such as MetalLB's speaker, which is assumed
+ * to have no restrictions. `isStarting` marks the local node while its peers do not yet include it in elections.
+ */
+export type LiveMember = Readonly<{ name: string; metadata: SpeakerMetadata | null; isStarting?: boolean }>
+
+/** The part of the planner's cluster state that is derived from the memberlist. */
+export type MembershipView = Required<
+  Pick<ClusterState, 'speakers' | 'interfaces' | 'noCarrier' | 'networks' | 'hasLegacySpeaker'>
+> &
+  Readonly<{
+    unusable?: NonNullable<ClusterState['unusable']>
+    treatsTerminatingAsReady?: boolean
+    l2Disabled: NonNullable<ClusterState['l2Disabled']>
+    drained: NonNullable<ClusterState['drained']>
+    legacySpeakers: NonNullable<ClusterState['legacySpeakers']>
+    noBgpSession: NonNullable<ClusterState['noBgpSession']>
+    failback: ClusterState['failback']
+    linkOutage?: ClusterState['linkOutage']
+    /**
+     * Looks up the current failing members of any health check, because a Service may request a check that is new to
+     * this node.
+     */
+    failingHealthChecks: NonNullable<ClusterState['failingHealthChecks']>
+    /**
+     * A fingerprint per speaker that changes with all the fields above. It omits health check results, and omits BGP
+     * session state while no node is drained; the health check aggregator reports the effects of those.
+     */
+    fingerprints: ReadonlyMap<string, string>
+  }>
+
+/**
+ * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
+ */
+export class MemberIndex {
+  /** Metadata of the members that are announcing, by field. */
+  readonly #announcing = {
+    fingerprints: new Map<string, string>(),
+    interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
+    noCarrierInterfaces: new Map<string, ReadonlySet<string>>(),
+    unusable: new Map<string, NonNullable<SpeakerMetadata['unusable']>>(),
+    healthChecks: new Map<string, SpeakerMetadata['healthChecks']>(),
+    failback: new Map<string, FailbackState>(),
+    legacySpeakers: new Set<string>(),
+    l2Disabled: new Set<string>(),
+    drained: new Set<string>(),
+    noBgpSession: new Set<string>(),
+    starting: new Set<string>(),
+  }
+  readonly #networks = new NodeSubnetIndex(new Map())
+  /**
+   * The members that do not have each election feature. All speakers must elect the same node, so a feature applies
+   * only while every member has it. Starting speakers are included, because they reply to ARP/NDP before they publish
+   * that they announce.
+   */
+  readonly #withoutFeature = {
+    failback: new Set<string>(),
+    prefersReady: new Set<string>(),
+  }
+
+  /** Adds a member or updates its metadata. */
+  set({ name, metadata, isStarting }: LiveMember): void {
+    this.delete(name)
+    for (const feature of ELECTION_FEATURES) if (!metadata?.[feature]) this.#withoutFeature[feature].add(name)
+    if (metadata?.announces === false) return
+    const announcing = this.#announcing
+    announcing.fingerprints.set(name, metadata ? computeFingerprint(metadata) : '')
+    if (isStarting) announcing.starting.add(name)
+    if (!metadata) return void announcing.legacySpeakers.add(name)
+    const { missingInterfaces, noCarrierInterfaces, networks, healthChecks, failback } = metadata
+    if (missingInterfaces.size > 0) announcing.interfaces.set(name, createInterfaceFilter(missingInterfaces))
+    if (noCarrierInterfaces.size > 0) announcing.noCarrierInterfaces.set(name, noCarrierInterfaces)
+    if (metadata.unusable) announcing.unusable.set(name, metadata.unusable)
+    this.#networks.set(name, networks)
+    if (healthChecks.size > 0) announcing.healthChecks.set(name, healthChecks)
+    if (failback) announcing.failback.set(name, failback)
+    if (metadata.l2Disabled) announcing.l2Disabled.add(name)
+    // A drained node has closed its BGP sessions deliberately, and reopens them if necessary.
+    if (metadata.drained) announcing.drained.add(name)
+    else if (metadata.noBgpSession) announcing.noBgpSession.add(name)
+  }
+
+  /** Removes a member that is dead or has left. */
+  delete(name: string): void {
+    for (const names of [...Object.values(this.#announcing), ...Object.values(this.#withoutFeature)]) names.delete(name)
+    this.#networks.delete(name)
+  }
+
+  /**
+   * Returns a snapshot of the members that later updates do not modify. It also passes the members' health check
+   * results to `healthResults`.
+   */
+  buildView(healthResults: HealthCheckAggregator): MembershipView {
+    const announcing = this.#announcing
+    const [drained, noBgpSession, fingerprints] = [
+      new Set(announcing.drained),
+      new Set(announcing.noBgpSession),
+      new Map(announcing.fingerprints),
+    ]
+    const [startingMember = null] = announcing.starting
+    healthResults.update(announcing.healthChecks, { startingMember, noBgpSession })
+    // BGP sessions may flap. They affect all Services only while a node is drained; the health check aggregator covers
+    // the other cases.
+    for (const name of drained.size > 0 ? noBgpSession : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
+    return {
+      speakers: new Set([...fingerprints.keys()].toSorted()),
+      interfaces: new Map(announcing.interfaces),
+      noCarrier: new Map(announcing.noCarrierInterfaces),
+      unusable: new Map(announcing.unusable),
+      networks: this.#networks.copy(),
+      l2Disabled: new Set(announcing.l2Disabled),
+      legacySpeakers: new Set(announcing.legacySpeakers),
+      hasLegacySpeaker: announcing.legacySpeakers.size > 0,
+      failback: this.#withoutFeature.failback.size > 0 ? undefined : new Map(announcing.failback),
+      treatsTerminatingAsReady: this.#withoutFeature.prefersReady.size > 0,
+      failingHealthChecks: healthResults,
+      drained,
+      noBgpSession,
+      fingerprints,
+    }
+  }
+}
+
+const ELECTION_FEATURES = ['seniority', 'prefersReady'] as const
+
+/**
+ * The difference between two membership views. `nodes` holds the speakers that joined, left or changed. `rulesChanged`
+ * is true if the election rules differ or one view is missing.
+ */
+export type MembershipChange = Readonly<{ nodes: ReadonlySet<string>; rulesChanged: boolean }>
+
+/** Compares two membership views, and returns the speakers that changed and whether the election rules changed. */
+export function diffMembershipViews(before: MembershipView | null, now: MembershipView | null): MembershipChange {
+  if (!before || !now) return { nodes: new Set(), rulesChanged: before !== now }
+  const nodes = before.speakers.difference(now.speakers)
+  now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
+  const formatRules = ({ hasLegacySpeaker, failback, treatsTerminatingAsReady }: MembershipView) =>
+    [hasLegacySpeaker, !failback, treatsTerminatingAsReady].join()
+  return { nodes, rulesChanged: formatRules(before) !== formatRules(now) || before.linkOutage !== now.linkOutage }
+}
+
+function createInterfaceFilter(missingInterfaces: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {
+  return { has: (name) => !missingInterfaces.has(name) }
+}
+
+function computeFingerprint({
+  missingInterfaces,
+  noCarrierInterfaces,
+  unusable,
+  networks,
+  l2Disabled,
+  drained,
+  failback,
+}: SpeakerMetadata): string {
+  const prefixes = networks.map(({ first, prefixBits }) => `${first}/${prefixBits}`)
+  const lists = [missingInterfaces, noCarrierInterfaces, prefixes].map((list) => [...list].toSorted())
+  return JSON.stringify([lists, unusable, l2Disabled, drained, failback])
+}

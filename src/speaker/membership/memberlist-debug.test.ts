@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { promisify } from 'node:util'
+import * as fc from 'fast-check'
+import { OperationalError } from '../../lib/errors.ts'
+import { createLog } from '../../lib/log.ts'
+import { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { AdminApiHandlers } from '../../server/admin-endpoints.ts'
+import { openLocalSocket } from '../../server/local-socket.ts'
+import { createLocalAdminHandler } from '../../server/read-handlers.ts'
+import { formatMemberTables, type MembersResponse, printMembers } from './memberlist-debug.ts'
+
+const RESPONSE: MembersResponse = {
+  ring: true,
+  settings: { bind: '192.0.2.1:7946', suspicionMult: 4 },
+  members: [
+    { ...buildMember('node-2', '2001:db8::2'), state: 'suspect', speaker: 'memberlist', watch: '' },
+    { ...buildMember('node-1', '192.0.2.1'), incarnation: 12 },
+  ],
+  leaders: [
+    { ip: '2001:db8::9', service: 'default/six', leader: null },
+    { ip: '192.0.2.100', service: 'default/web', leader: 'node-2' },
+    { ip: '192.0.2.11', service: 'default/blog', leader: 'node-1' },
+    { ip: '192.0.2.11', service: 'default/api', leader: 'node-1' },
+  ],
+}
+
+function buildMember(name: string, address: string) {
+  return {
+    name,
+    address,
+    port: 7946,
+    state: 'alive',
+    incarnation: 1,
+    speaker: 'metallb-ts 0.1.0',
+    watch: 'up',
+  } as const
+}
+
+const PRINTED = `SETTINGS
+  NAME           VALUE
+  bind           192.0.2.1:7946
+  suspicionMult  4
+
+MEMBERS
+  NAME    ADDRESS             STATE    INCARNATION  WATCH  SPEAKER
+  node-1  192.0.2.1:7946      alive    12           up     metallb-ts 0.1.0
+  node-2  [2001:db8::2]:7946  suspect  1                   memberlist
+
+LEADERS
+  ADDRESS      SERVICE       LEADER
+  192.0.2.11   default/api   node-1
+  192.0.2.11   default/blog  node-1
+  192.0.2.100  default/web   node-2
+  2001:db8::9  default/six   nobody
+
+`
+const DISABLED_NOTICE = 'There is no member list: all nodes are assumed to run a speaker.\n\n'
+const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  WATCH  SPEAKER\n'
+const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
+
+const CASES: readonly [string, unknown, string][] = [
+  ['a response with a memberlist', RESPONSE, PRINTED],
+  [
+    'a response without a memberlist, listing the Nodes',
+    {
+      ring: false,
+      settings: null,
+      members: [
+        { ...buildMember('node-2', ''), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
+        { ...buildMember('node-1', '192.0.2.1'), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
+      ],
+      leaders: [],
+    },
+    `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
+  ],
+  ['a response with fields of the wrong type', { ring: true, members: 'x', leaders: 3 }, EMPTY_TABLES],
+  ['a null response', null, DISABLED_NOTICE + EMPTY_TABLES],
+  [
+    'a response with malformed rows',
+    { ring: true, members: [7], leaders: [null, { ip: 'x' }] },
+    'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  WATCH  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    nobody\n  x                 nobody\n\n',
+  ],
+]
+for (const [name, response, expected] of CASES) {
+  test(`formatMemberTables renders ${name}`, () =>
+    assert.equal(formatMemberTables(response).replaceAll(/ +$/gm, ''), expected))
+}
+
+test('formatMemberTables replaces terminal escape sequences in member names', () => {
+  const text = formatMemberTables({ ring: true, members: [buildMember('\u001b[2Jnode', '192.0.2.1')], leaders: [] })
+  assert.ok(text.includes('\u{fffd}[2Jnode'))
+  assert.ok(!text.includes('\u001b'))
+})
+
+test('formatMemberTables renders both tables for any JSON value', () => {
+  const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
+  const response = fc.record({ ring: fc.jsonValue(), settings: fc.jsonValue(), members: list, leaders: list })
+  fc.assert(
+    fc.property(fc.oneof(response, fc.jsonValue()), (value) => {
+      const text = formatMemberTables(value)
+      assert.match(text, /^MEMBERS$/m)
+      assert.match(text, /^LEADERS$/m)
+    }),
+  )
+})
+
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-members-'))
+after(() => rmSync(scratch, { recursive: true }))
+
+const respondEmpty = () => ({})
+
+/** Runs `work` while a fake speaker serves this `members` response on the local admin socket. */
+async function withFakeSpeaker<T>(response: MembersResponse, program: string, work: () => Promise<T>): Promise<T> {
+  const endpoints: AdminApiHandlers = {
+    state: respondEmpty,
+    plan: respondEmpty,
+    peers: respondEmpty,
+    history: respondEmpty,
+    members: () => response,
+  }
+  const readable = { metrics: new MetricRegistry(), adminHandlers: () => endpoints }
+  const location = { component: program, directory: { usable: true, path: scratch } } as const
+  const socket = await openLocalSocket(location, createLocalAdminHandler(readable), createLog('none'))
+  try {
+    return await work()
+  } finally {
+    await socket?.close()
+  }
+}
+
+test('printMembers prints the members of the local speaker, and fails if no speaker is running', async () => {
+  const program = `test-${process.pid}`
+  let text = ''
+  await withFakeSpeaker(RESPONSE, program, () =>
+    printMembers({ component: program, runDirectory: scratch }, (more) => (text += more)),
+  )
+  assert.equal(text, PRINTED)
+  await assert.rejects(printMembers({ component: program, runDirectory: scratch }), (thrown) => {
+    assert.ok(thrown instanceof OperationalError)
+    assert.match(thrown.message, new RegExp(`^no ${program} answers on this machine: `))
+    return true
+  })
+})
+
+const METALLB = join(import.meta.dirname, '../../../bin/metallb')
+
+test('`metallb speaker --memberlist-debug` prints only the tables and exits, without requiring a node name', async () => {
+  const argv = ['speaker', '--memberlist-debug', '--run-dir', scratch]
+  const run = () => promisify(execFile)(METALLB, argv, { env: { ...process.env, METALLB_NODE_NAME: '' } })
+  const { stdout, stderr } = await withFakeSpeaker(RESPONSE, 'speaker', run)
+  assert.deepEqual([stdout, stderr], [PRINTED, ''])
+})

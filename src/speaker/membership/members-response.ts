@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the admin API response that lists the memberlist members and the leader of each address, as seen by this
+ * speaker.
+ */
+
+import type { SpeakerSnapshot } from '../snapshot.ts'
+import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
+import type { MemberRow, MembersResponse } from './memberlist-debug.ts'
+import { decodeSpeakerMetadata } from './node-meta.ts'
+import type { SpeakerList } from './speaker-list.ts'
+
+/**
+ * Builds the response of the `members` admin API endpoint. `membership` is null if the memberlist is disabled, in which
+ * case every Node is listed as a member.
+ */
+export function buildMembersResponse(
+  view: Pick<SpeakerSnapshot, 'members' | 'leaders' | 'node'>,
+  membership: Readonly<{ speakerList: SpeakerList; config: MemberlistConfig }> | null,
+): MembersResponse {
+  const leaders = [...view.leaders()]
+  if (!membership) {
+    const emptyFields = { address: '', port: 0, state: '-', incarnation: 0, speaker: '', watch: '' } as const
+    const members = [...view.members()].toSorted().map((name) => ({ name, ...emptyFields }))
+    return { ring: false, settings: null, members, leaders }
+  }
+  const { speakerList, config } = membership
+  const members = speakerList.members().map((member): MemberRow => {
+    const { name, address, port, state, incarnation } = member
+    const metadata = decodeSpeakerMetadata(member.meta)
+    const speaker = metadata ? `metallb-ts ${metadata.version}` : 'memberlist'
+    const watch = name === view.node || !metadata ? '' : formatBfdState(speakerList.getBfdState(name))
+    return { name, address, port, state, incarnation, speaker, watch }
+  })
+  const byName = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  return {
+    ring: true,
+    settings: formatMemberlistSettings(config),
+    members: byName,
+    announcing: [...view.members()],
+    leaders,
+  }
+}
+
+/** Maps a BFD session state (RFC 5880) to `up` or `down`, or to `off` if there is no session. */
+function formatBfdState(state: string | null): MemberRow['watch'] {
+  if (state === null) return 'off'
+  return state === 'Up' ? 'up' : 'down'
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects node name conflicts. A cloned machine keeps the name of the original, and two speakers with the same name
+ * would both announce that node's addresses. Members report the address at which they know this node's name. A
+ * different address may belong to a previous instance of this node whose death they have not noticed, so it is a
+ * conflict only if the speaker there responds to a probe.
+ */
+import type { ConflictingNode, Memberlist } from '../../gossip/memberlist.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import { decodeSpeakerMetadata } from './node-meta.ts'
+
+/** A speaker that claims this node's name in the memberlist. */
+export type NodeNameHolder = Readonly<{ address: string; incarnation: number; announces: boolean }>
+
+export type NameConflictDetectorOptions = Readonly<{
+  node: string
+  /** Returns this speaker as its peers currently see it. */
+  getSelf(): NodeNameHolder
+  getGossip(): Pick<Memberlist, 'probeNameConflict' | 'join' | 'reclaimName' | 'resync'>
+  /** Called when another machine wins the name. */
+  onConflict(): void
+  clock: Clock
+  log: Log
+}>
+
+const PROBE_TIMEOUT_MS = 1000
+const RECHECK_DELAY_MS = 1000
+const STALE_RECHECK_DELAY_MS = 10_000
+const RATE_LIMIT_INTERVAL_MS = 60_000
+
+/** Verifies reports that another machine uses this node's name, and decides which of the two keeps it. */
+export class NameConflictDetector {
+  readonly #options: NameConflictDetectorOptions
+  #check: Promise<boolean> | null = null
+  #lastLoggedMs = Number.NEGATIVE_INFINITY
+  #lastReplacedMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: NameConflictDetectorOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Starts verifying a report that this node's name is in use at another address, unless a check is already in
+   * progress.
+   */
+  handleReport(other: ConflictingNode): void {
+    if (this.#check) return
+    this.#check = this.#verify(other)
+    runInBackground('looking for a machine of the same name', this.#check)
+  }
+
+  /** Resolves to whether another machine holds this node's name, based on the reports so far. */
+  async hasConflict(): Promise<boolean> {
+    return (await this.#check) ?? false
+  }
+
+  /** Discards the result of the last check. */
+  reset(): void {
+    this.#check = null
+  }
+
+  async #verify(other: ConflictingNode): Promise<boolean> {
+    const { getSelf, getGossip, onConflict, clock } = this.#options
+    const isAlive = await getGossip().probeNameConflict(other, PROBE_TIMEOUT_MS)
+    const announces = decodeSpeakerMetadata(other.meta)?.announces !== false
+    if (isAlive && winsNameConflict({ ...other, announces }, getSelf())) {
+      this.#logConflict(other)
+      onConflict()
+      return true
+    }
+    const isStaleReport = !isAlive && !this.#replace(other)
+    clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
+      this.#check = null
+      runInBackground('telling where this node is', this.#republish(isAlive ? [other] : []))
+    })
+    return false
+  }
+
+  /**
+   * Joins the conflicting nodes, which may not know this one, and resyncs. Members that still confuse the two report
+   * the conflict again.
+   */
+  async #republish(conflictingNodes: readonly SocketAddress[]): Promise<void> {
+    const { getGossip } = this.#options
+    await getGossip().join(conflictingNodes)
+    await getGossip().resync()
+  }
+
+  /**
+   * Replaces the other node's memberlist entry with this node's, and returns whether it did. It is rate-limited,
+   * because the report may be stale and two partitioned nodes must not keep replacing each other.
+   */
+  #replace(other: ConflictingNode): boolean {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (nowMs - this.#lastReplacedMs < RATE_LIMIT_INTERVAL_MS) return false
+    this.#lastReplacedMs = nowMs
+    this.#options.getGossip().reclaimName(other)
+    return true
+  }
+
+  #logConflict({ address }: SocketAddress): void {
+    const { node, getSelf, clock, log } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#lastLoggedMs < RATE_LIMIT_INTERVAL_MS) return
+    this.#lastLoggedMs = nowMs
+    const message =
+      `the machine at ${address} has the name of this node, "${node}", and was there before: the speaker at ` +
+      `${getSelf().address} stays out of the ring and answers for no address. Is one a copy of the other? Give it a name of its own`
+    log.error(message, { event: 'nameInUse', node })
+  }
+}
+
+/**
+ * Returns whether `candidate` keeps a node name that `other` also claims. A speaker that announces wins, then the one
+ * that started earlier. The lower address breaks ties, so that both sides reach the same result.
+ */
+export function winsNameConflict(candidate: NodeNameHolder, other: NodeNameHolder): boolean {
+  if (candidate.announces !== other.announces) return candidate.announces
+  if (candidate.incarnation !== other.incarnation) return candidate.incarnation < other.incarnation
+  return candidate.address < other.address
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { fromHex, toHex } from '../../net/bytes.ts'
+import { parseCidr } from '../../net/prefix.ts'
+import { formatHealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckResults } from './health-check-codec.ts'
+import { decodeSpeakerMetadata, encodeSpeakerMetadata, MAX_METADATA_BYTES, type SpeakerMetadata } from './node-meta.ts'
+
+const EMPTY_METADATA: SpeakerMetadata = {
+  announces: false,
+  l2Disabled: false,
+  drained: false,
+  noBgpSession: false,
+  version: '',
+  bfdPort: 0,
+  instanceId: '',
+  healthChecks: new Map(),
+  missingInterfaces: new Set(),
+  noCarrierInterfaces: new Set(),
+  networks: [],
+  macs: [],
+  mtu: 0,
+}
+const HEALTH_CHECKS: HealthCheckResults = new Map([
+  ['8080/', 'passing'],
+  ['8080/healthz', 'failing'],
+])
+
+const parseNetworks = (...texts: readonly string[]) => texts.flatMap((text) => parseCidr(text) ?? [])
+
+const VECTORS: [string, Partial<SpeakerMetadata>, string][] = [
+  ['default values', {}, '4d6201 01 0001 00 03 0002 0000'],
+  ['the announcing flag', { announces: true }, '4d6201 01 0001 01 03 0002 0000'],
+  ['the Layer 2 disabled flag', { announces: true, l2Disabled: true }, '4d6201 01 0001 05 03 0002 0000'],
+  ['the drained flag', { announces: true, drained: true }, '4d6201 01 0001 09 03 0002 0000'],
+  ['the no-BGP-session flag', { announces: true, noBgpSession: true }, '4d6201 01 0001 11 03 0002 0000'],
+  ['the prefersReady field', { prefersReady: true }, '4d6201 01 0001 00 03 0002 0000 15 0001 01'],
+  ['a version', { version: '0.2.0' }, '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000'],
+  ['a BFD port', { bfdPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
+  ['an instance ID', { instanceId: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
+  ['gates', { healthChecks: HEALTH_CHECKS }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
+  [
+    'interfaces',
+    { missingInterfaces: new Set(['eth1', 'b']) },
+    '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100',
+  ],
+  [
+    'interfaces without a carrier',
+    { noCarrierInterfaces: new Set(['b']) },
+    '4d6201 01 0001 00 03 0002 0000 0a 0002 6200',
+  ],
+  [
+    'unusable interfaces',
+    {
+      unusable: [
+        { protocol: 'arp', name: 'a', reason: 'port', master: 'b', replacement: 'c', isNodeWide: false },
+        { protocol: 'ndp', name: 'a', reason: 'noLinkLocal', master: '', replacement: '', isNodeWide: true },
+      ],
+    },
+    '4d6201 01 0001 00 03 0002 0000 14 000c 03610062006300 c961000000',
+  ],
+  [
+    'networks',
+    { networks: parseNetworks('192.0.2.0/24', '10.128.0.0/9', '2001:db8::/64') },
+    '4d6201 01 0001 00 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
+  ],
+  ['an MTU', { mtu: 9000 }, '4d6201 01 0001 00 03 0002 0000 09 0002 2328'],
+  [
+    'MAC addresses',
+    { macs: ['02:00:00:00:00:01', '02:00:00:00:00:02'] },
+    '4d6201 01 0001 00 03 0002 0000 06 000c 020000000001 020000000002',
+  ],
+]
+for (const [name, fields, hex] of VECTORS) {
+  test(`speaker metadata encodes and decodes ${name}`, () => {
+    const metadata = { ...EMPTY_METADATA, ...fields }
+    assert.equal(toHex(encodeSpeakerMetadata(metadata)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeSpeakerMetadata(fromHex(hex)), metadata)
+  })
+}
+
+const INVALID: [string, string][] = [
+  ['empty metadata, as sent by MetalLB', ''],
+  ['the metadata of another application', '7b7d'],
+  ['an unknown format version', '4d6202'],
+  ['a field that extends past the end', '4d6201 01 0002 00'],
+  ['a truncated field header', '4d6201 01 00'],
+]
+for (const [name, hex] of INVALID)
+  test(`decodeSpeakerMetadata returns null for ${name}`, () => assert.equal(decodeSpeakerMetadata(fromHex(hex)), null))
+
+test('decodeSpeakerMetadata skips unknown fields', () => {
+  assert.deepEqual(decodeSpeakerMetadata(fromHex('4d6201 63 0003 616263 01 0001 01')), {
+    ...EMPTY_METADATA,
+    announces: true,
+  })
+})
+
+test('decodeSpeakerMetadata clears the host bits of a network, and stops at an invalid or truncated one', () => {
+  for (const rest of ['21 0a00000000', '18 0a00']) {
+    const value = fromHex(`09 0aff ${rest}`)
+    const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
+    assert.deepEqual(decodeSpeakerMetadata(bytes)?.networks, parseNetworks('10.128.0.0/9'))
+  }
+})
+
+test('speaker metadata encodes and decodes at most 16 IPv4 /24 networks', () => {
+  const many = parseNetworks(...Array.from({ length: 200 }, (_, at) => `10.0.${at}.0/24`))
+  assert.deepEqual(
+    decodeSpeakerMetadata(encodeSpeakerMetadata({ ...EMPTY_METADATA, networks: many }))?.networks,
+    many.slice(0, 16),
+  )
+  assert.equal(
+    decodeSpeakerMetadata(fromHex(`4d6201 01 0001 00 0b 0190 ${'180a0000'.repeat(100)}`))?.networks.length,
+    16,
+  )
+})
+
+test('decodeSpeakerMetadata returns null or fewer fields for metadata that is truncated at any byte', () => {
+  const whole = encodeSpeakerMetadata({
+    ...EMPTY_METADATA,
+    healthChecks: HEALTH_CHECKS,
+    missingInterfaces: new Set(['eth1']),
+    bfdPort: 7947,
+  })
+  for (let end = 0; end < whole.length; end++) {
+    const truncated = decodeSpeakerMetadata(whole.subarray(0, end))
+    assert.ok(truncated === null || truncated.healthChecks.size === 0, `${end}`)
+  }
+})
+
+test('decodeSpeakerMetadata does not throw on arbitrary bytes', () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
+      decodeSpeakerMetadata(bytes)
+      decodeSpeakerMetadata(Uint8Array.from([0x4d, 0x62, 1, ...bytes]))
+    }),
+  )
+})
+
+test('encodeSpeakerMetadata drops entries that do not fit, and health checks leave space for the other fields', () => {
+  const ports = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 1 + 97 * at, path: '/' }))
+  const macs = Array.from({ length: 100 }, (_, at) => `02:00:00:00:00:${at.toString(16).padStart(2, '0')}`)
+  const healthChecks: HealthCheckResults = new Map(ports.map((check) => [check, 'failing']))
+  const version = 'x'.repeat(20)
+  const bytes = encodeSpeakerMetadata({
+    ...EMPTY_METADATA,
+    announces: true,
+    version,
+    healthChecks,
+    macs,
+    missingInterfaces: new Set(['eth1']),
+  })
+  assert.ok(bytes.length <= MAX_METADATA_BYTES, `${bytes.length}`)
+  const decoded = decodeSpeakerMetadata(bytes)
+  assert.deepEqual([decoded?.version, decoded?.missingInterfaces], [version, new Set(['eth1'])])
+  assert.ok((decoded?.macs.length ?? 0) > 5, `${decoded?.macs.length}`)
+  assert.deepEqual([...(decoded?.healthChecks ?? [])], [...healthChecks].slice(0, 192))
+})
+
+test('encodeSpeakerMetadata keeps the first health checks when many interface names reduce their space', () => {
+  const ports = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 400 - at, path: '/' }))
+  const healthChecks: HealthCheckResults = new Map(ports.map((check) => [check, 'passing']))
+  const missingInterfaces = new Set(Array.from({ length: 100 }, (_, at) => `interface-${at + 100}`))
+  for (const count of [20, 30, 35, 100]) {
+    const bytes = encodeSpeakerMetadata({
+      ...EMPTY_METADATA,
+      healthChecks,
+      missingInterfaces: new Set([...missingInterfaces].slice(0, count)),
+    })
+    assert.ok(bytes.length <= MAX_METADATA_BYTES, `${bytes.length}`)
+    const decodedChecks = new Set(decodeSpeakerMetadata(bytes)?.healthChecks.keys())
+    assert.deepEqual(decodedChecks, new Set(ports.slice(0, decodedChecks.size)))
+  }
+})
+
+test('encodeSpeakerMetadata keeps the first MAC addresses, however many health checks tenants request', () => {
+  const healthChecks: HealthCheckResults = new Map(
+    Array.from({ length: 400 }, (_, at) => [formatHealthCheckKey({ port: 1 + at, path: '/' }), 'passing']),
+  )
+  const macs = ['02:00:00:00:00:01', '02:00:00:00:00:02', '02:00:00:00:00:03', '02:00:00:00:00:04']
+  const many = parseNetworks(...Array.from({ length: 16 }, (_, at) => `10.0.${at}.0/24`))
+  const addresses = many.map(({ family, first }) => ({ family, bits: first + 1n }))
+  const bytes = encodeSpeakerMetadata({
+    ...EMPTY_METADATA,
+    healthChecks,
+    macs,
+    networks: many,
+    forwarding: { addresses, isStrict: false },
+  })
+  assert.deepEqual(decodeSpeakerMetadata(bytes)?.macs, macs)
+})

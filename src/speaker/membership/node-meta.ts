@@ -1,0 +1,327 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Encodes the state that each speaker publishes to its peers in memberlist's 512 bytes of node metadata. A member
+ * without this metadata, such as MetalLB's speaker, is assumed to have every interface and network and to pass every
+ * health check.
+ *
+ *   4d 62 01                        "Mb", version 1
+ *   u8 type · u16 length · value    any number of fields; unknown types are skipped
+ *
+ *   1 flags               u8: 1 announcing (otherwise still starting) · 4 Layer 2 disabled · 8 drained ·
+ *                         16 no BGP session · 64 the node has the connection forwarding rules
+ *   2 version             text
+ *   3 bfdPort             u16 port of the BFD failure detector
+ *   4 healthChecks        health check results, as in health-check-codec.ts
+ *   5 missingInterfaces   advertised interfaces that do not exist: names, each followed by 00
+ *   6 macs                6 bytes each
+ *   8 instanceId          8 random bytes, new for each process
+ *   9 mtu                 u16 MTU of the memberlist's link
+ *  10 noCarrierInterfaces advertised interfaces without a carrier, encoded like field 5
+ *  11 networks each: u8 prefix length, plus 128 for IPv6 · the bytes that the prefix covers
+ *  13 failback u8 1 during hold-down · u32 epoch; only with --l2-failback
+ *  20 unusable each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
+ *                         the names of the interface, its master and its replacement, each followed by 00
+ *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
+ *  24 forwarding as in forwarding-metadata.ts; only with connection forwarding enabled
+ */
+
+import { UNUSABLE_INTERFACE_REASONS, type UnusableInterface } from '../../lib/unusable-interface.ts'
+import { formatMac, fromHex, parseMac, toHex } from '../../net/bytes.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
+import { ipFromBytes, ipToBytes } from '../../net/ip-bytes.ts'
+import { type Cidr, maskIp } from '../../net/prefix.ts'
+import type { FailbackState } from '../../plan/cluster-state.ts'
+import {
+  decodeForwardingMetadata,
+  encodeForwardingMetadata,
+  type ForwardingMetadata,
+  MAX_FORWARDING_BYTES,
+} from './forwarding-metadata.ts'
+import {
+  decodeHealthCheckResults,
+  encodeHealthCheckResults,
+  type HealthCheckResults,
+  selectHealthChecksThatFit,
+} from './health-check-codec.ts'
+
+/** Maximum size of a member's metadata in bytes (memberlist's MetaMaxSize). */
+export const MAX_METADATA_BYTES = 512
+/**
+ * Maximum number of metadata bytes for the results of health checks, which tenants request. The rest is reserved for
+ * the node's state.
+ */
+export const MAX_HEALTH_CHECK_BYTES = 384
+/** Maximum number of metadata bytes for networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64 prefixes. */
+const MAX_NETWORK_BYTES = 64
+/**
+ * Number of MAC addresses for which health checks must leave space. A node whose memberlist link is down recognizes its
+ * peers by them.
+ */
+const MIN_MACS = 4
+
+export type SpeakerMetadata = Readonly<{
+  /** Whether the speaker has planned all Services and replies for its addresses. */
+  announces: boolean
+  /** Whether the speaker is unable to reply to ARP/NDP for any address. */
+  l2Disabled: boolean
+  /** Whether the node is drained, so that peers announce its addresses where they can. */
+  drained: boolean
+  /** Whether the node has BGP peers but no established session with any of them. */
+  noBgpSession: boolean
+  /** Whether the node has the rules that forward packets of unknown connections. */
+  forwardsConnections?: boolean
+  /**
+   * How other nodes can forward connections to this node. It is absent if the speaker does not forward, or has not read
+   * its Node yet.
+   */
+  forwarding?: ForwardingMetadata
+  version: string
+  /** UDP port of the speaker's BFD failure detector, or 0 if it is disabled. */
+  bfdPort: number
+  /**
+   * Random ID of the speaker process, as 16 hexadecimal digits. It is known only to those who can read the gossip
+   * messages.
+   */
+  instanceId: string
+  /** Health check results, in descending order of priority. */
+  healthChecks: HealthCheckResults
+  /** Names of advertised interfaces that do not exist on the node. */
+  missingInterfaces: ReadonlySet<string>
+  /** Names of advertised interfaces that have no carrier. */
+  noCarrierInterfaces: ReadonlySet<string>
+  /**
+   * Interfaces that advertisements require on the node and on which its responder cannot reply. It is absent if there
+   * are none.
+   */
+  unusable?: readonly UnusableInterface[]
+  /**
+   * Networks in which the node has an address on an interface with a carrier. Host prefixes (/32, /128) are excluded.
+   */
+  networks: readonly Cidr[]
+  macs: readonly string[]
+  /** MTU of the memberlist's link in bytes, or 0 if it is unknown. */
+  mtu: number
+  /** The node's failback state. It is absent if the speaker runs without --l2-failback. */
+  failback?: FailbackState
+  /** Whether the speaker's election ranks ready endpoints above terminating ones (--prefer-ready-endpoints). */
+  prefersReady?: boolean
+}>
+
+const HEADER = [0x4d, 0x62, 1]
+const FIELD_TYPES = {
+  flags: 1,
+  version: 2,
+  watch: 3,
+  gates: 4,
+  lacking: 5,
+  macs: 6,
+  start: 8,
+  mtu: 9,
+  unplugged: 10,
+  networks: 11,
+  seniority: 13,
+  unusable: 20,
+  prefersReady: 21,
+  forwarding: 24,
+} as const
+const FLAG_ANNOUNCES = 1
+const FLAG_L2_DISABLED = 4
+const FLAG_DRAINED = 8
+const FLAG_NO_BGP_SESSION = 16
+const FLAG_FORWARDS_CONNECTIONS = 64
+const IPV6 = 128
+const NODE_WIDE = 64
+
+/**
+ * Encodes a speaker's memberlist metadata into at most 512 bytes. Entries that do not fit are dropped from the end of
+ * each list, MAC addresses first. Peers treat a dropped health check as pending, a dropped interface as present and
+ * working, and a dropped network as one in which the node has no address.
+ */
+export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
+  const {
+    announces,
+    l2Disabled,
+    drained,
+    noBgpSession,
+    version,
+    bfdPort,
+    instanceId,
+    healthChecks,
+    missingInterfaces,
+    macs,
+    mtu,
+  } = metadata
+  const { noCarrierInterfaces, networks, failback } = metadata
+  const flags =
+    (announces ? FLAG_ANNOUNCES : 0) |
+    (l2Disabled ? FLAG_L2_DISABLED : 0) |
+    (drained ? FLAG_DRAINED : 0) |
+    (noBgpSession ? FLAG_NO_BGP_SESSION : 0)
+  const out = [...HEADER]
+  const appendField = (kind: number, values: Iterable<readonly number[]>, maxBytes = MAX_METADATA_BYTES) => {
+    const availableBytes = Math.min(maxBytes, MAX_METADATA_BYTES - out.length - 3)
+    const value: number[] = []
+    for (const each of values) {
+      if (value.length + each.length > availableBytes) break
+      value.push(...each)
+    }
+    if (value.length > 0) out.push(kind, value.length >> 8, value.length & 0xff, ...value)
+  }
+  appendField(FIELD_TYPES.flags, [[flags | (metadata.forwardsConnections ? FLAG_FORWARDS_CONNECTIONS : 0)]])
+  appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
+  appendField(FIELD_TYPES.watch, [[bfdPort >> 8, bfdPort & 0xff]])
+  appendField(FIELD_TYPES.start, [[...fromHex(instanceId)]])
+  if (mtu > 0) appendField(FIELD_TYPES.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
+  if (failback) appendField(FIELD_TYPES.seniority, [encodeFailbackState(failback)])
+  if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
+  appendField(FIELD_TYPES.networks, networks.map(encodeNetwork), MAX_NETWORK_BYTES)
+  appendField(FIELD_TYPES.unplugged, encodeNames(noCarrierInterfaces))
+  appendField(FIELD_TYPES.lacking, encodeNames(missingInterfaces))
+  appendField(FIELD_TYPES.unusable, (metadata.unusable ?? []).map(encodeUnusable))
+  if (metadata.forwarding)
+    appendField(FIELD_TYPES.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_BYTES)
+  const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
+  const availableBytes = Math.min(MAX_HEALTH_CHECK_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
+  const included = selectHealthChecksThatFit([...healthChecks.keys()], availableBytes)
+  appendField(FIELD_TYPES.gates, [
+    encodeHealthCheckResults(new Map(included.map((check) => [check, healthChecks.get(check) ?? 'pending']))),
+  ])
+  appendField(
+    FIELD_TYPES.macs,
+    macs.map((mac) => [...(parseMac(mac) ?? [])]),
+  )
+  return Uint8Array.from(out)
+}
+
+/** Decoded metadata by byte array. It is cached because each change of one member triggers a pass over all members. */
+const decodeCache = new WeakMap<Uint8Array, SpeakerMetadata | null>()
+
+/**
+ * Decodes a member's untrusted memberlist metadata. Returns null if it is malformed or was not written by a metallb-ts
+ * speaker.
+ */
+export function decodeSpeakerMetadata(bytes: Uint8Array): SpeakerMetadata | null {
+  const cached = decodeCache.get(bytes)
+  if (cached !== undefined) return cached
+  const metadata = parseFields(bytes)
+  decodeCache.set(bytes, metadata)
+  return metadata
+}
+
+function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
+  if (bytes.length > MAX_METADATA_BYTES || HEADER.some((byte, at) => bytes[at] !== byte)) return null
+  const fields = new Map<number, Uint8Array>()
+  for (let at = HEADER.length; at < bytes.length; ) {
+    const end = at + 3 + readUint16(bytes, at + 1)
+    if (at + 3 > bytes.length || end > bytes.length) return null
+    fields.set(bytes[at] ?? 0, bytes.subarray(at + 3, end))
+    at = end
+  }
+  const getField = (kind: keyof typeof FIELD_TYPES) => fields.get(FIELD_TYPES[kind]) ?? new Uint8Array()
+  const flags = getField('flags')[0] ?? 0
+  return {
+    announces: (flags & FLAG_ANNOUNCES) !== 0,
+    l2Disabled: (flags & FLAG_L2_DISABLED) !== 0,
+    drained: (flags & FLAG_DRAINED) !== 0,
+    noBgpSession: (flags & FLAG_NO_BGP_SESSION) !== 0,
+    ...((flags & FLAG_FORWARDS_CONNECTIONS) !== 0 && { forwardsConnections: true }),
+    ...(getField('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(getField('forwarding')) }),
+    version: decodeText(getField('version')).replaceAll(/[^\w.+-]/g, ''),
+    bfdPort: getField('watch').length < 2 ? 0 : readUint16(getField('watch'), 0),
+    instanceId: toHex(getField('start')),
+    healthChecks: decodeHealthCheckResults(getField('gates')),
+    missingInterfaces: decodeNames(getField('lacking')),
+    noCarrierInterfaces: decodeNames(getField('unplugged')),
+    ...(getField('unusable').length > 0 && { unusable: decodeUnusable(getField('unusable')) }),
+    networks: decodeNetworks(getField('networks').subarray(0, MAX_NETWORK_BYTES)),
+    macs: splitIntoChunks(getField('macs'), 6).map(formatMac),
+    mtu: getField('mtu').length < 2 ? 0 : readUint16(getField('mtu'), 0),
+    ...(getField('seniority').length >= 5 && { failback: decodeFailbackState(getField('seniority')) }),
+    ...(getField('prefersReady')[0] === 1 && { prefersReady: true }),
+  }
+}
+
+function encodeFailbackState({ holdDown, epoch }: FailbackState): number[] {
+  return [Number(holdDown), ...[24, 16, 8, 0].map((shift) => (epoch >>> shift) & 0xff)]
+}
+
+function decodeFailbackState(bytes: Uint8Array): FailbackState {
+  return { holdDown: bytes[0] === 1, epoch: readUint16(bytes, 1) * 0x1_0000 + readUint16(bytes, 3) }
+}
+
+function encodeNames(names: ReadonlySet<string>): number[][] {
+  return [...names].toSorted().map((name) => [...new TextEncoder().encode(name), 0])
+}
+
+/** An empty set shared by the members that list no interfaces, which is most of them. */
+const NO_NAMES: ReadonlySet<string> = new Set()
+
+function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
+  if (bytes.length === 0) return NO_NAMES
+  const names = decodeText(bytes).split('\0')
+  return new Set(names.filter((name) => name !== ''))
+}
+
+function encodeUnusable({ protocol, name, reason, master, replacement, isNodeWide }: UnusableInterface): number[] {
+  const head =
+    UNUSABLE_INTERFACE_REASONS.indexOf(reason) | (protocol === 'ndp' ? IPV6 : 0) | (isNodeWide ? NODE_WIDE : 0)
+  return [head, ...new TextEncoder().encode(`${name}\0${master}\0${replacement}\0`)]
+}
+
+/**
+ * Decodes the unusable interfaces, stopping at the first truncated entry. An unknown reason from a later version still
+ * marks the interface as unusable.
+ */
+function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
+  const unusable: UnusableInterface[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const head = bytes[at++] ?? 0
+    const names: string[] = []
+    while (names.length < 3) {
+      const end = bytes.indexOf(0, at)
+      if (end === -1) return unusable
+      names.push(decodeText(bytes.subarray(at, end)).replaceAll(/\p{Cc}/gu, ''))
+      at = end + 1
+    }
+    const [name = '', master = '', replacement = ''] = names
+    const reason = UNUSABLE_INTERFACE_REASONS[head % NODE_WIDE] ?? 'socketFailed'
+    const protocol = head < IPV6 ? 'arp' : 'ndp'
+    unusable.push({ protocol, name, reason, master, replacement, isNodeWide: (head & NODE_WIDE) !== 0 })
+  }
+  return unusable
+}
+
+function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
+  const bytes = ipToBytes({ family, bits: first }).subarray(0, Math.ceil(prefixBits / 8))
+  return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
+}
+
+/** Decodes the networks, stopping at the first entry that is truncated or has an invalid prefix length. */
+function decodeNetworks(bytes: Uint8Array): Cidr[] {
+  const networks: Cidr[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const head = bytes[at++] ?? 0
+    const [family, prefixBits] = [head < IPV6 ? 'ipv4' : 'ipv6', head % IPV6] as const
+    const end = at + Math.ceil(prefixBits / 8)
+    if (prefixBits >= ADDRESS_BITS[family] || end > bytes.length) break
+    const padded = new Uint8Array(16)
+    padded.set(bytes.subarray(at, end))
+    networks.push({ family, first: maskIp(ipFromBytes(padded, family), prefixBits).bits, prefixBits })
+    at = end
+  }
+  return networks
+}
+
+/** Splits bytes into chunks of `size` bytes, and drops an incomplete last chunk. */
+function splitIntoChunks(bytes: Uint8Array, size: number): Uint8Array[] {
+  const count = Math.floor(bytes.length / size)
+  return Array.from({ length: count }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
+}
+
+function readUint16(bytes: Uint8Array, at: number): number {
+  return ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)
+}
+
+function decodeText(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes)
+}

@@ -1,0 +1,411 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates and wires the speaker's membership components: the memberlist, the BFD failure detector, the split-brain
+ * guard, failback and the health checks whose results it publishes.
+ */
+
+import { BfdMeshSessions } from '../../bfd/mesh-sessions.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import { type Memberlist, startMemberlist } from '../../gossip/memberlist.ts'
+import { filterExcludedLinks, type InterfaceNamePattern } from '../../l2/interface-filter.ts'
+import type { L2Responder } from '../../l2/responder.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, systemClock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { secureRandom } from '../../lib/secure-random.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { isNodeDrained, type Node } from '../../model/node.ts'
+import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import type { Link, LinkMonitor as Links } from '../../net/links.ts'
+import type { SocketFactory } from '../../net/sockets.ts'
+import { startBfdFastPath } from '../../os/bfd-fast-path.ts'
+import { openProbeSocket } from '../../os/probe-socket.ts'
+import { findGatewayByMac, lookUpNeighborMac } from '../../os/procfs.ts'
+import { createLinuxNetwork } from '../../os/sockets.ts'
+import type { HealthCheckRunnerOptions } from '../health-checks/runner.ts'
+import { createHealthChecks } from '../health-checks/setup.ts'
+import { Layer2DrainSequencer } from '../layer2/drain.ts'
+import { createFailbackController, type FailbackController, type FailbackDelay } from '../layer2/failback.ts'
+import type { ProbeSourcePolicy } from '../layer2/probe-sources.ts'
+import { SplitBrainGuard, type SplitBrainGuardOptions } from '../layer2/split-brain-guard.ts'
+import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
+import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
+import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
+import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
+import { LinkMonitor } from './link-monitor.ts'
+import { buildL2AdvertisementScope, buildLinkMetadata, type L2AdvertisementScope } from './local-links.ts'
+import type { SpeakerMembership } from './membership.ts'
+import { decodeSpeakerMetadata } from './node-meta.ts'
+import { SpeakerList } from './speaker-list.ts'
+import { TakeoverDetector } from './takeover-detector.ts'
+import { startWatchdog } from './watchdog.ts'
+
+export type SpeakerMembershipOptions = Readonly<{
+  config: MemberlistConfig
+  node: string
+  /** Creates the discovery that finds peer speakers. */
+  discover: (options: SpeakerDiscoveryOptions) => SpeakerDiscovery
+  links: Links
+  /** Whether this node is unable to reply to ARP/NDP. */
+  l2Disabled: boolean
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  probeSources: Pick<ProbeSourcePolicy, 'select'>
+  /** Value of --health-check-annotation. */
+  allowsAnyPort: boolean
+  /** Value of --drain-on-cordon. */
+  drainOnCordon: boolean
+  /** Value of --l2-failback. By default, failback is immediate. */
+  failback?: FailbackDelay
+  /** Value of --prefer-ready-endpoints, true by default. */
+  prefersReady?: boolean
+  log: Log
+  /** The ARP/NDP responder. While there are other members, a watchdog stops it if the event loop stalls. */
+  responder: L2Responder
+  /** Catches up with the Kubernetes objects after a link outage; see `ObjectSource.refresh`. */
+  refreshObjects(): Promise<void>
+  /** System dependencies that tests replace. Defaults to the real clock and network. */
+  deps?: SpeakerMembershipDeps
+}>
+
+/** The system dependencies of the speaker's membership: clock, network, randomness and native fast path. */
+export type SpeakerMembershipDeps = Readonly<{
+  clock: Clock
+  network: SocketFactory
+  random(): number
+  openBfdFastPath(): BfdFastPath
+  openReplySocket: SplitBrainGuardOptions['openSocket']
+  /** Creates the health check probe. Defaults to an HTTP probe. */
+  createProbe?: HealthCheckRunnerOptions['createProbe']
+}>
+
+export type MembershipComponents = SpeakerMembership &
+  Readonly<{
+    speakerList: SpeakerList
+    config: MemberlistConfig
+    linkMonitor: Pick<LinkMonitor, 'isDetectionSuspended'>
+    /** Contains a message if the BFD failure detector is disabled because another process uses its port. */
+    portConflicts: readonly string[]
+    /** The failback controller, or null if a returning node takes its addresses back immediately. */
+    failback: FailbackController | null
+    /** Sets the listener that receives Events about Services. Without it, they are logged. */
+    onEvent(listener: (event: EventWrite) => void): void
+    /** Sets the listener that receives findings about misconfigured health checks. */
+    onFindings(listener: (findings: readonly Finding[]) => void): void
+  }>
+
+/**
+ * Creates the speaker's membership components, and binds the gossip and BFD sockets. Throws OperationalError if the
+ * gossip sockets cannot be bound.
+ */
+export async function createSpeakerMembership(options: SpeakerMembershipOptions): Promise<MembershipComponents> {
+  const { config, node, responder, allowsAnyPort, drainOnCordon, log } = options
+  const deps = options.deps ?? createSystemDeps()
+  const { clock, createProbe } = deps
+  let nodes: ReadonlyMap<string, Node> = new Map()
+  let hosts: ReadonlySet<string> = new Set()
+  const fastPath = config.bfd && deps.openBfdFastPath()
+  const onRefuted = () => {
+    failback?.onRefuted()
+    responder.reannounce()
+  }
+  const portConflicts: string[] = []
+  const hooks = { onRefuted, onPortConflict: (message: string) => portConflicts.push(message) }
+  const lazyDeps = { nodes: () => nodes, hosts: () => hosts, linkMonitor: () => linkMonitor }
+  const { speakerList, getGossip } = await createSpeakerList(options, { ...deps, ...lazyDeps, ...hooks, fastPath })
+  const failback = createFailbackController(speakerList, { node, clock, failback: options.failback ?? 0 })
+  // The monitor subscribes to the links first, so that failure detection is suspended before anything else reacts to an
+  // outage.
+  const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
+  speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
+  log.info('the ring of speakers is set up', { event: 'ringSettings', details: formatMemberlistSettings(config) })
+  const splitBrainGuard = createSplitBrainGuard(options, speakerList, deps)
+  const watchdog = startWatchdog(speakerList, clock, (timeoutMs) => {
+    responder.heartbeat(timeoutMs)
+    fastPath?.heartbeat(timeoutMs)
+  })
+  speakerList.onChange(() => splitBrainGuard.onMembersChanged())
+  const address = () => selectNodeAddress(nodes.get(node), config.bind.address)
+  const healthCheckOptions = { clock, log, allowsAnyPort, address, ...(createProbe && { createProbe }) }
+  const { checks: healthChecks, onEvent, onFindings } = createHealthChecks(speakerList, healthCheckOptions)
+  const linkMetadata = publishLinkMetadata(options, speakerList)
+  const drain = new Layer2DrainSequencer(clock, (step) => {
+    speakerList.publishDrainStep(step)
+    // Peers have announced this node's addresses in the meantime. If this node never stopped replying, nothing else
+    // would trigger gratuitous ARP.
+    if (!step.drained) responder.reannounce()
+  })
+  let isAnnouncing = false
+  const announce = async () => {
+    isAnnouncing = true
+    await splitBrainGuard.waitForClaims()
+    healthChecks.markAnnouncing()
+    failback?.markStarted()
+    speakerList.updateMetadata({ announces: true })
+  }
+  return {
+    speakerList,
+    config,
+    linkMonitor,
+    portConflicts,
+    failback,
+    claims: splitBrainGuard,
+    onChange(listener) {
+      speakerList.onChange(listener)
+      linkMonitor.onChange(listener)
+    },
+    onEvent,
+    onFindings,
+    onPlanned(planned) {
+      healthChecks.onPlanned(planned)
+      failback?.onPlanned(planned)
+    },
+    view() {
+      const view = speakerList.view()
+      healthChecks.updateClusterResults(speakerList.healthChecks)
+      return view && linkMonitor.outage ? { ...view, linkOutage: linkMonitor.outage } : view
+    },
+    takeAffectedServices: () => healthChecks.takeAffectedServices(),
+    async join() {
+      await speakerList.join()
+      linkMonitor.markJoined()
+    },
+    waitForClaims: () => splitBrainGuard.waitForClaims(),
+    markAnnouncing: () => runInBackground('announcing', announce()),
+    configure(model) {
+      linkMetadata.configure(model)
+      const before = nodes
+      nodes = model.nodes
+      hosts = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
+      const localNode = nodes.get(node)
+      linkMonitor.updateNodes(nodes)
+      // A node that learns of its drain after an outage has nothing to hand over.
+      const isServing = isAnnouncing && !linkMonitor.isRecovering
+      if (localNode) drain.set(isNodeDrained(localNode, { onCordon: drainOnCordon }), { isAnnouncing: isServing })
+      if (localNode) failback?.handleFailbackRequest(localNode.failbackRequest)
+      if (new Set(before.keys()).symmetricDifference(nodes).size > 0) speakerList.joinMissing()
+    },
+    resync: () => failback?.trackResync(speakerList.resync()) ?? speakerList.resync(),
+    leave: (serviceCount) => speakerList.leave(serviceCount),
+    close() {
+      drain.close()
+      linkMonitor.close()
+      failback?.close()
+      watchdog.cancel()
+      splitBrainGuard.close()
+      healthChecks.close()
+      speakerList.close()
+    },
+  }
+}
+
+type LinkMonitorDeps = Readonly<{
+  speakerList: SpeakerList
+  getGossip: () => Memberlist
+  clock: Clock
+  failback: FailbackController | null
+}>
+
+/** Creates the monitor of the memberlist's link, and reports ARP/NDP conflicts with peer speakers to it as takeovers. */
+function createLinkMonitor(
+  options: SpeakerMembershipOptions,
+  { speakerList, getGossip, clock, failback }: LinkMonitorDeps,
+): LinkMonitor {
+  const { config, responder } = options
+  const linkMonitor = new LinkMonitor({
+    ...options,
+    bind: config.bind,
+    speakerList,
+    getGossip,
+    clock,
+    onCarrierReturn(outageMs) {
+      if (outageMs > getPauseThresholdMs(config)) failback?.returnAfterOutage()
+    },
+    // Peers may have announced addresses that this node never gave up on another link.
+    onRejoined: () => responder.reannounce(),
+  })
+  const takeovers = new TakeoverDetector((ip) => responder.has(ip))
+  responder.onConflict(({ ip, mac }) => {
+    if (!linkMonitor.isDetectionSuspended || !speakerList.hasMac(mac)) return
+    if (takeovers.recordConflict(ip, clock.monotonicMs())) linkMonitor.reportTakeover()
+  })
+  return linkMonitor
+}
+
+/** Creates the guard that probes each address before announcing it while this speaker reaches no peer. */
+function createSplitBrainGuard(
+  options: SpeakerMembershipOptions,
+  speakerList: SpeakerList,
+  deps: SpeakerMembershipDeps,
+): SplitBrainGuard {
+  const { responder, links, excludeInterfaces, log } = options
+  return new SplitBrainGuard({
+    responder,
+    listUnreachable: () => speakerList.listUnreachable(),
+    mayBeNode: (ip, mac) => mayBeNode(speakerList, ip, mac),
+    links: () => filterExcludedLinks(links.list(), excludeInterfaces).values(),
+    selectSource: options.probeSources.select,
+    openSocket: deps.openReplySocket,
+    clock: deps.clock,
+    log,
+  })
+}
+
+/** Publishes the state of this node's interfaces in its memberlist metadata, now and after each change. */
+function publishLinkMetadata(
+  options: SpeakerMembershipOptions,
+  speakerList: SpeakerList,
+): Readonly<{ configure(model: ConfigModel): void }> {
+  const { config, node, responder, links, l2Disabled, excludeInterfaces, log } = options
+  let advertised: L2AdvertisementScope = { interfaceNames: new Set(), pools: [] }
+  const unusable = new UnusableInterfaceTracker({ node, responder, log })
+  const publish = () =>
+    speakerList.updateMetadata({
+      ...buildLinkMetadata(filterExcludedLinks(links.list(), excludeInterfaces), advertised, responder),
+      unusable: unusable.refresh(),
+      l2Disabled,
+      mtu: findMtuByAddress(config.bind.address, links.list()),
+    })
+  links.onChange(publish)
+  responder.onSocketRetry(publish)
+  publish()
+  return {
+    configure(model) {
+      advertised = buildL2AdvertisementScope(model)
+      unusable.configure(model)
+      publish()
+    },
+  }
+}
+
+type SpeakerListDeps = SpeakerMembershipDeps &
+  Readonly<{
+    fastPath: BfdFastPath | null
+    nodes(): ReadonlyMap<string, Node>
+    /** Returns all addresses of all Nodes. */
+    hosts(): ReadonlySet<string>
+    linkMonitor(): LinkMonitor
+    onRefuted(): void
+    onPortConflict(message: string): void
+  }>
+
+/**
+ * Creates the speaker list. The returned `getGossip` yields the current gossip session, which is replaced after a node
+ * name conflict.
+ */
+async function createSpeakerList(
+  options: SpeakerMembershipOptions,
+  deps: SpeakerListDeps,
+): Promise<{ speakerList: SpeakerList; getGossip: () => Memberlist }> {
+  const { config, node, discover, log } = options
+  const { network, clock, random, nodes, hosts, linkMonitor, onRefuted } = deps
+  const { gossip, bind, key, bfd } = config
+  const instanceId = generateInstanceId(random)
+  const common = { clock, random, log }
+  const isDetectionSuspended = () => linkMonitor().isDetectionSuspended
+  const settings = { name: node, bind, config: gossip, key, label: '', network, hosts, isDetectionSuspended }
+  let session: Memberlist
+  const speakerList = await SpeakerList.open({
+    ...common,
+    node,
+    bfdPort: bfd?.port ?? 0,
+    instanceId,
+    openGossip: async (meta) => (session = await startMemberlist({ ...common, ...settings, meta, isHidden: true })),
+    createSessions: (hooks) => createBfdMesh(options, deps, { instanceId, ...hooks }),
+    discovery: discover({ nodes: () => nodes().values(), port: bind.port, local: { node, address: bind.address } }),
+    lookUpMac: lookUpNeighborMac,
+    linkMonitor,
+    onRefuted,
+  })
+  return { speakerList, getGossip: () => session }
+}
+
+/**
+ * Returns the length of a process pause after which the speaker must verify address ownership before it replies again.
+ * Peers may have received its last BFD packet one interval before the pause, and may have declared it dead by then.
+ * Without BFD, that takes them seconds.
+ */
+export function getPauseThresholdMs(config: MemberlistConfig | null): number {
+  const bfd = config?.bfd
+  return bfd ? Math.min(MAX_PAUSE_THRESHOLD_MS, bfd.intervalMs * (bfd.detectMult - 1)) : MAX_PAUSE_THRESHOLD_MS
+}
+
+/**
+ * Pause threshold without BFD, and the upper limit with it. It is longer than the scheduling gaps of a busy machine.
+ */
+const MAX_PAUSE_THRESHOLD_MS = 1000
+
+/**
+ * Returns whether `mac` may belong to the Node at `ip`. A lost member has published its MAC addresses. For any other
+ * Node, only a gateway's MAC can be ruled out.
+ */
+function mayBeNode(speakerList: SpeakerList, ip: string, mac: string): boolean {
+  const member = speakerList.members().find(({ address }) => address === ip)
+  const published = (member && decodeSpeakerMetadata(member.meta)?.macs) ?? []
+  return published.length > 0 ? published.includes(mac) : (findGatewayByMac(mac) ?? ip) === ip
+}
+
+/**
+ * Returns the Node address that health checks probe. For a dual-stack Node it prefers the IP family of the memberlist
+ * address.
+ */
+function selectNodeAddress(node: Node | undefined, bindAddress: string): string {
+  const family = parseIp(bindAddress)?.family
+  const found = node?.addresses.find((ip) => ip.family === family) ?? node?.addresses[0]
+  return found ? formatIp(found) : bindAddress
+}
+
+function createSystemDeps(): SpeakerMembershipDeps {
+  return {
+    clock: systemClock,
+    network: createLinuxNetwork(),
+    random: secureRandom,
+    openBfdFastPath: startBfdFastPath,
+    openReplySocket: openProbeSocket,
+  }
+}
+
+/** Returns a random 64-bit instance ID as 16 hexadecimal digits. */
+function generateInstanceId(random: () => number): string {
+  const generateHalf = () => Math.floor(random() * 2 ** 32).toString(16)
+  return generateHalf().padStart(8, '0') + generateHalf().padStart(8, '0')
+}
+
+function createBfdMesh(
+  { config: { bfd, bind, key }, log }: SpeakerMembershipOptions,
+  { fastPath, random, onPortConflict }: SpeakerListDeps,
+  sessionOptions: BfdMeshCallbacks & Readonly<{ instanceId: string }>,
+): BfdMeshSessions | null {
+  if (!bfd || !fastPath) return null
+  try {
+    return new BfdMeshSessions({
+      fastPath,
+      local: { address: bind.address, port: bfd.port },
+      intervalMs: bfd.intervalMs,
+      multiplier: bfd.detectMult,
+      key,
+      random,
+      log,
+      ...sessionOptions,
+      onPaused: () => {}, // The ARP/NDP fast path also detects the pause, and suspends its replies.
+    })
+  } catch (thrown) {
+    fastPath.close()
+    if (!(thrown instanceof OperationalError)) throw thrown
+    if (thrown.kind.code === 'addressInUse') {
+      const message = `port ${bfd.port}/UDP for the failure detector is in use by another program, so a failure of this node is detected seconds later; choose a free port with --l2-watch-port (Helm: speaker.failureDetector.port)`
+      onPortConflict(message)
+      log.warn(message, { code: 'hostPortInUse' })
+      return null
+    }
+    log.warn(`speakers are not watched, so that a dead one is noticed in seconds only: ${thrown.message}`)
+    return null
+  }
+}
+
+/** Returns the MTU of the link that has this address, or 0 if there is no such link. */
+function findMtuByAddress(localAddress: string, links: readonly Link[]): number {
+  return links.find(({ addresses }) => addresses.some(({ address }) => address === localAddress))?.mtu ?? 0
+}

@@ -1,0 +1,440 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import type { MeshPeer } from '../../bfd/mesh-sessions.ts'
+import type { Memberlist, MemberlistListener, MemberView } from '../../gossip/memberlist.ts'
+import { createLog } from '../../lib/log.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
+import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
+import { SpeakerList } from './speaker-list.ts'
+
+const DROPS = {
+  truncated: 0,
+  unknownType: 0,
+  notMsgpack: 0,
+  wrongField: 0,
+  tooLarge: 0,
+  badChecksum: 0,
+  badCompression: 0,
+  notDecrypted: 0,
+  notEncrypted: 0,
+  wrongLabel: 0,
+}
+const NEVER = new Promise<never>(() => {})
+const METADATA: SpeakerMetadata = {
+  announces: true,
+  version: '1',
+  bfdPort: 7947,
+  instanceId: '0123456789abcdef',
+  healthChecks: new Map(),
+  missingInterfaces: new Set(),
+  noCarrierInterfaces: new Set(),
+  networks: [],
+  l2Disabled: false,
+  drained: false,
+  noBgpSession: false,
+  macs: ['02:00:00:00:00:07'],
+  mtu: 0,
+}
+const META = encodeSpeakerMetadata(METADATA)
+const PEER = buildAddress(2)
+
+function buildAddress(host: number): SocketAddress {
+  return { address: `10.0.0.${host}`, port: 7946 }
+}
+
+function buildMember(name: string, host: number, fields: Partial<MemberView> = {}): MemberView {
+  return { name, ...buildAddress(host), meta: META, state: 'alive', incarnation: 1, sinceMs: 0, ...fields }
+}
+
+/** Creates the speaker list of node `a` with a fake gossip session and fake BFD sessions, whose calls are recorded. */
+async function createFixture({ watched = true } = {}) {
+  const clock = new SimClock()
+  const calls: string[] = []
+  const lines: string[] = []
+  const up = new Set<string>()
+  const state = {
+    members: [buildMember('a', 1)],
+    peers: [PEER] as readonly SocketAddress[],
+    joining: Promise.resolve<number>(1),
+    resyncing: Promise.resolve<boolean>(true),
+    meshPeers: [] as readonly MeshPeer[],
+    drops: DROPS,
+    hasNameConflict: false,
+  }
+  const record = (text: string) => calls.push(`${clock.monotonicMs()} ${text}`)
+  const hooks: { gossip?: MemberlistListener; watch?: BfdMeshCallbacks } = {}
+  const gossip: Memberlist = {
+    local: buildAddress(1),
+    isHidden: false,
+    predecessor: null,
+    broadcastAlive: () => record('appear'),
+    listen: (listener) => void (hooks.gossip = listener),
+    members: () => state.members,
+    pingOverTcp: async () => true,
+    join: (peers) => {
+      record(`join ${peers.map(({ address }) => address).join()}`)
+      return state.joining
+    },
+    setMeta: (meta) => record(`meta ${decodeSpeakerMetadata(meta)?.bfdPort}`),
+    declareDead: (name) => record(`dead ${name}`),
+    revokeRecentDeaths() {},
+    resync: () => state.resyncing,
+    reclaimName: () => record('replace'),
+    probeNameConflict: async () => state.hasNameConflict,
+    leave: async () => void record('leave'),
+    close: () => record('close gossip'),
+    counters: () => ({ drops: state.drops, sent: 0, received: 0, healthScore: 0, queued: 0 }),
+  }
+  const sessions = {
+    set: (peers: readonly MeshPeer[]) => void (state.meshPeers = peers),
+    isUp: (name: string) => up.has(name),
+    poll: () => false,
+    getState: () => undefined,
+    close: () => void record('close watch'),
+  }
+  const speakerList = await SpeakerList.open({
+    node: 'a',
+    bfdPort: 7947,
+    instanceId: 'fedcba9876543210',
+    openGossip: async () => gossip,
+    createSessions: (callbacks) => {
+      hooks.watch = callbacks
+      return watched ? sessions : null
+    },
+    discovery: { listPeers: async () => state.peers },
+    lookUpMac: (address) => (address === buildMember('d', 4).address ? '02:00:00:00:00:04' : null),
+    clock,
+    log: createLog('info', (line) => lines.push(line)),
+    onRefuted: () => record('refuted'),
+  })
+  speakerList.onChange(() => record('change'))
+  const takeCalls = () => calls.splice(0)
+  const setMembers = (...members: readonly MemberView[]) => {
+    state.members = [buildMember('a', 1), ...members]
+    for (const each of members) hooks.gossip?.onChange(each)
+  }
+  return { speakerList, clock, state, hooks, up, takeCalls, lines, setMembers }
+}
+
+test('SpeakerList.join resolves as soon as the peers respond', async () => {
+  const { speakerList, clock, takeCalls } = await createFixture()
+  await speakerList.join()
+  assert.equal(clock.monotonicMs(), 0)
+  assert.deepEqual(takeCalls(), ['0 join 10.0.0.2', '0 change'])
+})
+
+test('SpeakerList.join waits at most 2 s for unresponsive peers, and provides no view until then', async () => {
+  const { speakerList, clock, state, takeCalls } = await createFixture()
+  state.joining = NEVER
+  const joined = speakerList.join()
+  await clock.advance(1_999)
+  assert.equal(speakerList.view(), null)
+  await clock.advance(1)
+  await joined
+  assert.deepEqual([...(speakerList.view()?.speakers ?? [])], ['a'])
+  assert.deepEqual(takeCalls(), ['0 join 10.0.0.2', '2000 change'])
+})
+
+test('SpeakerList retries an unresponsive peer with exponential backoff, up to once a minute', async () => {
+  const { speakerList, clock, state, takeCalls } = await createFixture()
+  state.joining = Promise.resolve(0)
+  await speakerList.join()
+  await clock.advance(200_000)
+  const attempts = takeCalls().flatMap((note) => (note.includes('join') ? [Number.parseInt(note, 10)] : []))
+  assert.deepEqual(attempts, [0, 500, 1500, 3500, 7500, 15_500, 30_500, 60_500, 120_500, 180_500])
+})
+
+test('SpeakerList skips joined members and resets the backoff after a successful join', async () => {
+  const { speakerList, clock, state, takeCalls, setMembers } = await createFixture()
+  state.peers = [buildAddress(2), buildAddress(3)]
+  state.joining = Promise.resolve(0)
+  await speakerList.join()
+  await clock.advance(10_000)
+  setMembers(buildMember('b', 2))
+  state.joining = Promise.resolve(1)
+  await clock.advance(0)
+  takeCalls()
+  await clock.advance(6_000)
+  assert.deepEqual(takeCalls(), ['15500 join 10.0.0.3'])
+  setMembers(buildMember('b', 2), buildMember('c', 3))
+  await clock.advance(120_000)
+  assert.deepEqual(
+    takeCalls().filter((note) => note.includes('join')),
+    [],
+  )
+  setMembers(buildMember('b', 2, { state: 'dead' }), buildMember('c', 3))
+  speakerList.joinMissing()
+  await clock.advance(0)
+  assert.ok(takeCalls().some((note) => note.endsWith('join 10.0.0.2')))
+})
+
+test('SpeakerList joins many peers in batches, and skips those that an earlier batch reported', async () => {
+  const { speakerList, clock, state, takeCalls, setMembers } = await createFixture()
+  state.peers = Array.from({ length: 30 }, (_, peer) => buildAddress(peer + 2))
+  const joining = Promise.withResolvers<number>()
+  state.joining = joining.promise
+  const joined = speakerList.join()
+  await clock.advance(0)
+  const batch = takeCalls()[0]?.split(' ')[2]?.split(',') ?? []
+  assert.equal(batch.length, 8)
+  const unknown = state.peers.filter(({ address }) => !batch.includes(address)).slice(0, 2)
+  setMembers(
+    ...state.peers.filter((peer) => !unknown.includes(peer)).map((peer, host) => buildMember(`n${host}`, 0, peer)),
+  )
+  state.joining = Promise.resolve(0)
+  joining.resolve(8)
+  await joined
+  const attempts = takeCalls().filter((note) => note.includes('join'))
+  assert.deepEqual(attempts, [`0 join ${unknown.map(({ address }) => address).join()}`])
+})
+
+test('SpeakerList does not increase the join frequency after concurrent join rounds', async () => {
+  const { speakerList, clock, state, takeCalls } = await createFixture()
+  await speakerList.join()
+  const joining = Promise.withResolvers<number>()
+  state.joining = joining.promise
+  for (let again = 0; again < 5; again++) speakerList.joinMissing()
+  await clock.advance(0)
+  joining.resolve(1)
+  state.joining = Promise.resolve(1)
+  await clock.advance(0)
+  takeCalls()
+  await clock.advance(180_000)
+  assert.equal(takeCalls().length, 3)
+})
+
+test('SpeakerList.joinMissing does nothing before the first join', async () => {
+  const { speakerList, clock, takeCalls } = await createFixture()
+  speakerList.joinMissing()
+  await clock.advance(10_000)
+  assert.deepEqual(takeCalls(), [])
+})
+
+test('SpeakerList.updateMetadata gossips only when the metadata changes', async () => {
+  const { speakerList, clock, takeCalls } = await createFixture()
+  await speakerList.join()
+  takeCalls()
+  const fields = { missingInterfaces: new Set(['eth1']), macs: ['02:00:00:00:00:01'], l2Disabled: false, mtu: 0 }
+  speakerList.updateMetadata(fields)
+  speakerList.updateMetadata({ ...fields, missingInterfaces: new Set(fields.missingInterfaces) })
+  speakerList.updateMetadata({ healthChecks: new Map() })
+  await clock.advance(0)
+  assert.deepEqual(takeCalls(), ['0 meta 7947', '0 change'])
+  speakerList.updateMetadata({ announces: true })
+  speakerList.updateMetadata({ announces: true })
+  speakerList.updateMetadata({ healthChecks: new Map([['80/', 'passing']]) })
+  await clock.advance(0)
+  assert.deepEqual(
+    takeCalls(),
+    ['0 meta 7947', '0 meta 7947', '0 change'],
+    'listeners must be notified once per event loop iteration',
+  )
+})
+
+test('SpeakerList without BFD publishes port 0 and opens no BFD session', async () => {
+  const { takeCalls, setMembers, state, speakerList, hooks } = await createFixture({ watched: false })
+  assert.deepEqual(takeCalls(), ['0 meta 0'], 'no listener is registered yet')
+  setMembers(buildMember('b', 2))
+  assert.deepEqual(
+    [state.meshPeers, hooks.gossip?.hasProofOfLife('b'), speakerList.getBfdState('b')],
+    [[], false, null],
+  )
+})
+
+test('SpeakerList keeps BFD sessions to live, suspected and dead members, but not to those that left or have no BFD', async () => {
+  const { setMembers, state, clock } = await createFixture()
+  const withoutMetadata = { meta: new Uint8Array(0) }
+  setMembers(
+    buildMember('b', 2),
+    buildMember('c', 3, { state: 'suspect' }),
+    buildMember('d', 4, { state: 'dead' }),
+    buildMember('e', 5, { state: 'left' }),
+    buildMember('f', 6, withoutMetadata),
+  )
+  await clock.advance(0)
+  const meshPeers = state.meshPeers.map(({ name, address, port }) => `${name} ${address} ${port}`)
+  assert.deepEqual(meshPeers.toSorted(), ['b 10.0.0.2 7947', 'c 10.0.0.3 7947', 'd 10.0.0.4 7947'])
+})
+
+test('SpeakerList renews the BFD session of a restarted member and logs it as alive again', async () => {
+  const { speakerList, setMembers, state, clock, lines } = await createFixture()
+  await speakerList.join()
+  const instanceIds = ['0123456789abcdef', '0123456789abcdef', '0000000000000001']
+  const meshPeers: string[] = []
+  for (const instanceId of instanceIds) {
+    setMembers(buildMember('b', 2, { meta: encodeSpeakerMetadata({ ...METADATA, instanceId }) }))
+    await clock.advance(0)
+    meshPeers.push(...state.meshPeers.map((watched) => watched.start))
+  }
+  assert.deepEqual(meshPeers, instanceIds)
+  assert.equal(lines.filter((line) => line.includes('the speaker of node b is alive')).length, 2)
+})
+
+test('SpeakerList.view contains the live members, and the local node as announcing with its published metadata', async () => {
+  const { speakerList, setMembers } = await createFixture()
+  await speakerList.join()
+  speakerList.updateMetadata({ missingInterfaces: new Set(['eth9']), macs: [], l2Disabled: false, mtu: 0 })
+  setMembers(
+    buildMember('b', 2),
+    buildMember('c', 3, { state: 'dead' }),
+    buildMember('d', 4, { meta: new Uint8Array(0) }),
+  )
+  const view = speakerList.view()
+  assert.deepEqual([...(view?.speakers ?? [])], ['a', 'b', 'd'])
+  assert.equal(view?.interfaces.get('a')?.has('eth9'), false)
+})
+
+test('SpeakerList.hasMac recognizes the published MAC address of a dead member', async () => {
+  const { speakerList, setMembers } = await createFixture()
+  setMembers(buildMember('b', 2, { state: 'dead' }))
+  assert.deepEqual([speakerList.hasMac('02:00:00:00:00:07'), speakerList.hasMac('02:00:00:00:00:08')], [true, false])
+})
+
+test('SpeakerList.hasMac recognizes a MetalLB speaker through the neighbor table', async () => {
+  const { speakerList, setMembers } = await createFixture()
+  setMembers(buildMember('d', 4, { meta: new Uint8Array(0) }))
+  assert.deepEqual([speakerList.hasMac('02:00:00:00:00:04'), speakerList.hasMac('02:00:00:00:00:05')], [true, false])
+})
+
+test('SpeakerList declares a member dead when its BFD session is lost', async () => {
+  const { hooks, takeCalls, lines } = await createFixture()
+  hooks.watch?.onLost('b')
+  assert.deepEqual(takeCalls(), ['0 dead b'])
+  assert.match(lines.at(-1) ?? '', /node b has fallen silent/)
+})
+
+test('SpeakerList retries joining a dead member whose BFD session comes up until it responds', async () => {
+  const { speakerList, hooks, takeCalls, setMembers, state, up, clock } = await createFixture()
+  await speakerList.join()
+  setMembers(buildMember('b', 2, { state: 'dead' }))
+  await clock.advance(0)
+  takeCalls()
+  state.joining = Promise.resolve(0)
+  up.add('b')
+  hooks.watch?.onUp('b')
+  await clock.advance(1_500)
+  state.joining = Promise.resolve(1)
+  await clock.advance(5_000)
+  const matches = takeCalls().filter((note) => note.endsWith('join 10.0.0.2'))
+  assert.ok(['0', '1000', '2000'].every((ms) => matches.includes(`${ms} join 10.0.0.2`)))
+  assert.ok(!matches.some((note) => note.startsWith('3000')))
+})
+
+test('SpeakerList does not rejoin a live member whose BFD session comes up', async () => {
+  const { speakerList, hooks, takeCalls, setMembers, up, clock } = await createFixture()
+  await speakerList.join()
+  setMembers(buildMember('b', 2))
+  await clock.advance(0)
+  takeCalls()
+  up.add('b')
+  hooks.watch?.onUp('b')
+  await clock.advance(5_000)
+  assert.deepEqual(takeCalls(), [])
+})
+
+test('SpeakerList.leave closes BFD, broadcasts the leave, waits 500 ms plus time per Service, and ignores later updates', async () => {
+  const { speakerList, clock, takeCalls, setMembers } = await createFixture()
+  await speakerList.join()
+  setMembers(buildMember('b', 2))
+  await clock.advance(0)
+  takeCalls()
+  let hasLeft = false
+  const left = speakerList.leave(200).then(() => (hasLeft = true))
+  await clock.advance(0)
+  setMembers(buildMember('b', 2, { state: 'dead' }))
+  assert.deepEqual(takeCalls(), ['0 close watch', '0 leave'])
+  await clock.advance(599)
+  assert.equal(hasLeft, false)
+  await clock.advance(1)
+  await left
+  await clock.advance(120_000)
+  assert.deepEqual(takeCalls(), [], 'no join may be attempted after leaving')
+})
+
+const NO_SUCCESSOR_CASES: [string, MemberView[]][] = [
+  ['there is no peer', []],
+  ['the only peer is dead', [buildMember('b', 2, { state: 'dead' })]],
+  [
+    'the only peer is still starting',
+    [buildMember('b', 2, { meta: encodeSpeakerMetadata({ ...METADATA, announces: false }) })],
+  ],
+]
+for (const [name, others] of NO_SUCCESSOR_CASES) {
+  test(`SpeakerList.leave skips the handover delay when ${name}`, async () => {
+    const { speakerList, clock, setMembers } = await createFixture()
+    await speakerList.join()
+    setMembers(...others)
+    await speakerList.leave(1)
+    assert.equal(clock.monotonicMs(), 0)
+  })
+}
+
+test('SpeakerList triggers a re-announcement after refuting a dead message, unless it is leaving', async () => {
+  const { speakerList, takeCalls, hooks, lines } = await createFixture()
+  await speakerList.join()
+  takeCalls()
+  hooks.gossip?.onDeathRefuted?.('b')
+  assert.deepEqual(takeCalls(), ['0 refuted'])
+  assert.match(lines.join(), /the speaker of node b took this one for dead/)
+  await speakerList.leave(0)
+  takeCalls()
+  hooks.gossip?.onDeathRefuted?.('b')
+  assert.deepEqual(takeCalls(), [])
+})
+
+test('SpeakerList.leave skips the handover delay before the first join', async () => {
+  const { speakerList, clock } = await createFixture()
+  await speakerList.leave(1)
+  assert.equal(clock.monotonicMs(), 0)
+})
+
+test('SpeakerList.resync waits at most 2 s for a peer, and logs the timeout', async () => {
+  const { speakerList, clock, state, setMembers, lines } = await createFixture()
+  await speakerList.join()
+  setMembers(buildMember('b', 2))
+  await speakerList.resync()
+  assert.equal(clock.monotonicMs(), 0)
+  state.resyncing = NEVER
+  const resynced = speakerList.resync()
+  await clock.advance(2_000)
+  await resynced
+  assert.match(lines.at(-1) ?? '', /no other speaker answers/)
+})
+
+test('SpeakerList.resync returns immediately before the first join or without live peers', async () => {
+  const { speakerList, clock, state, setMembers } = await createFixture()
+  state.resyncing = NEVER
+  setMembers(buildMember('b', 2))
+  await speakerList.resync()
+  setMembers(buildMember('b', 2, { state: 'dead' }))
+  await speakerList.join()
+  await speakerList.resync()
+  assert.equal(clock.monotonicMs(), 0)
+})
+
+test('SpeakerList warns once about undecryptable messages while peers do not respond', async () => {
+  const { speakerList, clock, state, lines } = await createFixture()
+  const matches = () => lines.filter((line) => line.includes('otherRing')).length
+  state.joining = Promise.resolve(0)
+  await speakerList.join()
+  await clock.advance(2_000)
+  assert.equal(matches(), 0)
+  state.drops = { ...DROPS, notDecrypted: 1 }
+  await clock.advance(10_000)
+  state.drops = { ...DROPS, notDecrypted: 2 }
+  await clock.advance(300_000)
+  assert.equal(matches(), 1)
+})
+
+test('SpeakerList.close closes BFD and gossip, and stops the join loop', async () => {
+  const { speakerList, clock, state, takeCalls } = await createFixture()
+  state.joining = Promise.resolve(0)
+  await speakerList.join()
+  takeCalls()
+  speakerList.close()
+  await clock.advance(120_000)
+  assert.deepEqual(takeCalls(), ['0 close watch', '0 close gossip'])
+})

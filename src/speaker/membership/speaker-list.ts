@@ -1,0 +1,448 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks the speakers of a cluster and which of them are alive. Speakers use the memberlist protocol, as MetalLB's do.
+ * They also run BFD between each other, which detects a dead node in a fraction of a second. Such failures are spread
+ * with standard memberlist messages, and a speaker that was wrongly declared dead refutes them in the usual way.
+ *
+ * `SpeakerList` connects the parts: gossip maintains the members, the BFD failure detector monitors them, and the
+ * planner receives the combined view.
+ */
+import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep, type Timer, withTimeout } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { VERSION } from '../../lib/version.ts'
+import type { SocketAddress } from '../../net/sockets.ts'
+import type { Layer2DrainStep } from '../layer2/drain.ts'
+import { BfdFailureDetector, type BfdFailureDetectorOptions } from './bfd-failure-detector.ts'
+import type { SpeakerDiscovery } from './discovery.ts'
+import { MembershipEventLog } from './event-log.ts'
+import { HealthCheckAggregator } from './health-check-results.ts'
+import { advanceJoin, hasJoined, hasNameConflict, INITIAL_JOIN_STATE, type JoinEvent } from './join-fsm.ts'
+import { isLiveMember, MemberlistJoinLoop } from './join-loop.ts'
+import { MemberIndex, type MembershipView } from './member-view.ts'
+import { NameConflictDetector, type NodeNameHolder } from './name-conflict.ts'
+import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
+
+/** Maximum time for which the first plan waits for peers to be found. */
+const JOIN_TIMEOUT_MS = 2000
+/** Delay before joining again while another machine uses this node's name. */
+const NAME_CONFLICT_BACKOFF_MS = 5000
+/**
+ * Delay before re-announcing after a partition heals. By then each side has released the other's addresses, so clients
+ * learn the correct owner.
+ */
+const REANNOUNCE_DELAY_MS = 1000
+/** Maximum number of dead members' names to remember, since names can be forged. */
+const MAX_DEAD_MEMBERS = 1024
+/** Time to wait for a peer after a process pause. After that, this node continues with the members that it knew. */
+const RESYNC_TIMEOUT_MS = 2000
+/** Timeout for broadcasting the leave message. */
+const LEAVE_TIMEOUT_MS = 1000
+/**
+ * Time for which a leaving node keeps replying while its peers plan and announce its addresses. It grows with the
+ * number of Services, up to a maximum.
+ */
+const BASE_HANDOVER_MS = 500
+const HANDOVER_MS_PER_SERVICE = 0.5
+const MAX_HANDOVER_MS = 3000
+
+export type SpeakerListOptions = Readonly<{
+  node: string
+  /** UDP port of the local BFD failure detector, or 0 if it is disabled. */
+  bfdPort: number
+  /** Random ID that is unique to this process. */
+  instanceId: string
+  openGossip(meta: Uint8Array): Promise<Memberlist>
+  createSessions: BfdFailureDetectorOptions['createSessions']
+  linkMonitor?: BfdFailureDetectorOptions['linkMonitor']
+  discovery: SpeakerDiscovery
+  /** Returns the MAC address of a member from the kernel's neighbor table, or null if there is no entry. */
+  lookUpMac(address: string): string | null
+  clock: Clock
+  log: Log
+  /** Called when peers have declared this node dead and may have announced its addresses. */
+  onRefuted(): void
+}>
+
+/** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
+export class SpeakerList {
+  /** The health check results of all members, as of the most recent view. */
+  readonly healthChecks = new HealthCheckAggregator()
+  readonly #options: SpeakerListOptions
+  #gossip: Memberlist
+  readonly #detector: BfdFailureDetector
+  #joinLoop: MemberlistJoinLoop
+  readonly #nameConflicts: NameConflictDetector
+  readonly #eventLog: MembershipEventLog
+  readonly #dead = new Set<string>()
+  readonly #listeners: (() => void)[] = []
+  #metadata: SpeakerMetadata
+  #published: Uint8Array
+  /** The other live members, by name. */
+  readonly #others = new Map<string, MemberView>()
+  readonly #index = new MemberIndex()
+  /** Caches the list of live peers and the membership view until the next change. */
+  #cache: { listLivePeers?: readonly MemberView[]; view?: MembershipView } = {}
+  #state = INITIAL_JOIN_STATE
+  #isNotifyScheduled = false
+  #isHandingOver = false
+  #backoffTimer: Timer | undefined
+  /** Resolves when the peers have learned about this speaker. */
+  #aliveBroadcast: Promise<unknown> = Promise.resolve()
+
+  /** Creates a speaker list on an open gossip session. Use `open` instead of calling this directly. */
+  constructor(options: SpeakerListOptions, gossip: Memberlist, metadata: SpeakerMetadata) {
+    this.#options = options
+    this.#gossip = this.#subscribe(gossip)
+    this.#eventLog = new MembershipEventLog(options.log, options.clock)
+    this.#joinLoop = this.#createJoinLoop()
+    this.#nameConflicts = new NameConflictDetector({
+      ...options,
+      getSelf: () => this.#getSelf(),
+      getGossip: () => this.#gossip,
+      onConflict: () => runInBackground('waiting for the own name', this.#withdrawOnNameConflict()),
+    })
+    this.#metadata = metadata
+    this.#published = encodeSpeakerMetadata(metadata)
+    const onLost = (name: string) => this.#eventLog.logLost(name)
+    this.#detector = new BfdFailureDetector({ ...options, getGossip: () => this.#gossip, onLost })
+    if (!this.#detector.sessions) this.updateMetadata({ bfdPort: 0 })
+  }
+
+  /** Creates the speaker list and binds its sockets. Throws OperationalError if they cannot be bound. */
+  static async open(options: SpeakerListOptions): Promise<SpeakerList> {
+    const metadata: SpeakerMetadata = {
+      announces: false,
+      l2Disabled: false,
+      drained: false,
+      noBgpSession: false,
+      version: VERSION,
+      bfdPort: options.bfdPort,
+      instanceId: options.instanceId,
+      healthChecks: new Map(),
+      missingInterfaces: new Set(),
+      noCarrierInterfaces: new Set(),
+      networks: [],
+      macs: [],
+      mtu: 0,
+    }
+    return new SpeakerList(options, await options.openGossip(encodeSpeakerMetadata(metadata)), metadata)
+  }
+
+  /** Registers a listener that is called when a membership change may affect announcements. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  /** Advances the join state machine and returns the effect that the caller must run, if any. */
+  #dispatch(event: JoinEvent) {
+    const { state, effect } = advanceJoin(this.#state, event)
+    this.#state = state
+    return effect
+  }
+
+  #subscribe(gossip: Memberlist): Memberlist {
+    for (const name of this.#others.keys()) this.#index.delete(name)
+    this.#others.clear()
+    this.#cache = {}
+    gossip.listen({
+      onChange: (member) => this.#onMemberUpdate(member),
+      onDeathRefuted: (from) => this.#onDeathRefuted(from),
+      onMalformedStream: () => {
+        if (hasJoined(this.#state) && this.#joinLoop.allowTriggeredRound()) this.joinMissing()
+      },
+      onNameConflict: (conflictingNode) => {
+        if (!this.#state.isLeaving) this.#nameConflicts.handleReport(conflictingNode)
+      },
+      onReachabilityChange: (member) => {
+        this.#eventLog.logIndirectReachability(member)
+        if (isLiveMember(member)) this.#others.set(member.name, member)
+        this.#notifyChange()
+      },
+      hasProofOfLife: (name) => this.#detector.isUp(name),
+      hasFreshProof: (member) => this.#detector.hasFreshProof(member),
+    })
+    return gossip
+  }
+
+  /**
+   * Joins the memberlist. Resolves when the peers are found or after a short timeout, and keeps retrying unresponsive
+   * peers in the background.
+   */
+  async join(): Promise<void> {
+    await this.#joinWithRetry()
+    this.#dispatch({ type: 'joinCompleted' })
+    this.#eventLog.logJoined(this.listLivePeers().map(({ name }) => name))
+    this.#notifyChange()
+  }
+
+  /**
+   * Runs join attempts. While another machine uses this node's name, it stays out of the memberlist and does not
+   * resolve.
+   */
+  async #joinWithRetry(): Promise<void> {
+    do {
+      const round = this.#joinLoop.run().then(() => this.#broadcastAlive())
+      await withTimeout(this.#options.clock, JOIN_TIMEOUT_MS, round)
+      const isNameTaken = await this.#nameConflicts.hasConflict()
+      if (this.#dispatch({ type: 'attemptEnded', isNameTaken }) !== 'retry') return
+      await this.#reopenAfterBackoff()
+    } while (!this.#state.isLeaving)
+  }
+
+  /**
+   * Broadcasts `alive` for this speaker, which has only observed the memberlist so far. MetalLB's speakers release
+   * addresses as soon as they learn of a member, so if any are present, this waits until the node replies to ARP/NDP.
+   * metallb-ts speakers wait for `announces` in the metadata instead. It also waits while peers consider a previous
+   * instance without BFD alive, because addresses would otherwise move away and back.
+   */
+  async #broadcastAlive(): Promise<void> {
+    const { predecessor } = this.#gossip
+    const mustWait = () =>
+      (predecessor && !decodeSpeakerMetadata(predecessor)?.bfdPort) ||
+      this.listLivePeers().some(({ meta }) => !decodeSpeakerMetadata(meta))
+    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#metadata.announces || !mustWait())) {
+      this.#gossip.broadcastAlive()
+      // This join round finds the speakers that were also only observing during the previous one.
+      this.#aliveBroadcast = Promise.all([this.#gossip.resync(), this.#joinLoop.run()])
+    }
+    await this.#aliveBroadcast
+  }
+
+  /**
+   * Withdraws from the memberlist when a node name conflict is detected after the join, and rejoins once the name is
+   * free.
+   */
+  async #withdrawOnNameConflict(): Promise<void> {
+    if (this.#dispatch({ type: 'conflictDetected' }) !== 'withdraw') return
+    const { announces } = this.#metadata
+    this.updateMetadata({ announces: false })
+    this.#notifyChange()
+    await this.#reopenAfterBackoff()
+    await this.#joinWithRetry()
+    this.#notifyChange()
+    this.updateMetadata({ announces })
+  }
+
+  /** Closes the gossip session and opens a new one after the name conflict backoff. */
+  async #reopenAfterBackoff(): Promise<void> {
+    this.#joinLoop.stop()
+    this.#gossip.close()
+    this.#syncBfdSessions()
+    await new Promise<void>(
+      (resolve) => (this.#backoffTimer = this.#options.clock.after(NAME_CONFLICT_BACKOFF_MS, resolve)),
+    )
+    this.#nameConflicts.reset()
+    this.#detector.clearMembers()
+    this.#gossip = this.#subscribe(await this.#options.openGossip(this.#published))
+    this.#joinLoop = this.#createJoinLoop()
+  }
+
+  #createJoinLoop(): MemberlistJoinLoop {
+    const onDiscovered = (peers: readonly SocketAddress[]): void => this.#detector.lost.retainAddresses(peers)
+    return new MemberlistJoinLoop({ ...this.#options, gossip: this.#gossip, onDiscovered })
+  }
+
+  #getSelf(): NodeNameHolder {
+    const self = this.members().find(({ name }) => name === this.#options.node)
+    return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#metadata.announces }
+  }
+
+  /**
+   * Starts a join round for the missing speakers immediately. Call it after a change that may have made them reachable.
+   */
+  joinMissing(): void {
+    if (this.#state.phase === 'joined' && !this.#state.isLeaving)
+      runInBackground('looking for speakers', this.#joinLoop.run())
+  }
+
+  /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
+  updateMetadata(fields: Partial<SpeakerMetadata>): void {
+    this.#metadata = { ...this.#metadata, ...fields }
+    const bytes = encodeSpeakerMetadata(this.#metadata)
+    if (Buffer.compare(bytes, this.#published) === 0) return
+    this.#published = bytes
+    this.#gossip.setMeta(bytes)
+    this.#detector.onLocalMetadata(this.#metadata)
+    this.#notifyChange()
+  }
+
+  /**
+   * Publishes whether this node is drained. While `isHandingOver` is set, the node keeps replying as if it were not.
+   */
+  publishDrainStep({ drained, isHandingOver }: Layer2DrainStep): void {
+    this.#isHandingOver = isHandingOver
+    this.updateMetadata({ drained })
+    this.#notifyChange()
+  }
+
+  /** Why this speaker stays out of the memberlist, or null if there is no node name conflict. */
+  get nameConflictReason(): string | null {
+    if (!hasNameConflict(this.#state)) return null
+    return `stays out of the ring: another machine is node "${this.#options.node}" as well`
+  }
+
+  /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
+  view(): MembershipView | null {
+    return hasJoined(this.#state) ? (this.#cache.view ??= this.#buildView()) : null
+  }
+
+  #buildView(): MembershipView {
+    // Use the metadata as it was published, because state that peers do not know must not affect the local election
+    // either.
+    const metadata = decodeSpeakerMetadata(this.#published)
+    const isStarting = metadata?.announces === false
+    const drained = metadata?.drained === true && !this.#isHandingOver
+    const self = {
+      name: this.#options.node,
+      metadata: metadata && { ...metadata, announces: true, drained },
+      isStarting,
+    }
+    if (hasNameConflict(this.#state)) this.#index.delete(self.name)
+    else this.#index.set(self)
+    return this.#index.buildView(this.healthChecks)
+  }
+
+  members(): readonly MemberView[] {
+    return this.#gossip.members()
+  }
+
+  /** Returns the other live members, as of the most recent change. */
+  listLivePeers(): readonly MemberView[] {
+    this.#cache.listLivePeers ??= [...this.#others.values()]
+    return this.#cache.listLivePeers
+  }
+
+  /**
+   * Returns the addresses of the expected speakers if this speaker reaches none of them, and otherwise an empty list.
+   */
+  listUnreachable(): readonly string[] {
+    return this.isAlone ? this.listMissing() : []
+  }
+
+  /** Returns the discovered speaker addresses at which the memberlist has no member. */
+  listMissing(): readonly string[] {
+    return this.#state.phase === 'joined' ? this.#joinLoop.listMissing() : []
+  }
+
+  /** Whether the missing speakers appear to use a different encryption key. */
+  get hasKeyMismatch(): boolean {
+    return this.#joinLoop.hasKeyMismatch
+  }
+
+  /** Whether no other member is alive. */
+  get isAlone(): boolean {
+    return this.#others.size === 0
+  }
+
+  /** Returns the state of the BFD session with a member, as named in RFC 5880, or null if there is no session. */
+  getBfdState(name: string): string | null {
+    return this.#detector.sessions?.getState(name) ?? null
+  }
+
+  /**
+   * Returns whether a MAC address belongs to a live or recently dead member. MetalLB's speakers publish no MAC
+   * addresses, so they are looked up in the kernel's neighbor table.
+   */
+  hasMac(mac: string): boolean {
+    const { lookUpMac } = this.#options
+    return this.members().some(
+      ({ meta, address }) => decodeSpeakerMetadata(meta)?.macs.includes(mac) ?? lookUpMac(address) === mac,
+    )
+  }
+
+  /**
+   * Runs a push/pull with a peer after a process pause, so that any `dead` message about this node is refuted before it
+   * replies to ARP/NDP again.
+   */
+  async resync(): Promise<void> {
+    if (!hasJoined(this.#state) || this.isAlone) return
+    const isSynced = await withTimeout(this.#options.clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
+    if (isSynced !== true)
+      this.#options.log.warn('no other speaker answers; going on with the members known before', {})
+  }
+
+  /**
+   * Leaves the memberlist. Resolves when the peers have had time to take over `serviceCount` Services, during which
+   * this node should keep replying.
+   */
+  async leave(serviceCount: number): Promise<void> {
+    this.#dispatch({ type: 'leave' })
+    this.#joinLoop.stop()
+    const view = this.view()
+    this.#detector.close()
+    if (hasNameConflict(this.#state)) return // Peers would apply the leave message to the other machine with this name.
+    await this.#gossip.leave(LEAVE_TIMEOUT_MS)
+    if (!view || view.speakers.size < 2) return
+    const handoverMs = Math.min(BASE_HANDOVER_MS + serviceCount * HANDOVER_MS_PER_SERVICE, MAX_HANDOVER_MS)
+    await sleep(this.#options.clock, serviceCount > 0 ? handoverMs : 0)
+  }
+
+  close(): void {
+    this.#dispatch({ type: 'leave' })
+    this.#backoffTimer?.cancel()
+    this.#joinLoop.stop()
+    this.#detector.close()
+    this.#gossip.close()
+  }
+
+  /**
+   * Called after refuting a `dead` message about this node. It triggers a re-announcement, because neighbor caches may
+   * point to the node that took over.
+   */
+  #onDeathRefuted(from: string): void {
+    this.#eventLog.logRefutation(from)
+    if (!this.#state.isLeaving) this.#options.onRefuted()
+  }
+
+  /** Handles a gossip update about a member. */
+  #onMemberUpdate(member: MemberView): void {
+    const { name, state, meta } = member
+    this.#notifyChange()
+    if (name !== this.#options.node) this.#indexPeer(member)
+    this.#detector.onMemberUpdate(member)
+    if (state === 'dead') this.#dead.add(name)
+    // The last peer is gone, so this node may be the partitioned one.
+    if (state === 'dead' && this.listUnreachable().length > 0) this.joinMissing()
+    const [oldest] = this.#dead.size > MAX_DEAD_MEMBERS ? this.#dead : []
+    if (oldest !== undefined) this.#dead.delete(oldest)
+    // A member that returns from a partition has declared this node dead too. A restarted speaker, in contrast, has
+    // announced nothing.
+    const isPartitionHealed =
+      state === 'alive' && this.#dead.delete(name) && decodeSpeakerMetadata(meta)?.announces !== false
+    if (isPartitionHealed)
+      this.#options.clock.after(REANNOUNCE_DELAY_MS, () => this.#state.isLeaving || this.#options.onRefuted())
+  }
+
+  #indexPeer(member: MemberView): void {
+    const { name, meta } = member
+    this.#eventLog.logMemberUpdate(member)
+    if (isLiveMember(member)) {
+      this.#others.set(name, member)
+      this.#index.set({ name, metadata: decodeSpeakerMetadata(meta) })
+    } else if (this.#others.delete(name)) this.#index.delete(name)
+  }
+
+  /**
+   * Invalidates the cached view and notifies the listeners, once for all changes in the current event loop iteration.
+   */
+  #notifyChange(): void {
+    this.#cache = {}
+    if (this.#isNotifyScheduled) return
+    this.#isNotifyScheduled = true
+    queueMicrotask(() => {
+      this.#isNotifyScheduled = false
+      if (this.#state.isLeaving) return
+      if (!hasNameConflict(this.#state) && (this.#metadata.announces || !this.isAlone))
+        runInBackground('joining the ring', this.#broadcastAlive())
+      this.#syncBfdSessions()
+      for (const listener of this.#listeners) listener()
+    })
+  }
+
+  #syncBfdSessions(): void {
+    if (hasNameConflict(this.#state)) this.#detector.sessions?.set([])
+    else this.#detector.syncSessions()
+  }
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the speaker's Prometheus metrics, under MetalLB's names: announced addresses and ARP/NDP activity. */
+
+import type { MetricRegistry } from '../lib/metric-registry.ts'
+import type { MetricSample } from '../lib/metric-types.ts'
+import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
+import { ANNOUNCE_PROTOCOLS } from './decision-log.ts'
+import type { L2Prober } from './l2-probe/prober.ts'
+import { isLiveMember } from './membership/join-loop.ts'
+import type { SpeakerList } from './membership/speaker-list.ts'
+import type { SpeakerSnapshot } from './snapshot.ts'
+
+/** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
+export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSnapshot): void {
+  metrics
+    .gauge('metallb_speaker_announced', 'Always 1; the labels say what this node announces.', [
+      'service',
+      'protocol',
+      'node',
+      'ip',
+    ])
+    .setCollector(() => listAnnouncedSamples(view))
+  metrics
+    .gauge('metallb_speaker_info', 'Always 1; the label is the node of this speaker.', ['node'])
+    .setCollector(() => [[{ node: view.node }, 1]])
+  registerLayer2Metrics(metrics, view)
+}
+
+/**
+ * Registers gauges for the live and the missing memberlist members. An alert uses them to detect a partitioned speaker.
+ */
+export function registerMemberlistMetrics(
+  metrics: MetricRegistry,
+  node: string,
+  speakerList: Pick<SpeakerList, 'members' | 'listMissing'>,
+): void {
+  // A member that is reachable only over BFD keeps its addresses but exchanges no gossip, so it is reported as missing.
+  const listLiveMembers = () => speakerList.members().filter(isLiveMember)
+  const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'watch').length
+  metrics
+    .gauge('metallb_speaker_ring_members', 'Speakers that live in the member list here, this one included.', ['node'])
+    .setCollector(() => [[{ node }, listLiveMembers().length - countBfdOnlyMembers()]])
+  metrics
+    .gauge('metallb_speaker_ring_missing', 'Speakers that should be in the member list here and are not.', ['node'])
+    .setCollector(() => [[{ node }, speakerList.listMissing().length + countBfdOnlyMembers()]])
+}
+
+/** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
+export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
+  metrics
+    .gauge('metallb_layer2_checked_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
+    .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
+  metrics
+    .gauge('metallb_layer2_address_trouble', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
+    .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
+}
+
+/** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */
+export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pick<ConnectionForwarding, 'read'>): void {
+  metrics
+    .gauge('metallb_connections_program_up', 'Whether the program connections writes the rules of this node.', [])
+    .setCollector(() => [[{}, Number(read().agentError === null)]])
+  metrics
+    .counter('metallb_connections_found_total', 'Connections of this node whose packets came by another node.', [])
+    .setCollector(() => [[{}, read().counters.found]])
+  metrics
+    .counter('metallb_connections_packets_total', 'Packets of unknown connections, by result.', ['result'])
+    .setCollector(() =>
+      (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
+    )
+}
+
+function* listAnnouncedSamples({
+  node,
+  decisions,
+}: SpeakerSnapshot): Generator<MetricSample<'service' | 'protocol' | 'node' | 'ip'>> {
+  for (const protocol of ANNOUNCE_PROTOCOLS) {
+    for (const [service, { ips }] of decisions(protocol)) {
+      for (const ip of ips) yield [{ service, protocol, node, ip }, 1]
+    }
+  }
+}
+
+function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }: SpeakerSnapshot): void {
+  const perAddress = [
+    ['metallb_layer2_requests_received', 'Requests for the address that came in.', 'requests'],
+    ['metallb_layer2_responses_sent', 'Answers that went out for the address.', 'replies'],
+    ['metallb_layer2_gratuitous_sent', 'Gratuitous frames that went out for the address.', 'gratuitous'],
+  ] as const
+  for (const [name, help, field] of perAddress) {
+    metrics.counter(name, help, ['ip']).setCollector(function* () {
+      for (const address of counters().addresses) yield [{ ip: address.ip }, address[field]]
+    })
+  }
+  metrics
+    .gauge('metallb_layer2_start_time_seconds', 'When this node began to answer for the address, since 1970.', ['ip'])
+    .setCollector(function* () {
+      for (const { ip, sinceMs } of counters().addresses) yield [{ ip }, sinceMs / 1000]
+    })
+  metrics
+    .counter('metallb_layer2_conflicts_total', 'Frames in which another station claimed the address.', ['ip'])
+    .setCollector(function* () {
+      for (const [ip, frames] of conflicts.counts()) yield [{ ip }, frames]
+    })
+  metrics
+    .counter('metallb_layer2_dropped_total', 'Frames that got no answer, by why.', ['protocol', 'reason'])
+    .setCollector(function* () {
+      for (const [protocol, drops] of Object.entries(counters().drops)) {
+        for (const [reason, count] of Object.entries(drops)) yield [{ protocol, reason }, count]
+      }
+    })
+}

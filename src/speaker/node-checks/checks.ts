@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
+
+import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
+import { supportsArp } from '../../l2/interface-filter.ts'
+import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
+import type { L2Advertisement } from '../../model/advertisement.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { formatList } from '../../model/message-format.ts'
+import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { type Link, listAttachedNetworks } from '../../net/links.ts'
+import { findOnLinkInterface } from '../../net/on-link.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/interfaces.ts'
+
+/** The state of another speaker in the memberlist, as input for the node checks. */
+export type PeerSpeakerInfo = Readonly<{
+  name: string
+  address: string
+  /** MTU of the speaker's link in bytes; 0 if unknown. */
+  mtu: number
+  /** Whether the BFD mesh session with the speaker is Up; null if no session is expected. */
+  isBfdUp: boolean | null
+  /** Whether the speaker responds to memberlist probes over TCP but not over UDP. */
+  isUdpBlocked: boolean
+}>
+
+/** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
+export type NodeCheckInput = Readonly<{
+  node: string
+  /** The loaded configuration; null until there is one. */
+  model: ConfigModel | null
+  /** The links that Layer 2 may use. */
+  links: readonly Link[]
+  /**
+   * The interfaces that L2Advertisements require on this node but on which it cannot answer ARP/NDP. Defaults to none.
+   */
+  unusable?: readonly UnusableInterface[]
+  /** The memberlist state; null if the memberlist is disabled. */
+  memberlist: Readonly<{
+    /** The local memberlist bind address. */
+    address: string
+    port: number
+    bfdPort: number
+    peerSpeakers: readonly PeerSpeakerInfo[]
+    /** Addresses of expected speakers that are not in the memberlist. */
+    unreachable: readonly string[]
+    /** Whether gossip messages arrive that the local key cannot decrypt. */
+    hasKeyMismatch?: boolean
+  }> | null
+  kernel: KernelNetworkSettings
+  /** Messages about other BGP daemons' sessions between the same addresses, by the name of the conflicting session. */
+  bgpConflicts: ReadonlyMap<string, string>
+  /** The reason why the speaker cannot check for conflicting BGP sessions; null if it can. */
+  bgpConflictCheckFailure: string | null
+  /** One message for each of the speaker's ports that another process uses. */
+  portConflicts?: readonly string[]
+}>
+
+/** The reverse-path filter settings and default route of the speaker's network namespace. */
+export type KernelNetworkSettings = Readonly<{
+  /** Names of the links with a strict reverse-path filter. */
+  strictLinks: ReadonlySet<string>
+  /** The link of the default route; null if there is none. */
+  defaultLink: string | null
+}>
+
+/**
+ * A failed node check. `fix` is a command to run on the node; it is absent if the message already gives the
+ * remediation.
+ */
+export type NodeCheckFailure = Readonly<{ message: string; fix?: string }> &
+  Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
+
+const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
+  ['speakerUnreached', checkSpeakersReachable],
+  ['speakerUnwatched', checkSpeakerBfd],
+  ['reversePathFilter', checkReversePathFilter],
+  ['mtuDiffers', checkMtu],
+  ['bgpSessionConflict', findBgpSessionConflict],
+  ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
+  ['interfaceMissing', (input) => checkUnusableInterfaces(input) ?? checkInterfacesExist(input)],
+  ['hostPortInUse', describePortConflicts],
+  ['noCarrier', checkCarrier],
+  ['poolOutsideNetworks', checkL2PoolsOnLink],
+  ['poolInsideNetwork', checkBgpPoolsOffLink],
+]
+
+/** Runs all node checks and returns their findings, at most one per code. */
+export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
+  return CHECKS.flatMap(([code, check]) => {
+    const failure = check(input)
+    return failure ? [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], fix: '', ...failure }] : []
+  })
+}
+
+function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeCheckFailure | null {
+  if (!memberlist) return null
+  const nodes = [...(model?.nodes.values() ?? [])]
+  const findNode = (text: string) => nodes.find(({ addresses }) => addresses.some((ip) => formatIp(ip) === text))
+  const missing = memberlist.unreachable.filter((address) => findNode(address)?.isUnreachable !== true)
+  const tcpOnly = memberlist.peerSpeakers.filter(({ isUdpBlocked }) => isUdpBlocked).map(({ name }) => name)
+  if (missing.length > 0) {
+    const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
+    const remediation = memberlist.hasKeyMismatch
+      ? 'messages arrive from another ring, with another key: restart the speakers that have the former key'
+      : `check that a speaker's Pod runs there, then open port ${memberlist.port} (TCP and UDP) between the nodes`
+    return {
+      message: `no speaker answers on ${formatList(nodeNames)}; ${remediation}`,
+      peerNodes: nodeNames,
+      cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
+    }
+  }
+  if (tcpOnly.length === 0) return null
+  return {
+    message: `the speakers of ${formatList(tcpOnly)} answer by TCP only; open port ${memberlist.port}/UDP between the nodes`,
+    peerNodes: tcpOnly,
+    cause: 'UDPBlocked',
+  }
+}
+
+function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | null {
+  const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
+  if (!memberlist || bfdDown.length === 0) return null
+  const names = formatList(bfdDown.map(({ name }) => name))
+  const message = `no packets of the watch arrive from ${names}, so their death is noticed seconds later; open port ${memberlist.bfdPort}/UDP between the nodes`
+  return { message, peerNodes: bfdDown.map(({ name }) => name) }
+}
+
+/**
+ * Checks for a strict rp_filter. It matters only on multi-homed nodes, for links other than that of the default route.
+ */
+function checkReversePathFilter({
+  links,
+  kernel: { strictLinks, defaultLink },
+}: NodeCheckInput): NodeCheckFailure | null {
+  const ipv4Links = links.filter(
+    (link) => supportsArp(link) && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
+  )
+  const strict = ipv4Links.filter(({ name }) => strictLinks.has(name) && name !== defaultLink).map(({ name }) => name)
+  if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
+  const message = `the reverse-path filter of ${formatList(strict)} is strict, and drops requests of clients that are reached by ${defaultLink}`
+  return {
+    message,
+    fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
+  }
+}
+
+/** Escapes an interface name for sysctl(8), where a dot separates components and a slash stands for a literal dot. */
+function escapeSysctlName(link: string): string {
+  return link.replaceAll('.', '/')
+}
+
+/**
+ * Checks for an MTU mismatch with speakers on the same link. The node with the larger MTU reports it, because its
+ * packets are the ones dropped.
+ */
+function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | null {
+  const link = links.find(({ addresses }) => addresses.some(({ address }) => address === memberlist?.address))
+  if (!memberlist || !link) return null
+  const smaller = memberlist.peerSpeakers.filter(
+    (one) => one.mtu > 0 && one.mtu < link.mtu && isOnLink(link, one.address),
+  )
+  if (smaller.length === 0) return null
+  const mtu = Math.min(...smaller.map((one) => one.mtu))
+  const names = formatList(smaller.map(({ name }) => name))
+  const message = `${link.name} sends packets of up to ${link.mtu} bytes, and ${names} in the same network receives ${mtu} at most`
+  return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
+}
+
+function isOnLink(link: Link, address: string): boolean {
+  const ip = parseIp(address)
+  return ip !== undefined && findOnLinkInterface(ip, [link]) !== null
+}
+
+/**
+ * Reports BGP sessions that conflict with another daemon's. The message has the addresses of the first session only;
+ * `peers` lists all of them.
+ */
+function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
+  const [message] = bgpConflicts.values()
+  const names = [...new Set(bgpConflicts.keys().map(bgpPeerOf))]
+  return message === undefined ? null : { message: `BGPPeer ${formatList(names)}: ${message}` }
+}
+
+/**
+ * Checks for L2Advertisements whose interfaces exist but cannot be used. An interface that is down is reported as
+ * `noCarrier` instead.
+ */
+function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeCheckInput): NodeCheckFailure | null {
+  const blocked = (model?.pools ?? []).flatMap((pool) => {
+    const ads = model?.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+    return ads.flatMap((ad) =>
+      listPoolNeighborProtocols(pool).flatMap((protocol) => {
+        const found = filterUnusableInterfaces(unusable, ad, [protocol])
+        const isUsable = (name: string) =>
+          links.some((link) => link.name === name) && !found.some((one) => one.name === name)
+        const causes = ad.interfaces.some(isUsable) ? [] : found.filter(({ reason }) => reason !== 'down')
+        return causes.map((cause) => ({ ad: ad.name, cause }))
+      }),
+    )
+  })
+  if (blocked.length === 0) return null
+  const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
+  const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
+  const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
+  return { message: `this node cannot answer ${protocols} for L2Advertisement ${ads}: ${reasons}` }
+}
+
+function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeCheckFailure | null {
+  return portConflicts.length === 0 ? null : { message: portConflicts.join('; ') }
+}
+
+function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const local = new Set(links.map(({ name }) => name))
+  const ads = new Set([...(model?.l2ByPool.values() ?? [])].flat())
+  const unmatched = [...ads].filter(({ nodes, interfaces }) => {
+    return nodes.has(node) && interfaces.length > 0 && !interfaces.some((name) => local.has(name))
+  })
+  if (unmatched.length === 0) return null
+  const available = links.filter(supportsArp).map(({ name }) => name)
+  const names = unmatched.map(({ name }) => name)
+  const interfaces = [...new Set(unmatched.flatMap((ad) => ad.interfaces))]
+  const message = `L2Advertisement ${formatList(names)} is only for interface ${formatList(interfaces)}, which this node lacks; it has ${formatList(available) || 'none'}`
+  return { message }
+}
+
+/** Checks for pools none of whose Layer 2 interfaces has a carrier. */
+function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const poolLinks = (model?.pools ?? []).map((pool) => {
+    const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
+    const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
+      interfaces.length > 0
+        ? interfaces.includes(link.name)
+        : listAttachedNetworks([link]).some((one) => poolOverlapsNetwork(pool, one))
+    return { pool, localLinks: links.filter((link) => ads.some((ad) => isPoolLink(link, ad))) }
+  })
+  const disconnected = poolLinks.filter(
+    ({ localLinks }) => localLinks.length > 0 && !localLinks.some(({ carrier }) => carrier),
+  )
+  if (disconnected.length === 0) return null
+  const names = formatList([...new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))])
+  const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
+  const message = `there is no carrier on ${names}, so clients of pool ${pools} do not reach this node; check the cable, the port of the switch, and the members of a bond or bridge`
+  return { message }
+}
+
+/**
+ * Checks for Layer 2 pools outside the node's networks. Hosts send ARP requests only for addresses in their own
+ * network.
+ */
+function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const networks = listAttachedNetworks(links)
+  const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
+  const outside = l2Pools.filter((pool) => !networks.some((network) => poolOverlapsNetwork(pool, network)))
+  if (networks.length === 0 || outside.length === 0) return null
+  const available = formatList(networks.map(formatCidr))
+  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
+  return { message, pools: outside.map(({ name }) => name) }
+}
+
+/**
+ * Checks for BGP-only pools inside one of the node's networks. Hosts there resolve the addresses by ARP, and no node
+ * replies.
+ */
+function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+  const networks = listAttachedNetworks(links)
+  const routed = (model?.pools ?? []).filter(({ name }) => {
+    return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
+  })
+  const inside = routed.filter((pool) => networks.some((network) => poolOverlapsNetwork(pool, network)))
+  const network = networks.find((one) => inside.some((pool) => poolOverlapsNetwork(pool, one)))
+  if (!network) return null
+  const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
+  return { message, pools: inside.map(({ name }) => name) }
+}
+
+function formatPoolNames(pools: readonly Pool[]): string {
+  return formatList(pools.map(({ name }) => name))
+}

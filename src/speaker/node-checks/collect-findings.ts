@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Finding } from '../../diagnostics/finding.ts'
+import { filterExcludedLinks } from '../../l2/interface-filter.ts'
+import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
+import type { SpeakerComponents } from '../components.ts'
+import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
+import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import { type NodeCheckInput, type PeerSpeakerInfo, runNodeChecks } from './checks.ts'
+
+/**
+ * Runs the node checks on the current state of this node and returns their findings. `listenerConflicts` has a message
+ * for each TCP port that is already in use.
+ */
+export function collectNodeFindings(
+  parts: SpeakerComponents,
+  listenerConflicts: readonly string[],
+): readonly Finding[] {
+  const { speaker, responder, membership, bgpAnnouncer, links, excludeInterfaces } = parts
+  const { node, configuration } = speaker.view
+  const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
+  const addressedLinks = local.filter(({ addresses }) => addresses.length > 0)
+  const strictLinks = new Set(addressedLinks.map(({ name }) => name).filter(hasStrictRpFilter))
+  return runNodeChecks({
+    node,
+    model: configuration.model,
+    links: local,
+    unusable: configuration.model
+      ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
+      : [],
+    memberlist: membership && buildMemberlistInput(membership),
+    // The routing table can be large, so it is read only when the result is needed.
+    kernel: {
+      strictLinks,
+      defaultLink: strictLinks.size > 0 && addressedLinks.length > 1 ? readDefaultRouteInterface() : null,
+    },
+    bgpConflicts: bgpAnnouncer.stats.conflicts?.() ?? new Map(),
+    bgpConflictCheckFailure: bgpAnnouncer.stats.conflictCheckFailure?.() ?? null,
+    portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
+  })
+}
+
+function buildMemberlistInput({
+  speakerList,
+  config,
+}: NonNullable<SpeakerComponents['membership']>): NodeCheckInput['memberlist'] {
+  const peerSpeakers = speakerList.listLivePeers().map(({ name, address, meta, reachableVia }): PeerSpeakerInfo => {
+    const bfdState = speakerList.getBfdState(name)
+    const mtu = decodeSpeakerMetadata(meta)?.mtu ?? 0
+    const isUdpBlocked = reachableVia?.way === 'tcp'
+    return { name, address, mtu, isBfdUp: bfdState === null ? null : bfdState === 'Up', isUdpBlocked }
+  })
+  const { address, port } = config.bind
+  return {
+    address,
+    port,
+    bfdPort: config.bfd?.port ?? 0,
+    peerSpeakers,
+    unreachable: speakerList.listMissing(),
+    hasKeyMismatch: speakerList.hasKeyMismatch,
+  }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkGossipPort, type MemberReachability } from './gossip-port-check.ts'
+
+const directMember = (name: string): MemberReachability => ({ name, state: 'alive' })
+const relayedMember = (name: string): MemberReachability => ({
+  name,
+  state: 'alive',
+  reachableVia: { way: 'relay', by: 'n3' },
+})
+const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'watch' } })
+const PORT_BLOCKED =
+  'error ringTorn: n1 and n2 reach each other only by the watch, so a restart or a drain gives addresses two owners'
+
+/** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
+const CASES: readonly (readonly [string, readonly MemberReachability[], readonly string[]])[] = [
+  ['reports nothing if all members are directly reachable', [directMember('n1'), directMember('n3')], []],
+  [
+    'leaves a member that responds only over TCP to another check',
+    [{ ...directMember('n1'), reachableVia: { way: 'tcp' } }],
+    [],
+  ],
+  [
+    'warns about a member that is reachable only through a relay',
+    [relayedMember('n1'), directMember('n3')],
+    ['warning speakerRelayed: n1 and n2 reach each other only through n3'],
+  ],
+  [
+    'lists several blocked paths and relays in one warning',
+    [relayedMember('n5'), relayedMember('n1'), directMember('n4'), directMember('n3')],
+    ['warning speakerRelayed: n2 reaches n1 and n5 only through n3 and n4'],
+  ],
+  ['reports an error when the last relay dies', [relayedMember('n1'), { name: 'n3', state: 'dead' }], [PORT_BLOCKED]],
+  [
+    'reports an error for a member that is reachable only by BFD',
+    [bfdOnlyMember('n1'), directMember('n3')],
+    [PORT_BLOCKED],
+  ],
+  ['ignores a relayed member that has left', [{ ...relayedMember('n1'), state: 'left' }, directMember('n3')], []],
+]
+
+for (const [name, others, expected] of CASES) {
+  test(`checkGossipPort ${name}`, () => {
+    const found = checkGossipPort('n2', 7946, [directMember('n2'), ...others])
+    assert.deepEqual(
+      found.map(({ severity, code, message }) => `${severity} ${code}: ${message}`),
+      expected.map((start) => `${start}: open port 7946 (TCP and UDP) between these nodes`),
+    )
+  })
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reports live speakers whose gossip port is blocked from this node, based on the memberlist's direct path checks. */
+
+import type { Finding } from '../../diagnostics/finding.ts'
+import { type GOSSIP_BLOCKED_CODES, SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-codes.ts'
+import type { MemberView } from '../../gossip/memberlist.ts'
+import { formatList, getNames, truncateName } from '../../model/message-format.ts'
+import { isLiveMember } from '../membership/join-loop.ts'
+
+export type MemberReachability = Pick<MemberView, 'name' | 'state' | 'reachableVia'>
+
+/**
+ * Returns the findings for members that are reachable only indirectly or only by BFD, at most one per code. Both ends
+ * of a single blocked path produce the same message.
+ */
+export function checkGossipPort(
+  node: string,
+  port: number,
+  members: readonly MemberReachability[],
+): readonly Finding[] {
+  if (!members.some(({ reachableVia }) => reachableVia)) return []
+  const others = members.filter((member) => member.name !== node && isLiveMember(member))
+  const relays = getNames(others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')).toSorted()
+  // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
+  const [relayed, blocked] = [relays.length > 0 ? ['relay'] : [], relays.length > 0 ? ['watch'] : ['watch', 'relay']]
+  const buildFinding = (
+    code: (typeof GOSSIP_BLOCKED_CODES)[number],
+    paths: readonly string[],
+    how: string,
+  ): readonly Finding[] => {
+    const names = getNames(
+      others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way)),
+    ).toSorted()
+    if (names.length === 0) return []
+    const who =
+      names.length === 1
+        ? `${formatList([node, ...names].toSorted())} reach each other`
+        : `${truncateName(node)} reaches ${formatList(names)}`
+    const message = `${who} only ${how}: open port ${port} (TCP and UDP) between these nodes`
+    return [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }]
+  }
+  return [
+    ...buildFinding('ringTorn', blocked, 'by the watch, so a restart or a drain gives addresses two owners'),
+    ...buildFinding('speakerRelayed', relayed, `through ${formatList(relays)}`),
+  ]
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the addresses of this node that are not in its Node object, so that the controller does not allocate them. */
+
+import type { ConfigModel } from '../../model/config-model.ts'
+import { type InterfaceAddress, MAX_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
+import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
+import type { Link } from '../../net/links.ts'
+
+/**
+ * Dummy interfaces to which kube-proxy in IPVS mode and kube-router assign every Service address, removing it only some
+ * time after the Service is deleted. Addresses on them do not indicate a conflict.
+ */
+const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'kube-dummy-if'])
+
+/**
+ * Returns `status.interfaceAddresses` for `node`, sorted by address. `links` holds all interfaces, including those that
+ * Layer 2 does not use, because kube-vip in BGP mode puts its address on `lo`. Addresses outside the pools are included
+ * so that the controller knows them before their pool is created; they are dropped first if there are too many.
+ */
+export function listInterfaceAddresses(
+  node: string,
+  links: readonly Link[],
+  { nodes, poolIndex }: Pick<ConfigModel, 'nodes' | 'poolIndex'>,
+): readonly InterfaceAddress[] {
+  const seen = new Set(nodes.get(node)?.addresses.map(formatIp))
+  const found = links.flatMap(({ name, addresses }) =>
+    (SERVICE_PROXY_INTERFACES.has(name) ? [] : addresses).flatMap(({ address }) => {
+      const ip = seen.has(address) || isLoopback(address) ? undefined : parseIp(address)
+      seen.add(address)
+      return ip ? { ip, isInPool: poolIndex.find(ip) !== undefined, entry: { address, interface: name } } : []
+    }),
+  )
+  return found
+    .toSorted((a, b) => Number(b.isInPool) - Number(a.isInPool))
+    .slice(0, MAX_INTERFACE_ADDRESSES)
+    .toSorted((a, b) => compareIp(a.ip, b.ip))
+    .map(({ entry }) => entry)
+}
+
+function isLoopback(address: string): boolean {
+  return address.startsWith('127.') || address === '::1'
+}

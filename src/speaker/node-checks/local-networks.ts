@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Selects the networks that this speaker reports to the controller. Each network is reported by its first speaker by
+ * name.
+ */
+
+import type { ConfigModel } from '../../model/config-model.ts'
+import { buildReportedNetwork, MAX_REPORTED_NETWORKS, type ReportedNetwork } from '../../model/node-network.ts'
+import { poolOverlapsNetwork } from '../../model/pool.ts'
+import { type Link, listAttachedNetworks } from '../../net/links.ts'
+import { type Cidr, cidrContains } from '../../net/prefix.ts'
+import type { MembershipView } from '../membership/member-view.ts'
+
+export type LocalNetworksInput = Readonly<{
+  node: string
+  model: Pick<ConfigModel, 'nodes' | 'pools'>
+  /** The links that Layer 2 may use, and that have a carrier. */
+  links: readonly Link[]
+  /**
+   * The memberlist view, or null without a memberlist. No speaker then knows which others are alive, so each reports
+   * its networks.
+   */
+  memberlist: Pick<MembershipView, 'speakers' | 'legacySpeakers' | 'networks'> | null
+}>
+
+/** The node's default gateways and DNS name servers. Read only by a speaker that has a network to report. */
+export type NodeGatewaysAndNameServers = Readonly<{ gateways: readonly string[]; nameServers: readonly string[] }>
+
+/**
+ * Returns the local networks that contain no metallb-ts speaker with an earlier name. Network membership comes from the
+ * Node addresses and, for a network with a pool, from memberlist metadata. Any other network, such as one whose pool
+ * does not exist yet, is reported by the first speaker of the cluster.
+ */
+export function selectReportedNetworks({
+  node,
+  model: { nodes, pools },
+  links,
+  memberlist,
+}: LocalNetworksInput): readonly Cidr[] {
+  const earlier = [...(memberlist?.speakers ?? [])].filter(
+    (name) => name < node && !memberlist?.legacySpeakers.has(name),
+  )
+  const isReporter = (network: Cidr) => {
+    const hasPool = pools.some((pool) => poolOverlapsNetwork(pool, network))
+    const isNodeInNetwork = (name: string) =>
+      nodes.get(name)?.addresses.some((ip) => cidrContains(network, ip)) ||
+      (hasPool && memberlist?.networks.has(name, network))
+    return earlier.length === 0 || (isNodeInNetwork(node) && !earlier.some(isNodeInNetwork))
+  }
+  return listAttachedNetworks(links).filter(isReporter).slice(0, MAX_REPORTED_NETWORKS)
+}
+
+/** Builds `status.networks` of this speaker's ConfigurationState. */
+export function buildNetworksStatus(
+  input: LocalNetworksInput,
+  readSettings: () => NodeGatewaysAndNameServers,
+): readonly ReportedNetwork[] {
+  const networks = selectReportedNetworks(input)
+  if (networks.length === 0) return []
+  const settings = readSettings()
+  return networks.map((network) => {
+    const localAddresses = input.links.flatMap(({ addresses }) =>
+      addresses.filter((one) => one.prefixBits === network.prefixBits),
+    )
+    // Report only the first address: the others may be Service addresses added by kube-vip or keepalived.
+    const [first] =
+      buildReportedNetwork(network, () => localAddresses.map(({ address }) => address)).nodeAddresses ?? []
+    return buildReportedNetwork(network, (role) => (role === 'nodeAddresses' ? [first] : settings[role]))
+  })
+}
+
+/**
+ * Maximum number of nodes per network that send probe bursts. More than one, because the first Node may run no speaker.
+ */
+const MAX_BURSTING_NODES = 3
+
+/**
+ * Returns whether the node is among the first three Nodes by name in the network. Without a memberlist every speaker
+ * reports its networks, and only these nodes probe a new pool in a burst, so that the number of probes does not grow
+ * with the cluster. For a network that no Node lists, the first Nodes of the cluster are used.
+ */
+export function isAmongFirstNodes(node: string, network: Cidr, { nodes }: Pick<ConfigModel, 'nodes'>): boolean {
+  const live = [...nodes.values()].filter(({ isUnreachable }) => !isUnreachable)
+  const inside = live.filter(({ addresses }) => addresses.some((ip) => cidrContains(network, ip)))
+  return (inside.length > 0 ? inside : live).filter(({ name }) => name < node).length < MAX_BURSTING_NODES
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { NodeCheckRunner } from './runner.ts'
+
+/** Creates a check runner whose runs return findings with the codes in `state.found`. */
+function createFixture() {
+  const clock = new SimClock()
+  const state = { found: [] as string[], peerNodes: [] as string[], runs: 0, reported: '' }
+  const check = new NodeCheckRunner({
+    clock,
+    runChecks: () => {
+      state.runs++
+      return state.found.map((code) => ({
+        code,
+        severity: 'warning',
+        message: '',
+        fix: '',
+        peerNodes: state.peerNodes,
+      }))
+    },
+    report: (findings) => (state.reported = findings.map(({ code }) => code).join()),
+  })
+  return { clock, state, check }
+}
+
+test('NodeCheckRunner checks a healthy node once after a burst of changes and then sets no timer', async () => {
+  const { clock, state, check } = createFixture()
+  for (let at = 0; at < 5; at++) check.trigger()
+  await clock.advance(3_600_000)
+  assert.deepEqual([state.runs, clock.pendingTimerCount], [1, 0])
+})
+
+test('NodeCheckRunner reports a finding after 10 s, even during continuous changes', async () => {
+  for (const changes of [1, 10]) {
+    const { clock, state, check } = createFixture()
+    state.found = ['interfaceMissing']
+    for (let second = 0; second < 10; second++) {
+      assert.equal(state.reported, '')
+      if (second < changes) check.trigger()
+      await clock.advance(1000)
+    }
+    assert.equal(state.reported, 'interfaceMissing')
+  }
+})
+
+test('NodeCheckRunner ignores a rolling restart of speakers and keeps a finding when another speaker becomes unreachable', async () => {
+  const { clock, state, check } = createFixture()
+  const losePeers = async (nodes: string, forMs: number) => {
+    Object.assign(state, { found: ['speakerUnreached'], peerNodes: nodes.split(' and ') })
+    check.trigger()
+    await clock.advance(forMs)
+    return state.reported
+  }
+  for (const node of ['a', 'b', 'c', 'd']) assert.equal(await losePeers(node, 6000), '')
+  assert.equal(await losePeers('d', 6000), 'speakerUnreached')
+  assert.equal(await losePeers('d and e', 3000), 'speakerUnreached')
+})
+
+test('NodeCheckRunner polls a finding whose resolution causes no event until it clears', async () => {
+  const { clock, state, check } = createFixture()
+  state.found = ['reversePathFilter']
+  check.trigger()
+  await clock.advance(60_000)
+  assert.equal(state.reported, 'reversePathFilter')
+  state.found = ['mtuDiffers']
+  await clock.advance(20_000)
+  assert.deepEqual([state.reported, clock.pendingTimerCount], ['mtuDiffers', 0])
+})

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+
+/** Debounce delay, so that changes within this time share one check run. */
+const DEBOUNCE_MS = 2500
+/**
+ * Time for which a finding must persist before it is reported, because speakers briefly lose contact while they start
+ * or stop.
+ */
+const MIN_FINDING_AGE_MS = 7500
+/** Codes of findings whose resolution causes no event, so the checks are polled while one of them is present. */
+const POLLED_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
+  'reversePathFilter',
+  'hostPortInUse',
+  'speakerUnwatched',
+])
+
+export type NodeCheckRunnerOptions = Readonly<{
+  clock: Clock
+  runChecks(): readonly Finding[]
+  /** Called after each check run with all findings that have persisted long enough. */
+  report(findings: readonly Finding[]): void
+}>
+
+/**
+ * Runs the node checks after each change and reports the findings that persist. A healthy node runs no checks between
+ * changes.
+ */
+export class NodeCheckRunner {
+  readonly #options: NodeCheckRunnerOptions
+  #timer: Timer | null = null
+  #dueMs = Number.POSITIVE_INFINITY
+  /** The time at which each finding of the last run was first observed. */
+  #sinceMs: ReadonlyMap<string, number> = new Map()
+  #reported: readonly Finding[] = []
+
+  constructor(options: NodeCheckRunnerOptions) {
+    this.#options = options
+  }
+
+  /** Schedules a check run because an input has changed. Further calls never postpone a scheduled run. */
+  trigger(): void {
+    this.#scheduleRun(this.#options.clock.monotonicMs() + DEBOUNCE_MS)
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#dueMs = Number.NEGATIVE_INFINITY
+  }
+
+  #scheduleRun(dueMs: number): void {
+    if (dueMs >= this.#dueMs) return
+    const { clock } = this.#options
+    this.#timer?.cancel()
+    this.#dueMs = dueMs
+    this.#timer = clock.after(Math.max(0, Math.ceil(dueMs - clock.monotonicMs())), () => this.#run())
+  }
+
+  #run(): void {
+    const { clock, runChecks, report } = this.#options
+    const nowMs = clock.monotonicMs()
+    const findings = runChecks()
+    this.#dueMs = Number.POSITIVE_INFINITY
+    this.#sinceMs = new Map(findings.map(getFindingKey).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
+    this.#reported = findings.flatMap((finding) => {
+      const confirmedMs = (this.#sinceMs.get(getFindingKey(finding)) ?? nowMs) + MIN_FINDING_AGE_MS
+      if (confirmedMs <= nowMs) return finding
+      this.#scheduleRun(confirmedMs)
+      return this.#reported.filter(({ code }) => code === finding.code)
+    })
+    report(this.#reported)
+    if (findings.some(({ code }) => POLLED_CODES.has(code))) this.#scheduleRun(nowMs + MIN_FINDING_AGE_MS)
+  }
+}
+
+/**
+ * Returns the identity of a finding. It includes the peer nodes, so that the reporting delay restarts when they change.
+ */
+function getFindingKey({ code, peerNodes = [] }: Finding): string {
+  return [code, ...peerNodes].join()
+}

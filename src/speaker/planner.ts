@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes this node's Layer 2 and BGP plans for each Service. An announced address that is no longer in any pool stays
+ * announced under its previous configuration until the controller reassigns the Service, because clients must not wait
+ * for a slow or unavailable controller.
+ */
+import type { Log } from '../lib/log.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { type BgpPlan, planBgp } from '../plan/bgp.ts'
+import type { PlanContext } from '../plan/cluster-state.ts'
+import { type L2Plan, planL2 } from '../plan/l2.ts'
+import { planBgpDuringOutage, planL2DuringOutage } from '../plan/link-outage.ts'
+import { findTerminatingNodes } from '../plan/terminating-endpoints.ts'
+import type { CachedService } from './service-cache.ts'
+
+/** The Layer 2 and BGP plans for one Service. `bgp` is null if BGP is disabled or there are no BGP advertisements. */
+export type ServicePlans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
+
+type ServicePlannerOptions = Readonly<{ isBgpEnabled: boolean; log: Log }>
+
+/**
+ * Plans the announcements of Services on this node, and falls back to the previous configuration when an address leaves
+ * its pool.
+ */
+export class ServicePlanner {
+  readonly #options: ServicePlannerOptions
+  /** The configuration under which each announced Service was planned. */
+  readonly #modelByService = new Map<string, ConfigModel>()
+  readonly #terminating = new Set<string>()
+
+  constructor(options: ServicePlannerOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Keys of the Services with terminating endpoints. They are replanned after every memberlist change, because only
+   * their routes depend on which other nodes have a BGP session.
+   */
+  get terminating(): ReadonlySet<string> {
+    return this.#terminating
+  }
+
+  /** Returns what this node announces for the Service over Layer 2 and BGP. */
+  plan(cached: CachedService, context: PlanContext): ServicePlans {
+    const { clusterState } = context
+    const { key } = cached.service
+    const plans = this.#buildPlans(context, cached)
+    const { l2 } = plans
+    const before = this.#modelByService.get(key)
+    if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
+      // Combine the previous pools and advertisements with the current Nodes, live speakers and drain state.
+      const { nodes, peers } = clusterState.model
+      const previousPlans = this.#buildPlans(
+        { ...context, clusterState: { ...clusterState, model: { ...before, nodes, peers } } },
+        cached,
+      )
+      if (isAnnounced(previousPlans)) {
+        this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
+        return previousPlans
+      }
+    }
+    if (isAnnounced(plans)) this.#modelByService.set(key, clusterState.model)
+    else this.forget(key)
+    if (findTerminatingNodes(cached.service, cached.endpoints, clusterState).size > 0) this.#terminating.add(key)
+    else this.#terminating.delete(key)
+    return plans
+  }
+
+  /** Drops the state of a deleted Service. `key` is its `namespace/name`. */
+  forget(key: string): void {
+    this.#modelByService.delete(key)
+    this.#terminating.delete(key)
+  }
+
+  #buildPlans(context: PlanContext, { service, endpoints }: CachedService): ServicePlans {
+    const isRouted = this.#options.isBgpEnabled && context.clusterState.model.bgpByPool.size > 0
+    const [forL2, forBgp] = context.clusterState.linkOutage
+      ? [planL2DuringOutage, planBgpDuringOutage]
+      : [planL2, planBgp]
+    return { l2: forL2(service, endpoints, context), bgp: isRouted ? forBgp(service, endpoints, context) : null }
+  }
+}
+
+function isAnnounced({ l2, bgp }: ServicePlans): boolean {
+  return l2.announce || bgp?.announce === true
+}

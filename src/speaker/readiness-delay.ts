@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Gives kube-proxy time to switch from a terminating Pod to a new one on the same node.
+ *
+ * While a node has only terminating endpoints, its kube-proxy sends traffic to them, although they may have stopped
+ * accepting connections. When a new Pod becomes ready there, the speaker reacts sooner than kube-proxy, and connections
+ * would be refused in between. The node's endpoints are therefore treated as terminating for a little longer. All
+ * speakers see the same EndpointSlice update, so their delays end at about the same time.
+ */
+import type { Clock, Timer } from '../lib/clock.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { findTerminatingNodes } from '../plan/terminating-endpoints.ts'
+
+/**
+ * How long a newly ready endpoint is still treated as terminating: kube-proxy's default minSyncPeriod of 1 s, plus 1 s
+ * for the sync itself.
+ */
+export const ENDPOINT_READINESS_DELAY_MS = 2000
+const LOCAL = { externalTrafficPolicy: 'Local' } as const
+
+/**
+ * Keeps a node's endpoints marked as terminating for a short time after a replacement Pod becomes ready, so that
+ * kube-proxy can catch up.
+ */
+export class EndpointReadinessDelay {
+  readonly #clock: Clock
+  readonly #onExpired: (key: string) => void
+  /** Delay timers by Service key and then by node name. */
+  readonly #timers = new Map<string, Map<string, Timer>>()
+
+  /**
+   * Creates the delay tracker. `onExpired` is called with the key (`namespace/name`) of a Service that must be
+   * replanned.
+   */
+  constructor(clock: Clock, onExpired: (key: string) => void) {
+    this.#clock = clock
+    this.#onExpired = onExpired
+  }
+
+  /**
+   * Compares a Service's endpoints before and after a change, and starts the delay for each node that no longer has
+   * only terminating endpoints.
+   */
+  update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
+    const candidates = findTerminatingNodes(LOCAL, before, {})
+    if (candidates.size === 0) return
+    // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
+    // new Pod.
+    for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) this.#start(key, node)
+  }
+
+  /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
+  apply(key: string, endpoints: readonly Endpoint[]): readonly Endpoint[] {
+    const nodes = this.#timers.get(key)
+    if (!nodes) return endpoints
+    return endpoints.map((endpoint) =>
+      endpoint.canServe && nodes.has(endpoint.nodeName ?? '') ? { ...endpoint, isTerminating: true } : endpoint,
+    )
+  }
+
+  close(): void {
+    for (const timers of this.#timers.values()) for (const timer of timers.values()) timer.cancel()
+    this.#timers.clear()
+  }
+
+  #start(key: string, node: string): void {
+    const timers = this.#timers.get(key) ?? new Map<string, Timer>()
+    this.#timers.set(key, timers)
+    timers.get(node)?.cancel()
+    const expire = () => {
+      timers.delete(node)
+      if (timers.size === 0) this.#timers.delete(key)
+      this.#onExpired(key)
+    }
+    timers.set(node, this.#clock.after(ENDPOINT_READINESS_DELAY_MS, expire))
+  }
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildLink } from '../../test/framework/fake/link-builder.ts'
+import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { SimNeighborFastPath } from '../../test/framework/fake/neighbor-fast-path.ts'
+import { SimLinks } from '../../test/framework/fake/network-links.ts'
+import { L2Responder } from '../l2/responder.ts'
+import { systemClock } from '../lib/clock.ts'
+import type { KubeObject, ObjectSource } from '../lib/kube-object.ts'
+import { createLog } from '../lib/log.ts'
+import { Speaker } from './reconciler.ts'
+
+const buildObject = (apiVersion: string, kind: string, name: string, rest: object): KubeObject => {
+  const namespace = kind === 'Node' ? '' : apiVersion.startsWith('metallb.io') ? 'metallb-system' : 'default'
+  return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} }, ...rest }
+}
+const buildNode = (name: string, labels: Record<string, string> = {}): KubeObject => {
+  const bare = buildObject('v1', 'Node', name, {})
+  return { ...bare, metadata: { ...bare.metadata, labels } }
+}
+const buildSlice = (...nodeNames: readonly string[]): KubeObject => {
+  const bare = buildObject('discovery.k8s.io/v1', 'EndpointSlice', 'web-1', {
+    endpoints: nodeNames.map((nodeName) => ({ addresses: ['10.0.0.1'], nodeName, conditions: { ready: true } })),
+  })
+  return { ...bare, metadata: { ...bare.metadata, labels: { 'kubernetes.io/service-name': 'web' } } }
+}
+const POOL = buildObject('metallb.io/v1beta1', 'IPAddressPool', 'a', { spec: { addresses: ['10.20.30.0/24'] } })
+const ADVERTISEMENT = buildObject('metallb.io/v1beta1', 'L2Advertisement', 'a', { spec: {} })
+const buildService = (ip: string, spec: object = {}): KubeObject =>
+  buildObject('v1', 'Service', 'web', {
+    spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
+    status: { loadBalancer: { ingress: [{ ip }] } },
+  })
+
+/** iris2 wins MetalLB's election for 10.20.30.1, and iris1 for 10.20.30.2. */
+const BASE_OBJECTS = [POOL, ADVERTISEMENT, buildNode('iris1'), buildNode('iris2'), buildSlice('iris1')]
+const LINK = buildLink()
+
+async function createFixture(name: string, ...objects: readonly KubeObject[]) {
+  const api = new MemoryApiServer()
+  api.apply(...objects)
+  return await startSpeaker(name, api, api.createClient())
+}
+
+async function startSpeaker(name: string, api: MemoryApiServer, source: ObjectSource) {
+  const fastPath = new SimNeighborFastPath()
+  const lines: string[] = []
+  const log = createLog('info', (line) => lines.push(line))
+  const responder = new L2Responder({
+    fastPath,
+    links: new SimLinks([LINK]),
+    clock: systemClock,
+    log,
+    excludeInterfaces: [],
+  })
+  const options = {
+    namespace: 'metallb-system',
+    node: name,
+    classes: [],
+    ignoreExcludeLabel: false,
+    drainOnCordon: false,
+  }
+  const speaker = new Speaker({ source, responder, log, ...options })
+  await speaker.start()
+  const listOwned = async () => {
+    for (let tick = 0; tick < 4; tick++) await new Promise(setImmediate)
+    return fastPath.counters().addresses.map(({ ip }) => Number(ip.split('.')[3]))
+  }
+  return { api, fastPath, speaker, lines, listOwned }
+}
+
+test('Speaker replies for an address on the elected node and not on the other node', async () => {
+  for (const [name, expected] of [
+    ['iris2', [1]],
+    ['iris1', []],
+  ] as const) {
+    const { speaker, listOwned } = await createFixture(name, ...BASE_OBJECTS, buildService('10.20.30.1'))
+    assert.deepEqual(await listOwned(), expected, name)
+    await speaker.stop()
+  }
+})
+
+const moveAddressOutOfPool = (api: MemoryApiServer) => api.apply({ ...POOL, spec: { addresses: ['10.20.31.0/24'] } })
+
+const CHANGES: [string, (api: MemoryApiServer) => void, readonly number[]][] = [
+  ['nothing', () => {}, [1]],
+  ['the Service is deleted', (api) => api.delete('Service', 'default', 'web'), []],
+  ['the Service gets an address that the other node wins', (api) => api.apply(buildService('10.20.30.2')), []],
+  ['the last endpoint is removed', (api) => api.apply(buildSlice()), []],
+  ['the EndpointSlice is deleted', (api) => api.delete('EndpointSlice', 'default', 'web-1'), []],
+  [
+    'externalTrafficPolicy becomes Local and the endpoint is on the other node',
+    (api) => api.apply(buildService('10.20.30.1', { externalTrafficPolicy: 'Local' })),
+    [],
+  ],
+  [
+    'the node gets the exclude-from-external-load-balancers label',
+    (api) => api.apply(buildNode('iris2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })),
+    [],
+  ],
+  ['the Node is deleted', (api) => api.delete('Node', '', 'iris2'), []],
+  ['the L2Advertisement is deleted', (api) => api.delete('L2Advertisement', 'metallb-system', 'a'), []],
+  [
+    'the pool becomes invalid (the last valid configuration stays in use)',
+    (api) => api.apply({ ...POOL, spec: { addresses: ['nonsense'] } }),
+    [1],
+  ],
+  ['the address leaves its pool (it stays announced until the controller reassigns it)', moveAddressOutOfPool, [1]],
+  [
+    'the pool is deleted (the address stays announced until the controller reassigns it)',
+    (api) => api.delete('IPAddressPool', 'metallb-system', 'a'),
+    [1],
+  ],
+  [
+    'the address leaves its pool and the Service gets a new address',
+    (api) => (moveAddressOutOfPool(api), api.apply(buildService('10.20.31.9'))),
+    [9],
+  ],
+  [
+    'the address leaves its pool and is removed from the Service',
+    (api) => (moveAddressOutOfPool(api), api.apply(buildService(''))),
+    [],
+  ],
+  [
+    'the address leaves its pool and the last endpoint is removed',
+    (api) => (moveAddressOutOfPool(api), api.apply(buildSlice())),
+    [],
+  ],
+  [
+    'the Service moves to another loadBalancerClass',
+    (api) => api.apply(buildService('10.20.30.1', { loadBalancerClass: 'example.com/x' })),
+    [],
+  ],
+  [
+    'the Service becomes unparsable (its last valid version stays announced)',
+    (api) => api.apply(buildService('10.20.30.1', { type: 7 })),
+    [1],
+  ],
+]
+for (const [name, change, expected] of CHANGES) {
+  test(`Speaker reconciles the addresses that it announces after a change: ${name}`, async () => {
+    const { api, speaker, listOwned } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
+    change(api)
+    assert.deepEqual(await listOwned(), expected)
+    await speaker.stop()
+  })
+}
+
+test('Speaker resumes a paused fast path after replanning, and only for addresses that it still owns', async () => {
+  const { api, fastPath, speaker, listOwned } = await createFixture(
+    'iris2',
+    ...BASE_OBJECTS,
+    buildService('10.20.30.1'),
+  )
+  await listOwned()
+  fastPath.wakeAfter(5000)
+  assert.equal(fastPath.send({ protocol: 'arp', index: 2 }, new Uint8Array(42)), 'suspended')
+  api.apply(buildService('10.20.30.2'))
+  assert.deepEqual(await listOwned(), [])
+  assert.equal(fastPath.send({ protocol: 'arp', index: 2 }, new Uint8Array(42)), 'sent')
+  await speaker.stop()
+})
+
+test('Speaker logs the announcement and the withdrawal of an address once each', async () => {
+  const { api, speaker, lines, listOwned } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
+  api.apply(buildService('10.20.30.1'))
+  await listOwned()
+  api.delete('Service', 'default', 'web')
+  await listOwned()
+  const events = lines.flatMap((line) => /"event":"(service\w+)"/.exec(line)?.[1] ?? [])
+  assert.deepEqual(events, ['serviceAnnounced', 'serviceWithdrawn'])
+  assert.match(lines.join(''), /announcing from node \\"iris2\\" with protocol \\"layer2\\": leader/)
+  await speaker.stop()
+})
+
+test('Speaker does not announce an address that is in no pool at startup', async () => {
+  const { api, speaker, listOwned } = await createFixture(
+    'iris2',
+    POOL,
+    ADVERTISEMENT,
+    buildNode('iris2'),
+    buildSlice('iris2'),
+    buildService('10.20.31.1'),
+  )
+  api.apply(buildService('10.20.31.1', { sessionAffinity: 'ClientIP' }))
+  assert.deepEqual(await listOwned(), [])
+  await speaker.stop()
+})
+
+test('Speaker releases all addresses when it stops', async () => {
+  const { speaker, listOwned } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
+  assert.deepEqual(await listOwned(), [1])
+  await speaker.stop()
+  assert.deepEqual(await listOwned(), [])
+})
+
+test('Speaker.stop withdraws addresses before the source has stopped, and its counters stay readable', async () => {
+  const { speaker, listOwned, fastPath } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
+  assert.deepEqual(await listOwned(), [1])
+  const stopped = speaker.stop()
+  assert.deepEqual(fastPath.counters().addresses, [], 'addresses must be withdrawn synchronously')
+  assert.deepEqual(
+    speaker.view.counters().addresses.map(({ ip }) => ip),
+    ['10.20.30.1'],
+  )
+  await stopped
+})
+
+test('Speaker does not report its Node as missing before the initial sync', async () => {
+  const api = new MemoryApiServer()
+  api.apply(...BASE_OBJECTS)
+  const source = api.createClient()
+  const slow: ObjectSource = {
+    start: async (listener) => {
+      listener.onProblems([])
+      for (let tick = 0; tick < 4; tick++) await new Promise(setImmediate)
+      await source.start(listener)
+    },
+    refresh: () => source.refresh(),
+    locate: (problem) => source.locate(problem),
+    stop: () => source.stop(),
+  }
+  const { speaker, lines } = await startSpeaker('iris1', api, slow)
+  assert.deepEqual(
+    lines.filter((line) => line.includes('there is no Node')),
+    [],
+  )
+  await speaker.stop()
+})
+
+test('Speaker logs one warning that lists the known Nodes when its Node does not exist', async () => {
+  const { speaker, lines } = await createFixture('iris7', ...BASE_OBJECTS, buildService('10.20.30.1'))
+  assert.match(
+    lines.join(''),
+    /there is no Node \\"iris7\\", so nothing is announced from here; Nodes are: iris1 and iris2/,
+  )
+  assert.equal(lines.filter((line) => line.includes('there is no Node')).length, 1)
+  await speaker.stop()
+})
+
+test('Speaker notifies observers of configuration problems only when the configuration changes', async () => {
+  const api = new MemoryApiServer()
+  api.apply(...BASE_OBJECTS)
+  const { speaker } = await startSpeaker('iris1', api, api.createClient())
+  let calls = 0
+  speaker.observe({ onConfigProblems: () => calls++ })
+  const countCallsAfter = async (...objects: readonly KubeObject[]) => {
+    api.apply(...objects)
+    await new Promise(setImmediate)
+    await speaker.waitUntilIdle()
+    return calls
+  }
+  assert.equal(await countCallsAfter(buildService('10.20.30.1'), buildSlice('iris2'), buildNode('iris2')), 0)
+  assert.equal(await countCallsAfter(buildNode('iris2', { rack: 'b' })), 1)
+  await speaker.stop()
+})

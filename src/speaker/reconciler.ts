@@ -1,0 +1,425 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The speaker's reconcile loop, which turns Kubernetes objects into Layer 2 claims and BGP routes.
+ *
+ * A watch event marks the affected Services as dirty. A change of the configuration or of a Node marks all Services,
+ * and a membership change marks those that the dependency index (../plan/dependency-index.ts) returns. On the next event loop iteration,
+ * the speaker plans each dirty Service and passes its complete desired state to the ARP/NDP responder and the BGP
+ * sessions. They compute the difference, so the loop is level-triggered and the next event compensates for a lost one.
+ */
+import { setImmediate as nextTick } from 'node:timers/promises'
+import { ConfigStore } from '../daemon/config-store.ts'
+import { ProblemLogger } from '../daemon/problem-logger.ts'
+import type { L2Responder } from '../l2/responder.ts'
+import { runInBackground } from '../lib/background-task.ts'
+import { type Clock, systemClock } from '../lib/clock.ts'
+import type { ObjectEvent, ObjectSource } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
+import { SyncLoop } from '../lib/sync-loop.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { getPermitAnnotation } from '../model/fleet-annotations.ts'
+import { formatList } from '../model/message-format.ts'
+import { ignoresExcludeLabel } from '../model/node.ts'
+import { EXCLUDE_LABEL_CODES } from '../model/problem-codes.ts'
+import { filterUsablePeers } from '../plan/bgp.ts'
+import type { ClusterState } from '../plan/cluster-state.ts'
+import { PlanDependencyIndex } from '../plan/dependency-index.ts'
+import { parseServiceHealthCheck } from '../plan/health-check.ts'
+import type { AnnounceLeaseClient } from './announce-lease-client.ts'
+import type { BgpAnnouncer } from './bgp/bgp-announcer.ts'
+import { type AnnounceProtocol, DecisionLog } from './decision-log.ts'
+import { type AddressConflictStats, NO_ADDRESS_CONFLICTS } from './layer2/address-conflict-reporter.ts'
+import { advanceLifecycle, INITIAL_LIFECYCLE, type LifecycleEvent } from './lifecycle.ts'
+import { diffMembershipViews, type MembershipView } from './membership/member-view.ts'
+import type { SpeakerMembership } from './membership/membership.ts'
+import type { PlannedService, SpeakerObserver } from './observer.ts'
+import type { PlanHooks } from './plan-hooks.ts'
+import { ServicePlanner, type ServicePlans } from './planner.ts'
+import { EndpointReadinessDelay } from './readiness-delay.ts'
+import { type CachedService, ServiceCache, type ServiceCacheOptions } from './service-cache.ts'
+import { createPlanQueries, type SpeakerSnapshot } from './snapshot.ts'
+import { buildStaticMemberView } from './static-membership.ts'
+import { DrainStatusTracker } from './status/drain-status.ts'
+
+export type SpeakerOptions = Readonly<{
+  source: ObjectSource
+  responder: L2Responder
+  log: Log
+  clock?: Clock
+  /** Namespace from which metallb.io objects are read. */
+  namespace: string
+  /** Name of the local Node. */
+  node: string
+  ignoreExcludeLabel: boolean | null
+  /** Value of --drain-on-cordon. */
+  drainOnCordon: boolean
+  /**
+   * The memberlist. Without it, every Node is assumed to have a live speaker, as in MetalLB with memberlist disabled.
+   */
+  membership?: SpeakerMembership | null
+  /**
+   * Whether this node is unable to reply to ARP/NDP. It is used only without `membership`, which has a separate copy.
+   */
+  l2Disabled?: boolean
+  /**
+   * Value of --prefer-ready-endpoints, true by default. It is used only without `membership`, which has a separate
+   * copy.
+   */
+  prefersReady?: boolean
+  /**
+   * Reads the last known good configuration, or null if there is none. It must resolve promptly even if the API server
+   * does not respond.
+   */
+  loadLastGoodConfig?: (() => Promise<string | null>) | undefined
+  /** The BGP announcer. Without it, nothing is announced over BGP. */
+  bgpAnnouncer?: BgpAnnouncer
+  /** The announce lease client. Without it, no Service of a single-active (`strict`) GlobalService is announced. */
+  permits?: AnnounceLeaseClient
+  /** Tracks other hosts that claim addresses which this node announces. */
+  conflicts?: AddressConflictStats & Pick<SpeakerObserver, 'onPlanned'>
+}> &
+  Partial<PlanHooks> &
+  ServiceCacheOptions
+
+/**
+ * Minimum process pause that triggers a relist. After a shorter pause, the missed events are still in the socket
+ * buffers, as when the process is busy. A relist would take longer than reading them, and no node would reply to
+ * ARP/NDP in the meantime.
+ */
+const RELIST_AFTER_PAUSE_MS = 5000
+
+/** Reconciles this node's Layer 2 and BGP announcements with the Services, the configuration and the memberlist. */
+export class Speaker {
+  readonly #options: SpeakerOptions
+  readonly #configuration: ConfigStore
+  readonly #serviceCache: ServiceCache
+  readonly #readinessDelay: EndpointReadinessDelay
+  readonly #dirty = new Set<string>()
+  readonly #loop = new SyncLoop(() => this.#reconcile())
+  readonly #problemLog: ProblemLogger
+  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
+  readonly #drainTracker: DrainStatusTracker
+  readonly #planner: ServicePlanner
+  readonly #dependencies: PlanDependencyIndex
+  #cluster: ClusterState | null = null
+  #sourceProblems: readonly Problem[] = []
+  #pendingEvents: ObjectEvent[] = []
+  #membersStale = false
+  #clusterStale = false
+  /** The member view from which the current cluster state was built. */
+  #memberView: MembershipView | null = null
+  #lifecycle = INITIAL_LIFECYCLE
+  /** The relist that was started after the most recent long pause. */
+  #relisting: Promise<void> = Promise.resolve()
+  /** Whether the warning about the missing local Node has been logged. */
+  #isNodeMissing = false
+  readonly #configured = Promise.withResolvers<void>()
+  readonly #observers: Partial<SpeakerObserver>[] = []
+
+  constructor(options: SpeakerOptions) {
+    this.#options = options
+    const { namespace, responder, membership, bgpAnnouncer } = options
+    this.#configuration = new ConfigStore(namespace, bgpAnnouncer && { listens: bgpAnnouncer.listens })
+    this.#readinessDelay = new EndpointReadinessDelay(options.clock ?? systemClock, (key) => this.#requeue([key]))
+    this.#serviceCache = new ServiceCache(options, this.#readinessDelay)
+    this.#planner = new ServicePlanner({ ...options, isBgpEnabled: bgpAnnouncer !== undefined })
+    this.#dependencies = new PlanDependencyIndex(options.node)
+    this.#decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
+    this.#drainTracker = new DrainStatusTracker(options, this.#decisions)
+    this.#problemLog = new ProblemLogger(options.log, (problem) => options.source.locate(problem))
+    responder.onSuspended((pausedMs) => runInBackground('planning after a pause', this.#recoverFromPause(pausedMs)))
+    membership?.onChange(() => this.#onMembersChanged())
+    options.permits?.onChange((key) => this.#requeue([key]))
+    options.planObserver?.onReplanNeeded(() => this.#requeue(this.#serviceCache.keys()))
+    bgpAnnouncer?.onChange(() => {
+      this.#clusterStale = true
+      this.#loop.trigger()
+    })
+  }
+
+  /** Registers an observer for all future announcement decisions. */
+  observe(observer: Partial<SpeakerObserver>): void {
+    this.#observers.push(observer)
+  }
+
+  /**
+   * Syncs the objects, joins the memberlist and plans all Services. Resolves when this node announces everything that
+   * it should.
+   */
+  async start(): Promise<void> {
+    await this.#options.source.start({
+      onEvents: (events) => {
+        for (const event of events) if (!this.#options.permits?.apply(event)) this.#pendingEvents.push(event)
+        this.#loop.trigger()
+      },
+      onProblems: (problems) => {
+        this.#sourceProblems = problems
+        this.#loop.trigger()
+      },
+    })
+    await this.#loop.idle()
+    this.#dispatch({ type: 'synced' })
+    const { model } = this.#configuration
+    if (model) this.#warnIfNodeMissing(model)
+    const { membership } = this.#options
+    await Promise.all([this.restoreLastGoodConfig(), membership?.join()])
+    this.#dispatch({ type: 'joined' })
+    this.#onMembersChanged()
+    await this.#loop.idle()
+    await this.#options.readinessGate?.waitUntilOpen()
+    await this.#loop.idle()
+    await membership?.waitForClaims()
+  }
+
+  /** Restores the last known good configuration if an error leaves this node without a valid one. */
+  async restoreLastGoodConfig(): Promise<void> {
+    const lastGoodConfig = this.blockingError === null ? null : await this.#options.loadLastGoodConfig?.()
+    if (!lastGoodConfig) return
+    this.#configuration.restoreLastGood(lastGoodConfig)
+    this.#loop.trigger()
+    await this.#loop.idle()
+  }
+
+  #onMembersChanged(): void {
+    this.#membersStale = true
+    this.#loop.trigger()
+  }
+
+  /**
+   * Recovers from a process pause, during which the fast path stopped replying. It resyncs objects and members, replans
+   * all Services, and then resumes the fast path. Another pause restarts the recovery.
+   */
+  async #recoverFromPause(pausedMs: number): Promise<void> {
+    const message =
+      'this process, or its main thread, did not run for a while; it is silent until it knows what it owns'
+    const { log, source, membership } = this.#options
+    log.warn(message, { event: 'paused', details: { pausedMs } })
+    this.#dispatch({ type: 'paused' })
+    const { pauseCount } = this.#lifecycle
+    if (pausedMs >= RELIST_AFTER_PAUSE_MS) this.#relisting = source.refresh()
+    await Promise.all([this.#relisting, membership?.resync(), nextTick()])
+    this.#dispatch({ type: 'resynced', pauseCount })
+  }
+
+  #requeue(services: Iterable<string>): void {
+    for (const key of services) this.#dirty.add(key)
+    this.#loop.trigger()
+  }
+
+  /** Resolves when all events received so far have been reconciled. */
+  waitUntilIdle(): Promise<void> {
+    return this.#loop.idle()
+  }
+
+  /** Resolves once every protocol that this node uses has a valid configuration. An empty configuration is valid. */
+  get configured(): Promise<void> {
+    return this.#configured.promise
+  }
+
+  /**
+   * The first error that keeps `configured` from resolving. It is '' before any configuration is read, and null once a
+   * configuration has been valid.
+   */
+  get blockingError(): string | null {
+    return this.#configuration.getBlockingError(this.#options.node)
+  }
+
+  /** Returns the UID of a configuration object, or undefined if it has none. */
+  getUid(object: ObjectRef): string | undefined {
+    return this.#configuration.getUid(object)
+  }
+
+  /** The Services in this speaker's cache. */
+  get services(): Pick<ServiceCache, 'get' | 'keys' | 'hasAddress'> {
+    return this.#serviceCache
+  }
+
+  /** A read-only view of the speaker's current state, for the metrics and the admin API. */
+  get view(): SpeakerSnapshot {
+    return {
+      ...createPlanQueries(() => ({
+        cluster: this.#cluster,
+        dependencies: this.#dependencies,
+        serviceCache: this.#serviceCache,
+      })),
+      node: this.#options.node,
+      getErrorCount: () => this.#problemLog.errors,
+      configuration: this.#configuration,
+      decisions: (protocol) => this.#decisions[protocol].all(),
+      counters: () => this.#options.responder.counters(),
+      conflicts: this.#options.conflicts ?? NO_ADDRESS_CONFLICTS,
+    }
+  }
+
+  /**
+   * Hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when the object source,
+   * which may still have to write, has stopped too.
+   */
+  async stop(): Promise<void> {
+    const { membership, bgpAnnouncer, responder } = this.#options
+    this.#dispatch({ type: 'stop' })
+    this.#loop.close()
+    this.#readinessDelay.close()
+    this.#options.permits?.close()
+    responder.stopAnnouncing()
+    const leaveMemberlist = async () => {
+      if (membership) await membership.leave(this.#decisions.layer2.listAnnounced().length)
+      responder.close()
+      membership?.close()
+    }
+    await Promise.all([leaveMemberlist(), bgpAnnouncer?.stop()])
+    await this.#options.source.stop()
+  }
+
+  *#reconcile(): Generator<void> {
+    for (const event of this.#pendingEvents.splice(0)) {
+      if (!this.#configuration.apply(event)) for (const key of this.#serviceCache.apply(event)) this.#dirty.add(key)
+      yield
+    }
+    const isReloaded = this.#configuration.needsReload
+    if (isReloaded) this.#reconfigure()
+    if (this.#membersStale || this.#clusterStale) this.#refreshClusterState()
+    const isExcludeLabelExplicit = this.#options.ignoreExcludeLabel !== null
+    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && EXCLUDE_LABEL_CODES.has(code))
+    const problems = this.#configuration.problems.filter(isRelevant)
+    this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#serviceCache.problems()])
+    if (isReloaded) {
+      const local = this.#configuration.listReportedProblems(this.#options.node).filter(isRelevant)
+      for (const observer of this.#observers) observer.onConfigProblems?.(local)
+    }
+    if (!this.#cluster) return
+    for (const key of this.#dirty) {
+      this.#dirty.delete(key)
+      this.#plan(key, this.#cluster)
+      yield
+    }
+    if (this.#lifecycle.phase === 'running') this.#options.planObserver?.onAllPlanned(this.#cluster)
+    if (this.#options.readinessGate?.isOpen() === false) return
+    const { node, responder } = this.#options
+    const isConfigured = (protocol: AnnounceProtocol) => this.#configuration.getBlockingError(node, [protocol]) === null
+    const configuredProtocols = this.#lifecycle.pendingProtocols.filter(isConfigured)
+    this.#dispatch({ type: 'planned', configuredProtocols, isResponderSuspended: responder.isSuspended })
+    this.#options.bgpAnnouncer?.onPlansApplied()
+    const drainUpdate = this.#drainTracker.update(this.#cluster)
+    if (drainUpdate !== null) for (const observer of this.#observers) observer.onDrainChanged?.(drainUpdate.result)
+  }
+
+  /** Advances the lifecycle and runs the effects of the transition. */
+  #dispatch(event: LifecycleEvent): void {
+    const { membership, bgpAnnouncer, responder } = this.#options
+    const { state, effects } = advanceLifecycle(this.#lifecycle, event)
+    this.#lifecycle = state
+    for (const effect of effects) {
+      if (effect === 'replanAll') this.#requeue(this.#serviceCache.keys())
+      if (effect === 'resumeResponder') responder.confirm()
+      if (effect === 'startBgp') bgpAnnouncer?.onInitialPlanComplete()
+      // The responder is replying by the time the microtask runs.
+      if (effect === 'startLayer2') queueMicrotask(() => membership?.markAnnouncing())
+    }
+  }
+
+  #reconfigure(): void {
+    const model = this.#configuration.reload()
+    if (!model) return
+    if (this.blockingError === null) this.#configured.resolve()
+    this.#serviceCache.setPools(model.poolIndex)
+    this.#options.membership?.configure(model)
+    this.#options.bgpAnnouncer?.applyConfig(model)
+    this.#cluster = this.#buildClusterState(model)
+    this.#warnIfNodeMissing(model)
+    for (const key of this.#serviceCache.keys()) this.#dirty.add(key)
+  }
+
+  /** Logs a warning once if the local Node does not exist. It does nothing before the initial sync. */
+  #warnIfNodeMissing({ nodes }: ConfigModel): void {
+    const { node, log } = this.#options
+    const isMissing = this.#lifecycle.phase !== 'syncing' && !nodes.has(node)
+    if (isMissing && !this.#isNodeMissing) {
+      const nodeNames = formatList([...nodes.keys()]) || 'none'
+      log.warn(`there is no Node "${node}", so nothing is announced from here; Nodes are: ${nodeNames}`)
+    }
+    this.#isNodeMissing = isMissing
+  }
+
+  /**
+   * Rebuilds the cluster state and requeues the affected Services after the members, their metadata or this node's
+   * drain state have changed.
+   */
+  #refreshClusterState(): void {
+    const [members, before, wasStale] = [this.#memberView, this.#cluster, this.#clusterStale]
+    this.#membersStale = false
+    this.#clusterStale = false
+    const { model } = this.#configuration
+    if (!model) return
+    this.#cluster = this.#buildClusterState(model)
+    const { nodes, rulesChanged } = diffMembershipViews(members, this.#memberView)
+    const affected =
+      before && this.#cluster && !wasStale && !rulesChanged
+        ? this.#dependencies.findAffected(nodes, before, this.#cluster)
+        : null
+    // Plan first the Services that may currently have no owner.
+    const urgent = this.#decisions.layer2.listDeferredTo(nodes, affected)
+    const rechecked = [...(this.#options.membership?.takeAffectedServices() ?? []), ...this.#planner.terminating]
+    for (const keys of [urgent, rechecked, affected ?? this.#serviceCache.keys()])
+      for (const key of keys) this.#dirty.add(key)
+    if (nodes.size > 0) for (const observer of this.#observers) observer.onMembersChanged?.()
+  }
+
+  #buildClusterState(model: ConfigModel): ClusterState | null {
+    const { membership, bgpAnnouncer, permits = new Set<string>() } = this.#options
+    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
+    const { mixedHealthChecks } = this.#serviceCache
+    const local = { model, ignoreExcludeLabel, permits, mixedHealthChecks, draining: bgpAnnouncer?.isDraining ?? false }
+    if (!membership) return { ...local, ...buildStaticMemberView(model, this.#options) }
+    const view = membership.view()
+    this.#memberView = view
+    return view && { ...local, ...view }
+  }
+
+  #plan(key: string, cluster: ClusterState): void {
+    const { membership, bgpAnnouncer, planObserver, readinessGate } = this.#options
+    const responder = membership?.claims ?? this.#options.responder
+    const cached = this.#serviceCache.get(key)
+    this.#options.permits?.track(key, getPermitAnnotation(cached?.service))
+    this.#dependencies.forget(key)
+    if (!cached) {
+      responder.set(key, [])
+      bgpAnnouncer?.set(key, [])
+      this.#planner.forget(key)
+      planObserver?.onServiceDeleted(key)
+      for (const decisions of Object.values(this.#decisions)) decisions.recordDeletion(key)
+      this.#notifyPlanned({ key, uid: '', l2: null, bgp: null, healthCheck: null })
+      return
+    }
+    const context = this.#dependencies.createContext(key, cluster)
+    const { l2, bgp } = this.#planner.plan(cached, context)
+    planObserver?.onServicePlanned(cached, { l2, bgp }, context)
+    if (readinessGate?.isOpen() === false) return
+    responder.set(key, l2.announce ? l2.claims : [])
+    bgpAnnouncer?.set(key, bgp?.announce ? bgp.routes : [])
+    // The sessions receive all routes. The log and the observers omit BGP peers with which this node cannot have a
+    // session.
+    const effectivePlans = { l2, bgp: bgp && filterUsablePeers(bgp, bgpAnnouncer?.unusablePeers ?? new Map()) }
+    this.#recordDecisions(cached, effectivePlans)
+    this.#notifyPlanned({
+      key,
+      uid: cached.uid,
+      ...effectivePlans,
+      healthCheck: parseServiceHealthCheck(cached.service),
+    })
+  }
+
+  #notifyPlanned(planned: PlannedService): void {
+    this.#options.membership?.onPlanned(planned)
+    this.#options.conflicts?.onPlanned(planned)
+    for (const observer of this.#observers) observer.onPlanned?.(planned)
+  }
+
+  #recordDecisions({ service }: CachedService, { l2, bgp }: ServicePlans): void {
+    const { layer2, bgp: routed } = this.#decisions
+    layer2.record(service.key, l2.announce ? { announce: true, ips: l2.claims.map(({ ip }) => ip) } : l2)
+    const ips = service.ingress.map(({ ip }) => ip)
+    routed.record(service.key, bgp?.announce ? { announce: true, ips } : bgp)
+  }
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildPool } from '../../test/framework/builders/ipam/parsed-objects.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { PoolIndex } from '../model/pool-index.ts'
+import { ServiceCache } from './service-cache.ts'
+
+const buildService = (name: string, spec: object = {}): KubeObject => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: {
+    name,
+    namespace: 'default',
+    labels: { app: name },
+    annotations: { 'metallb.io/allow-shared-ip': 'k', 'example.com/long': 'text' },
+  },
+  spec: { type: 'LoadBalancer', ports: [{ port: 80 }], selector: { app: name }, ...spec },
+})
+type EndpointSpec = Readonly<{ node?: string; ready?: boolean; ip?: string }>
+const buildSlice = (name: string, owner: string, ...endpoints: readonly EndpointSpec[]): KubeObject => ({
+  apiVersion: 'discovery.k8s.io/v1',
+  kind: 'EndpointSlice',
+  metadata: { name, namespace: 'default', labels: { 'kubernetes.io/service-name': owner }, annotations: {} },
+  endpoints: endpoints.map(({ node, ready = true, ip = '10.0.0.1' }) => ({
+    addresses: [ip],
+    conditions: { ready },
+    ...(node === undefined ? {} : { nodeName: node }),
+  })),
+})
+const createCache = (...objects: readonly KubeObject[]): ServiceCache => {
+  const serviceCache = new ServiceCache({ classes: [] })
+  for (const object of objects) serviceCache.apply({ type: 'applied', object })
+  return serviceCache
+}
+const formatEndpoints = (serviceCache: ServiceCache, key: string) =>
+  serviceCache.get(key)?.endpoints.map(({ nodeName, canServe }) => `${nodeName} ${canServe}`)
+
+const A = { node: 'a' }
+const CHANGES: [string, KubeObject, 'applied' | 'deleted', readonly string[], readonly string[]][] = [
+  ['the same slice is applied again', buildSlice('s', 'web', A), 'applied', [], ['a true']],
+  [
+    'the endpoint changes its address',
+    buildSlice('s', 'web', { node: 'a', ip: '10.0.0.9' }),
+    'applied',
+    [],
+    ['a true'],
+  ],
+  [
+    'a second endpoint appears on the same node',
+    buildSlice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
+    'applied',
+    [],
+    ['a true'],
+  ],
+  [
+    'the endpoint becomes unready',
+    buildSlice('s', 'web', { node: 'a', ready: false }),
+    'applied',
+    ['default/web'],
+    ['a false'],
+  ],
+  ['the endpoint moves to another node', buildSlice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
+  ['the endpoint loses its nodeName', buildSlice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
+  ['a second slice is added', buildSlice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
+  ['gone', buildSlice('s', 'web', A), 'deleted', ['default/web'], []],
+  [
+    'the slice moves to another managed Service',
+    buildSlice('s', 'api', A),
+    'applied',
+    ['default/web', 'default/api'],
+    [],
+  ],
+  ['the slice moves to an unmanaged Service', buildSlice('s', 'other', A), 'applied', ['default/web'], []],
+  ['a slice of an unmanaged Service is added', buildSlice('u', 'other', A), 'applied', [], ['a true']],
+]
+for (const [name, object, type, affected, serving] of CHANGES) {
+  test(`ServiceCache reports the affected Services and their endpoints after an EndpointSlice event: ${name}`, () => {
+    const serviceCache = createCache(buildService('web'), buildService('api'), buildSlice('s', 'web', A))
+    assert.deepEqual(serviceCache.apply({ type, object }), affected)
+    assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), serving)
+  })
+}
+
+test('ServiceCache attaches EndpointSlices that arrived before the Service became a LoadBalancer', () => {
+  const serviceCache = createCache(buildSlice('s', 'web', A), buildService('web'))
+  assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), ['a true'])
+})
+
+test('ServiceCache shares one endpoint list between equivalent EndpointSlices', () => {
+  const serviceCache = createCache(
+    buildService('web'),
+    buildService('api'),
+    buildSlice('s', 'web', A),
+    buildSlice('t', 'api', A),
+  )
+  assert.equal(serviceCache.get('default/web')?.endpoints, serviceCache.get('default/api')?.endpoints)
+})
+
+test('ServiceCache exposes the addresses of a Service of another class only in pools that list that class', () => {
+  const ingress = ['198.51.100.1', '192.0.2.1', '203.0.113.1'].map((ip) => ({ ip }))
+  const serviceCache = createCache({
+    ...buildService('gw', { loadBalancerClass: 'other' }),
+    status: { loadBalancer: { ingress } },
+  })
+  const getIngressWithClasses = (...announceClasses: string[]) => {
+    serviceCache.setPools(
+      new PoolIndex([buildPool('a', '198.51.100.0/24'), buildPool('b', '192.0.2.0/24', { announceClasses })]),
+    )
+    return serviceCache.get('default/gw')?.service.ingress
+  }
+  assert.deepEqual(
+    [getIngressWithClasses(), getIngressWithClasses('third'), getIngressWithClasses('other')],
+    [undefined, undefined, [{ ip: '192.0.2.1' }]],
+  )
+})
+
+const withIngress = (object: KubeObject, ip: string) => ({ ...object, status: { loadBalancer: { ingress: [{ ip }] } } })
+
+test('ServiceCache hides a Service of another class while a managed Service has the same address, in either order', () => {
+  const web = withIngress(buildService('web'), 'fd00::1')
+  const gateway = withIngress(buildService('gw', { loadBalancerClass: 'other' }), 'FD00:0::1')
+  const serviceCache = createCache(gateway, web)
+  serviceCache.setPools(new PoolIndex([buildPool('a', 'fd00::/64', { announceClasses: ['other'] })]))
+  const listCachedKeys = () => [...serviceCache.keys()].filter((key) => serviceCache.get(key)).join()
+  assert.equal(listCachedKeys(), 'default/web')
+  assert.deepEqual(serviceCache.apply({ type: 'deleted', object: web }), ['default/web', 'default/gw'])
+  assert.equal(listCachedKeys(), 'default/gw')
+  assert.deepEqual(serviceCache.apply({ type: 'applied', object: web }), ['default/web', 'default/gw'])
+  assert.equal(listCachedKeys(), 'default/web')
+})
+
+test('ServiceCache.hasAddress tracks the addresses of Services of any class', () => {
+  const serviceCache = new ServiceCache({ classes: [] })
+  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
+  const [managed, other] = [buildService('ours'), buildService('other', { loadBalancerClass: 'example.com/other' })]
+  const results = (
+    [
+      { type: 'applied', object: { ...managed, status } },
+      { type: 'applied', object: { ...other, status } },
+      { type: 'applied', object: managed },
+      { type: 'deleted', object: other },
+    ] as const
+  ).map((event) => {
+    serviceCache.apply(event)
+    return serviceCache.hasAddress('192.0.2.1')
+  })
+  assert.deepEqual(results, [true, true, true, false])
+})

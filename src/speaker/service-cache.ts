@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+import { isDeepStrictEqual } from 'node:util'
+import { AddressIndex } from '../ipam/address-index.ts'
+import { ReservationCache } from '../ipam/reservation-cache.ts'
+import { type KubeObject, type ObjectEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
+import type { Problem } from '../lib/problem.ts'
+import { isApprovalList } from '../model/approved-addresses.ts'
+import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
+import { PoolIndex } from '../model/pool-index.ts'
+import { type AnnouncedService, isHandledClass, parseService, selectAnnouncedAddresses } from '../model/service.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { MixedHealthCheckIndex } from '../plan/health-check.ts'
+import { ApprovalCache } from './approval-cache.ts'
+import type { EndpointReadinessDelay } from './readiness-delay.ts'
+
+/** A cached Service with its endpoints. `uid` is the Service's `metadata.uid`, or '' if it was read from a file. */
+export type CachedService = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
+
+export type ServiceCacheOptions = Readonly<{
+  /** Load balancer classes from --lb-class, or empty if the flag is not set. */
+  classes: readonly string[]
+  /** Namespace from which AddressReservations and address approvals are read. */
+  namespace?: string
+  /**
+   * Whether Services of other load balancer classes need the controller's approval, as they do in a cluster. Otherwise
+   * AddressReservations decide.
+   */
+  needsApprovals?: boolean
+}>
+
+/** A cached EndpointSlice. `serving` holds its deduplicated endpoints. */
+type CachedSlice = Readonly<{ name: string; serving: readonly Endpoint[] }>
+
+/**
+ * Parse options that skip defaulting. Only the controller needs the defaults that an API server would add to a
+ * manifest.
+ */
+const WITHOUT_DEFAULTS = { fillDefaults: false }
+/** Size at which the cache behind `hasAddress` is cleared. A node has few addresses, but they may change over time. */
+const MAX_TRACKED_ADDRESSES = 256
+const NO_SLICES: readonly CachedSlice[] = []
+
+/**
+ * Caches the Services that this speaker handles and those of the classes that pools list in `announceClasses`, together
+ * with the endpoints of their EndpointSlices. `apply` returns the Services that a watch event affects.
+ */
+export class ServiceCache {
+  readonly mixedHealthChecks = new MixedHealthCheckIndex()
+  #pools = new PoolIndex([])
+  /**
+   * Address indexes for managed Services and for Services of other classes. Both cover only pools with
+   * `announceClasses`.
+   */
+  readonly #managedAddresses = new AddressIndex()
+  readonly #foreignAddresses = new AddressIndex()
+  readonly #reservations = new ReservationCache((address) => {
+    const ip = parseIp(address)
+    return Boolean(ip && this.#pools.find(ip)?.announceClasses.length)
+  })
+  readonly #approvals: ApprovalCache | null
+  readonly #namespace: string | undefined
+  readonly #classes: readonly string[]
+  /**
+   * Services by key. This includes Services of other classes that have an address, because a pool may list their class
+   * later.
+   */
+  readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
+  readonly #problems = new Map<string, readonly Problem[]>()
+  readonly #interner = new EndpointInterner()
+  /** EndpointSlices by Service key. A Service rarely has more than one. */
+  readonly #slices = new Map<string, readonly CachedSlice[]>()
+  /** Service keys by the `namespace/name` of an EndpointSlice. */
+  readonly #serviceKeyBySlice = new Map<string, string>()
+  /** For each address that was passed to `hasAddress`, the keys of the Services that have it. */
+  readonly #tracked = new Map<string, Set<string>>()
+  readonly #delay: EndpointReadinessDelay | undefined
+
+  constructor({ classes, namespace, needsApprovals }: ServiceCacheOptions, delay?: EndpointReadinessDelay) {
+    this.#approvals = needsApprovals ? new ApprovalCache() : null
+    this.#namespace = namespace
+    this.#delay = delay
+    this.#classes = classes
+  }
+
+  /** Replaces the address pools. The caller must then replan every Service in `keys`. */
+  setPools(pools: PoolIndex): void {
+    this.#pools = pools
+    this.#reservations.reindex()
+    for (const key of this.#services.keys()) this.#index(key)
+  }
+
+  /** Applies a watch event and returns the keys (`namespace/name`) of the Services that must be replanned. */
+  apply({ type, object }: ObjectEvent): readonly string[] {
+    const present = type === 'applied'
+    if (object.kind === 'Service') return this.#applyService(object, present)
+    if (object.kind === 'EndpointSlice') return this.#applySlice(object, present)
+    if (object.metadata.namespace !== this.#namespace) return []
+    const cache =
+      object.kind === RESERVATION_KIND ? this.#reservations : isApprovalList(object) ? this.#approvals : null
+    return cache?.apply({ type, object }).flatMap((address) => this.#foreignAddresses.listServices(address)) ?? []
+  }
+
+  get(key: string): CachedService | undefined {
+    const found = this.#services.get(key)
+    const isUnavailable = (address: string) =>
+      this.#managedAddresses.findFirstService(address, key) !== undefined ||
+      !(this.#approvals ?? this.#reservations).isAllowed(key, address)
+    const service =
+      found &&
+      (isHandledClass(this.#classes, found.service)
+        ? found.service
+        : selectAnnouncedAddresses(found.service, this.#pools, isUnavailable))
+    if (!found || !service) return undefined
+    const endpoints = this.#listEndpoints(key)
+    return { service, uid: found.uid, endpoints: this.#delay?.apply(key, endpoints) ?? endpoints }
+  }
+
+  #listEndpoints(key: string): readonly Endpoint[] {
+    const slices = this.#slices.get(key) ?? NO_SLICES
+    const [first, second] = slices
+    return first && !second ? first.serving : slices.flatMap(({ serving }) => serving)
+  }
+
+  keys(): Iterable<string> {
+    return this.#services.keys()
+  }
+
+  /**
+   * Returns whether a Service of any class has this IPv4 address in `status.loadBalancer.ingress`. Only the first call
+   * for an address scans all Services. A full index would cost memory for every Service, and callers only look up the
+   * local node's addresses.
+   */
+  hasAddress(address: string): boolean {
+    let keys = this.#tracked.get(address)
+    if (!keys) {
+      if (this.#tracked.size >= MAX_TRACKED_ADDRESSES) this.#tracked.clear()
+      keys = new Set(this.#services.keys().filter((key) => this.#hasIngress(key, address)))
+      this.#tracked.set(address, keys)
+    }
+    return keys.size > 0
+  }
+
+  #hasIngress(key: string, address: string): boolean {
+    return this.#services.get(key)?.service.ingress.some(({ ip }) => ip === address) ?? false
+  }
+
+  /**
+   * Returns the errors of Services that failed to parse. The last valid version of each such Service stays announced.
+   */
+  problems(): readonly Problem[] {
+    return [...this.#problems.values()].flat()
+  }
+
+  #applyService(object: KubeObject, present: boolean): readonly string[] {
+    const key = `${object.metadata.namespace}/${object.metadata.name}`
+    this.#problems.delete(key)
+    const parsed = present ? parseService(object, WITHOUT_DEFAULTS) : null
+    if (parsed?.ok === false) this.#problems.set(key, parsed.problems)
+    else if (parsed && (isHandledClass(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
+      this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
+    } else this.#services.delete(key)
+    for (const [address, keys] of this.#tracked) {
+      if (this.#hasIngress(key, address)) keys.add(key)
+      else keys.delete(key)
+    }
+    return [key, ...this.#index(key), ...this.mixedHealthChecks.set(key, this.#services.get(key)?.service)]
+  }
+
+  /**
+   * Updates the address indexes for a Service. Returns the Services of other classes that use an address which this
+   * Service gained or released.
+   */
+  #index(key: string): readonly string[] {
+    const service = this.#services.get(key)?.service
+    const listed = (service?.ingress ?? []).flatMap(({ ip: text }) => {
+      const ip = parseIp(text)
+      return ip && this.#pools.find(ip)?.announceClasses.length ? formatIp(ip) : []
+    })
+    const isManaged = service !== undefined && isHandledClass(this.#classes, service)
+    this.#foreignAddresses.set(key, isManaged ? [] : listed)
+    const { added, removed } = this.#managedAddresses.set(key, isManaged ? listed : [])
+    return [...added, ...removed].flatMap((address) => this.#foreignAddresses.listServices(address))
+  }
+
+  /**
+   * Applies an EndpointSlice event. Slices of all Services are cached, because any Service may become a LoadBalancer
+   * that this speaker handles.
+   */
+  #applySlice(object: KubeObject, present: boolean): readonly string[] {
+    const name = `${object.metadata.namespace}/${object.metadata.name}`
+    const parsed = present ? parseEndpointSlice(object) : null
+    const serving = this.#interner.reduce(parsed?.endpoints ?? [])
+    const before = this.#serviceKeyBySlice.get(name)
+    if (before !== undefined && before === parsed?.service) {
+      const cached = this.#slices.get(before)?.find((slice) => slice.name === name)
+      if (isDeepStrictEqual(cached?.serving, serving)) return []
+    }
+    const isLocal = parsed && this.#services.get(parsed.service)?.service.externalTrafficPolicy === 'Local'
+    const previous = isLocal ? this.#listEndpoints(parsed.service) : null
+    if (before !== undefined) this.#removeSlice(before, name)
+    if (parsed) {
+      this.#serviceKeyBySlice.set(name, parsed.service)
+      this.#slices.set(parsed.service, [...(this.#slices.get(parsed.service) ?? NO_SLICES), { name, serving }])
+      if (previous) this.#delay?.update(parsed.service, previous, this.#listEndpoints(parsed.service))
+    }
+    const affected = new Set([before, parsed?.service].filter((key) => key !== undefined))
+    return [...affected].filter((key) => this.#services.has(key))
+  }
+
+  #removeSlice(service: string, name: string): void {
+    this.#serviceKeyBySlice.delete(name)
+    const remaining = (this.#slices.get(service) ?? NO_SLICES).filter((slice) => slice.name !== name)
+    if (remaining.length === 0) this.#slices.delete(service)
+    else this.#slices.set(service, remaining)
+  }
+}
+
+type InternedEndpoint = Readonly<{ endpoint: Endpoint; singleton: readonly Endpoint[] }>
+
+/**
+ * Size at which the endpoint intern table is cleared. Node names change with autoscaling, and clearing costs only a few
+ * duplicate objects.
+ */
+const MAX_INTERNED_ENDPOINTS = 8192
+
+/**
+ * Interns endpoints, reduced to the fields that affect announcements, so that all EndpointSlices share one copy. This
+ * saves memory: every speaker caches every slice in the cluster, since a Service may become a LoadBalancer at any time,
+ * and most slices reduce to "ready on node X".
+ */
+class EndpointInterner {
+  readonly #interned = new Map<string, InternedEndpoint>()
+
+  /** Returns the interned endpoints without duplicates. The address count of each endpoint is clamped to 0 or 1. */
+  reduce(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+    const distinct = [...new Set(endpoints.map((endpoint) => this.#intern(endpoint)))]
+    const [first, second] = distinct
+    return first && !second ? first.singleton : distinct.map(({ endpoint }) => endpoint)
+  }
+
+  #intern({ nodeName, canServe, isTerminating, addresses }: Endpoint): InternedEndpoint {
+    const key = `${canServe ? 's' : '-'}${isTerminating ? 't' : '-'}${addresses > 0 ? 'a' : '-'}${nodeName === null ? '' : `/${nodeName}`}`
+    const cached = this.#interned.get(key)
+    if (cached) return cached
+    if (this.#interned.size >= MAX_INTERNED_ENDPOINTS) this.#interned.clear()
+    const endpoint = { nodeName, canServe, addresses: Math.min(addresses, 1), ...(isTerminating && { isTerminating }) }
+    const interned = { endpoint, singleton: [endpoint] }
+    this.#interned.set(key, interned)
+    return interned
+  }
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Emits Kubernetes Events on BGPPeers when a session comes up, goes down or fails to establish. Events are rate-limited
+ * to one per minute for each peer and reason, however often the session flaps. After that minute the current state is
+ * reported unless it equals the last reported one. Each cause of a failure to establish is reported once.
+ */
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+
+export const MIN_EVENT_INTERVAL_MS = 60_000
+/**
+ * Time for which a session may be down before that is reported, because the first attempts can fail while both sides
+ * start.
+ */
+export const SESSION_GRACE_PERIOD_MS = 10_000
+
+export type BgpSessionEventRecorderOptions = Readonly<{
+  clock: Clock
+  /** Namespace of the BGPPeers. */
+  namespace: string
+  node: string
+  event(event: EventWrite): void
+  /** Returns the UID of a BGPPeer, if known. `kubectl describe` does not show Events without it. */
+  getPeerUid?(peer: string): string | undefined
+}>
+
+/** A session's current state as an Event that is due from `fromMs`. `cause` is set for a failed connection attempt. */
+type PendingEvent = Readonly<
+  { state: 'up' | 'down'; cause?: string; warning?: string | undefined; fromMs?: number } & Pick<
+    EventWrite,
+    'type' | 'reason' | 'message'
+  >
+>
+type PeerEventState = {
+  /** The last known UID of the BGPPeer. A different UID means that the BGPPeer was recreated. */
+  uid: string | undefined
+  current: PendingEvent
+  /** The last reported state. */
+  reportedState: PendingEvent['state'] | null
+  /** The warning that accompanied the last reported state. */
+  warning?: string | undefined
+  /** The failure causes reported since the session was last up. */
+  readonly causes: Set<string>
+  failingSinceMs: number | null
+  /** The time at which each state was last reported. */
+  readonly lastReportedMs: Record<PendingEvent['state'], number>
+}
+
+/** Emits rate-limited BGPSessionUp and BGPSessionDown Events on BGPPeers. */
+export class BgpSessionEventRecorder {
+  readonly #options: BgpSessionEventRecorderOptions
+  readonly #peers = new Map<string, PeerEventState>()
+  #timer: Timer | undefined
+
+  constructor(options: BgpSessionEventRecorderOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Records that the session with the BGPPeer is Established. `warning` describes its limitations and becomes a second
+   * Event.
+   */
+  up(peer: string, warning?: string): void {
+    const message = `node "${this.#options.node}" has a BGP session with peer "${peer}"`
+    this.#setState(peer, { state: 'up', warning, type: 'Normal', reason: 'BGPSessionUp', message })
+  }
+
+  /** Records that an established session went down. */
+  down(peer: string, reason: string): void {
+    const message = `node "${this.#options.node}" has lost its BGP session with peer "${peer}": ${reason}`
+    this.#setState(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
+  }
+
+  /** Records a failed connection attempt. */
+  failed(peer: string, reason: string): void {
+    const peerState = this.#peers.get(peer)
+    const fromMs = (peerState?.failingSinceMs ?? this.#options.clock.monotonicMs()) + SESSION_GRACE_PERIOD_MS
+    const message = `node "${this.#options.node}" has no BGP session with peer "${peer}": ${reason}`
+    this.#setState(peer, { state: 'down', cause: reason, fromMs, type: 'Warning', reason: 'BGPSessionDown', message })
+  }
+
+  /** Records that the current configuration allows no session with the BGPPeer. */
+  impossible(peer: string, reason: string): void {
+    const message = `node "${this.#options.node}" can have no BGP session with peer "${peer}": ${reason}`
+    this.#setState(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
+  }
+
+  /** Stops emitting Events. */
+  close(): void {
+    this.#timer?.cancel()
+    this.#peers.clear()
+  }
+
+  #setState(peer: string, current: PendingEvent): void {
+    const never = Number.NEGATIVE_INFINITY
+    const uid = this.#options.getPeerUid?.(peer)
+    const before = this.#peers.get(peer)
+    const isSame = uid === undefined || before?.uid === undefined || before.uid === uid
+    const fresh = {
+      uid,
+      current,
+      reportedState: null,
+      causes: new Set<string>(),
+      failingSinceMs: null,
+      lastReportedMs: { up: never, down: never },
+    }
+    const peerState: PeerEventState = (isSame && before) || fresh
+    peerState.uid = uid ?? peerState.uid
+    peerState.current = current
+    peerState.failingSinceMs =
+      current.cause === undefined ? null : (peerState.failingSinceMs ?? this.#options.clock.monotonicMs())
+    if (current.state === 'up') peerState.causes.clear()
+    this.#peers.set(peer, peerState)
+    this.#emitDueEvents()
+  }
+
+  #emitDueEvents(): void {
+    const { clock, event, namespace, getPeerUid } = this.#options
+    const nowMs = clock.monotonicMs()
+    for (const [name, peerState] of this.#peers) {
+      const { current, lastReportedMs, causes } = peerState
+      const isQuiet =
+        getDueMs(peerState) === Number.POSITIVE_INFINITY &&
+        Math.max(lastReportedMs.up, lastReportedMs.down) + MIN_EVENT_INTERVAL_MS <= nowMs
+      // The BGPPeer was deleted.
+      if (isQuiet && current.state === 'down' && getPeerUid?.(name) === undefined) this.#peers.delete(name)
+      if (getDueMs(peerState) > nowMs) continue
+      const { state, cause, warning, fromMs: _, ...eventFields } = current
+      lastReportedMs[state] = nowMs
+      peerState.reportedState = state
+      peerState.warning = warning
+      if (cause !== undefined) causes.add(cause)
+      const uid = getPeerUid?.(name)
+      const about = { object: { kind: 'BGPPeer', namespace, name }, ...(uid === undefined ? {} : { uid }) }
+      event({ ...about, ...eventFields })
+      if (warning)
+        event({
+          ...about,
+          type: 'Warning',
+          reason: 'BGPSessionLimited',
+          message: `${eventFields.message}, but ${warning}`,
+        })
+    }
+    this.#scheduleNext()
+  }
+
+  /** Sets a single timer for the earliest due Event of any peer. */
+  #scheduleNext(): void {
+    const { clock } = this.#options
+    this.#timer?.cancel()
+    this.#timer = undefined
+    const atMs = Math.min(...[...this.#peers.values()].map(getDueMs))
+    if (atMs === Number.POSITIVE_INFINITY) return
+    this.#timer = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => this.#emitDueEvents())
+  }
+}
+
+/** Returns the monotonic time at which the peer's next Event is due, or infinity if its state has been reported. */
+function getDueMs({ current, reportedState, warning, causes, lastReportedMs }: PeerEventState): number {
+  const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = current
+  const isReported = cause === undefined ? state === reportedState && current.warning === warning : causes.has(cause)
+  return isReported ? Number.POSITIVE_INFINITY : Math.max(lastReportedMs[state] + MIN_EVENT_INTERVAL_MS, fromMs)
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
+import { type Clock, sleep, withTimeout } from '../../lib/clock.ts'
+
+export type ClusterRateLimiterOptions = Readonly<{
+  node: string
+  /** Returns the nodes with a live speaker, which share the rate limit. */
+  liveSpeakers(): ReadonlySet<string>
+  /** Returns the cluster-wide number of slots per second. Defaults to the rate of status writes. */
+  perSecond?(): number
+  /** Resolves when the receiver is reachable. If unset, it is assumed to be reachable. */
+  waitUntilReachable?(): Promise<void>
+  /** Resolves when no more urgent work remains. If unset, there is no such wait. */
+  waitUntilIdle?(): Promise<void>
+}>
+
+/** Maximum time to yield to more urgent work, which may never end and would then suppress the reports about it. */
+const MAX_IDLE_WAIT_MS = 5000
+
+/**
+ * Rate limit shared by all speakers of a cluster. Callers are served in FIFO order, after yielding to more urgent work
+ * for up to 5 s.
+ *
+ * It uses time-division slots without any coordination: each speaker uses the recurring wall clock slot that
+ * corresponds to its position in the sorted member list. Clock skew or briefly inconsistent member lists make two
+ * speakers use the same slot, but neither exceeds its own share.
+ */
+export class ClusterRateLimiter {
+  readonly #clock: Clock
+  readonly #options: ClusterRateLimiterOptions
+  /** Monotonic time of the last slot used. */
+  #lastMs = Number.NEGATIVE_INFINITY
+  /** Resolves when the last queued caller gets its slot. */
+  #queue = Promise.resolve()
+
+  constructor(clock: Clock, options: ClusterRateLimiterOptions) {
+    this.#clock = clock
+    this.#options = options
+  }
+
+  /** Resolves at this speaker's next free slot, at least `afterMs` from now. */
+  async waitForSlot(afterMs = 0): Promise<void> {
+    const { waitUntilReachable, waitUntilIdle } = this.#options
+    await waitUntilReachable?.()
+    if (waitUntilIdle) await withTimeout(this.#clock, MAX_IDLE_WAIT_MS, waitUntilIdle())
+    this.#queue = this.#queue.then(() => this.#takeSlot(afterMs))
+    await this.#queue
+  }
+
+  async #takeSlot(afterMs: number): Promise<void> {
+    const { node, liveSpeakers, perSecond } = this.#options
+    const slotMs = 1000 / (perSecond?.() ?? MAX_SPEAKER_WRITES_PER_SECOND)
+    const nodes = liveSpeakers()
+    let position = 0
+    for (const name of nodes) if (name < node) position++
+    const roundMs = Math.max(1, nodes.size) * slotMs
+    const nowMs = this.#clock.monotonicMs()
+    // Half a slot ensures that the last slot is not reused.
+    const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2)
+    const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - position * slotMs) % roundMs
+    this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
+    if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)
+  }
+}

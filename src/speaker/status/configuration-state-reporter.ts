@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the ConfigurationState `speaker-<node>` (see metallb-crds) up to date with the configuration problems, the
+ * findings of the node checks, and the drain status.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
+import { formatErrorSummary } from '../../daemon/problem-logger.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { ObjectEvent, StatusWrite } from '../../lib/kube-object.ts'
+import type { Problem } from '../../lib/problem.ts'
+import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
+import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
+import type { DrainResult } from './drain-status.ts'
+
+export type ConfigurationStateReporterOptions = Readonly<{
+  clock: Clock
+  namespace: string
+  node: string
+  /** Writes the status. `isUrgent` is true if a user or the controller may be waiting for it. */
+  write(write: StatusWrite, isUrgent: boolean): void
+}>
+
+/** Computes and writes the status of this speaker's ConfigurationState. */
+export class ConfigurationStateReporter {
+  readonly #options: ConfigurationStateReporterOptions
+  readonly #name: string
+  #summary: string | null = null
+  /** Findings by topic. */
+  readonly #findings = new Map<string, readonly Finding[]>()
+  /** Additional status fields by topic. */
+  readonly #fields = new Map<string, UnstructuredObject>()
+  #drained: DrainResult | null = null
+  #openConnections: number | null = null
+  #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
+  /** The status that the object has or that is being written. */
+  #current: UnstructuredObject | null = null
+  #isStarted = false
+
+  constructor(options: ConfigurationStateReporterOptions) {
+    this.#options = options
+    this.#name = `speaker-${options.node}`
+  }
+
+  /**
+   * Handles a watch event and returns whether it concerns this ConfigurationState. Rewrites the object if another
+   * client changed or deleted it.
+   */
+  onEvent({ type, object }: ObjectEvent): boolean {
+    if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
+    this.#current = type === 'applied' ? asRecord(object['status']) : null
+    this.#sync()
+    return true
+  }
+
+  /** Replaces the list of configuration problems. */
+  setProblems(problems: readonly Problem[]): void {
+    const summary = formatErrorSummary(problems)
+    if (summary === this.#summary) return
+    this.#summary = summary
+    this.#sync()
+  }
+
+  /**
+   * Replaces the findings (at most one per code) and the additional status fields of a topic. The node checks use the
+   * default topic, and each other component has a separate one.
+   */
+  setFindings(findings: readonly Finding[], topic = 'node', fields: UnstructuredObject = {}): void {
+    this.#findings.set(topic, findings)
+    this.#fields.set(topic, fields)
+    this.#sync()
+  }
+
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
+  setNetworkInfo(networkInfo: NodeNetworkInfo): void {
+    if (isDeepStrictEqual(networkInfo, this.#networkInfo)) return
+    // The controller delays allocations from a new pool until it reads that the pool has been probed.
+    const isAwaited = networkInfo.probedPools.some((id) => !this.#networkInfo.probedPools.includes(id))
+    this.#networkInfo = networkInfo
+    this.#sync(isAwaited)
+  }
+
+  /**
+   * Sets what the drained node still announces, or null if it is not drained. `kubectl metallb drain` relies solely on
+   * this status.
+   */
+  setDrainResult(result: DrainResult | null): void {
+    this.#drained = result
+    this.#sync()
+  }
+
+  /** Sets `status.openConnections`; null removes the field. */
+  setOpenConnections(count: number | null): void {
+    this.#openConnections = count
+    this.#sync()
+  }
+
+  /** Enables writes. Must be called after the existing object has been read. */
+  start(): void {
+    this.#isStarted = true
+    this.#sync()
+  }
+
+  #sync(isUrgent = false): void {
+    const { clock, namespace, write } = this.#options
+    if (!this.#isStarted || this.#summary === null) return
+    const isDrained = this.#drained !== null
+    const drained = {
+      code: 'nodeDrained',
+      severity: 'warning',
+      message: this.#drained?.message ?? '',
+      fix: '',
+    } as const
+    const findings = [...this.#findings.values()].flat()
+    const { strangers: externalHosts, ...lists } = this.#networkInfo
+    const status = buildConfigurationStateStatus({
+      type: 'configReconcilerValid',
+      summary: this.#summary,
+      findings: isDrained ? [...findings, drained] : findings,
+      fields: {
+        ...Object.fromEntries([...this.#fields.values()].flatMap((fields) => Object.entries(fields))),
+        ...lists,
+        externalHosts,
+        drain: this.#drained?.status,
+        openConnections: this.#openConnections,
+      },
+      currentStatus: this.#current,
+      wallMs: clock.wallMs(),
+    })
+    if (!status) return
+    this.#current = status
+    write(
+      { object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} },
+      isUrgent || isDrained,
+    )
+  }
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep, withTimeout } from '../../lib/clock.ts'
+
+/**
+ * Status updates applied per batch. The resulting 1,600 updates per second need little CPU time and still far exceed
+ * the write rate limit.
+ */
+const BATCH_SIZE = 32
+const BATCH_INTERVAL_MS = 20
+/** Maximum time to wait for planning to finish, so that a speaker that plans continuously still reports. */
+const MAX_WAIT_MS = 5000
+
+export type DeferredStatusUpdatesOptions<Value> = Readonly<{
+  clock: Clock
+  /** Resolves when announcements no longer need the CPU. */
+  waitUntilIdle(): Promise<void>
+  apply(service: string, value: Value): void
+}>
+
+/**
+ * Defers status computations out of the Service planning loop, where each would delay all later routes. Only the latest
+ * value for each Service is applied, in batches, after planning has finished.
+ */
+export class DeferredStatusUpdates<Value> {
+  readonly #options: DeferredStatusUpdatesOptions<Value>
+  readonly #pending = new Map<string, Value>()
+  #draining: Promise<void> | null = null
+  #isDeferring = false
+
+  constructor(options: DeferredStatusUpdatesOptions<Value>) {
+    this.#options = options
+  }
+
+  /**
+   * Starts deferring. Before this call updates are applied immediately, because a starting speaker deletes the status
+   * objects that it has not set.
+   */
+  start(): void {
+    this.#isDeferring = true
+  }
+
+  /** Replaces the pending value of the Service (`namespace/name`). */
+  set(service: string, value: Value): void {
+    if (!this.#isDeferring) return this.#options.apply(service, value)
+    this.#pending.set(service, value)
+    if (this.#draining) return
+    this.#draining = this.#drain()
+    runInBackground('applying status updates', this.#draining)
+  }
+
+  /** Resolves when no update is pending. */
+  async flushed(): Promise<void> {
+    await this.#draining
+  }
+
+  /** Drops the pending updates and stops deferring. */
+  close(): void {
+    this.#isDeferring = false
+    this.#pending.clear()
+  }
+
+  async #drain(): Promise<void> {
+    const { clock, waitUntilIdle, apply } = this.#options
+    await withTimeout(clock, MAX_WAIT_MS, waitUntilIdle())
+    for (;;) {
+      for (const [service, value] of this.#pending.entries().take(BATCH_SIZE)) {
+        this.#pending.delete(service)
+        apply(service, value)
+      }
+      if (this.#pending.size === 0) break
+      await sleep(clock, BATCH_INTERVAL_MS)
+    }
+    this.#draining = null
+  }
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildClusterState, buildNode } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { createLog } from '../../lib/log.ts'
+import { type AnnounceProtocol, DecisionLog } from '../decision-log.ts'
+import { DrainStatusTracker } from './drain-status.ts'
+
+const NO_SUCCESSOR = 'goes on announcing what no other node can'
+const UNDRAINED = 'Layer 2 is not drained without a member list'
+
+/**
+ * Each case has a name, whether the memberlist is enabled, the Services that are still announced, and the end of the
+ * expected message.
+ */
+const CASES: [string, boolean, Readonly<Partial<Record<AnnounceProtocol, readonly string[]>>>, string][] = [
+  ['no remaining Services', true, {}, ' and announces nothing'],
+  [
+    'remaining Services on both protocols',
+    true,
+    { layer2: ['a/web'], bgp: ['a/db', 'a/web'] },
+    `, but ${NO_SUCCESSOR}: a/db and a/web`,
+  ],
+  ['remaining BGP Services without a memberlist', false, { bgp: ['a/db'] }, `, but ${NO_SUCCESSOR}: a/db`],
+  [
+    'remaining Layer 2 Services without a memberlist',
+    false,
+    { layer2: ['a/web'] },
+    `, but goes on announcing a/web, as ${UNDRAINED}`,
+  ],
+  [
+    'remaining Services on both protocols without a memberlist',
+    false,
+    { layer2: ['a/web'], bgp: ['a/db'] },
+    `, but goes on announcing a/web, as ${UNDRAINED}, and what no other node can: a/db`,
+  ],
+]
+for (const [name, hasMemberlist, announced, expected] of CASES) {
+  test(`DrainStatusTracker reports a drained node with ${name}`, () => {
+    const options = { node: 'n1', log: createLog('error', () => {}), membership: hasMemberlist ? {} : null }
+    const decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
+    for (const protocol of ['layer2', 'bgp'] as const)
+      for (const key of announced[protocol] ?? [])
+        decisions[protocol].record(key, { announce: true, ips: ['192.0.2.1'] })
+    const tracker = new DrainStatusTracker(options, decisions)
+    const drained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set(['n1']) })
+    const { layer2 = [], bgp = [] } = announced
+    const remaining = layer2.length + bgp.length
+    assert.deepEqual(tracker.update(drained)?.result, {
+      message: `node n1 is drained${expected}`,
+      status: { id: '', remaining, layer2Services: layer2, bgpServices: bgp, memberlistDisabled: !hasMemberlist },
+    })
+    assert.equal(tracker.update(drained), null)
+    const undrained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set() })
+    assert.deepEqual([tracker.update(undrained), tracker.update(undrained)], [{ result: null }, null])
+  })
+}

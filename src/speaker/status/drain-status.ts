@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports when a drained node has completed its handover, and which Services it keeps announcing because no other node
+ * can. `kubectl metallb drain` waits for this status, and matches it to its request by the value of the drain
+ * annotation.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Log } from '../../lib/log.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { ClusterState } from '../../plan/cluster-state.ts'
+import { ANNOUNCE_PROTOCOLS, type AnnounceProtocol, type DecisionLog } from '../decision-log.ts'
+
+/** Options for tracking the drain status. `membership` is null or unset if the memberlist is disabled. */
+export type DrainStatusTrackerOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
+
+/** Size limits of `status.drain` in the ConfigurationState CRD. */
+const MAX_LISTED_SERVICES = 100
+const MAX_ID_LENGTH = 1024
+
+/** The `status.drain` field of a ConfigurationState. The CRD documents the individual fields. */
+export type DrainStatus = Readonly<{
+  id: string
+  remaining: number
+  layer2Services: readonly string[]
+  bgpServices: readonly string[]
+  memberlistDisabled: boolean
+}>
+
+/** A completed node drain. `status` is machine-readable, and `message` is used in logs, Events and the condition. */
+export type DrainResult = Readonly<{ status: DrainStatus; message: string }>
+
+/** Derives the drain status of this node from its announcement decisions. */
+export class DrainStatusTracker {
+  readonly #node: string
+  readonly #log: Log
+  readonly #hasMemberlist: boolean
+  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
+  #result: DrainResult | null = null
+  #fingerprint = ''
+
+  constructor(
+    { node, log, membership }: DrainStatusTrackerOptions,
+    decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>,
+  ) {
+    this.#node = node
+    this.#log = log
+    this.#hasMemberlist = Boolean(membership)
+    this.#decisions = decisions
+  }
+
+  /**
+   * Recomputes the drain status; call it after all Services are planned. Returns null if nothing changed, and a null
+   * `result` when the drain has ended.
+   */
+  update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
+    if (cluster.draining || !cluster.drained?.has(this.#node)) {
+      const wasReported = this.#result !== null
+      this.#result = null
+      this.#fingerprint = ''
+      return wasReported ? { result: null } : null
+    }
+    const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
+    const fingerprint = [
+      annotation,
+      ...ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount),
+    ].join()
+    if (fingerprint === this.#fingerprint) return null // Skip listing the Services unless a decision has changed.
+    this.#fingerprint = fingerprint
+    const remaining = this.#formatRemaining()
+    const drained = `node ${this.#node} is drained${annotation === '' ? '' : ` (${annotation})`}`
+    const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but goes on announcing ${remaining}`}`
+    const [previous, result] = [this.#result, { status: this.#buildStatus(annotation), message }]
+    if (isDeepStrictEqual(result, previous)) return null
+    this.#result = result
+    if (message !== previous?.message) this.#log.info(message, { event: 'nodeDrained', code: 'nodeLeaving' })
+    return { result }
+  }
+
+  #buildStatus(annotation: string): DrainStatus {
+    const [layer2, bgp] = [this.#listAnnounced(['layer2']), this.#listAnnounced(['bgp'])]
+    return {
+      id: annotation.slice(0, MAX_ID_LENGTH),
+      remaining: layer2.length + bgp.length,
+      layer2Services: layer2.slice(0, MAX_LISTED_SERVICES),
+      bgpServices: bgp.slice(0, MAX_LISTED_SERVICES),
+      memberlistDisabled: !this.#hasMemberlist,
+    }
+  }
+
+  /** Describes the Services that the node still announces and why. Returns '' if there are none. */
+  #formatRemaining(): string {
+    const [layer2, lastResortProtocols] = this.#hasMemberlist
+      ? [[], ANNOUNCE_PROTOCOLS]
+      : [this.#listAnnounced(['layer2']), ['bgp'] as const]
+    const undrained =
+      layer2.length > 0 ? [`${formatList(layer2)}, as Layer 2 is not drained without a member list`] : []
+    const withoutSuccessor = this.#listAnnounced(lastResortProtocols)
+    return [
+      ...undrained,
+      ...(withoutSuccessor.length > 0 ? [`what no other node can: ${formatList(withoutSuccessor)}`] : []),
+    ].join(', and ')
+  }
+
+  #listAnnounced(protocols: readonly AnnounceProtocol[]): readonly string[] {
+    return [...new Set(protocols.flatMap((protocol) => this.#decisions[protocol].listAnnounced()))].toSorted()
+  }
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports why no node announces a Service. Every speaker can compute the plans of all nodes, and one speaker per
+ * Service does so. The leading controller copies the reason into the Service condition `metallb.io/Announced`.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { NotAnnouncedEntry } from '../../diagnostics/not-announced-report.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { LastValueInterner } from './service-status-kinds.ts'
+
+export type NotAnnouncedReporterOptions = Readonly<{
+  /**
+   * Returns the reason why no node announces a Service (`namespace/name`), or null if a node announces it or another
+   * speaker reports on it.
+   */
+  explainNotAnnounced(service: string): NotAnnouncedEntry | null
+  /** Called after each change with the reasons of all unannounced Services, by Service key. */
+  publish(entries: ReadonlyMap<string, NotAnnouncedEntry>): void
+  clock: Clock
+}>
+
+/** Time for which a reason must persist before it is published, so that starting Pods or a failover cause no write. */
+export const MIN_REASON_AGE_MS = 6000
+/** Debounce delay between planning a Service and checking it, so that announcements go first. */
+const DEBOUNCE_MS = 1000
+/** Number of Services checked before yielding to the event loop. */
+const BATCH_SIZE = 32
+/**
+ * Delay between batches. After a bulk change all speakers do this work at once, and must leave CPU time for the API
+ * server and the controller.
+ */
+const BATCH_INTERVAL_MS = 20
+/**
+ * Additional delay between writes per published entry. Each write carries the whole list, so a long list is written
+ * less often.
+ */
+const DELAY_PER_ENTRY_MS = 2
+
+/** Publishes the persistent reasons why Services are not announced by any node. */
+export class NotAnnouncedReporter {
+  readonly #options: NotAnnouncedReporterOptions
+  readonly #interner = new LastValueInterner<NotAnnouncedEntry>({ same: isDeepStrictEqual })
+  /**
+   * Due time of each Service's check. A reason's age is measured from that time, so that a bulk change still results in
+   * one write.
+   */
+  readonly #planned = new Map<string, number>()
+  /** Reasons that have not persisted long enough yet, oldest first. */
+  readonly #unconfirmed = new Map<string, Readonly<{ entry: NotAnnouncedEntry; sinceMs: number }>>()
+  readonly #published = new Map<string, NotAnnouncedEntry>()
+  #hasChanged = false
+  #nextPublishMs = Number.NEGATIVE_INFINITY
+  #timer: Timer | null = null
+  #isClosed = false
+
+  constructor(options: NotAnnouncedReporterOptions) {
+    this.#options = options
+  }
+
+  /** Schedules a check of the Service. Must be called whenever it was planned. */
+  onServicePlanned(service: string): void {
+    this.#planned.set(service, Math.ceil(this.#options.clock.monotonicMs()) + DEBOUNCE_MS)
+    this.#schedule(DEBOUNCE_MS)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #schedule(delayMs: number): void {
+    if (!this.#isClosed) this.#timer ??= this.#options.clock.after(delayMs, () => this.#work())
+  }
+
+  #work(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#timer = null
+    for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE))
+      this.#checkService(service, Math.min(dueMs, nowMs))
+    for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
+      if (nowMs - sinceMs < MIN_REASON_AGE_MS) break
+      if (this.#planned.has(service)) continue
+      this.#unconfirmed.delete(service)
+      this.#published.set(service, entry)
+      this.#hasChanged = true
+    }
+    if (this.#hasChanged && nowMs >= this.#nextPublishMs) {
+      this.#hasChanged = false
+      this.#nextPublishMs = nowMs + DEBOUNCE_MS + this.#published.size * DELAY_PER_ENTRY_MS
+      this.#options.publish(this.#published)
+    }
+    if (this.#planned.size > 0) this.#schedule(BATCH_INTERVAL_MS)
+    else if (this.#unconfirmed.size > 0 || this.#hasChanged) this.#schedule(DEBOUNCE_MS)
+  }
+
+  #checkService(service: string, sinceMs: number): void {
+    this.#planned.delete(service)
+    const entry = this.#options.explainNotAnnounced(service)
+    if (entry !== null && isDeepStrictEqual(entry, this.#unconfirmed.get(service)?.entry)) return
+    this.#unconfirmed.delete(service)
+    if (entry === null) this.#hasChanged = this.#published.delete(service) || this.#hasChanged
+    else if (!isDeepStrictEqual(entry, this.#published.get(service))) {
+      this.#unconfirmed.set(service, { entry: this.#interner.intern(entry), sinceMs })
+    }
+  }
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import { checkObjectExists, type KubeApi, MERGE_PATCH } from '../../kube/api.ts'
+import { iterateListPages } from '../../kube/list.ts'
+import { type ApiResource, buildResourcePath } from '../../kube/resource.ts'
+import type { OwnerReference } from '../../kube/status-writer.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import { buildServiceStatusBody, NAMESPACE_LABEL, NODE_LABEL, SERVICE_LABEL } from './service-status-diff.ts'
+import type { ServiceStatusKind } from './service-status-kinds.ts'
+import type { ServiceStatusClient } from './service-status-reconciler.ts'
+
+const PAGE_SIZE = 500
+
+export type ServiceStatusClientOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  node: string
+  /** Returns the speaker's Pod, if known. It owns the status objects, so they are garbage-collected with it. */
+  owner(): OwnerReference | null
+}>
+
+/** Creates the API client for one kind of Service status object (ServiceL2Status or ServiceBGPStatus). */
+export function createServiceStatusClient<Content>(
+  statusKind: ServiceStatusKind<Content>,
+  { api, namespace, node, owner }: ServiceStatusClientOptions,
+): ServiceStatusClient<Content> {
+  const { resource, generateName } = statusKind
+  return {
+    async create(service) {
+      const [serviceNamespace = '', serviceName = ''] = service.split('/')
+      const labels = { [NODE_LABEL]: node, [SERVICE_LABEL]: serviceName, [NAMESPACE_LABEL]: serviceNamespace }
+      const pod = owner()
+      const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
+      const apiVersion = `${resource.group}/${resource.version}`
+      const body = { apiVersion, kind: resource.kind, metadata, spec: {} }
+      return getNestedString(
+        await api.request({ method: 'POST', path: buildResourcePath(resource, { namespace }), body }),
+        'metadata',
+        'name',
+      )
+    },
+    async write(service, name, content) {
+      const path = buildResourcePath(resource, { namespace, name, subresource: 'status' })
+      const body = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
+      return checkObjectExists(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body }))
+    },
+    async delete(name) {
+      await checkObjectExists(api.request({ method: 'DELETE', path: buildResourcePath(resource, { namespace, name }) }))
+    },
+    async listOtherNodes(service) {
+      const [serviceNamespace = '', serviceName = ''] = service?.split('/') ?? []
+      const serviceSelector =
+        service === null ? '' : `,${SERVICE_LABEL}=${serviceName},${NAMESPACE_LABEL}=${serviceNamespace}`
+      const query = { labelSelector: `${NODE_LABEL}!=${node}${serviceSelector}`, limit: String(PAGE_SIZE) }
+      const path = buildResourcePath(resource, { namespace })
+      const objects: KubeObject[] = []
+      for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) {
+        objects.push(...page.map((item) => toMetadataOnly(item, resource)))
+      }
+      return objects
+    },
+  }
+}
+
+/** Reduces another node's status object to its name, namespace and labels. */
+function toMetadataOnly(item: unknown, { group, version, kind }: ApiResource): KubeObject {
+  const labels = Object.keys(asRecord(getNestedField(item, 'metadata', 'labels'))).map((key) => {
+    return [key, getNestedString(item, 'metadata', 'labels', key)] as const
+  })
+  const [name, namespace] = [getNestedString(item, 'metadata', 'name'), getNestedString(item, 'metadata', 'namespace')]
+  const metadata = { name, namespace, labels: Object.fromEntries(labels), annotations: {} }
+  return { apiVersion: `${group}/${version}`, kind, metadata }
+}

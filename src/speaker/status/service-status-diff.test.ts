@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildServiceStatusBody,
+  diffServiceStatus,
+  parseServiceStatus,
+  type ServiceStatusAction,
+  type ServiceStatusObject,
+} from './service-status-diff.ts'
+import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
+
+const ALL: L2StatusContent = { interfaces: null }
+const ETH: L2StatusContent = { interfaces: ['eth0', 'eth1'] }
+const makeLocal = (name: string, status: L2StatusContent | null = ALL) => ({ name, node: 'me', status })
+const makeRemote = (name: string) => ({ name, node: 'you', status: ALL })
+const deleteAction = (name: string): ServiceStatusAction<never> => ({ type: 'delete', name })
+const writeAction = (name: string, content: L2StatusContent): ServiceStatusAction<L2StatusContent> => ({
+  type: 'write',
+  name,
+  content,
+})
+
+const ROWS: [
+  string,
+  L2StatusContent | null,
+  readonly ServiceStatusObject<L2StatusContent>[],
+  readonly ServiceStatusAction<L2StatusContent>[],
+][] = [
+  ['creates the object if the node announces and none exists', ALL, [], [{ type: 'create' }]],
+  ['does nothing if the object is up to date', ALL, [makeLocal('a')], []],
+  ['writes the status of an object that has none', ALL, [makeLocal('a', null)], [writeAction('a', ALL)]],
+  ['writes the status if the interfaces differ', ETH, [makeLocal('a')], [writeAction('a', ETH)]],
+  ['writes the status if the interface restriction was removed', ALL, [makeLocal('a', ETH)], [writeAction('a', ALL)]],
+  ['ignores the order of interfaces', ETH, [makeLocal('a', { interfaces: ['eth1', 'eth0'] })], []],
+  ['deletes a duplicate object', ALL, [makeLocal('b'), makeLocal('a')], [deleteAction('b')]],
+  ['keeps the duplicate that has a status', ALL, [makeLocal('a', null), makeLocal('b')], [deleteAction('a')]],
+  [
+    "replaces another node's object if this node announces",
+    ALL,
+    [makeRemote('y')],
+    [{ type: 'create' }, deleteAction('y')],
+  ],
+  ["deletes another node's object if both nodes have one", ALL, [makeRemote('y'), makeLocal('a')], [deleteAction('y')]],
+  ['does nothing if the node does not announce and no object exists', null, [], []],
+  [
+    "deletes all of the node's objects if it does not announce",
+    null,
+    [makeLocal('a'), makeLocal('b', null)],
+    [deleteAction('a'), deleteAction('b')],
+  ],
+  ["keeps another node's object if this node does not announce", null, [makeRemote('y')], []],
+  [
+    'deletes only the local object if this node does not announce',
+    null,
+    [makeRemote('y'), makeLocal('a')],
+    [deleteAction('a')],
+  ],
+]
+for (const [name, content, known, steps] of ROWS) {
+  test(`diffServiceStatus ${name}`, () => {
+    assert.deepEqual(diffServiceStatus(content, { statusKind: L2_STATUS_KIND, node: 'me', known }), steps)
+  })
+}
+
+const PEERS: BgpStatusContent = { peers: ['tor-a', 'tor-b'] }
+const PEER_CASES: [string, BgpStatusContent, readonly ServiceStatusAction<BgpStatusContent>[]][] = [
+  ['keeps a ServiceBGPStatus with the expected peers', PEERS, []],
+  [
+    'rewrites a ServiceBGPStatus with a missing peer',
+    { peers: ['tor-a'] },
+    [{ type: 'write', name: 'a', content: PEERS }],
+  ],
+  [
+    'rewrites a ServiceBGPStatus with a different peer',
+    { peers: ['tor-a', 'tor-c'] },
+    [{ type: 'write', name: 'a', content: PEERS }],
+  ],
+  [
+    'rewrites a ServiceBGPStatus with unsorted peers',
+    { peers: ['tor-b', 'tor-a'] },
+    [{ type: 'write', name: 'a', content: PEERS }],
+  ],
+]
+for (const [name, status, steps] of PEER_CASES) {
+  test(`diffServiceStatus ${name}`, () => {
+    const known = [{ name: 'a', node: 'me', status }]
+    assert.deepEqual(diffServiceStatus(PEERS, { statusKind: BGP_STATUS_KIND, node: 'me', known }), steps)
+  })
+}
+
+const LABELS = {
+  'metallb.io/node': 'me',
+  'metallb.io/service-name': 'web',
+  'metallb.io/service-namespace': 'shop',
+}
+const makeObject = (labels: Readonly<Record<string, string>>, status?: unknown) => ({
+  apiVersion: 'metallb.io/v1beta1',
+  kind: 'Service…Status',
+  metadata: { name: 'x', namespace: 'metallb-system', labels, annotations: {} },
+  ...(status === undefined ? {} : { status }),
+})
+const roundTripJson = (body: object): unknown => JSON.parse(JSON.stringify(body))
+
+for (const content of [ALL, ETH]) {
+  test(`parseServiceStatus round-trips a ServiceL2Status with interfaces ${content.interfaces?.join(' and ') ?? 'all'}`, () => {
+    const body = buildServiceStatusBody(L2_STATUS_KIND, 'shop/web', { node: 'me', content })
+    const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: content } }
+    assert.deepEqual(parseServiceStatus(L2_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
+  })
+}
+
+test('parseServiceStatus round-trips the peers of a ServiceBGPStatus', () => {
+  const body = buildServiceStatusBody(BGP_STATUS_KIND, 'shop/web', { node: 'me', content: PEERS })
+  assert.deepEqual(body, { node: 'me', serviceName: 'web', serviceNamespace: 'shop', peers: ['tor-a', 'tor-b'] })
+  const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: PEERS } }
+  assert.deepEqual(parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
+})
+
+test('parseServiceStatus returns a null status for an object whose status is missing or empty', () => {
+  for (const form of [L2_STATUS_KIND, BGP_STATUS_KIND]) {
+    assert.equal(parseServiceStatus<unknown>(form, makeObject(LABELS))?.status.status, null)
+    assert.equal(parseServiceStatus<unknown>(form, makeObject(LABELS, {}))?.status.status, null)
+  }
+})
+
+for (const label of Object.keys(LABELS)) {
+  test(`parseServiceStatus ignores an object without the label ${label}`, () => {
+    const rest = Object.fromEntries(Object.entries(LABELS).filter(([key]) => key !== label))
+    assert.equal(parseServiceStatus(L2_STATUS_KIND, makeObject(rest)), null)
+  })
+}
+
+test('parseServiceStatus reads malformed interface and peer names as empty strings', () => {
+  const malformed: unknown = JSON.parse('[{"name":{"toString":null}},{},null,7]')
+  const l2 = parseServiceStatus(L2_STATUS_KIND, makeObject(LABELS, { node: 'me', interfaces: malformed }))
+  assert.deepEqual(l2?.status.status, { interfaces: ['', '', '', ''] })
+  const bgp = parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: malformed }))
+  assert.deepEqual(bgp?.status.status, { peers: ['', '', '', ''] })
+  const none = parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: 'tor' }))
+  assert.deepEqual(none?.status.status, { peers: [] })
+})

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Describes the kinds of objects through which a node reports how it announces a Service (see metallb-crds). There is
+ * one ServiceL2Status per Service, written by the announcing node, and one ServiceBGPStatus per Service and announcing
+ * node. The latter names the peers that should receive the Service's routes, whether or not their sessions are up.
+ * Unlike MetalLB's, it omits the peers of another Service with the same prefix.
+ */
+import { type ApiResource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
+import { getNestedList, getNestedString, type UnstructuredObject } from '../../lib/unstructured.ts'
+import type { BgpPlan } from '../../plan/bgp.ts'
+
+/** Describes how ServiceL2Status or ServiceBGPStatus objects are named, serialized and compared. */
+export type ServiceStatusKind<Content> = Readonly<{
+  resource: ApiResource
+  generateName: string
+  /** Whether there is only one object per Service, so that the writing node deletes those of other nodes. */
+  isOnePerService: boolean
+  /** Returns the status fields other than the node and the Service. */
+  fields(content: Content): UnstructuredObject
+  /**
+   * Parses the status fields. An invalid name is read as '', which matches no real name, so the status is rewritten.
+   */
+  read(fields: UnstructuredObject): Content
+  same(a: Content, b: Content): boolean
+}>
+
+/** Deduplicates consecutive equal values to save memory, because most Services have the same status content. */
+export class LastValueInterner<Answer> {
+  readonly #equality: Pick<ServiceStatusKind<Answer>, 'same'>
+  #last: Answer | undefined
+
+  constructor(equality: Pick<ServiceStatusKind<Answer>, 'same'>) {
+    this.#equality = equality
+  }
+
+  /** Returns the previous value if `content` equals it, and otherwise `content` itself. */
+  intern(content: Answer): Answer {
+    if (this.#last === undefined || !this.#equality.same(this.#last, content)) this.#last = content
+    return this.#last
+  }
+}
+
+/** The content of a ServiceL2Status; `interfaces` is null for all interfaces. */
+export type L2StatusContent = Readonly<{ interfaces: readonly string[] | null }>
+
+export const L2_STATUS_KIND: ServiceStatusKind<L2StatusContent> = {
+  resource: SERVICE_L2_STATUSES,
+  generateName: 'l2-',
+  isOnePerService: true,
+  fields: ({ interfaces }) => ({ interfaces: interfaces?.map((name) => ({ name })) ?? null }),
+  read: ({ interfaces }) => ({
+    interfaces: Array.isArray(interfaces) ? interfaces.map((one) => getNestedString(one, 'name')) : null,
+  }),
+  same: ({ interfaces: a }, { interfaces: b }) =>
+    a === null || b === null ? a === b : new Set(a).symmetricDifference(new Set(b)).size === 0,
+}
+
+/** The content of a ServiceBGPStatus: the sorted names of the BGPPeers. */
+export type BgpStatusContent = Readonly<{ peers: readonly string[] }>
+
+export const BGP_STATUS_KIND: ServiceStatusKind<BgpStatusContent> = {
+  resource: SERVICE_BGP_STATUSES,
+  generateName: 'bgp-',
+  isOnePerService: false,
+  fields: ({ peers }) => ({ peers }),
+  read: (fields) => ({ peers: getNestedList(fields, 'peers').map((peer) => (typeof peer === 'string' ? peer : '')) }),
+  same: ({ peers: a }, { peers: b }) => a.length === b.length && a.every((peer, at) => peer === b[at]),
+}
+
+/**
+ * Builds the ServiceBGPStatus content for a BGP plan. Returns null if the plan sends no routes and there must be no
+ * object.
+ */
+export function buildBgpStatusContent(plan: BgpPlan | null): BgpStatusContent | null {
+  if (!plan?.announce) return null
+  const peers = new Set(plan.routes.map(({ peer }) => peer))
+  return peers.size === 0 ? null : { peers: [...peers].toSorted() }
+}

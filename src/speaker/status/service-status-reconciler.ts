@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles the ServiceL2Status or ServiceBGPStatus objects of this node's Services under a rate limit. Announcements
+ * never wait for it, and only the latest state is written.
+ *
+ * A node watches only its own objects, because with a thousand nodes and ten thousand Services no speaker should cache
+ * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
+ * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
+ */
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { WorkQueue } from '../../lib/workqueue.ts'
+import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
+import {
+  diffServiceStatus,
+  parseServiceStatus,
+  type ServiceStatusAction,
+  type ServiceStatusObject,
+} from './service-status-diff.ts'
+import { LastValueInterner, type ServiceStatusKind } from './service-status-kinds.ts'
+
+/** API client for one kind of Service status object. All methods throw KubeError on failure. */
+export interface ServiceStatusClient<Answer> {
+  /** Creates a status object for the Service, without a status, and returns its generated name. */
+  create(service: string): Promise<string>
+  /** Writes the status of an object. Returns false if the object no longer exists. */
+  write(service: string, name: string, content: Answer): Promise<boolean>
+  delete(name: string): Promise<void>
+  /** Lists the status objects of other nodes for one Service, or for all Services if `service` is null. */
+  listOtherNodes(service: string | null): Promise<readonly KubeObject[]>
+}
+
+export type ServiceStatusReconcilerOptions<Content> = Readonly<{
+  statusKind: ServiceStatusKind<Content>
+  api: ServiceStatusClient<Content>
+  node: string
+  rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
+  clock: Clock
+  log: Log
+  /** Called when this node starts announcing a Service that no earlier process on this node announced. */
+  onBegin(service: string): void
+}>
+
+const WORKERS = 8
+/**
+ * Maximum number of API calls per sync of a Service: enough to create an object and write its status. A flapping
+ * Service must not occupy a worker indefinitely.
+ */
+const MAX_ACTIONS_PER_SYNC = 2
+/** Minimum interval between log lines about failed writes, across all Services. */
+const ERROR_LOG_INTERVAL_MS = 60_000
+/** Debounce delay for listing other nodes' objects, so that Services taken over together share one lookup. */
+const LOOKUP_DEBOUNCE_MS = 2000
+/** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
+const MAX_INDIVIDUAL_LOOKUPS = 4
+
+/** Creates, updates and deletes this node's ServiceL2Status or ServiceBGPStatus objects. */
+export class ServiceStatusReconciler<Answer> {
+  readonly #options: ServiceStatusReconcilerOptions<Answer>
+  readonly #desired = new Map<string, Answer>()
+  /** Known status objects by Service key. */
+  readonly #known = new Map<string, readonly ServiceStatusObject<Answer>[]>()
+  readonly #queue: WorkQueue
+  /** Services for which the objects of other nodes still have to be listed. */
+  readonly #pendingLookups = new Set<string>()
+  readonly #lookupQueue: WorkQueue
+  readonly #interner: LastValueInterner<Answer>
+  #lookupTimer: Timer | undefined
+  #isStarted = false
+  #lastErrorLogMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: ServiceStatusReconcilerOptions<Answer>) {
+    const { clock, statusKind } = options
+    this.#options = options
+    this.#interner = new LastValueInterner(statusKind)
+    const common = { onError: (_: string, error: Error) => this.#logRetry(error), clock, random: Math.random }
+    const { kind } = statusKind.resource
+    this.#queue = new WorkQueue({ ...common, name: kind, workers: WORKERS, work: (service) => this.#sync(service) })
+    this.#lookupQueue = new WorkQueue({
+      ...common,
+      name: `others’ ${kind}`,
+      workers: 1,
+      work: () => this.#lookUpOtherNodes(),
+    })
+  }
+
+  /**
+   * Handles a watch event and returns whether it concerns this kind of status object. Objects of other nodes are
+   * ignored.
+   */
+  onEvent({ type, object }: ObjectEvent): boolean {
+    if (object.kind !== this.#options.statusKind.resource.kind) return false
+    this.#recordObject(object, type === 'applied')
+    return true
+  }
+
+  /**
+   * Starts reconciling. Must be called after the existing objects have been listed. Objects that a previous process
+   * left for Services not yet passed to `set` are deleted.
+   */
+  start(): void {
+    this.#isStarted = true
+    for (const service of new Set([...this.#desired.keys(), ...this.#known.keys()])) this.#queue.add(service)
+  }
+
+  /** Sets the desired status content for a Service, or null if this node does not announce it. */
+  set(service: string, content: Answer | null): void {
+    if (content === null) {
+      this.#pendingLookups.delete(service)
+      // This is the common case for most Services on most nodes.
+      if (!this.#desired.delete(service) && !this.#known.has(service)) return
+      for (const { name, node } of this.#known.get(service) ?? []) {
+        // Another node's object is not watched, so it may be stale.
+        if (node !== this.#options.node) this.#forget(service, name)
+      }
+    } else {
+      if (this.#options.statusKind.isOnePerService && !this.#desired.has(service)) this.#scheduleLookup(service)
+      this.#desired.set(service, this.#interner.intern(content))
+    }
+    if (this.#isStarted) this.#queue.add(service)
+  }
+
+  /** Returns whether this node has a status object for the Service, even an outdated one. */
+  has(service: string): boolean {
+    return this.#known.get(service)?.some(({ node }) => node === this.#options.node) === true
+  }
+
+  /** Stops all status writes and lookups. */
+  close(): void {
+    this.#lookupTimer?.cancel()
+    this.#lookupQueue.close()
+    this.#queue.close()
+  }
+
+  /** Resolves when no lookup or status write is queued or running. */
+  async waitUntilIdle(): Promise<void> {
+    await this.#lookupQueue.idle()
+    await this.#queue.idle()
+  }
+
+  /** Logs a failure that will be retried, at most once a minute. */
+  #logRetry(error: Error): void {
+    const { clock, statusKind, log } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#lastErrorLogMs < ERROR_LOG_INTERVAL_MS) return
+    this.#lastErrorLogMs = nowMs
+    log.warn(`${statusKind.resource.kind} objects cannot be written, will be retried`, { error: error.message })
+  }
+
+  #scheduleLookup(service: string): void {
+    this.#pendingLookups.add(service)
+    this.#lookupTimer ??= this.#options.clock.after(LOOKUP_DEBOUNCE_MS, () => {
+      this.#lookupTimer = undefined
+      this.#lookupQueue.add('all')
+    })
+  }
+
+  async #lookUpOtherNodes(): Promise<void> {
+    const { api, rateLimiter } = this.#options
+    const services = [...this.#pendingLookups]
+    for (const service of services.length > MAX_INDIVIDUAL_LOOKUPS ? [null] : services) {
+      await rateLimiter.waitForSlot()
+      for (const object of await api.listOtherNodes(service)) this.#recordRemoteObject(object)
+    }
+    for (const service of services) this.#pendingLookups.delete(service)
+  }
+
+  /** Records another node's object, which must be deleted if this node announces the Service. */
+  #recordRemoteObject(object: KubeObject): void {
+    const parsed = parseServiceStatus(this.#options.statusKind, object)
+    if (!parsed || parsed.status.node === this.#options.node || !this.#desired.has(parsed.service)) return
+    this.#upsert(parsed.service, parsed.status)
+    if (this.#isStarted) this.#queue.add(parsed.service)
+  }
+
+  async #sync(service: string): Promise<void> {
+    const { statusKind, log, rateLimiter } = this.#options
+    for (let steps = 0; this.#getNextAction(service); steps++) {
+      if (steps === MAX_ACTIONS_PER_SYNC) return this.#queue.add(service)
+      await rateLimiter.waitForSlot()
+      const action = this.#getNextAction(service) // Recompute, because the state may have changed during the wait.
+      if (!action) break
+      try {
+        await this.#applyAction(service, action)
+      } catch (thrown) {
+        if (!(thrown instanceof OperationalError) || thrown.kind.code !== 'invalid') throw thrown
+        log.error(`the API server refuses a ${statusKind.resource.kind}`, { service, error: thrown.message })
+        return
+      }
+    }
+  }
+
+  #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
+    const { statusKind, node } = this.#options
+    const known = this.#known.get(service) ?? []
+    return diffServiceStatus(this.#desired.get(service) ?? null, { statusKind, node, known })[0]
+  }
+
+  async #applyAction(service: string, action: ServiceStatusAction<Answer>): Promise<void> {
+    const { api, node } = this.#options
+    switch (action.type) {
+      case 'create':
+        this.#upsert(service, { name: await api.create(service), node, status: null })
+        return this.#options.onBegin(service)
+      case 'write':
+        if (!(await api.write(service, action.name, action.content))) return this.#forget(service, action.name)
+        return this.#upsert(service, { name: action.name, node, status: action.content })
+      case 'delete':
+        await api.delete(action.name)
+        return this.#forget(service, action.name)
+    }
+  }
+
+  #recordObject(object: KubeObject, present: boolean): void {
+    const parsed = parseServiceStatus(this.#options.statusKind, object)
+    if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
+    const { service, status } = parsed
+    if (present && status.node !== this.#options.node) return
+    const before = this.#known.get(service)?.find(({ name }) => name === status.name)
+    // Ignore the creation event, which can arrive after the status was written.
+    if (present && before?.status && !status.status) return
+    if (present) this.#upsert(service, { ...status, status: status.status && this.#interner.intern(status.status) })
+    else this.#forget(service, status.name)
+    if (this.#isStarted) this.#queue.add(service)
+  }
+
+  /** Handles an object without labels, as the watch event for a deletion may deliver. */
+  #recordUnlabeled(name: string, present: boolean): void {
+    if (present) return
+    for (const [service, statuses] of this.#known) {
+      if (!statuses.some((status) => status.name === name)) continue
+      this.#forget(service, name)
+      if (this.#isStarted) this.#queue.add(service)
+    }
+  }
+
+  #upsert(service: string, status: ServiceStatusObject<Answer>): void {
+    const others = (this.#known.get(service) ?? []).filter(({ name }) => name !== status.name)
+    this.#known.set(service, [...others, status])
+  }
+
+  #forget(service: string, deletedName: string): void {
+    const remaining = (this.#known.get(service) ?? []).filter(({ name }) => name !== deletedName)
+    if (remaining.length > 0) this.#known.set(service, remaining)
+    else this.#known.delete(service)
+  }
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one for each
+ * Service that it announces. Above the limit, only one node writes for each Service.
+ *
+ * Nodes need not agree. Each compares its number of Services with its share of `MAX_PER_NODE_BGP_STATUSES`, so that the nodes that
+ * write for all their Services together stay below the limit.
+ */
+
+import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { LastValueInterner, type ServiceStatusKind } from './service-status-kinds.ts'
+
+/**
+ * How long a status object is retained after another node becomes its reporter, because that node may write its object
+ * minutes later.
+ */
+export const STATUS_RETENTION_MS = 600_000
+
+export type ServiceStatusSamplerOptions<Content> = Readonly<{
+  statusKind: Pick<ServiceStatusKind<Content>, 'same'>
+  clock: Clock
+  /** Returns the nodes with a live speaker. */
+  liveSpeakers(): ReadonlySet<string>
+  /**
+   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without it, the
+   * limit is reached midway through a bulk change, and all earlier Services are re-evaluated in a single event loop
+   * iteration.
+   */
+  countServices?(): number
+  /** Returns whether this node is the Service's designated reporter when sampling is active. */
+  isReporter(service: string): boolean
+  /** Returns whether this node has a status object for the Service. */
+  isWritten(service: string): boolean
+  /** Sets the content of this node's status object for the Service; null if it should have none. */
+  publish(service: string, content: Content | null): void
+}>
+
+/** Decides for which Services this node writes a per-node status object. */
+export class ServiceStatusSampler<Answer> {
+  readonly #options: ServiceStatusSamplerOptions<Answer>
+  readonly #interner: LastValueInterner<Answer>
+  /** Status content of each Service that this node announces. */
+  readonly #contents = new Map<string, Answer>()
+  /** Services for which this node writes a status object. */
+  readonly #published = new Set<string>()
+  /** Expiry timers of the status objects that are retained although another node is now their reporter. */
+  readonly #retained = new Map<string, Timer>()
+  #isSampling = false
+
+  constructor(options: ServiceStatusSamplerOptions<Answer>) {
+    this.#options = options
+    this.#interner = new LastValueInterner(options.statusKind)
+  }
+
+  /** Updates the status content of a Service after it was planned; null if this node does not announce it. */
+  set(service: string, content: Answer | null): void {
+    if (content === null) this.#contents.delete(service)
+    else this.#contents.set(service, this.#interner.intern(content))
+    if (!this.updateMode() || content === null) this.#decide(service)
+  }
+
+  /**
+   * Turns sampling on or off, for example after the number of speakers has changed. Returns true if the mode changed
+   * and all Services were re-evaluated.
+   */
+  updateMode(): boolean {
+    // Hysteresis, so that a node restart does not change the mode.
+    const limit = this.#isSampling ? MAX_PER_NODE_BGP_STATUSES / 2 : MAX_PER_NODE_BGP_STATUSES
+    const services = this.#options.countServices?.() ?? this.#contents.size
+    const isSampling = services * this.#options.liveSpeakers().size > limit
+    if (isSampling === this.#isSampling) return false
+    this.#isSampling = isSampling
+    for (const each of this.#contents.keys()) this.#decide(each)
+    return true
+  }
+
+  close(): void {
+    for (const timer of this.#retained.values()) timer.cancel()
+  }
+
+  #decide(service: string): void {
+    const content = this.#contents.get(service) ?? null
+    const shouldWrite = content !== null && (!this.#isSampling || this.#options.isReporter(service))
+    const exists = this.#published.has(service) && this.#options.isWritten(service)
+    const isRetained = content !== null && !shouldWrite && exists
+    if (isRetained) this.#retain(service)
+    else this.#release(service)
+    if (shouldWrite || isRetained) this.#published.add(service)
+    else this.#published.delete(service)
+    this.#options.publish(service, shouldWrite || isRetained ? content : null)
+  }
+
+  #retain(service: string): void {
+    if (this.#retained.has(service)) return
+    const end = () => {
+      this.#published.delete(service)
+      this.#decide(service)
+    }
+    this.#retained.set(service, this.#options.clock.after(STATUS_RETENTION_MS, end))
+  }
+
+  #release(service: string): void {
+    this.#retained.get(service)?.cancel()
+    this.#retained.delete(service)
+  }
+}

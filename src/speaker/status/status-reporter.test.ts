@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SAMPLE_PEER_STATS } from '../../../test/framework/builders/speaker/bgp-peers-fixture.ts'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { SimLinks } from '../../../test/framework/fake/network-links.ts'
+import { StatusWriteRecorder } from '../../../test/framework/fake/status-write-recorder.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { createLog } from '../../lib/log.ts'
+import { getNestedList } from '../../lib/unstructured.ts'
+import { EMPTY_NODE_NETWORK_INFO } from '../../model/node-network.ts'
+import { SpeakerStatusReporter } from './status-reporter.ts'
+
+/** With 300 speakers, each may write about every 4 s. */
+const MEMBERS = new Set(Array.from({ length: 300 }, (_, at) => `node-${at}`))
+const FINDING = { code: 'mtuDiffers', severity: 'warning', message: 'eth0 is larger', fix: '' } as const
+const PROBED = {
+  ...EMPTY_NODE_NETWORK_INFO,
+  strangers: [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }],
+  probedPools: ['lan/5d41402a'],
+}
+
+test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write delay or overwrite a later urgent one', async () => {
+  const clock = new SimClock()
+  const store = new StatusWriteRecorder(clock)
+  /** The number of external hosts in each write. */
+  const written: number[] = []
+  const api: KubeApi = {
+    request(request) {
+      if (request.path.endsWith('/speaker-node-0/status'))
+        written.push(getNestedList(request.body, 'status', 'externalHosts').length)
+      return store.request(request)
+    },
+    stream: (request) => store.stream(request),
+    close: () => {},
+  }
+  const reporter = new SpeakerStatusReporter({
+    api,
+    namespace: 'metallb-system',
+    node: 'node-0',
+    links: new SimLinks([]),
+    excludeInterfaces: [],
+    liveSpeakers: () => MEMBERS,
+    reportsBgp: () => false,
+    explainNotAnnounced: () => null,
+    otherSender: () => null,
+    waitUntilReachable: async () => {},
+    waitUntilPlanned: async () => {},
+    peers: { ...SAMPLE_PEER_STATS, node: 'node-0' },
+    clock,
+    log: createLog('none'),
+  })
+  reporter.observer.onConfigProblems([])
+  await reporter.start(null)
+  await clock.advance(61_000)
+  written.length = 0
+
+  reporter.setFindings([FINDING])
+  await clock.advance(10)
+  assert.equal(written.length, 0, 'the first write waits for the rate limit')
+  reporter.setNetworkInfo(PROBED)
+  await clock.advance(100)
+  assert.equal(written.at(-1), 1, 'the urgent write is sent at once')
+  const { length } = written
+  await clock.advance(60_000)
+  assert.deepEqual(written.slice(length), [], 'no older status follows it')
+
+  reporter.setFindings([])
+  await clock.advance(10)
+  assert.equal(written.length, length, 'later writes are rate-limited again')
+  await clock.advance(60_000)
+  assert.deepEqual(written.slice(length), [1])
+  await reporter.stop()
+})

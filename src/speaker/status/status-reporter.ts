@@ -1,0 +1,372 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Performs all of a speaker's writes to the API server: ServiceL2Status, ServiceBGPStatus and BGPSessionState objects,
+ * its ConfigurationState, and Events. All speakers share one rate limit, and announcements never wait for these writes.
+ */
+
+import { StatusWriteQueue } from '../../daemon/write-queue.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import { buildNotAnnounced } from '../../diagnostics/not-announced-report.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { createInformerSet } from '../../kube/informer-set.ts'
+import {
+  BGP_SESSION_STATES,
+  CONFIGURATION_STATES,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+} from '../../kube/resource.ts'
+import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
+import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
+import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
+import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import type { Problem } from '../../lib/problem.ts'
+import type { UnstructuredObject } from '../../lib/unstructured.ts'
+import { getNames } from '../../model/message-format.ts'
+import type { NodeNetworkInfo } from '../../model/node-network.ts'
+import type { LinkMonitor } from '../../net/links.ts'
+import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
+import type { BgpPeerStats } from '../bgp/peer-stats.ts'
+import type { SpeakerObserver } from '../observer.ts'
+import type { SpeakerSnapshot } from '../snapshot.ts'
+import { AnnouncementReporter } from './announcement-reporter.ts'
+import { BgpSessionEventRecorder } from './bgp-session-events.ts'
+import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
+import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
+import { ConfigurationStateWriter } from './configuration-state-writer.ts'
+import { DeferredStatusUpdates } from './deferred-updates.ts'
+import { NotAnnouncedReporter } from './not-announced-reporter.ts'
+import { createServiceStatusClient } from './service-status-client.ts'
+import { NODE_LABEL } from './service-status-diff.ts'
+import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
+import { ServiceStatusReconciler } from './service-status-reconciler.ts'
+import { ServiceStatusSampler } from './service-status-sampler.ts'
+import { createSessionStateClient } from './session-state-client.ts'
+import { buildSessionStates } from './session-state-diff.ts'
+import { SessionStateReconciler } from './session-state-reconciler.ts'
+import { StatusWriteHoldOff } from './write-hold-off.ts'
+
+export type SpeakerStatusReporterOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  node: string
+  links: LinkMonitor
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  /** Returns the nodes with a live speaker, which share the write rate limit. */
+  liveSpeakers(): ReadonlySet<string>
+  /**
+   * Returns whether this node reports the BGP announcement of the Service (`namespace/name`) on behalf of all nodes.
+   */
+  reportsBgp(service: string): boolean
+  /** Returns another node that is known to send the Service's routes to a router, or null. */
+  otherSender(service: string): string | null
+  explainNotAnnounced: SpeakerSnapshot['findNotAnnouncedReason']
+  /** Resolves when the API server is reachable. Writes wait for this instead of retrying. */
+  waitUntilReachable(): Promise<void>
+  /**
+   * Resolves when all Services are planned. Status writes, and the watch events that they cause, have lower priority.
+   */
+  waitUntilPlanned(): Promise<void>
+  /** The current state of the BGP sessions. */
+  peers: BgpPeerStats
+  /** Returns the UID of a BGPPeer, if known. */
+  getPeerUid?(name: string): string | undefined
+  clock: Clock
+  log: Log
+}>
+
+/** Writes the speaker's status objects and Events to the API server. */
+export class SpeakerStatusReporter {
+  /** Receives the speaker's plans and state changes. */
+  readonly observer: SpeakerObserver
+  readonly #writer: StatusWriteQueue
+  /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
+  readonly #urgentWriter: StatusWriteQueue
+  readonly #stateWriter: ConfigurationStateWriter
+  readonly #l2Statuses: ServiceStatusReconciler<L2StatusContent>
+  readonly #bgpStatuses: ServiceStatusReconciler<BgpStatusContent>
+  readonly #announcements: AnnouncementReporter
+  readonly #sampler: ServiceStatusSampler<BgpStatusContent>
+  /** Electing the reporter of a Service needs the plans of other nodes, which must not delay this node's routes. */
+  readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
+  readonly #sessions: BgpSessionEventRecorder
+  readonly #sessionStates: SessionStateReconciler
+  readonly #notAnnounced: NotAnnouncedReporter
+  readonly #state: ConfigurationStateReporter
+  readonly #informers: ObjectSource
+  readonly #node: string
+  #owner: OwnerReference | null = null
+  #gossipFindings: readonly Finding[] = []
+  #hasReportedExcludeLabel = false
+
+  constructor(options: SpeakerStatusReporterOptions) {
+    const { api, namespace, node, liveSpeakers, reportsBgp, waitUntilReachable, waitUntilPlanned, clock, log } = options
+    const holdOff = new StatusWriteHoldOff(clock)
+    const waitUntilIdle = () => waitUntilPlanned().then(() => holdOff.wait())
+    const apply = (service: string, content: BgpStatusContent | null) => this.#sampler.set(service, content)
+    this.#bgpUpdates = new DeferredStatusUpdates({ clock, waitUntilIdle, apply })
+    const waitUntilFlushed = () => waitUntilIdle().then(() => this.#bgpUpdates.flushed())
+    const rateLimiter = new ClusterRateLimiter(clock, {
+      node,
+      liveSpeakers,
+      waitUntilReachable,
+      waitUntilIdle: waitUntilFlushed,
+    })
+    this.#node = node
+    const versions = new ResourceVersionTracker()
+    const owner = () => this.#owner
+    const createWriter = (to: KubeApi) => {
+      const identity = { component: 'speaker', nodeName: node, getOwner: owner } as const // The owner Pod is looked up later.
+      return new StatusWriteQueue(
+        createStatusWriter({ api: to, versions, mayWrite: () => true, clock, ...identity }),
+        log,
+        clock,
+      )
+    }
+    this.#writer = createWriter(withRateLimit(api, rateLimiter))
+    this.#urgentWriter = createWriter(api)
+    this.#stateWriter = new ConfigurationStateWriter(rateLimiter, (rateLimit) =>
+      createWriter(withRateLimit(api, rateLimit)),
+    )
+    const clientOptions = { api, namespace, node, owner }
+    const common = { node, rateLimiter, clock, log }
+    this.#l2Statuses = new ServiceStatusReconciler({
+      ...common,
+      statusKind: L2_STATUS_KIND,
+      api: createServiceStatusClient(L2_STATUS_KIND, clientOptions),
+      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'layer2'),
+    })
+    this.#bgpStatuses = new ServiceStatusReconciler({
+      ...common,
+      statusKind: BGP_STATUS_KIND,
+      api: createServiceStatusClient(BGP_STATUS_KIND, clientOptions),
+      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'bgp'),
+    })
+    this.#sessionStates = new SessionStateReconciler({
+      api: createSessionStateClient({ ...clientOptions, versions, rateLimiter }),
+      read: () => buildSessionStates(options.peers),
+      rateLimiter,
+      clock,
+      log,
+    })
+    this.#sampler = new ServiceStatusSampler({
+      statusKind: BGP_STATUS_KIND,
+      clock,
+      liveSpeakers,
+      countServices: () => this.#announcements.routedCount,
+      isReporter: reportsBgp,
+      isWritten: (service) => this.#bgpStatuses.has(service),
+      publish: (service, content) => this.#bgpStatuses.set(service, content),
+    })
+    this.#state = new ConfigurationStateReporter({
+      clock,
+      namespace,
+      node,
+      write: (write, isUrgent) => this.#stateWriter.write(write, isUrgent),
+    })
+    this.#sessions = new BgpSessionEventRecorder({
+      clock,
+      namespace,
+      node,
+      event: (event) => this.#writer.enqueueEvent(event),
+      getPeerUid: (peer) => options.getPeerUid?.(peer),
+    })
+    const local = memoizeByLinks(
+      options,
+      (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
+    )
+    const answering = memoizeByLinks(options, (links) => getNames(links.values().filter(supportsArp)).toSorted())
+    this.#notAnnounced = new NotAnnouncedReporter({
+      clock,
+      explainNotAnnounced: (service) =>
+        options.explainNotAnnounced(service, { interfaces: local(), arpInterfaces: answering() }),
+      publish: (entries) => this.#state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnounced(entries) }),
+    })
+    this.#announcements = new AnnouncementReporter({
+      clock,
+      node,
+      localInterfaces: local,
+      answeringInterfaces: answering,
+      reportsBgp,
+      otherSender: (service) => options.otherSender(service),
+      event: (event) => this.#writer.enqueueEvent(event),
+      setL2Status: (service, content) => this.#l2Statuses.set(service, content),
+      setBgpStatus: (service, content) => this.#bgpUpdates.set(service, content),
+    })
+    options.links.onChange(() => this.#announcements.onInterfacesChange())
+    this.observer = {
+      onPlanned: (planned) => {
+        holdOff.recordPlan()
+        this.#announcements.onServicePlanned(planned)
+        this.#notAnnounced.onServicePlanned(planned.key)
+      },
+      onMembersChanged: () => this.#sampler.updateMode(),
+      onConfigProblems: (problems) => {
+        this.#state.setProblems(problems)
+        this.#reportExcludeLabel(problems, node)
+      },
+      onDrainChanged: (result) => {
+        this.#state.setDrainResult(result)
+        if (!result) return
+        const object = { kind: 'Node', namespace: '', name: node }
+        this.#urgentWriter.enqueueEvent({
+          object,
+          uid: node,
+          type: 'Normal',
+          reason: 'nodeDrained',
+          message: result.message,
+        })
+      },
+    }
+    const labelSelector = `${NODE_LABEL}=${node}`
+    const fieldSelector = `metadata.name=speaker-${node}`
+    this.#informers = createInformerSet({
+      api,
+      versions,
+      log,
+      clock,
+      random: Math.random,
+      resources: [
+        { resource: SERVICE_L2_STATUSES, namespace, labelSelector, optional: true },
+        { resource: SERVICE_BGP_STATUSES, namespace, labelSelector, optional: true },
+        { resource: BGP_SESSION_STATES, namespace, labelSelector, optional: true },
+        { resource: CONFIGURATION_STATES, namespace, fieldSelector, optional: true },
+      ],
+    })
+  }
+
+  /** Lists the existing status objects and starts reconciling them. `owner` is the speaker's Pod. */
+  async start(owner: OwnerReference | null): Promise<void> {
+    this.#owner = owner
+    await this.#informers.start({
+      onEvents: (events) => {
+        for (const event of events) {
+          const isHandled = [this.#l2Statuses, this.#bgpStatuses, this.#sessionStates].some((one) => one.onEvent(event))
+          if (!isHandled) this.#state.onEvent(event)
+        }
+      },
+      onProblems: () => {},
+    })
+    this.#l2Statuses.start()
+    this.#bgpStatuses.start()
+    this.#bgpUpdates.start()
+    this.#sessionStates.start()
+    this.#state.start()
+  }
+
+  /**
+   * Replaces the findings (at most one per code) of a topic in the ConfigurationState. The node checks use the default
+   * topic, and each other component has a separate one.
+   */
+  setFindings(findings: readonly Finding[], topic?: string, fields?: UnstructuredObject): void {
+    this.#state.setFindings(findings, topic, fields)
+  }
+
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
+  setNetworkInfo(networkInfo: NodeNetworkInfo): void {
+    this.#state.setNetworkInfo(networkInfo)
+  }
+
+  /**
+   * Sets the number of connections that still pass through this drained node; null if it is not drained or the number
+   * is unknown.
+   */
+  setOpenConnections(count: number | null): void {
+    this.#state.setOpenConnections(count)
+  }
+
+  /** Sets the findings about blocked gossip paths to other speakers, and emits a Node Event for each new one. */
+  setGossipFindings(findings: readonly Finding[]): void {
+    const added = findings.filter(
+      ({ message }) => !this.#gossipFindings.some((previous) => previous.message === message),
+    )
+    if (added.length === 0 && findings.length === this.#gossipFindings.length) return
+    this.#gossipFindings = findings
+    this.#state.setFindings(findings, 'ring')
+    const object = { kind: 'Node', namespace: '', name: this.#node }
+    for (const { code: reason, message } of added) {
+      this.#writer.enqueueEvent({ object, uid: this.#node, type: 'Warning', reason, message })
+    }
+  }
+
+  /** Emits a Kubernetes Event, subject to the rate limit. */
+  event(event: EventWrite): void {
+    this.#writer.enqueueEvent(event)
+  }
+
+  /** Emits the `excludeLabelIgnored` Event once, and only on the Node that the problem names. */
+  #reportExcludeLabel(problems: readonly Problem[], node: string): void {
+    const problem = problems.find(({ code, object }) => code === 'excludeLabelIgnored' && object.name === node)
+    if (problem && !this.#hasReportedExcludeLabel) {
+      const { object, message } = problem
+      // The kubelet's Node Events use the node name as UID, and kubectl looks Events up by it.
+      this.#writer.enqueueEvent({ object, uid: node, type: 'Normal', reason: 'excludeLabelIgnored', message })
+    }
+    this.#hasReportedExcludeLabel = problem !== undefined
+  }
+
+  /**
+   * Emits the Events for a BGP session change: on the BGPPeer, and on the Services for which it is the first session.
+   */
+  onSessionEvent(event: BgpSessionEvent): void {
+    if (event.type === 'conflictsChanged') return
+    this.#announcements.onSessionChange(event.peer, event.type === 'up')
+    if (event.type === 'up') this.#sessions.up(event.peer, event.warning)
+    else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.why)
+  }
+
+  /** Must be called when the other speakers or their published metadata change. */
+  onMembersChange(): void {
+    this.#announcements.onRemoteSessionsChange()
+  }
+
+  /** Must be called when the state or configuration of a BGP session may have changed. */
+  onSessionsChange(): void {
+    this.#sessionStates.requestSync()
+  }
+
+  /** Stops all status writes and watches. */
+  async stop(): Promise<void> {
+    this.#announcements.close()
+    this.#bgpUpdates.close()
+    this.#sampler.close()
+    this.#notAnnounced.close()
+    this.#l2Statuses.close()
+    this.#bgpStatuses.close()
+    this.#sessions.close()
+    this.#sessionStates.close()
+    this.#writer.close()
+    this.#urgentWriter.close()
+    this.#stateWriter.close()
+    await this.#informers.stop()
+  }
+}
+
+/** Wraps an API client so that each request waits for a rate limit slot. */
+function withRateLimit(api: KubeApi, rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>): KubeApi {
+  return {
+    async request(request) {
+      await rateLimiter.waitForSlot()
+      return await api.request(request)
+    },
+    stream: (request) => api.stream(request),
+    close: () => api.close(),
+  }
+}
+
+/**
+ * Returns a getter that recomputes `read` only when the list of links changes, because it is called for every Service.
+ */
+function memoizeByLinks<T>(
+  { links, excludeInterfaces }: SpeakerStatusReporterOptions,
+  read: (local: ReturnType<typeof filterExcludedLinks>) => T,
+): () => T {
+  let last: Readonly<{ list: unknown; value: T }> | undefined
+  return () => {
+    const list = links.list()
+    if (last?.list !== list) last = { list, value: read(filterExcludedLinks(list, excludeInterfaces)) }
+    return last.value
+  }
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Renders the web UI's detail panel, which shows the `explain` response for the selected object, or a cluster overview.
+ */
+
+import type { ExplainFact, ExplainResponse, ExplainStep } from '../diagnostics/explain-response.ts'
+import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
+import {
+  formatForwardingSummary,
+  formatL2ProbeSummary,
+  formatServiceRemarks,
+  type ServiceStatusRow,
+  type StatusResponse,
+} from '../diagnostics/status-response.ts'
+import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
+import { formatTimeOfDay } from './failover-list.ts'
+import { formatCount } from './service-labels.ts'
+import { renderServiceList } from './service-list.ts'
+
+const MAX_FINDINGS = 50
+const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
+
+/**
+ * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
+ * history.
+ */
+export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
+  const { answer, isTrouble, code, since, steps, remedy, history } = response
+  const facts = [code, since === null ? null : `since ${formatTimeOfDay(since)}`].filter((text) => text !== null)
+  const historyFacts = history.map(
+    ({ at, message }): ExplainFact => ({ holds: null, about: formatTimeOfDay(at), text: message }),
+  )
+  return [
+    createElement('p', { class: isTrouble ? 'verdict bad' : 'verdict' }, capitalize(answer), '.'),
+    ...(facts.length > 0 ? [createMutedParagraph(facts.join(', '))] : []),
+    ...renderFindings(response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))),
+    ...(remedy
+      ? [
+          createElement('h3', {}, 'What would help'),
+          createElement('pre', { tabindex: '0' }, remedy.fix),
+          createMutedParagraph(remedy.message),
+        ]
+      : []),
+    ...steps.flatMap(renderStep),
+    ...(historyFacts.length > 0 ? renderStep({ title: 'History', facts: historyFacts }) : []),
+  ]
+}
+
+function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
+  const items = facts.map(({ holds, about, text }) => {
+    const tone = holds === null ? 'plain' : holds ? 'good' : 'bad'
+    const name = about === '' ? [] : [createElement('b', {}, about), ' ']
+    return createElement(
+      'li',
+      { class: tone },
+      createElement('span', { class: 'mark' }, MARKS[tone]),
+      createElement('span', {}, ...name, text),
+    )
+  })
+  return [createElement('h3', {}, title), createElement('ul', { class: 'facts' }, ...items)]
+}
+
+/**
+ * Renders the cluster overview in the detail panel: the findings, with each cause listed once, and any configuration
+ * that is not applied.
+ */
+export function renderClusterPanel(status: StatusResponse): readonly DomChild[] {
+  const { findings, unchecked, heldBack, look, connections, globalServices, configured, leader, version } = status
+  const globalServiceFacts = (globalServices ?? []).map(({ service, traffic, message }): ExplainFact => {
+    const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
+    return { holds: null, about: service, text: [servedBy, message].filter(Boolean).join(': ') }
+  })
+  return [
+    ...(configured
+      ? []
+      : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
+    ...heldBack.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
+    ...(findings.length === 0
+      ? [createElement('p', { class: 'verdict' }, 'Nothing has to be mended.')]
+      : renderFindings(findings)),
+    ...formatServiceRemarks(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
+    ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
+    ...(look
+      ? renderStep({ title: 'Layer 2', facts: [{ holds: null, about: '', text: formatL2ProbeSummary(look) }] })
+      : []),
+    ...(connections
+      ? renderStep({
+          title: 'Open connections',
+          facts: [{ holds: null, about: '', text: formatForwardingSummary(connections) }],
+        })
+      : []),
+    ...(globalServiceFacts.length > 0 ? renderStep({ title: 'Shared by clusters', facts: globalServiceFacts }) : []),
+    createMutedParagraph('Select a Service, an address, a pool, a router or a node to see why it is as it is.'),
+    createMutedParagraph(`${leader === null ? 'No controller leads' : `${leader} leads`}; version ${version}.`),
+  ]
+}
+
+function renderFindings(findings: readonly Finding[]): readonly DomChild[] {
+  const items = findings.slice(0, MAX_FINDINGS).map((finding) => {
+    const { severity, message, code, fix } = finding
+    const head = formatFindingSubject(finding)
+    const content = [
+      ...(head === '' ? [] : [createElement('b', {}, head), createElement('br', {})]),
+      `${message} (${code})`,
+    ]
+    return createElement(
+      'li',
+      { class: 'bad' },
+      createElement('span', { class: 'mark' }, severity === 'error' ? MARKS.bad : '!'),
+      createElement('div', {}, ...content, ...(fix === '' ? [] : [createElement('pre', { tabindex: '0' }, fix)])),
+    )
+  })
+  const omitted = findings.length - MAX_FINDINGS
+  const more = omitted > 0 ? [createMutedParagraph(`And ${omitted} more.`)] : []
+  return items.length === 0
+    ? []
+    : [createElement('h3', {}, 'To be mended'), createElement('ul', { class: 'facts' }, ...items), ...more]
+}
+
+/** Renders the Services that have an address in the selected range of a pool. */
+export function renderRangePanel(rows: readonly ServiceStatusRow[]): readonly DomChild[] {
+  return [
+    createElement('p', { class: 'verdict' }, `${formatCount(rows.length, 'Service')} here.`),
+    createElement('ul', { class: 'rows' }, ...renderServiceList(rows)),
+  ]
+}
+
+function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
+}

@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Entry point of the web UI. Polls the controller's API while the browser tab is visible and redraws what has changed.
+ */
+import type { ExplainResponse } from '../diagnostics/explain-response.ts'
+import {
+  type AddressMoveRow,
+  type AddressMovesResponse,
+  formatServiceRemarks,
+  isUnhealthy,
+  type StatusResponse,
+} from '../diagnostics/status-response.ts'
+import { renderClusterPanel, renderExplanationPanel, renderRangePanel } from './detail-panel.ts'
+import {
+  createElement,
+  createMutedParagraph,
+  createSvgElement,
+  type DomChild,
+  findLinks,
+  redrawIfChanged,
+  requireElementById,
+} from './dom.ts'
+import { formatTimeOfDay, renderFailoverList } from './failover-list.ts'
+import { findServicesInRange } from './pool-cells.ts'
+import { renderPoolGrids } from './pool-grids.ts'
+import { parseSelection, type UiSelection } from './selection.ts'
+import { filterServices, formatCount } from './service-labels.ts'
+import { renderServiceList } from './service-list.ts'
+import { buildTopology, type Topology, type TopologyEdge, type TopologyVertex } from './topology.ts'
+
+const STATUS_POLL_INTERVAL_MS = 2000
+/**
+ * Poll interval for failovers and explanations, which are more expensive because they are read from Events or computed
+ * on demand.
+ */
+const DETAILS_POLL_INTERVAL_MS = 10_000
+
+/** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
+type SnapshotData = Readonly<{
+  status: StatusResponse
+  moves: AddressMovesResponse
+  /** Explanations of unhealthy Services, by `namespace/name`. */
+  explanations: Readonly<Record<string, ExplainResponse>>
+}>
+
+/** The embedded snapshot, or null if the UI is served live and queries the controller. */
+const snapshot: SnapshotData | null = JSON.parse(requireElementById('data').textContent || 'null')
+const search = requireElementById('search')
+let status: StatusResponse | null = null
+let moves: readonly AddressMoveRow[] | null = null
+let currentExplanation: ExplainResponse | null = null
+let lastDetailsPollMs = Number.NEGATIVE_INFINITY
+
+function getCurrentSelection(): UiSelection {
+  return parseSelection(location.hash)
+}
+
+function draw(): void {
+  if (!status) return
+  const currentStatus = status
+  const selection = getCurrentSelection()
+  const query = search instanceof HTMLInputElement ? search.value : ''
+  const rows = filterServices(currentStatus.services, query)
+  const { pools, services, conflicts, promised } = currentStatus
+  redrawIfChanged(requireElementById('summary'), formatSummary(currentStatus), () => [formatSummary(currentStatus)])
+  redrawIfChanged(requireElementById('found'), [query, rows.length], () => [
+    query === '' ? '' : `${formatCount(rows.length, 'Service')} found`,
+  ])
+  redrawIfChanged(requireElementById('service-list'), rows, () => renderServiceList(rows))
+  const map = buildTopology(currentStatus, selection)
+  redrawIfChanged(requireElementById('map-drawing'), map, () => renderTopology(map))
+  redrawIfChanged(requireElementById('pool-list'), [pools, services, conflicts, promised], () =>
+    renderPoolGrids(currentStatus),
+  )
+  redrawIfChanged(requireElementById('move-list'), [moves, selection], () =>
+    renderFailoverList(moves, selection, currentStatus),
+  )
+  drawDetailPanel(currentStatus, selection)
+  for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
+  if (selection.kind !== '') for (const link of findLinks(location.hash)) link.setAttribute('aria-current', 'true')
+}
+
+function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelection): void {
+  requireElementById('answer-title').textContent =
+    kind === '' ? 'Cluster' : `${kind === 'service' ? 'Service' : kind} ${name}`
+  const content = (): readonly DomChild[] => {
+    if (kind === '') return renderClusterPanel(currentStatus)
+    if (kind === 'range') return renderRangePanel(findServicesInRange(name, currentStatus.services))
+    if (currentExplanation?.kind === kind && currentExplanation.name === name)
+      return renderExplanationPanel(currentExplanation)
+    const row = currentStatus.services.find(({ service }) => kind === 'service' && service === name)
+    return [createMutedParagraph(snapshot ? getSnapshotFallbackText(row?.message) : 'Asking the controller …')]
+  }
+  // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
+  const data =
+    kind === ''
+      ? pickClusterPanelData(currentStatus)
+      : kind === 'range'
+        ? findServicesInRange(name, currentStatus.services)
+        : { ...currentExplanation, at: '' }
+  redrawIfChanged(requireElementById('answer-text'), [kind, name, data], content)
+}
+
+function pickClusterPanelData({
+  findings,
+  unchecked,
+  heldBack,
+  look: probeSummary,
+  connections,
+  leader,
+  configured,
+  services,
+}: StatusResponse): unknown {
+  return {
+    remarks: formatServiceRemarks(services),
+    findings,
+    unchecked,
+    heldBack,
+    heard: probeSummary,
+    connections,
+    leader,
+    configured,
+  }
+}
+
+function getSnapshotFallbackText(message: string | undefined): string {
+  return message ? message : 'This file explains only Services with trouble. The live page explains everything.'
+}
+
+function formatSummary({ services, nodes, sessions, conflicts, heldBack, findings }: StatusResponse): string {
+  const unhealthy = services.filter(isUnhealthy).length
+  const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
+  return [
+    formatCount(services.length, 'Service'),
+    unhealthy === 0 ? 'none with trouble' : `${unhealthy.toLocaleString('en')} with trouble`,
+    formatCount(nodes.length, 'node'),
+    ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
+    ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
+    ...(heldBack.length > 0 ? ['configuration held back'] : []),
+    ...(findings.length > 0 ? [`${formatCount(findings.length, 'thing')} to mend`] : []),
+  ].join(' · ')
+}
+
+/** Fetches an endpoint of the controller's API. Returns null if the request fails or times out. */
+async function fetchApi<T>(endpoint: string): Promise<T | null> {
+  const response = await fetch(`/api/v1/${endpoint}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
+  return response?.ok ? await response.json().catch(() => null) : null
+}
+
+/**
+ * Returns the explanation of the selected object, or null if none is available. A snapshot includes only unhealthy
+ * Services.
+ */
+async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainResponse | null> {
+  if (snapshot) return (kind === 'service' && snapshot.explanations[name]) || null
+  return await fetchApi(`explain?${new URLSearchParams({ kind, name }).toString()}`)
+}
+
+async function refreshStatus(): Promise<void> {
+  const latest = await (snapshot?.status ?? fetchApi<StatusResponse>('status'))
+  const freshness = requireElementById('freshness')
+  freshness.classList.toggle('bad', !latest || (!latest.leads && latest.leader !== null))
+  if (!latest) {
+    const since = status ? ` since ${formatTimeOfDay(status.at)}` : ''
+    freshness.textContent = `✕ No answer${since}. If it stays so, run kubectl metallb page again.`
+    return
+  }
+  status = latest
+  freshness.textContent = formatFreshness(latest)
+  draw()
+  if (performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS) await refreshDetails()
+}
+
+function formatFreshness({ at, leads, leader }: StatusResponse): string {
+  if (snapshot) return `Written ${new Date(at).toLocaleString('en-GB')}`
+  const isFollower = !leads && leader !== null
+  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller does not lead: run kubectl metallb page again' : ''}`
+}
+
+/** Refreshes the failover list and the explanation. The previous data is kept if a request fails. */
+async function refreshDetails(): Promise<void> {
+  lastDetailsPollMs = performance.now()
+  const latest = await (snapshot?.moves ?? fetchApi<AddressMovesResponse>('moves'))
+  if (latest) moves = latest.moves
+  await explainSelected()
+}
+
+async function explainSelected(): Promise<void> {
+  const { hash } = location
+  const selection = getCurrentSelection()
+  const isExplainable = selection.kind !== '' && selection.kind !== 'range'
+  const latest = isExplainable ? await fetchExplanation(selection) : null
+  if (latest && location.hash === hash) currentExplanation = latest
+  draw()
+}
+
+/** Polls the controller's status periodically, skipping polls while the browser tab is hidden. */
+async function poll(): Promise<void> {
+  if (!document.hidden) await refreshStatus()
+  if (!snapshot) setTimeout(() => void poll(), STATUS_POLL_INTERVAL_MS)
+}
+
+function onSelectionChange(): void {
+  draw()
+  void explainSelected()
+  const panel = requireElementById('answer')
+  if (panel.getBoundingClientRect().top > innerHeight || panel.getBoundingClientRect().bottom < 0)
+    panel.scrollIntoView()
+}
+
+search.addEventListener('input', draw)
+window.addEventListener('hashchange', onSelectionChange)
+document.addEventListener('visibilitychange', () => void (document.hidden || refreshStatus()))
+void poll()
+
+/**
+ * Renders the topology as three lists (routers, nodes, addresses) connected by lines. The lists convey the same
+ * information to screen readers.
+ */
+export function renderTopology({ routers, nodes, addresses, links }: Topology): readonly DomChild[] {
+  if (nodes.length === 0) return [createMutedParagraph('No Nodes are known here.')]
+  const rows = Math.max(routers.length, nodes.length, addresses.length)
+  const renderEdges = (edges: readonly TopologyEdge[], left: number, right: number): DomChild => {
+    const middle = (index: number, length: number) => index + 0.5 + (rows - length) / 2
+    const paths = edges.map(({ from, to, isUp, isHighlighted }) => {
+      const [y1, y2] = [middle(from, left), middle(to, right)]
+      const names = `${isUp ? 'up' : 'down'}${isHighlighted ? ' on' : ''}`
+      return createSvgElement('path', { class: names, d: `M0 ${y1}C.5 ${y1} .5 ${y2} 1 ${y2}` })
+    })
+    const box = { viewBox: `0 0 1 ${rows}`, preserveAspectRatio: 'none', 'aria-hidden': 'true' }
+    const drawing = createSvgElement('svg', box, ...paths)
+    drawing.style.height = `calc(${rows} * var(--place))`
+    return drawing
+  }
+  return [
+    renderColumn('Routers', routers),
+    renderEdges(links[0], routers.length, nodes.length),
+    renderColumn('Nodes', nodes),
+    renderEdges(links[1], nodes.length, addresses.length),
+    renderColumn('Addresses', addresses),
+  ]
+}
+
+function renderColumn(title: string, vertices: readonly TopologyVertex[]): DomChild {
+  const items = vertices.map(({ title: name, subtitle, tone, href }) => {
+    const content = [
+      createElement('span', { class: 'title' }, name),
+      createElement('span', { class: 'note' }, tone === 'bad' ? `✕ ${subtitle}` : subtitle),
+    ]
+    const box = { class: `place ${tone}`, title: `${name}: ${subtitle}` }
+    return createElement(
+      'li',
+      {},
+      href === null ? createElement('span', box, ...content) : createElement('a', { ...box, href }, ...content),
+    )
+  })
+  return createElement('div', { class: 'column' }, createElement('h3', {}, title), createElement('ul', {}, ...items))
+}

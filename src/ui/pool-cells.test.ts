@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { AddressConflictRow, PoolStatusRow, ServiceStatusRow } from '../diagnostics/status-response.ts'
+import { buildPoolBlocks, findServicesInRange, indexUsedAddresses } from './pool-cells.ts'
+
+const buildServiceRow = (
+  service: string,
+  ip: string,
+  state: ServiceStatusRow['state'] = 'announced',
+): ServiceStatusRow => {
+  return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers: [] }
+}
+const SERVICES = [
+  buildServiceRow('a/web', '192.0.2.1'),
+  buildServiceRow('a/dns', '192.0.2.2'),
+  buildServiceRow('a/dns-tcp', '192.0.2.2'),
+  buildServiceRow('a/silent', '192.0.2.3', 'silent'),
+  buildServiceRow('a/disputed', '192.0.2.4'),
+  buildServiceRow('a/six', '2001:db8::5'),
+]
+const CONFLICTS: AddressConflictRow[] = [
+  {
+    service: 'a/disputed',
+    address: '192.0.2.4',
+    message: '192.0.2.4 is also claimed by 02:00:00:00:00:01',
+    since: null,
+    lastSeen: null,
+  },
+]
+const USED_ADDRESSES = indexUsedAddresses(SERVICES, CONFLICTS)
+
+const CASES: [string, Partial<PoolStatusRow>, string][] = [
+  [
+    'draws one cell per address of a range',
+    { addresses: ['192.0.2.0-192.0.2.5'] },
+    'free used shared trouble conflict free',
+  ],
+  ['draws one cell per address of a CIDR', { addresses: ['192.0.2.2/31'] }, 'shared trouble'],
+  [
+    'marks the addresses that avoidBuggyIPs excludes',
+    { addresses: ['192.0.2.0/31'], avoidBuggyIps: true },
+    'never used',
+  ],
+  ['draws each address block separately', { addresses: ['192.0.2.1/32', '192.0.2.9/32'] }, 'used | free'],
+  ['draws only the used addresses of a very large block', { addresses: ['2001:db8::/64'] }, 'used'],
+  ['skips an invalid address block', { addresses: ['nonsense'] }, ''],
+]
+for (const [name, fields, expected] of CASES) {
+  test(`buildPoolBlocks ${name} (cells: ${expected})`, () => {
+    const pool = { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: null, ipv6: null }
+    const blocks = buildPoolBlocks({ ...pool, ...fields }, USED_ADDRESSES)
+    assert.equal(blocks.map(({ cells }) => cells.map(({ state }) => state).join(' ')).join(' | '), expected)
+  })
+}
+
+test('buildPoolBlocks divides a large block into ranges, each with its fraction in use', () => {
+  const pool = {
+    name: 'lan',
+    addresses: ['192.0.0.0/16'],
+    autoAssign: true,
+    avoidBuggyIps: false,
+    ipv4: null,
+    ipv6: null,
+  }
+  const cells = buildPoolBlocks(pool, USED_ADDRESSES)[0]?.cells ?? []
+  assert.equal(cells.length, 128)
+  const [, used] = cells
+  assert.equal(used?.title, '192.0.2.0-192.0.3.255: 4 of 512 in use')
+  assert.equal(used.fill, 4 / 512)
+  assert.equal(used.href, '#range/192.0.2.0-192.0.3.255')
+  assert.equal(findServicesInRange('192.0.2.0-192.0.3.255', SERVICES).length, 5)
+})

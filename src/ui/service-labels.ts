@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the labels of Service states in the web UI, and the Service search filter. */
+import type { ServiceState, ServiceStatusRow } from '../diagnostics/status-response.ts'
+
+export type StatusTone = 'bad' | 'warn' | 'quiet' | 'fine'
+
+/** Label, symbol and color tone of each Service state. The symbols differ in shape as well as color. */
+export const SERVICE_STATE_LABELS: Readonly<
+  Record<ServiceState, Readonly<{ word: string; mark: string; tone: StatusTone }>>
+> = {
+  pending: { word: 'no address', mark: '✕', tone: 'bad' },
+  taken: { word: 'has a taken address', mark: '✕', tone: 'bad' },
+  silent: { word: 'not announced', mark: '✕', tone: 'bad' },
+  disputed: { word: 'others answer for it', mark: '✕', tone: 'bad' },
+  elsewhere: { word: 'served by other clusters', mark: '○', tone: 'quiet' },
+  refused: { word: 'change refused', mark: '!', tone: 'warn' },
+  assigned: { word: 'has an address', mark: '○', tone: 'quiet' },
+  announced: { word: 'announced', mark: '●', tone: 'fine' },
+}
+
+/** Returns the Services that match every whitespace-separated search term, in their original order. */
+export function filterServices(services: readonly ServiceStatusRow[], search: string): readonly ServiceStatusRow[] {
+  const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
+  if (terms.length === 0) return services
+  return services.filter((row) => {
+    const { service, addresses, pool, code, state, announcers } = row
+    const nodes = announcers?.map(({ node }) => node) ?? []
+    const text = [service, ...addresses, pool, code, SERVICE_STATE_LABELS[state].word, ...nodes].join(' ').toLowerCase()
+    return terms.every((term) => text.includes(term))
+  })
+}
+
+/** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */
+export function formatCount(number: number, noun: string): string {
+  return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
+}

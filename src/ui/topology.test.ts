@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type {
+  BgpSessionStatusRow,
+  NodeStatusRow,
+  ServiceStatusRow,
+  StatusResponse,
+} from '../diagnostics/status-response.ts'
+import { buildTopology, type Topology } from './topology.ts'
+
+const buildNodeRow = (name: string, fields: Partial<NodeStatusRow> = {}): NodeStatusRow => ({
+  name,
+  ready: true,
+  speaker: true,
+  excluded: false,
+  leaving: null,
+  drained: null,
+  networkUnavailable: false,
+  addresses: [],
+  announces: { layer2: 1, bgp: 1 },
+  ...fields,
+})
+const buildServiceRow = (service: string, ip: string, announcers: ServiceStatusRow['announcers']): ServiceStatusRow => {
+  const state = 'announced'
+  return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers }
+}
+const buildSessionRow = (name: string, state: string): BgpSessionStatusRow => {
+  return { node: name, peer: 'tor', router: '10.0.0.1', vrf: '', state, bfd: 'N/A', message: '' }
+}
+const STATUS: StatusResponse = {
+  at: '',
+  version: '',
+  leads: true,
+  leader: null,
+  configured: true,
+  heldBack: [],
+  warnings: [],
+  findings: [],
+  unchecked: [],
+  nodes: [buildNodeRow('n2', { ready: false }), buildNodeRow('n1')],
+  pools: [],
+  services: [
+    buildServiceRow('a/web', '192.0.2.1', [{ node: 'n1', protocol: 'layer2' }]),
+    buildServiceRow('a/shop', '192.0.2.2', [
+      { node: 'n1', protocol: 'bgp' },
+      { node: 'n2', protocol: 'bgp' },
+    ]),
+  ],
+  sessions: [buildSessionRow('n2', 'Active'), buildSessionRow('n1', 'Established')],
+  conflicts: [],
+  globalServices: [],
+}
+
+/** Formats edges by the titles of their vertices, with `*` for highlighted edges and `!` for edges that are down. */
+function formatEdges({ routers, nodes, addresses, links }: Topology): string[] {
+  return [
+    ...links[0].map((link) => ({ ...link, a: routers[link.from]?.title, b: nodes[link.to]?.title })),
+    ...links[1].map((link) => ({ ...link, a: nodes[link.from]?.title, b: addresses[link.to]?.title })),
+  ]
+    .map(({ a, b, isHighlighted, isUp }) => `${a}-${b}${isHighlighted ? '*' : ''}${isUp ? '' : '!'}`)
+    .toSorted()
+}
+
+const CASES: [string, string, string, string[]][] = [
+  [
+    'nothing',
+    '',
+    '',
+    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
+  ],
+  [
+    'a Layer 2 Service',
+    'service',
+    'a/web',
+    ['Layer 2-n1*', 'Layer 2-n2', 'n1-192.0.2.1*', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
+  ],
+  [
+    'a BGP Service with one session down',
+    'service',
+    'a/shop',
+    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2*', 'n2-192.0.2.2*', 'tor-n1*', 'tor-n2!'],
+  ],
+  [
+    'a router',
+    'peer',
+    'tor',
+    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1*', 'tor-n2*!'],
+  ],
+]
+for (const [description, kind, name, expected] of CASES) {
+  test(`buildTopology highlights the expected edges when ${description} is selected`, () =>
+    assert.deepEqual(formatEdges(buildTopology(STATUS, { kind, name })), expected))
+}
+
+test('buildTopology keeps the node order when a node is lost and labels that node', () => {
+  const { nodes } = buildTopology(STATUS, { kind: '', name: '' })
+  assert.deepEqual(
+    nodes.map(({ title, subtitle, tone }) => [title, subtitle, tone]),
+    [
+      ['n1', 'announces 2', 'fine'],
+      ['n2', 'lost', 'bad'],
+    ],
+  )
+})
+
+test("buildTopology keeps the lost node and the selected Service's path visible among 1,000 nodes and Services", () => {
+  const names = Array.from({ length: 1000 }, (_, index) => `n${index}`)
+  const services = names.map((name, index) => {
+    return buildServiceRow(`a/s${index}`, `10.0.${index >> 8}.${index & 255}`, [{ node: name, protocol: 'layer2' }])
+  })
+  const nodes = names.map((name) => buildNodeRow(name, { ready: name !== 'n700' }))
+  const map = buildTopology({ ...STATUS, nodes, services, sessions: [] }, { kind: 'service', name: 'a/s900' })
+  const titles = map.nodes.map(({ title }) => title)
+  assert.deepEqual(titles.slice(-3), ['n700', 'n900', '985 more'])
+  assert.deepEqual(
+    map.addresses.map(({ title }) => title),
+    ['10.0.3.132', 'pool lan'],
+  )
+  assert.deepEqual(
+    formatEdges(map).filter((link) => link.includes('*')),
+    ['Layer 2-n900*', 'n900-10.0.3.132*'],
+  )
+})

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the topology diagram of the web UI: routers, nodes and addresses in three columns, and the edges between
+ * them. If a column is too long, unhealthy vertices and those on the selected path are kept, and the rest are collapsed
+ * into one vertex.
+ */
+import {
+  isUnhealthy,
+  type NodeStatusRow,
+  type ServiceStatusRow,
+  type StatusResponse,
+} from '../diagnostics/status-response.ts'
+import { buildSelectionHref, type UiSelection } from './selection.ts'
+import { formatCount, type StatusTone } from './service-labels.ts'
+
+export type TopologyVertex = Readonly<{ title: string; subtitle: string; tone: StatusTone; href: string | null }>
+
+/** An edge between two vertices in adjacent columns of the topology diagram, identified by their indexes. */
+export type TopologyEdge = Readonly<{
+  from: number
+  to: number
+  isUp: boolean
+  /** True if the edge is on the traffic path of the selected object. */
+  isHighlighted: boolean
+}>
+
+export type Topology = Readonly<{
+  routers: readonly TopologyVertex[]
+  nodes: readonly TopologyVertex[]
+  addresses: readonly TopologyVertex[]
+  /** Edges from routers to nodes, and edges from nodes to addresses. */
+  links: readonly [readonly TopologyEdge[], readonly TopologyEdge[]]
+}>
+
+/** Maximum number of vertices in a column. Further entries are collapsed into one vertex. */
+const MAX_COLUMN_VERTICES = 16
+const LAYER2_VERTEX = 'Layer 2'
+
+type VertexEntry = Readonly<{ key: string; vertex: TopologyVertex; isPinned: boolean }>
+/** An edge whose ends are identified by vertex keys, before the columns are laid out. */
+type KeyedEdge = Readonly<{ from: string; to: string; isUp: boolean; isHighlighted: boolean }>
+
+/** Builds the topology diagram of routers, nodes and addresses, with the traffic path of the selection highlighted. */
+export function buildTopology(status: StatusResponse, selection: UiSelection): Topology {
+  const selectedServices = findSelectedServices(status, selection)
+  const isOnPath = (node: string, protocol: string) => {
+    return selectedServices.some(({ announcers }) =>
+      announcers?.some((one) => one.node === node && one.protocol === protocol),
+    )
+  }
+  const isSelected = (kind: string, name: string) => selection.kind === kind && selection.name === name
+  const sessions = (status.sessions ?? []).map(({ node, peer, state }): KeyedEdge => {
+    const isUp = state === 'Established'
+    const isHighlighted = isSelected('peer', peer) || isSelected('node', node) || (isUp && isOnPath(node, 'bgp'))
+    return { from: peer, to: node, isUp, isHighlighted }
+  })
+  const layer2Edges = status.nodes.flatMap(({ name, announces }): KeyedEdge[] => {
+    const isHighlighted = isSelected('node', name) || isOnPath(name, 'layer2')
+    return announces && announces.layer2 > 0 ? [{ from: LAYER2_VERTEX, to: name, isUp: true, isHighlighted }] : []
+  })
+  const paths = new Set(selectedServices.flatMap(({ announcers }) => announcers?.map(({ node }) => node) ?? []))
+  const serviceVertices = buildServiceVertices(status, selectedServices)
+  const announcerEdges = status.services.flatMap((row): KeyedEdge[] => {
+    const isServiceSelected = selectedServices.includes(row)
+    const to = serviceVertices.getKey(row)
+    return (row.announcers ?? []).map(({ node }) => {
+      const isHighlighted = isServiceSelected && (selection.kind !== 'node' || selection.name === node)
+      return { from: node, to, isUp: true, isHighlighted }
+    })
+  })
+  const routers = buildColumn(
+    [...buildLayer2Entries(layer2Edges), ...buildRouterEntries(status, selection).toSorted(compareByKey)],
+    'router',
+  )
+  const nodes = buildColumn(
+    status.nodes.map((row) => buildNodeEntry(row, paths.has(row.name))).toSorted(compareByKey),
+    'node',
+  )
+  const addresses = buildColumn(sortByAnnouncer(serviceVertices.entries, announcerEdges, nodes), 'address')
+  return {
+    routers: routers.vertices,
+    nodes: nodes.vertices,
+    addresses: addresses.vertices,
+    links: [mergeEdges([...layer2Edges, ...sessions], routers, nodes), mergeEdges(announcerEdges, nodes, addresses)],
+  }
+}
+
+/** Returns the Services whose traffic path is highlighted for the selection. */
+function findSelectedServices({ services }: StatusResponse, { kind, name }: UiSelection): readonly ServiceStatusRow[] {
+  switch (kind) {
+    case 'service':
+      return services.filter(({ service }) => service === name)
+    case 'address':
+      return services.filter(({ addresses }) => addresses.includes(name))
+    case 'pool':
+      return services.filter(({ pool }) => pool === name)
+    case 'node':
+      return services.filter(({ announcers }) => announcers?.some(({ node }) => node === name))
+    default:
+      return []
+  }
+}
+
+function buildLayer2Entries(layer2Edges: readonly KeyedEdge[]): readonly VertexEntry[] {
+  const vertex: TopologyVertex = { title: LAYER2_VERTEX, subtitle: 'ARP, NDP', tone: 'fine', href: null }
+  return layer2Edges.length === 0 ? [] : [{ key: LAYER2_VERTEX, vertex, isPinned: true }]
+}
+
+function buildRouterEntries({ sessions }: StatusResponse, selection: UiSelection): readonly VertexEntry[] {
+  const byPeer = Map.groupBy(sessions ?? [], ({ peer }) => peer)
+  return Array.from(byPeer, ([peer, peerSessions]) => {
+    const up = peerSessions.filter(({ state }) => state === 'Established').length
+    const areAllUp = up === peerSessions.length
+    const subtitle = `${up} of ${peerSessions.length} up`
+    const vertex: TopologyVertex = {
+      title: peer,
+      subtitle,
+      tone: areAllUp ? 'fine' : 'bad',
+      href: buildSelectionHref('peer', peer),
+    }
+    return { key: peer, vertex, isPinned: !areAllUp || (selection.kind === 'peer' && selection.name === peer) }
+  })
+}
+
+function buildNodeEntry(row: NodeStatusRow, isOnPath: boolean): VertexEntry {
+  const [problem, tone] = describeNodeProblem(row) ?? [null, 'fine']
+  const announced = row.announces ? row.announces.layer2 + row.announces.bgp : 0
+  const subtitle = problem ?? (row.announces ? `announces ${announced.toLocaleString('en')}` : '')
+  const vertex: TopologyVertex = {
+    title: row.name,
+    subtitle,
+    tone,
+    href: buildSelectionHref('node', row.name),
+  }
+  return { key: row.name, vertex, isPinned: isOnPath || problem !== null }
+}
+
+/**
+ * Returns a short label and a color tone for why a node accepts no new announcements, or null if it does. Intentional
+ * states, such as a drain, are not shown as errors.
+ */
+function describeNodeProblem(row: NodeStatusRow): readonly [string, StatusTone] | null {
+  if (!row.ready) return ['lost', 'bad']
+  if (row.speaker === false) return ['no speaker', 'bad']
+  if (row.networkUnavailable) return ['no network', 'bad']
+  if (row.excluded) return ['excluded', 'quiet']
+  if (row.leaving !== null) return ['leaving', 'quiet']
+  return row.drained === null ? null : ['drained', 'quiet']
+}
+
+type ServiceVertices = Readonly<{ entries: readonly VertexEntry[]; getKey(row: ServiceStatusRow): string }>
+
+function joinAddresses({ addresses }: ServiceStatusRow): string {
+  return addresses.join(' ')
+}
+
+/**
+ * Builds one vertex per address. If there are too many, builds one per pool instead, plus one for each selected
+ * Service.
+ */
+function buildServiceVertices(
+  { services }: StatusResponse,
+  selectedServices: readonly ServiceStatusRow[],
+): ServiceVertices {
+  const served = services.filter(({ addresses }) => addresses.length > 0)
+  const isFew = new Set(served.map(joinAddresses)).size <= MAX_COLUMN_VERTICES
+  const single = new Set(selectedServices.length <= MAX_COLUMN_VERTICES ? selectedServices : [])
+  const getKey = (row: ServiceStatusRow) => (isFew || single.has(row) ? joinAddresses(row) : `pool ${row.pool ?? ''}`)
+  const entries = Array.from(Map.groupBy(served, getKey), ([key, rows]): VertexEntry => {
+    const [first] = rows
+    const isPool = key.startsWith('pool ')
+    const unhealthy = rows.filter(isUnhealthy).length
+    const names = rows.length === 1 ? (first?.service ?? '') : formatCount(rows.length, 'Service')
+    const subtitle = unhealthy === 0 ? names : rows.length === 1 ? names : `${unhealthy} of ${names} with trouble`
+    const href = isPool
+      ? buildSelectionHref('pool', first?.pool ?? '')
+      : rows.length === 1
+        ? buildSelectionHref('service', first?.service ?? '')
+        : buildSelectionHref('address', first?.addresses[0] ?? '')
+    const vertex: TopologyVertex = { title: key, subtitle, tone: unhealthy > 0 ? 'bad' : 'fine', href }
+    return { key, vertex, isPinned: !isPool && first !== undefined && single.has(first) }
+  })
+  return { entries, getKey }
+}
+
+/** Compares entries by key, so that vertices keep their position when their health changes. */
+function compareByKey(a: VertexEntry, b: VertexEntry): number {
+  return a.key.localeCompare(b.key, 'en', { numeric: true })
+}
+
+/** Sorts the address entries by the position of their announcing nodes to minimize edge crossings. */
+function sortByAnnouncer(
+  entries: readonly VertexEntry[],
+  announcerEdges: readonly KeyedEdge[],
+  nodes: Column,
+): readonly VertexEntry[] {
+  const edges = Map.groupBy(announcerEdges, ({ to }) => to)
+  const heights = new Map(
+    entries.map(({ key }) => {
+      const incoming = edges.get(key) ?? []
+      const sum = incoming.reduce((total, { from }) => total + nodes.getIndex(from), 0)
+      return [key, incoming.length === 0 ? nodes.vertices.length : sum / incoming.length]
+    }),
+  )
+  const getHeight = ({ key }: VertexEntry) => heights.get(key) ?? 0
+  return entries.toSorted((a, b) => getHeight(a) - getHeight(b) || compareByKey(a, b))
+}
+
+type Column = Readonly<{ vertices: readonly TopologyVertex[]; getIndex(key: string): number }>
+
+/**
+ * Lays out a column of at most `MOST` vertices, preferring pinned entries. The remaining entries are collapsed into one
+ * vertex.
+ */
+function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
+  const isLong = entries.length > MAX_COLUMN_VERTICES
+  const visible = new Set(
+    entries
+      .toSorted((a, b) => Number(b.isPinned) - Number(a.isPinned))
+      .slice(0, isLong ? MAX_COLUMN_VERTICES - 1 : MAX_COLUMN_VERTICES),
+  )
+  const shown = entries.filter((entry) => visible.has(entry))
+  const indexes = new Map(shown.map(({ key }, index) => [key, index]))
+  const omitted = entries.length - shown.length
+  const rest: TopologyVertex = {
+    title: `${omitted.toLocaleString('en')} more`,
+    subtitle: `${noun}s`,
+    tone: 'quiet',
+    href: null,
+  }
+  const vertices = [...shown.map(({ vertex }) => vertex), ...(omitted > 0 ? [rest] : [])]
+  return { vertices, getIndex: (key) => indexes.get(key) ?? shown.length }
+}
+
+/** Merges all edges between the same two vertices. The merged edge is up only if all of them are. */
+function mergeEdges(edges: readonly KeyedEdge[], from: Column, to: Column): readonly TopologyEdge[] {
+  const links = new Map<string, TopologyEdge>()
+  for (const edge of edges) {
+    const link = { ...edge, from: from.getIndex(edge.from), to: to.getIndex(edge.to) }
+    if (link.from >= from.vertices.length || link.to >= to.vertices.length) continue
+    const key = `${link.from} ${link.to}`
+    const other = links.get(key)
+    links.set(key, {
+      ...link,
+      isUp: link.isUp && (other?.isUp ?? true),
+      isHighlighted: link.isHighlighted || (other?.isHighlighted ?? false),
+    })
+  }
+  // Highlighted edges are drawn last, on top of the others.
+  return [...links.values()].toSorted((a, b) => Number(a.isHighlighted) - Number(b.isHighlighted))
+}

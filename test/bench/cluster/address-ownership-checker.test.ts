@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { WatchEvent } from '../../framework/apiserver/api-client.ts'
+import { buildService } from '../../framework/apiserver/object-builders.ts'
+import { AddressOwnershipChecker } from './address-ownership-checker.ts'
+
+const holding = (name: string, ip?: string) => ({
+  ...buildService(name),
+  status: { loadBalancer: ip === undefined ? {} : { ingress: [{ ip }] } },
+})
+const buildEvent = (type: WatchEvent['type'], name: string, ip?: string): WatchEvent => ({
+  type,
+  object: holding(name, ip),
+})
+
+/** Each case has a name, the watch events, and the expected violations. */
+const CASES: [string, WatchEvent[], string[]][] = [
+  [
+    'accepts two Services with different addresses',
+    [buildEvent('ADDED', 'a'), buildEvent('MODIFIED', 'a', '1'), buildEvent('ADDED', 'b', '2')],
+    [],
+  ],
+  [
+    'accepts a repeated event with the same address',
+    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '1')],
+    [],
+  ],
+  [
+    'accepts the reuse of an address after its Service is deleted',
+    [buildEvent('ADDED', 'a', '1'), buildEvent('DELETED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
+    [],
+  ],
+  [
+    'reports an address that two Services hold',
+    [buildEvent('ADDED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
+    ['1 went to b while a held it'],
+  ],
+  ['lost', [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a')], ['a lost 1']],
+  ['moved', [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '2')], ['a lost 1 and got 2']],
+  [
+    'keeps tracking a duplicate address after its first holder is deleted',
+    [
+      buildEvent('ADDED', 'a', '1'),
+      buildEvent('ADDED', 'b', '1'),
+      buildEvent('DELETED', 'a', '1'),
+      buildEvent('ADDED', 'c', '1'),
+    ],
+    ['1 went to b while a held it', '1 went to c while b held it'],
+  ],
+]
+for (const [name, events, violations] of CASES) {
+  test(`AddressOwnershipChecker: ${name}`, () => {
+    const checker = new AddressOwnershipChecker()
+    for (const event of events) checker.onEvent(event)
+    assert.deepEqual(checker.violations, violations)
+  })
+}
+
+test('AddressOwnershipChecker releases Services missing from a relist and reports changed addresses', () => {
+  const checker = new AddressOwnershipChecker()
+  checker.replace([holding('a', '1'), holding('b', '2'), holding('c', '3')])
+  checker.replace([holding('a', '1'), holding('c', '4'), holding('d', '2')])
+  assert.deepEqual(checker.violations, ['c lost 3 and got 4'])
+  assert.equal(checker.count, 3)
+})

@@ -1,7 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runTestsInNamespace } from '../lab/wire-namespace.ts'
-
-test('MetalLB reports Pod Security denials, competing load balancers and an empty memberlist key', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'distributions-cases.ts')))

@@ -1,8 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-/** Runs the BGP password tests in a dedicated network namespace that contains a router. */
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runTestsInNamespace } from '../lab/wire-namespace.ts'
-
-test('BGP passwords reach the speakers from their Secrets through the controller', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'passwords-cases.ts')))

@@ -1,8 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../lab/failover-sandbox.ts'
-
-test('speakers avoid a split brain and report the problem when port 7946 is blocked between two of three nodes', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'torn-ring-cases.ts')])
-})

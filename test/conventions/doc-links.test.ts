@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { checkLinks, extractHeadingAnchors } from './doc-links.ts'
+import { findViolations, ROOT, readRepoFile } from './repo-files.ts'
+
+test('every relative link in the documentation points to an existing file and heading', () => {
+  const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read: readRepoFile }
+  const rule = (path: string, text: string) => checkLinks(path, text, checkout)
+  assert.deepEqual(
+    findViolations(rule, (path) => path.endsWith('.md')),
+    [],
+  )
+})
+
+const FILES: Readonly<Record<string, string>> = {
+  'docs/a.md': '# One\n',
+  'docs/b/c.md': '## `two`: a *thing*\n',
+  'x.ts': '',
+}
+const FAKE_REPO = { exists: (path: string) => Object.hasOwn(FILES, path), read: (path: string) => FILES[path] ?? '' }
+const CASES: [name: string, text: string, expected: string[]][] = [
+  ['links to existing files', '[c](b/c.md) ![x](../x.ts#L1)', []],
+  ['a link to a heading in another file', '[c](b/c.md#two-a-thing)', []],
+  ['a link to a heading in the same file', '# Here\n[h](#here)', []],
+  ['an external link', '[w](https://example.org/#x)', []],
+  ['a link to a missing file', '[d](b/d.md)', ['links to b/d.md, which does not exist']],
+  ['a link to a missing heading', '[c](b/c.md#three)', ['links to b/c.md#three, but docs/b/c.md has no such heading']],
+  ['a broken link inside a code block', '```md\n[d](d.md)\n```\n', []],
+]
+for (const [name, text, expected] of CASES) {
+  test(`checkLinks ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
+    assert.deepEqual(checkLinks('docs/a.md', text, FAKE_REPO), expected)
+  })
+}
+
+test('extractHeadingAnchors numbers duplicate headings and ignores code blocks', () => {
+  assert.deepEqual([...extractHeadingAnchors('# A b\n## A b\n```sh\n# c\n```\n')], ['a-b', 'a-b-1'])
+})

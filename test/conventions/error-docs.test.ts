@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that every user-visible error code has exactly one section in docs/errors.md, and that every section documents
+ * an existing code.
+ */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { WEBHOOK_CODES } from '../../src/admission/codes.ts'
+import { STALE_CONFIG_CODE } from '../../src/daemon/problem-logger.ts'
+import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../../src/diagnostics/doctor-codes.ts'
+import { LINT_CODES } from '../../src/diagnostics/lint/codes.ts'
+import { SPEAKER_FINDING_SEVERITIES } from '../../src/diagnostics/speaker-finding-codes.ts'
+import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/fleet/global-service-problems.ts'
+import { MEMBER_PROBLEM_CODES } from '../../src/fleet/member-problems.ts'
+import { GLOBAL_SERVICE_CODES } from '../../src/fleet/parse-global-service.ts'
+import { ALLOCATION_ERROR_CODES } from '../../src/ipam/allocation-error.ts'
+import { INFRASTRUCTURE_ADDRESS_CODE } from '../../src/ipam/excluded-addresses.ts'
+import { MANIFEST_PROBLEM_CODES } from '../../src/manifests/problem-codes.ts'
+import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/schema.ts'
+import { CONFIG_PROBLEM_CODES } from '../../src/model/problem-codes.ts'
+import { NOT_ANNOUNCED_REASONS } from '../../src/plan/not-announced.ts'
+import { SKIP_REASONS } from '../../src/plan/skip-reason.ts'
+import { listRepoFiles, readRepoFile } from './repo-files.ts'
+
+const ERRORS_DOC = readRepoFile('docs/errors.md')
+const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => code)
+
+/** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
+const CODE_LISTS = {
+  MODEL_CODES: CONFIG_PROBLEM_CODES,
+  GLOBAL_SERVICE_CODES,
+  REFUSAL_CODES: ALLOCATION_ERROR_CODES,
+  SILENCE_REASONS: SKIP_REASONS,
+  UNANNOUNCED_REASONS: NOT_ANNOUNCED_REASONS,
+  MANIFEST_CODES: MANIFEST_PROBLEM_CODES,
+  SCHEMA_CODES: SCHEMA_PROBLEM_CODES,
+  CHECK_CODES: LINT_CODES,
+  WEBHOOK_CODES,
+  ADDRESS_IN_USE_CODES: [INFRASTRUCTURE_ADDRESS_CODE],
+  CONFIGURATION_CODES: [STALE_CONFIG_CODE],
+  NODE_CODES: Object.keys(SPEAKER_FINDING_SEVERITIES),
+  DOCTOR_CODES: DOCTOR_FINDING_CODES,
+  MEMBER_CODES: MEMBER_PROBLEM_CODES,
+  SERVICE_CODES: GLOBAL_SERVICE_PROBLEM_CODES,
+  COMPETING_CONTROLLER_CODES: [OTHER_LOAD_BALANCER_REASON],
+}
+
+for (const [name, codes] of Object.entries(CODE_LISTS)) {
+  test(`docs/errors.md documents every code in ${name}`, () => {
+    assert.deepEqual(
+      codes.filter((code) => !sections.includes(code)),
+      [],
+    )
+  })
+}
+
+test('docs/errors.md has no duplicate sections and no sections for unknown codes', () => {
+  const known = new Set<string>(Object.values(CODE_LISTS).flat())
+  assert.deepEqual(
+    sections.filter((code, index) => code === undefined || !known.has(code) || sections.indexOf(code) !== index),
+    [],
+  )
+})
+
+test('every code in MODEL_CODES appears in both the sources and the tests of the configuration model', () => {
+  const sources = listRepoFiles().filter(
+    (path) => path.startsWith('src/model/') && path !== 'src/model/problem-codes.ts',
+  )
+  const texts = sources.map((path) => ({ tested: path.endsWith('.test.ts'), text: readRepoFile(path) }))
+  const missing = CONFIG_PROBLEM_CODES.filter((code) => {
+    return [true, false].some(
+      (tested) => !texts.some((file) => file.tested === tested && new RegExp(`\\b${code}\\b`).test(file.text)),
+    )
+  })
+  assert.deepEqual(missing, [])
+})

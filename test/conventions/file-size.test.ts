@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkFileLength, countCodeLines } from './file-size.ts'
+import { findViolations, isGenerated, isTest } from './repo-files.ts'
+
+const isChecked = (path: string) => /\.(?:ts|c|h)$/.test(path) && !isTest(path) && !isGenerated(path)
+
+test('no hand-written source file exceeds the line limit', () => {
+  assert.deepEqual(findViolations(checkFileLength, isChecked), [])
+})
+
+const CASES: [string, string, number, boolean][] = [
+  ['a file of 400 lines', 'src/l2/a.ts', 400, true],
+  ['a file of 401 lines', 'src/l2/a.ts', 401, false],
+  ['a file of 150 lines in src/lib/', 'src/lib/a.ts', 150, true],
+  ['a file of 151 lines in src/lib/', 'src/lib/a.ts', 151, false],
+  ['a C file of 401 lines', 'src/os/native/a.c', 401, false],
+]
+for (const [name, path, lines, isValid] of CASES) {
+  test(`checkFileLength ${isValid ? 'right' : 'wrong'} ${name}`, () => {
+    assert.equal(checkFileLength(path, 'x\n'.repeat(lines)).length, isValid ? 0 : 1)
+  })
+}
+
+test('sizeProblems accepts a file that exceeds the limit only with its comments and blank lines', () => {
+  assert.deepEqual(checkFileLength('src/l2/a.ts', '// A comment.\nx\n\n'.repeat(400)), [])
+})
+
+const LINE_COUNTS = [
+  { name: 'skips blank lines', source: 'a\n\n  \nb\n', expected: 2 },
+  { name: 'skips line comments', source: '// One.\na\n  // Two.\n', expected: 1 },
+  { name: 'skips block comments', source: '/**\n * One.\n */\na\n  /* Two,\n  three. */\nb\n', expected: 2 },
+  { name: 'counts code that shares a line with a comment', source: 'a // One.\n/* Two. */ b\n', expected: 2 },
+  { name: 'counts a line that starts with a C dereference', source: '*out = 1;\n', expected: 1 },
+  { name: 'does not mistake a glob for a comment', source: "a('src/*')\nb\n/* One. */\nc", expected: 3 },
+]
+for (const { name, source, expected } of LINE_COUNTS) {
+  test(`countCodeLines ${name}`, () => assert.equal(countCodeLines(source), expected))
+}

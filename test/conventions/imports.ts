@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Enforces the layering of src/: the dependency diagram of ARCHITECTURE.md, written as tables of allowed imports. */
+import { posix } from 'node:path'
+import manifest from '../../package.json' with { type: 'json' }
+
+export type Import = Readonly<{ specifier: string; typeOnly: boolean }>
+
+const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'connections']
+const IO_LAYERS = [...PROTOCOLS, 'kube', 'manifests', 'os']
+
+/** Maps each directory of src/ to the other directories whose values and types it may import. */
+const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
+  lib: [],
+  model: ['lib'],
+  plan: ['model', 'lib'],
+  ipam: ['model', 'lib'],
+  fleet: ['model', 'lib'],
+  advice: ['plan', 'ipam', 'fleet', 'model', 'lib'],
+  ...Object.fromEntries(IO_LAYERS.map((layer) => [layer, ['lib']])),
+  programs: ['advice', 'plan', 'ipam', 'fleet', 'model', 'lib', ...IO_LAYERS],
+  'main.ts': ['programs', 'lib'],
+}
+
+/**
+ * Maps each component directory to the other component directories that it may import. Code that daemons share belongs
+ * in daemon/.
+ */
+const COMPONENT_MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
+  flags: [],
+  listeners: ['flags'],
+  daemon: ['flags', 'listeners'],
+  controller: ['daemon', 'flags', 'listeners'],
+  speaker: ['daemon', 'flags', 'listeners'],
+  fleet: ['daemon', 'flags', 'listeners'],
+}
+
+/** Maps a directory of src/ to additional directories from which it may import only types. */
+const MAY_IMPORT_TYPES: Readonly<Record<string, readonly string[]>> = { model: PROTOCOLS, plan: PROTOCOLS }
+
+/** The only file outside src/ that src/ may import, because it holds the version. */
+const PACKAGE_JSON = 'package.json'
+
+/** Runtime dependencies. Development dependencies are not included in the container image. */
+const DEPENDENCIES: ReadonlySet<string> = new Set(Object.keys(manifest.dependencies))
+
+const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
+const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
+const NATIVE = /\bprocess\.dlopen\b|\bcreateRequire\b|\brequire\(/
+
+/**
+ * Returns the static and dynamic imports and the re-exports of a TypeScript source. A computed import has the specifier
+ * ''.
+ */
+export function parseImports(source: string): Import[] {
+  const statements = [...source.matchAll(STATEMENT)].map((match) => ({
+    specifier: match[2] ?? '',
+    typeOnly: match[1] !== undefined,
+  }))
+  const dynamic = [...source.matchAll(DYNAMIC)].map((match) => ({ specifier: match[2] ?? '', typeOnly: false }))
+  return [...statements, ...dynamic]
+}
+
+/**
+ * Returns a message for each import in a file that violates the layering rules. Not applied to tests, which may import
+ * anything.
+ */
+export function checkImports(path: string, source: string): string[] {
+  const problems = parseImports(source).flatMap((found) => checkImport(path, found) ?? [])
+  const inSource = path.startsWith('src/')
+  if (inSource && getTopLevelDir(path) !== 'os' && NATIVE.test(source))
+    problems.push('only src/os/ may load native code')
+  return problems
+}
+
+function checkImport(path: string, { specifier, typeOnly }: Import): string | undefined {
+  const from = getTopLevelDir(path)
+  if (specifier === '')
+    return 'an import must name its module in quotes, because tools cannot resolve a computed import'
+  if (!specifier.startsWith('.')) return from === undefined ? undefined : checkPackageImport(specifier)
+  const target = posix.join(posix.dirname(path), specifier)
+  const to = getTopLevelDir(target)
+  if (from === undefined) {
+    return to === 'programs'
+      ? `imports ${target}, but components must be started as processes, not imported`
+      : undefined
+  }
+  if (to === undefined) {
+    return target === PACKAGE_JSON && from === 'lib' ? undefined : `imports ${target}, which is outside src/`
+  }
+  const allowed = MAY_IMPORT[from]
+  if (allowed === undefined) return `src/${from} is not a directory listed in ARCHITECTURE.md`
+  if (from === 'programs' && to === from) return checkComponentImport(path, target)
+  if (to === from || allowed.includes(to)) return undefined
+  if (typeOnly && MAY_IMPORT_TYPES[from]?.includes(to)) return undefined
+  const allowedList = allowed.length === 0 ? 'nothing' : allowed.join(', ')
+  return `imports ${target}, but src/${from} may import from: ${allowedList}`
+}
+
+function checkComponentImport(path: string, target: string): string | undefined {
+  const [from = '', to = ''] = [path, target].map((file) => file.split('/')[2])
+  const allowed = COMPONENT_MAY_IMPORT[from]
+  if (allowed === undefined || to === from || allowed.includes(to)) return undefined
+  return `imports ${target}, but the only components that src/${from} shares code with are: ${allowed.join(', ') || 'itself'}`
+}
+
+function checkPackageImport(specifier: string): string | undefined {
+  if (specifier.startsWith('node:')) return undefined
+  const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
+  return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is not listed under dependencies in package.json`
+}
+
+/**
+ * Returns the top-level directory of a path in src/ (`src/plan/l2.ts` → `plan`), the file name for a file directly in
+ * src/, or undefined for a path outside src/.
+ */
+function getTopLevelDir(path: string): string | undefined {
+  const [root, folder] = path.split('/')
+  return root === 'src' ? folder : undefined
+}

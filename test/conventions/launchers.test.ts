@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that the container image starts a daemon with the same runtime flags and settings as bin/metallb, with which
+ * the benchmarks run.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { readRepoFile } from './repo-files.ts'
+
+const SHELL_LAUNCHER = readRepoFile('bin/metallb')
+const C_LAUNCHER = readRepoFile('deploy/image/launcher.c')
+
+test('the shell launcher and the C launcher set the same V8 young generation size', () => {
+  const [, megabytes] = /^ {2}\*\) young=(\d+) ;;$/m.exec(SHELL_LAUNCHER) ?? []
+  const flags = [...C_LAUNCHER.matchAll(/"(--[a-z0-9=-]+)"/g)].map(([, flag]) => flag)
+  assert.ok(megabytes)
+  assert.deepEqual(flags, [`--max-semi-space-size=${megabytes}`])
+})
+
+test('the shell launcher and the C launcher set the same glibc malloc variables', () => {
+  const exported = [...SHELL_LAUNCHER.matchAll(/(MALLOC_\w+)="\$\{\1:-(\d+)\}"/g)].map(([, name, value]) => [
+    name,
+    value,
+  ])
+  const set = [...C_LAUNCHER.matchAll(/setenv\("(MALLOC_\w+)", "(\d+)", 0\)/g)].map(([, name, value]) => [name, value])
+  assert.ok(set.length > 0)
+  assert.deepEqual(set, exported)
+})

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks how the sources write output, and that docs/logs.md lists the structured log keys. The type checker ensures
+ * that log calls use only those keys.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findViolations, readRepoFile } from './repo-files.ts'
+
+const DIRECT_OUTPUT = /process\.std(?:out|err)\.write|console\./g
+/** The only modules that may write to stdout and stderr. They strip terminal control sequences. */
+const OUTPUT_MODULES = new Set(['src/lib/terminal-escape.ts', 'src/cli/terminal.ts'])
+const isChecked = (path: string) => /^src\/.*(?<!\.test)\.ts$/.test(path) && !OUTPUT_MODULES.has(path)
+
+test('only the output modules write directly to stdout, stderr or the console', () => {
+  const problems = findViolations(
+    (_, source) => (source.match(DIRECT_OUTPUT) ?? []).map((found) => `uses ${found}`),
+    isChecked,
+  )
+  assert.deepEqual(problems, [])
+})
+
+test('docs/logs.md documents exactly the structured log keys that the code defines', () => {
+  const [, section = ''] = readRepoFile('docs/logs.md').split('\n| key | contains |\n')
+  const [table = ''] = section.split('\n\n')
+  const documented = table.split('\n').flatMap((row) => {
+    const [, names = ''] = row.split('|')
+    return [...names.matchAll(/`(\w+)`/g)].map(([, name = '']) => name)
+  })
+  const known = [...readRepoFile('src/lib/log-fields.ts').matchAll(/^ {4}(\w+): /gm)].map(([, name = '']) => name)
+  const standardKeys = new Set(['ts', 'level', 'msg'])
+  assert.ok(documented.length > 10)
+  assert.deepEqual(documented.filter((name) => !standardKeys.has(name)).toSorted(), known.toSorted())
+})

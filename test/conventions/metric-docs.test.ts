@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that docs/metrics.md lists exactly the metrics that are registered, with their types and labels. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AllocationCounters } from '../../src/controller/allocation-counters.ts'
+import {
+  registerAllocatorMetrics,
+  registerServiceMetrics,
+  registerWebhookMetrics,
+} from '../../src/controller/metrics.ts'
+import { registerClientMetrics } from '../../src/daemon/client-metrics.ts'
+import type { DaemonName } from '../../src/daemon/lifecycle.ts'
+import { registerFleetMetrics } from '../../src/fleet-controller/metrics.ts'
+import { systemClock } from '../../src/lib/clock.ts'
+import { MetricRegistry } from '../../src/lib/metric-registry.ts'
+import { registerProcessMetrics } from '../../src/server/process-metrics.ts'
+import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
+import { CheckpointHealth } from '../../src/speaker/checkpoint/checkpoint-health.ts'
+import {
+  registerForwardingMetrics,
+  registerL2ProbeMetrics,
+  registerMemberlistMetrics,
+  registerSpeakerMetrics,
+} from '../../src/speaker/metrics.ts'
+import { listRepoFiles, readRepoFile } from './repo-files.ts'
+
+type MetricRow = Readonly<{ name: string; type: string; labels: string; component: string }>
+
+const ROW = /^\| `(\w+)` \| (\w+) \| ([\w, ]*) ?\| (\w+) \| /gm
+const rows: MetricRow[] = [...readRepoFile('docs/metrics.md').matchAll(ROW)].map(
+  ([, name = '', type = '', labels = '', component = '']) => ({
+    name,
+    type,
+    labels: labels.trim(),
+    component,
+  }),
+)
+
+const failIfCalled = () => assert.fail('unexpected call: this test does not scrape metrics')
+
+/** Returns the name, type and labels of each metric that a daemon registers. Throws if a name is registered twice. */
+function listRegisteredMetrics(daemon: DaemonName): string[] {
+  const metrics = new MetricRegistry()
+  registerProcessMetrics(metrics, daemon, systemClock)
+  if (daemon === 'fleet') {
+    const stats = {
+      fleet: { evaluations: new Map() },
+      states: { all: new Map() },
+      pools: { problems: [] },
+      publishers: [],
+    }
+    registerFleetMetrics(metrics, { isLeader: failIfCalled, ...stats })
+    return describeMetrics(metrics)
+  }
+  const configuration = { model: null, problems: [], listReportedProblems: () => [], updates: 3 }
+  registerClientMetrics(metrics, { getErrorCount: failIfCalled, configuration })
+  if (daemon === 'controller') {
+    registerAllocatorMetrics(metrics, {
+      getPoolCounters: failIfCalled,
+      allocations: new AllocationCounters(systemClock),
+    })
+    registerServiceMetrics(metrics, { isLeader: failIfCalled, services: { values: failIfCalled, get: failIfCalled } })
+    registerWebhookMetrics(metrics, { expiresAtMs: failIfCalled })
+  } else {
+    const stats = {
+      getErrorCount: failIfCalled,
+      decisions: failIfCalled,
+      leaders: failIfCalled,
+      members: failIfCalled,
+      counters: failIfCalled,
+      reportsBgp: failIfCalled,
+      findOtherBgpSender: failIfCalled,
+      listProbeTargets: failIfCalled,
+      findNotAnnouncedReason: failIfCalled,
+    }
+    const conflicts = { active: failIfCalled, counts: failIfCalled }
+    registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...stats })
+    registerForwardingMetrics(metrics, { read: failIfCalled })
+    new CheckpointHealth().registerMetrics(metrics)
+    registerL2ProbeMetrics(metrics, { report: failIfCalled })
+    registerMemberlistMetrics(metrics, '', { members: failIfCalled, listMissing: failIfCalled })
+    const peers = {
+      node: '',
+      peers: failIfCalled,
+      configured: failIfCalled,
+      sent: failIfCalled,
+      suppressed: failIfCalled,
+      bfd: failIfCalled,
+    }
+    registerPeerMetrics(metrics, peers)
+  }
+  return describeMetrics(metrics)
+}
+
+function describeMetrics(metrics: MetricRegistry): string[] {
+  return metrics.listDescriptors().map(({ name, type, labelNames }) => `${name} ${type} {${labelNames.join(', ')}}`)
+}
+
+for (const daemon of ['controller', 'speaker', 'fleet'] as const) {
+  test(`docs/metrics.md lists exactly the metrics that the ${daemon} registers`, () => {
+    const listed = rows.filter(
+      ({ component }) => component === daemon || component === 'all' || (component === 'both' && daemon !== 'fleet'),
+    )
+    assert.deepEqual(
+      listed.map(({ name, type, labels }) => `${name} ${type} {${labels}}`).toSorted(),
+      listRegisteredMetrics(daemon).toSorted(),
+    )
+  })
+}
+
+/** Metrics of frr-k8s 0.0.25, without the `frrk8s_` prefix. */
+const FRR_K8S_METRICS = `
+  bgp_session_up bgp_announced_prefixes_total bgp_received_prefixes_total bgp_opens_sent bgp_opens_received
+  bgp_notifications_sent bgp_updates_total bgp_updates_total_received bgp_keepalives_sent bgp_keepalives_received
+  bgp_route_refresh_sent bgp_total_sent bgp_total_received
+  bfd_session_up bfd_control_packet_input bfd_control_packet_output bfd_echo_packet_input bfd_echo_packet_output
+  bfd_session_up_events bfd_session_down_events bfd_zebra_notifications`
+
+test('every frr-k8s metric has a metallb_ equivalent or is documented as having none', () => {
+  const listed = new Set(rows.map(({ name }) => name))
+  const missing = FRR_K8S_METRICS.trim()
+    .split(/\s+/)
+    .filter((name) => !listed.has(`metallb_${name}`))
+  const documentedAsMissing = [...readRepoFile('docs/metrics.md').matchAll(/^\| `frrk8s_(\w+)` \| nothing: /gm)].map(
+    ([, name]) => name,
+  )
+  assert.deepEqual(missing, documentedAsMissing)
+})
+
+test('every metric name in the sources is listed in docs/metrics.md', () => {
+  const sources = listRepoFiles().filter((path) => path.startsWith('src/') && !path.endsWith('.test.ts'))
+  const named = sources.flatMap((path) => [
+    ...readRepoFile(path).matchAll(/'((?:metallb|process|nodejs)_[a-z0-9_]+)'/g),
+  ])
+  const listed = new Set(rows.map(({ name }) => name))
+  assert.ok(named.length >= listed.size)
+  assert.deepEqual(
+    named.flatMap(([, name = '']) => (listed.has(name) ? [] : [name])),
+    [],
+  )
+})

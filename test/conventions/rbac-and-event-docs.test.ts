@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that the documentation lists exactly the RBAC permissions that the manifests grant, and every Event reason.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseAllDocuments } from 'yaml'
+import { GOSSIP_BLOCKED_CODES } from '../../src/diagnostics/speaker-finding-codes.ts'
+import { listRepoFiles, readRepoFile } from './repo-files.ts'
+
+type PolicyRule = Readonly<{
+  apiGroups: readonly string[]
+  resources: readonly string[]
+  verbs: readonly string[]
+  resourceNames?: readonly string[]
+}>
+type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules: readonly PolicyRule[] }>
+
+/**
+ * Subject column for roles whose name does not identify the component. `reader` is the ServiceAccount that remote
+ * clusters use.
+ */
+const SUBJECT_BY_ROLE: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
+
+/** Formats a policy rule as a row of the RBAC table, without the hand-written column that gives the reason. */
+function formatRbacRow({ kind, metadata }: Role, { apiGroups, resources, verbs, resourceNames }: PolicyRule): string {
+  const subject = SUBJECT_BY_ROLE[metadata.name] ?? metadata.name.replace('metallb-system:', '')
+  const resourceNamesWithGroup = apiGroups.flatMap((group) =>
+    resources.map((one) => `\`${group === '' ? one : `${one}.${group}`}\``),
+  )
+  const named = resourceNames ? ` named \`${resourceNames.join('`, `')}\`` : ''
+  return `| ${subject} | ${kind === 'Role' ? 'own namespace' : 'cluster'} | ${resourceNamesWithGroup.join(', ')}${named} | ${verbs.join(', ')} |`
+}
+
+test('the RBAC table in docs/components.md matches the permissions that the manifests grant', () => {
+  const manifests = ['metallb-native.yaml', 'fleet/fleet.yaml'].map((file) => readRepoFile(`deploy/manifests/${file}`))
+  const documents = manifests.flatMap((text) => parseAllDocuments(text)).map((one): Role => one.toJS())
+  const roles = documents.filter(({ kind }) => kind === 'Role' || kind === 'ClusterRole')
+  const granted = roles.flatMap((role) => role.rules.map((rule) => formatRbacRow(role, rule)))
+  const listed = [
+    ...readRepoFile('docs/components.md').matchAll(/^(\| \w+ \| (?:cluster|own namespace) \| .+? \| .+? \|) \S/gm),
+  ]
+  assert.deepEqual(
+    listed.map(([, line = '']) => line),
+    granted,
+  )
+})
+
+const EVENT_REASON = /(?:normal|warning)\('([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
+
+test('docs/events.md lists exactly the Event reasons that the sources emit', () => {
+  const sources = listRepoFiles().filter(
+    (path) => /^src\/(?:ipam|programs)\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'),
+  )
+  const emitted = sources.flatMap((path) =>
+    [...readRepoFile(path).matchAll(EVENT_REASON)].map(([, one = '', other = '']) => one || other),
+  )
+  const [, table = ''] =
+    /^\| event \| of \| means \|\n(?:.*\n)((?:\|.*\n)+)/m.exec(readRepoFile('docs/events.md')) ?? []
+  const listed = table.split('\n').flatMap((line) => {
+    const [, first = ''] = line.split('|')
+    return [...first.matchAll(/`([^`]+)`/g)].map(([, reason = '']) => reason)
+  })
+  assert.deepEqual(
+    listed.toSorted((a, b) => a.localeCompare(b)),
+    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES])].toSorted((a, b) => a.localeCompare(b)),
+  )
+})

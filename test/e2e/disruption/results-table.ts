@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares the measured client impact with the documented limits, and formats the table in
+ * docs/dev/failures-measured.md.
+ */
+import { extractHeadingAnchors } from '../../conventions/doc-links.ts'
+import type { AnnouncementMode, ClientImpact, TrafficImpact } from './client-impact.ts'
+import type { FailureScenario, ImpactLimit } from './scenarios.ts'
+
+export type ScenarioMeasurement = Readonly<{ title: string; seconds: number; impact: ClientImpact }>
+type Row = Readonly<{ scenario: FailureScenario; mode: AnnouncementMode; observed: TrafficImpact; limit: ImpactLimit }>
+
+const BEGIN = '<!-- measured: begin -->'
+const END = '<!-- measured: end -->'
+const TABLE_HEADER = `| failure | announced by | longest time without an answer | requests lost | a guide promises | what to do |
+|---|---|---|---|---|---|`
+/** Interval after which a client retransmits an ARP request. */
+const ARP_RETRY_MS = 1000
+
+/** Returns one row for each scenario and announcement mode that has a documented limit. */
+function buildRows(scenarios: readonly FailureScenario[], measurements: readonly ScenarioMeasurement[]): Row[] {
+  return scenarios.flatMap((scenario) => {
+    const { title, limits } = scenario
+    const impact = measurements.find((item) => item.title === title)?.impact
+    if (!impact) return []
+    const modes = (['Layer 2', 'BGP'] as const).flatMap((mode) => (limits[mode] ? [[mode, limits[mode]] as const] : []))
+    return modes.map(([mode, limit]) => ({ scenario, mode, observed: impact[mode], limit }))
+  })
+}
+
+/** Reports whether the measured client impact is within a limit, scaled by `tolerance`. */
+export function isWithinLimit(
+  { lost, maxGapMs, lossMs, arpMs }: TrafficImpact,
+  { maxMs }: ImpactLimit,
+  tolerance = 1,
+): boolean {
+  if (maxMs === null) return true
+  if (maxMs === 0) return lost === 0 && (arpMs ?? 0) <= ARP_RETRY_MS
+  return Math.max(maxGapMs, lossMs, arpMs ?? 0) <= maxMs * tolerance
+}
+
+/** Returns one message for each measurement that exceeds its documented limit. */
+export function findLimitViolations(
+  scenarios: readonly FailureScenario[],
+  measurements: readonly ScenarioMeasurement[],
+  tolerance = 1,
+): string[] {
+  return buildRows(scenarios, measurements)
+    .filter(({ observed, limit }) => !isWithinLimit(observed, limit, tolerance))
+    .map((row) => `${formatCells(row).join(', ')}; the limit is ${row.limit.maxMs} ms: ${row.observed.reason}`)
+}
+
+function formatLosses({ sent, lost, lossMs }: TrafficImpact): string {
+  return lost === 0 ? `none of ${sent}` : `${lost} of ${sent}, in ${lossMs} ms`
+}
+
+/** Replaces the results table in the Markdown document. Throws if the begin and end markers are missing. */
+export function replaceResultsTable(doc: string, caption: string, rows: readonly string[]): string {
+  const [from, to] = [doc.indexOf(BEGIN), doc.indexOf(END)]
+  if (from < 0 || to < from) throw new Error(`the document must contain ${BEGIN} and ${END}`)
+  return `${doc.slice(0, from)}${BEGIN}\n${caption}\n\n${TABLE_HEADER}\n${rows.join('\n')}\n${doc.slice(to)}`
+}
+
+/**
+ * Formats the rows of the results table. Only a scenario's first row has the links to its section and to further help.
+ */
+export function formatTableRows(
+  scenarios: readonly FailureScenario[],
+  measurements: readonly ScenarioMeasurement[],
+): string[] {
+  const rows = buildRows(scenarios, measurements)
+  return rows.map((row, index) => {
+    const cells = formatCells(row)
+    const isFirst = rows[index - 1]?.scenario !== row.scenario
+    return `| ${(isFirst ? cells : ['', ...cells.slice(1, -1), '']).join(' | ')} |`
+  })
+}
+
+function formatCells({ scenario: { title, help }, mode, observed, limit }: Row): string[] {
+  const arp = observed.arpMs === null ? '' : `, ARP ${observed.arpMs} ms`
+  return [
+    `[${title}](#${toAnchor(title)})`,
+    mode,
+    `${observed.maxGapMs} ms${arp}`,
+    formatLosses(observed),
+    limit.guide || '–',
+    help,
+  ]
+}
+
+function toAnchor(title: string): string {
+  return [...extractHeadingAnchors(`## ${title}\n`)].join()
+}
+
+/** Returns the titles of the failure scenarios that have no section or no table row in the document. */
+export function findUndocumentedScenarios(doc: string, scenarios: readonly FailureScenario[]): string[] {
+  const isDocumented = ({ title }: FailureScenario) =>
+    doc.includes(`\n## ${title}\n`) && doc.includes(`](#${toAnchor(title)})`)
+  return scenarios.filter((scenario) => !isDocumented(scenario)).map(({ title }) => title)
+}

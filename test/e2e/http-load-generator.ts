@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Open-loop HTTP load generator. It sends requests at a constant rate, each on a new connection, without waiting for
+ * responses.
+ */
+import type { NetnsHost } from '../framework/netns/netns-host.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+
+const INTERVAL_MS = 10
+/** Response timeout for one connection. */
+const ATTEMPT_TIMEOUT_MS = 3000
+/** Allowance for how late a busy machine observes a path change or a response. */
+const TIMING_SLACK_MS = 500
+
+/** A connection that got no response, with its start and end times from performance.now(). */
+export type FailedConnection = Readonly<{ fromMs: number; toMs: number; reason: string }>
+
+/**
+ * Sends HTTP requests at a constant rate and records outages and lost requests. When the path to an address changes,
+ * open connections reach a node that does not know them and resets them. If the node has an older conntrack entry with
+ * the same ports, the kernel drops the packets instead. This happens with every load balancer whose nodes do not share
+ * connection state. The client therefore retries once, as browsers do, and a request is lost only if the retry fails
+ * too.
+ */
+export class HttpLoadGenerator {
+  readonly #client: NetnsHost
+  readonly #url: string
+  readonly #timer: NodeJS.Timeout
+  #inFlight = 0
+  #answered = 0
+  #lastMs = performance.now()
+  /** Longest interval in which no connection got a response. */
+  #outageMs = 0
+  /** First attempts that got no response. */
+  readonly failedConnections: FailedConnection[] = []
+  readonly lost: string[] = []
+
+  constructor(client: NetnsHost, url: string, intervalMs = INTERVAL_MS) {
+    this.#client = client
+    this.#url = url
+    this.#timer = setInterval(() => void this.#sendRequest(), intervalMs)
+  }
+
+  /** Stops sending and resolves when all pending requests have finished. */
+  async stop(): Promise<void> {
+    clearInterval(this.#timer)
+    await pollUntil(
+      () => (this.#inFlight === 0 ? true : undefined),
+      () => `${this.#inFlight} requests did not finish`,
+      3 * ATTEMPT_TIMEOUT_MS,
+    )
+  }
+
+  get outageMs(): number {
+    return Math.max(this.#outageMs, performance.now() - this.#lastMs)
+  }
+
+  /** Returns the failed connections that do not coincide with any of the given path changes. */
+  findUnexplainedFailures(rerouteTimesMs: readonly number[]): readonly FailedConnection[] {
+    const isDuring = (failure: FailedConnection) => (atMs: number) =>
+      failure.fromMs - TIMING_SLACK_MS < atMs && atMs < failure.toMs + TIMING_SLACK_MS
+    return this.failedConnections.filter((failure) => !rerouteTimesMs.some(isDuring(failure)))
+  }
+
+  describe(): string {
+    const answered = `${this.#answered} answered, ${this.failedConnections.length} of them on a second connection`
+    return `${answered}, longest outage ${this.#outageMs.toFixed(0)} ms, ${this.lost.length} lost`
+  }
+
+  async #sendRequest(): Promise<void> {
+    this.#inFlight++
+    const fromMs = performance.now()
+    let response = await this.#client.fetch(this.#url, ATTEMPT_TIMEOUT_MS)
+    if (response.ok) {
+      this.#outageMs = this.outageMs
+      this.#lastMs = performance.now()
+    } else {
+      this.failedConnections.push({ fromMs, toMs: performance.now(), reason: response.reason })
+      response = await this.#client.fetch(this.#url, ATTEMPT_TIMEOUT_MS)
+    }
+    this.#inFlight--
+    if (response.ok) this.#answered++
+    else this.lost.push(`${new Date().toISOString()} ${response.reason}`)
+  }
+}

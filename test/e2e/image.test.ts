@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the container image archives, and runs their executables in a chroot that contains only the image. */
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { SEARCH_PATH } from '../framework/netns/run-command.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const IMAGES = join(ROOT, 'build/image')
+const { version, dependencies }: { version: string; dependencies: Record<string, string> } = JSON.parse(
+  readFileSync(join(ROOT, 'package.json'), 'utf8'),
+)
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-image-'))
+after(() => rmSync(scratch, { recursive: true }))
+
+type Image = Readonly<{
+  folder: string
+  config: { User?: string; Entrypoint: string[] }
+  tags: string[]
+  layers: string[]
+}>
+
+function unpackImage(name: string): Image {
+  const folder = join(scratch, name)
+  mkdirSync(join(folder, 'root'), { recursive: true })
+  execFileSync('tar', ['-xf', join(IMAGES, `${name}.tar`), '-C', folder])
+  const [manifest]: { Config: string; RepoTags: string[]; Layers: string[] }[] = JSON.parse(
+    readFileSync(join(folder, 'manifest.json'), 'utf8'),
+  )
+  assert.ok(manifest)
+  for (const layer of manifest.Layers) execFileSync('tar', ['-xf', join(folder, layer), '-C', join(folder, 'root')])
+  const { config }: { config: Image['config'] } = JSON.parse(readFileSync(join(folder, manifest.Config), 'utf8'))
+  return { folder, config, tags: manifest.RepoTags, layers: manifest.Layers }
+}
+
+/** Runs a command in a chroot of the image as an unprivileged user. */
+function runInImage(
+  image: Image,
+  ...command: readonly string[]
+): { status: number | null; stdout: string; stderr: string } {
+  const inside = ['--userspec=65534:65534', join(image.folder, 'root'), ...command]
+  const { status, stdout, stderr } = spawnSync('chroot', inside, { encoding: 'utf8', env: { PATH: SEARCH_PATH } })
+  return { status, stdout, stderr }
+}
+
+const hashArchive = (name: string) =>
+  createHash('sha256')
+    .update(readFileSync(join(IMAGES, `${name}.tar`)))
+    .digest('hex')
+
+let controller: Image
+let speaker: Image
+let debug: Image
+before(() => {
+  execFileSync('make', ['image-debug'], { cwd: ROOT, stdio: 'pipe' })
+  controller = unpackImage('controller')
+  speaker = unpackImage('speaker')
+  debug = unpackImage('speaker-debug')
+})
+
+test('the controller and speaker images share their layers and differ in entrypoint and user', () => {
+  assert.deepEqual(controller.tags, [`localhost/metallb-ts/controller:v${version}`])
+  assert.deepEqual(speaker.tags, [`localhost/metallb-ts/speaker:v${version}`])
+  assert.deepEqual([controller.config.Entrypoint, controller.config.User], [['/controller'], '65534:65534'])
+  assert.deepEqual([speaker.config.Entrypoint, speaker.config.User ?? ''], [['/speaker'], ''])
+  assert.deepEqual(controller.layers, speaker.layers)
+})
+
+test('each entrypoint runs with only the files in its image', () => {
+  assert.deepEqual(runInImage(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
+  assert.match(runInImage(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
+  assert.match(runInImage(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
+  assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
+})
+
+test("the connection forwarding image is at most 5 MB and contains only the agent's executable", () => {
+  const image = unpackImage('connections')
+  assert.ok(statSync(join(IMAGES, 'connections.tar')).size <= 5e6)
+  assert.deepEqual(image.config.Entrypoint, ['/connections'])
+  assert.match(runInImage(image, '/connections', '--help').stdout, /^Usage: connections /)
+  const find = [join(image.folder, 'root'), '-type', 'f', '-executable', '!', '-name', '*.so*', '-printf', '%P']
+  assert.equal(execFileSync('find', find, { encoding: 'utf8' }), 'connections')
+})
+
+test('the controller and speaker images contain the vtysh shim', () => {
+  for (const image of [controller, speaker]) {
+    const { status, stderr } = runInImage(image, 'vtysh', '-c', 'show running-config')
+    assert.equal(status, 1)
+    assert.match(stderr, /^vtysh: there is no "show running-config" here; /)
+  }
+})
+
+test("the image's launcher passes on the command's exit status", () => {
+  assert.equal(runInImage(speaker, '/speaker', '--lb-clas=x').status, 2)
+})
+
+test('the image contains no shell and no file that the group or other users can write', () => {
+  const root = join(controller.folder, 'root')
+  assert.deepEqual(readdirSync(root).toSorted(), [
+    'controller',
+    'etc',
+    'lib',
+    'lib64',
+    'metallb',
+    'run',
+    'speaker',
+    'usr',
+    'var',
+  ])
+  assert.deepEqual(readdirSync(join(root, 'usr/lib/metallb')).toSorted(), [
+    'errors.md',
+    'launcher',
+    'metallb.cache',
+    'metallb.cjs',
+    'metallb.node',
+    'node',
+    'page.html',
+    'start.cjs',
+  ])
+  assert.equal(execFileSync('find', [root, '-perm', '/022', '!', '-type', 'l'], { encoding: 'utf8' }), '')
+})
+
+test("the -debug image adds network tools that work with a speaker's capabilities", () => {
+  assert.deepEqual(debug.tags, [`localhost/metallb-ts/speaker:v${version}-debug`])
+  assert.deepEqual(debug.layers.slice(0, speaker.layers.length), speaker.layers)
+  const capabilityArgs = ['--bounding-set', '-all,+net_raw,+sys_chroot', '--inh-caps', '-all,+net_raw,+sys_chroot']
+  const sandboxArgs = [
+    '--net',
+    'sh',
+    '-c',
+    'ip link set lo up && exec "$@"',
+    'sh',
+    'setpriv',
+    ...capabilityArgs,
+    'chroot',
+  ]
+  const runDebugTool = (command: string) => {
+    const inside = [...sandboxArgs, join(debug.folder, 'root'), '/bin/sh', '-c', command]
+    return spawnSync('unshare', inside, { encoding: 'utf8', timeout: 1000, env: { PATH: SEARCH_PATH } })
+  }
+  assert.match(runDebugTool('ping -V').stdout, /iputils/)
+  assert.match(runDebugTool('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
+  assert.match(runDebugTool('nc -zv 127.0.0.1 179').stderr, /Connection refused/)
+  assert.match(runDebugTool('exec tcpdump -i lo').stderr, /listening on lo/)
+})
+
+test('the image contains the license of every component', () => {
+  const licences = join(controller.folder, 'root/usr/share/doc/metallb')
+  const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', ...Object.keys(dependencies)]
+  assert.deepEqual(readdirSync(licences).toSorted(), expected.toSorted())
+  for (const name of expected)
+    assert.match(readFileSync(join(licences, name), 'utf8'), /licen[cs]e|permission to use/i, name)
+})
+
+test('the image build is reproducible byte for byte', () => {
+  const first = [hashArchive('controller'), hashArchive('speaker')]
+  execFileSync(process.execPath, [join(ROOT, 'tools/build-images.ts')], { stdio: 'pipe' })
+  assert.deepEqual([hashArchive('controller'), hashArchive('speaker')], first)
+})

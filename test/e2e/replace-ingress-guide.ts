@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs the commands of docs/guides/replace-ingress-nginx.md while a client opens 100 connections per second through
+ * kube-proxy.
+ */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { E2E_TIMEOUT_MS, type E2eFixture, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
+import { runGuideScript } from './guide-scripts.ts'
+import { HttpLoadGenerator } from './http-load-generator.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const GUIDE = readFileSync(join(ROOT, 'docs/guides/replace-ingress-nginx.md'), 'utf8')
+/** Longest acceptable outage: kube-proxy's minimum sync period plus one second. */
+const MAX_OUTAGE_MS = 2000
+/** Replaces the guide's address, which another test uses. */
+const ADDRESS = '192.168.1.245'
+
+const listCodeBlocks = (language: string) =>
+  Array.from(GUIDE.matchAll(new RegExp(`^\`{3}${language}\n([^]*?)^\`{3}`, 'gm')), ([, text = '']) => text)
+
+/** Deploys a Service with one Pod that responds with its name. */
+async function deployWebServer(fixture: E2eFixture, namespace: string, name: string): Promise<void> {
+  const web = readFileSync(join(ROOT, 'demo/cluster/manifests/web.yaml'), 'utf8')
+  const manifest = web
+    .replaceAll('namespace: default', `namespace: ${namespace}`)
+    .replaceAll(/^ {2}name: web$/gm, `  name: ${name}`)
+  await runKubectl(fixture, 'create', 'namespace', namespace)
+  await applyYaml(
+    fixture,
+    manifest.replace('replicas: 3', 'replicas: 1') + (namespace === 'edge' ? '' : `  loadBalancerIP: ${ADDRESS}\n`),
+  )
+}
+
+/**
+ * Runs the whole guide to replacing ingress-nginx on a cluster that has the first pool, and then removes its Services
+ * and reservations.
+ */
+export async function runReplaceIngressGuide(fixture: E2eFixture): Promise<void> {
+  const waitForResponseFrom = async (address: string, pod: string) => {
+    const isServedByPod = async () =>
+      JSON.stringify(await fixture.client.fetch(`http://${address}/`, 1000)).includes(pod) || undefined
+    await pollUntil(isServedByPod, () => `expected ${pod} to respond at ${address}`, E2E_TIMEOUT_MS)
+  }
+  const runCommands = async (commands = '') => {
+    const script = `set -e\ncd ${fixture.directory}\n${commands.replaceAll('192.168.1.240', ADDRESS)}`
+    const { status, stdout, stderr } = await runGuideScript(fixture, script, join(ROOT, 'bin'))
+    assert.equal(status, 0, `${commands}${stdout}${stderr}`)
+    return stdout
+  }
+  const getGatewayAddress = () =>
+    runKubectl(
+      fixture,
+      '-n',
+      'edge',
+      'get',
+      'service',
+      'gateway',
+      '-o',
+      'jsonpath={.status.loadBalancer.ingress[0].ip}',
+    )
+  await deployWebServer(fixture, 'ingress-nginx', 'ingress-nginx-controller')
+  await deployWebServer(fixture, 'edge', 'gateway')
+  await waitForResponseFrom(ADDRESS, 'ingress-nginx-controller-')
+  await waitForResponseFrom(await getGatewayAddress(), 'gateway-')
+
+  const [inspect, attempt, preview, move, back, end, ...others] = listCodeBlocks('sh')
+  assert.deepEqual(others, [])
+  assert.match(await runCommands(inspect), new RegExp(`it has ${ADDRESS} `))
+  assert.match(await runCommands(attempt?.replace('192.168.1.241', await getGatewayAddress())), /gateway-/)
+  // The old Service requests the address and will stay pending, so simulate exits with status 1.
+  const previewed = await runCommands(`${preview?.trimEnd()} || [ $? = 1 ]`)
+  process.stdout.write(previewed)
+  assert.match(previewed, new RegExp(`edge/gateway .*${ADDRESS}`))
+  assert.notEqual(await getGatewayAddress(), ADDRESS)
+  const requests = new HttpLoadGenerator(fixture.client, `http://${ADDRESS}/`)
+  try {
+    for (const [commands, pod] of [
+      [move, 'gateway-'],
+      [back, 'ingress-nginx-controller-'],
+      [move, 'gateway-'],
+    ] as const) {
+      assert.match(await runCommands(commands), new RegExp(`^${ADDRESS} moved from `))
+      await waitForResponseFrom(ADDRESS, pod)
+    }
+    assert.match(await runCommands(end), /^ip-192-168-1-245-moved .* InUse +edge\/gateway /m)
+    assert.ok(requests.outageMs <= MAX_OUTAGE_MS, requests.describe())
+  } finally {
+    process.stdout.write(`three moves: ${requests.describe()}\n`)
+    await requests.stop()
+  }
+  await waitForResponseFrom(ADDRESS, 'gateway-')
+
+  await applyYaml(fixture, listCodeBlocks('yaml').join())
+  await runKubectl(fixture, '-n', 'edge', 'create', 'service', 'loadbalancer', 'door', '--tcp=80')
+  await runKubectl(
+    fixture,
+    '-n',
+    'edge',
+    'annotate',
+    'service',
+    'door',
+    /`(ipam\S+): (\S+)`/.exec(GUIDE)?.slice(1).join('=') ?? '',
+  )
+  await runKubectl(
+    fixture,
+    '-n',
+    'edge',
+    'wait',
+    'service/door',
+    '--for=jsonpath={.status.loadBalancer.ingress[0].ip}=192.168.1.250',
+  )
+  await assert.rejects(
+    applyYaml(fixture, listCodeBlocks('yaml').join().replace('1.250', '1.250/32')),
+    /is no IP address/,
+  )
+  await runKubectl(fixture, 'delete', 'services,deployments', '--all', '-n', 'edge')
+  await runKubectl(fixture, 'delete', 'addressreservations', '--all', ...METALLB_NAMESPACE_ARGS)
+}

@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Test fixture for the migration from MetalLB: an e2e cluster with two routers, an upstream MetalLB release, and
+ * clients that connect over Layer 2 and BGP.
+ */
+import assert from 'node:assert/strict'
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { stringify } from 'yaml'
+import type { ApiServer } from '../framework/apiserver/api-server.ts'
+import { getNestedField } from '../framework/apiserver/nested-field.ts'
+import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import {
+  applyDemoManifest,
+  E2E_TIMEOUT_MS,
+  type E2eFixture,
+  runKubectl,
+  waitForReadyPods,
+} from '../framework/cluster/e2e-fixture.ts'
+import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
+import { addHosts } from '../framework/netns/bridge-network.ts'
+import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { run } from '../framework/netns/run-command.ts'
+import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { BirdRouter } from '../framework/routers/bird.ts'
+import { FrrRouter } from '../framework/routers/frr.ts'
+import type { TestRouter } from '../framework/routers/router.ts'
+import { applyYaml } from './guide-cluster-fixture.ts'
+import { RouteMonitor } from './route-monitor.ts'
+import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
+import { buildFrrImage, UPSTREAM_STUB_CHART } from './upstream-release-fixture.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+/** The Service addresses, one for Layer 2 and one for BGP. */
+export const L2_SERVICE_IP = '192.168.1.240'
+export const BGP_SERVICE_IP = '198.51.100.1'
+const ROUTERS = ['192.168.1.1', '192.168.1.2']
+const RANGE = '198.51.100.0/24'
+const { version: PACKAGE_VERSION }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+
+export type MigrationFixture = E2eFixture &
+  Readonly<{
+    routers: readonly TestRouter[]
+    /** Monitors each router's route to the BGP Service address. */
+    routeMonitors: readonly RouteMonitor[]
+    /**
+     * The host that sends continuous ARP probes. It is separate from the client, whose kernel would learn from replies
+     * that a real client never requests.
+     */
+    probeHost: NetnsHost
+  }>
+
+export async function createMigrationFixture(): Promise<MigrationFixture> {
+  const directory = getSandboxDirectory()
+  assert(directory, 'this file must be run by take-over.long.test.ts, in a sandbox')
+  await initSandbox()
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
+  const archives = [await buildFrrImage(directory)]
+  const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })
+  const routers = await startRouters(
+    directory,
+    cluster.nodes.map(({ host }) => host.config.address),
+  )
+  const hops = ROUTERS.flatMap((via) => ['nexthop', 'via', via])
+  await cluster.client.run(['sysctl', '-qw', L4_HASH_SYSCTL])
+  await cluster.client.run(['ip', 'route', 'add', RANGE, ...hops])
+  const routeMonitors = routers.map(({ host }) => new RouteMonitor(host, BGP_SERVICE_IP))
+  const [probeHost] = await addHosts([PROBE_HOST])
+  assert(probeHost)
+  const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client), routers, routeMonitors, probeHost }
+  await runKubectl(fixture, 'create', 'namespace', 'metallb-system')
+  await applyDemoManifest(fixture, 'web.yaml')
+  await waitForReadyPods(fixture, 'deployments', 'web', 3)
+  return fixture
+}
+
+/** Starts one FRR and one BIRD router, because they reject a second session from a node in different ways. */
+async function startRouters(directory: string, nodes: readonly string[]): Promise<TestRouter[]> {
+  const hosts = await addHosts(ROUTERS.map(buildRouterHostPlan))
+  await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp']) // FRR stores its crash logs there.
+  const routers = hosts.map((host, index) => createRouter(host, { directory, isBird: index === 1 }))
+  for (const router of routers) {
+    const { address } = router.host.config
+    const neighbors = nodes.map((node) => {
+      return { address: node, localAddress: address, remoteAs: 64_500, families: ['ipv4'], isPassive: true } as const
+    })
+    const extra = router.kind === 'bird' ? BIRD_ECMP_CONFIG : FRR_EXTRA
+    await router.start({ asn: 64_501, routerId: address, neighbors, extra })
+  }
+  return routers
+}
+
+/** Includes the ports in the ECMP hash, as most routers do. */
+const L4_HASH_SYSCTL = 'net.ipv4.fib_multipath_hash_policy=1'
+const FRR_EXTRA = [' address-family ipv4 unicast', '  maximum-paths 8', ' exit-address-family']
+
+function createRouter(
+  host: NetnsHost,
+  { directory, isBird }: Readonly<{ directory: string; isBird: boolean }>,
+): TestRouter {
+  // FRR's daemons run as separate users, which cannot access the test's directory.
+  const options = { host, directory: isBird ? join(directory, host.name) : join('/run', host.name), name: host.name }
+  mkdirSync(options.directory)
+  return isBird ? new BirdRouter(options) : new FrrRouter(options, ['zebra'])
+}
+
+const PROBE_HOST: HostConfig = {
+  name: 'onlooker',
+  address: '192.168.1.101',
+  mac: '02:00:00:00:01:01',
+  loopbackAddresses: [],
+  routes: [],
+  sysctls: {},
+}
+
+/** Returns the number of next hops that a router has for the BGP Service address. */
+export async function countNextHops({ host }: TestRouter): Promise<number> {
+  const text = await host.run(['ip', '-j', 'route', 'show', BGP_SERVICE_IP])
+  const routes: { gateway?: string; nexthops?: unknown[] }[] = JSON.parse(text)
+  return routes.reduce((sum, { gateway, nexthops }) => sum + (nexthops?.length ?? (gateway === undefined ? 0 : 1)), 0)
+}
+
+/** Waits until every router has `count` next hops for the BGP Service address. */
+export async function waitForNextHops({ routers }: MigrationFixture, count: number): Promise<void> {
+  const hops = async () => await Promise.all(routers.map(countNextHops))
+  await pollUntil(
+    async () => ((await hops()).every((item) => item === count) ? true : undefined),
+    async () =>
+      `expected each router to reach ${BGP_SERVICE_IP} through ${count} nodes, not ${(await hops()).join(' and ')}`,
+    E2E_TIMEOUT_MS,
+  )
+}
+
+/**
+ * Waits until kube-proxy on every node serves both addresses. A connection that is opened earlier never gets a
+ * response.
+ */
+export async function waitForKubeProxy({ nodes }: E2eFixture): Promise<void> {
+  for (const { name, host } of nodes) {
+    for (const ip of [L2_SERVICE_IP, BGP_SERVICE_IP]) {
+      const isAnswered = async () => ((await host.fetch(`http://${ip}/`, 500)).ok ? true : undefined)
+      await pollUntil(isAnswered, () => `expected ${name} to proxy connections to ${ip}`, E2E_TIMEOUT_MS)
+    }
+  }
+}
+
+/** Returns the NodePort URL of the web Service, which works without any speaker. */
+export async function getNodePortUrl(fixture: E2eFixture): Promise<string> {
+  const port = await runKubectl(fixture, 'get', 'service', 'web', '-o', 'jsonpath={.spec.ports[0].nodePort}')
+  return `http://${fixture.nodes[0]?.host.config.address}:${port}/`
+}
+
+const PEERS = ROUTERS.map((peerAddress, index) => ({
+  apiVersion: 'metallb.io/v1beta2',
+  kind: 'BGPPeer',
+  metadata: { name: `router-${index + 1}`, namespace: 'metallb-system' },
+  spec: { myASN: 64_500, peerASN: 64_501, peerAddress },
+}))
+const buildMetallbObject = (kind: string, name: string, spec: object) => {
+  return { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, namespace: 'metallb-system' }, spec }
+}
+const POOLS = [
+  buildMetallbObject('IPAddressPool', 'near', { addresses: [`${L2_SERVICE_IP}-192.168.1.250`] }),
+  buildMetallbObject('L2Advertisement', 'near', { ipAddressPools: ['near'] }),
+  buildMetallbObject('IPAddressPool', 'far', { addresses: [RANGE], autoAssign: false }),
+  buildMetallbObject('BGPAdvertisement', 'far', { ipAddressPools: ['far'] }),
+]
+export const MIGRATION_CONFIG = [...POOLS, ...PEERS]
+const buildService = (name: string, annotations: object = {}) => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name, namespace: 'default', annotations },
+  spec: { type: 'LoadBalancer', selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
+})
+/** The BGP Service. The Layer 2 Service, web, gets the first free address. */
+export const BGP_SERVICE = buildService('far', { 'metallb.io/loadBalancerIPs': BGP_SERVICE_IP })
+
+export async function applyObjects(fixture: E2eFixture, objects: readonly object[]): Promise<void> {
+  await applyYaml(fixture, objects.map((object) => stringify(object)).join('---\n'))
+}
+
+/** Applies the ConfigMap of objects that the stub upstream speakers read instead of querying the API server. */
+export async function applyUpstreamSpeakerObjects(fixture: E2eFixture): Promise<void> {
+  const nodes = fixture.nodes.map(({ name, host }) => ({
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name, labels: { 'kubernetes.io/hostname': name } },
+    status: { addresses: [{ type: 'InternalIP', address: host.config.address }] },
+  }))
+  const l2Service = { ...buildService('web'), status: { loadBalancer: { ingress: [{ ip: L2_SERVICE_IP }] } } }
+  const slice = {
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    metadata: { name: 'web', namespace: 'default', labels: { 'kubernetes.io/service-name': 'web' } },
+    addressType: 'IPv4',
+    ports: [{ port: 8080 }],
+    endpoints: fixture.nodes.map(({ name }, index) => {
+      return { addresses: [`10.244.${index + 1}.2`], nodeName: name, conditions: { ready: true } }
+    }),
+  }
+  const text = [...nodes, ...POOLS.slice(0, 2), l2Service, slice].map((object) => stringify(object)).join('---\n')
+  const metadata = { name: 'old-objects', namespace: 'metallb-system' }
+  await applyObjects(fixture, [{ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { 'objects.yaml': text } }])
+}
+
+/** The API server for Helm and kubectl, and a directory for their files. */
+export type AdminEnvironment = Readonly<{ server: ApiServer; directory: string }>
+
+/** Runs a command in the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
+async function runAsAdmin(
+  { server, directory }: AdminEnvironment,
+  helmPath: string,
+  command: readonly string[],
+): Promise<string> {
+  const homes = ['CACHE', 'CONFIG', 'DATA'].map((name) => `HELM_${name}_HOME=${join(directory, 'helm')}`)
+  const path = [dirname(helmPath), dirname(server.kubectl), join(ROOT, 'bin'), process.env['PATH']].join(':')
+  return await run(['env', ...homes, `KUBECONFIG=${server.kubeconfig}`, `PATH=${path}`, ...command])
+}
+
+/** Runs Helm in the namespace of the release. */
+export async function runHelm(admin: AdminEnvironment, helmPath: string, ...args: readonly string[]): Promise<string> {
+  return await runAsAdmin(admin, helmPath, ['helm', '--namespace', 'metallb-system', ...args])
+}
+
+/**
+ * Runs the guide's command to revert to MetalLB, using the stub chart of the given version. The values file is `null`,
+ * as for a release without values.
+ */
+export async function revertToMetallb(admin: AdminEnvironment, helmPath: string, version: string): Promise<string> {
+  const guide = readFileSync(join(ROOT, 'docs/guides/switch-from-metallb.md'), 'utf8')
+  const [command] = /^kubectl metallb hand-back .* -f .*$/m.exec(guide) ?? []
+  assert(command, 'the guide has no command to revert to MetalLB')
+  const values = join(admin.directory, 'old-values.yaml')
+  writeFileSync(values, 'null\n')
+  const substitutions: Record<string, string> = {
+    'metallb/metallb': createUpstreamChart(admin, version),
+    OLD: version,
+    'old-values.yaml': values,
+  }
+  return await runAsAdmin(
+    admin,
+    helmPath,
+    command.split(' ').map((arg) => substitutions[arg] ?? arg),
+  )
+}
+
+/**
+ * Creates the stub chart of an upstream MetalLB version and returns its path. Its settings are chart defaults, because
+ * Helm passes user-supplied values on to the next chart.
+ */
+export function createUpstreamChart({ directory }: AdminEnvironment, version: string): string {
+  const folder = join(directory, `metallb-${version}`)
+  cpSync(UPSTREAM_STUB_CHART, folder, { recursive: true })
+  const values = { version, tag: `v${PACKAGE_VERSION}`, routes: [`${BGP_SERVICE_IP}/32`], routers: ROUTERS }
+  writeFileSync(join(folder, 'values.yaml'), stringify(values))
+  return folder
+}
+
+/** Reports whether all Pods of a DaemonSet are up to date and ready. */
+export function isRolledOut(object: unknown): boolean {
+  const status = (field: string) => Number(getNestedField(object, 'status', field) ?? 0)
+  const isObserved = status('observedGeneration') === getNestedField(object, 'metadata', 'generation')
+  const wanted = status('desiredNumberScheduled')
+  return isObserved && wanted > 0 && status('updatedNumberScheduled') === wanted && status('numberReady') === wanted
+}

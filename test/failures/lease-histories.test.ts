@@ -1,7 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { test } from 'node:test'
-import { QuorumLeaseRenewer } from '../../src/programs/fleet/strict/lease-rounds.ts'
-import { checkLeaseHistories } from '../sim/lease-histories.ts'
-
-test('at most one cluster serves a single-active GlobalService, and one does after faults end, in 300 random histories', () =>
-  checkLeaseHistories(300, (options) => new QuorumLeaseRenewer('default/shop', options)))

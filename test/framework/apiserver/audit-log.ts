@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Configures and reads the API server's audit log, which records each request, its user and its result. */
+import { writeFileSync } from 'node:fs'
+import { readFileIfExists } from '../netns/read-file-if-exists.ts'
+
+export type AuditEvent = Readonly<{
+  stage: string
+  /** RBAC verb: get, list, watch, create, update, patch, delete or deletecollection. */
+  verb: string
+  requestURI: string
+  user: Readonly<{ username: string }>
+  userAgent?: string
+  objectRef?: Readonly<{
+    resource?: string
+    namespace?: string
+    name?: string
+    apiGroup?: string
+    apiVersion?: string
+    subresource?: string
+    resourceVersion?: string
+  }>
+  responseStatus?: Readonly<{ code?: number; reason?: string; message?: string }>
+  requestReceivedTimestamp: string
+  stageTimestamp: string
+}>
+
+/**
+ * Audit policy that logs the metadata of all requests. The RequestReceived stage is omitted because later stages
+ * include its data.
+ */
+const POLICY = `apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+- level: Metadata
+`
+
+/** Writes the policy file for `--audit-policy-file`. */
+export function writeAuditPolicy(file: string): void {
+  writeFileSync(file, POLICY)
+}
+
+/** Reads the events from an audit log file, ignoring an incomplete last line. */
+export function readAuditLog(file: string): AuditEvent[] {
+  const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
+  return lines.map((line): AuditEvent => JSON.parse(line))
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Applies Pod-like CPU and memory limits to a process with cgroup v1 or v2, as a kubelet would. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { readFileIfExists } from '../netns/read-file-if-exists.ts'
+import { RUN_DIRECTORY_PREFIX } from '../netns/run-directory.ts'
+import { runAfterExit } from './cleanup-after-exit.ts'
+
+const ROOT = '/sys/fs/cgroup'
+const PERIOD_US = 100_000
+let count = 0
+
+export type ResourceLimits = Readonly<{
+  /** CPU limit in cores, so 0.2 is 20 % of one core. */
+  cores: number
+  memoryBytes: number
+}>
+
+export class ResourceCgroup {
+  /** Command prefix that runs a command inside the cgroups. */
+  readonly wrapperCommand: readonly string[]
+  readonly #memory: string
+
+  /**
+   * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
+   */
+  constructor({ cores, memoryBytes }: ResourceLimits) {
+    const name = `${RUN_DIRECTORY_PREFIX}${process.pid}-${++count}`
+    const unified = existsSync(join(ROOT, 'cgroup.controllers'))
+    const [cpu, memory] = unified
+      ? [join(ROOT, name), join(ROOT, name)]
+      : [join(ROOT, 'cpu', name), join(ROOT, 'memory', name)]
+    const groups = [...new Set([cpu, memory])]
+    for (const group of groups) mkdirSync(group)
+    runAfterExit('rmdir "$@"', ...groups)
+    const quotaUs = Math.round(cores * PERIOD_US)
+    if (unified) {
+      writeFileSync(join(cpu, 'cpu.max'), `${quotaUs} ${PERIOD_US}`)
+      writeFileSync(join(memory, 'memory.max'), String(memoryBytes))
+      writeFileSync(join(memory, 'memory.swap.max'), '0')
+    } else {
+      writeFileSync(join(cpu, 'cpu.cfs_period_us'), String(PERIOD_US))
+      writeFileSync(join(cpu, 'cpu.cfs_quota_us'), String(quotaUs))
+      writeFileSync(join(memory, 'memory.limit_in_bytes'), String(memoryBytes))
+    }
+    const enter = groups.map((group) => `echo $$ > ${group}/cgroup.procs`).join(' && ')
+    this.wrapperCommand = ['sh', '-c', `${enter} && exec "$@"`, 'quota']
+    this.#memory = memory
+  }
+
+  /** Returns the working set of the cgroup in MB (10^6 bytes), as the kubelet computes it: usage minus inactive page cache. */
+  readWorkingSetMb(): number {
+    const usage =
+      readFileIfExists(join(this.#memory, 'memory.usage_in_bytes')) ??
+      readFileIfExists(join(this.#memory, 'memory.current'))
+    const inactive = /^inactive_file (\d+)$/m.exec(readFileSync(join(this.#memory, 'memory.stat'), 'utf8'))?.[1]
+    return (Number(usage ?? Number.NaN) - Number(inactive)) / 1e6
+  }
+
+  /** Returns the number of OOM kills in the cgroup. */
+  countOomKills(): number {
+    const text =
+      readFileIfExists(join(this.#memory, 'memory.oom_control')) ??
+      readFileSync(join(this.#memory, 'memory.events'), 'utf8')
+    return Number(/^oom_kill (\d+)$/m.exec(text)?.[1])
+  }
+}

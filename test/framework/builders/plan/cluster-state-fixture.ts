@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builders of planner input for tests and benchmarks. Each provides defaults for the fields that a case does not set.
+ */
+
+import type { BgpAdvertisement, BgpCommunity, L2Advertisement } from '../../../../src/model/advertisement.ts'
+import type { ConfigModel } from '../../../../src/model/config-model.ts'
+import type { Endpoint } from '../../../../src/model/endpoint-slice.ts'
+import type { Labels, Selector } from '../../../../src/model/label-selector.ts'
+import type { Node } from '../../../../src/model/node.ts'
+import type { Peer } from '../../../../src/model/peer.ts'
+import type { Pool } from '../../../../src/model/pool.ts'
+import { PoolIndex } from '../../../../src/model/pool-index.ts'
+import type { Service } from '../../../../src/model/service.ts'
+import { parseIp } from '../../../../src/net/ip.ts'
+import { cidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
+import type { ClusterState } from '../../../../src/plan/cluster-state.ts'
+
+/** Builds the Service `default/web`, with one address from the default pool `a`. */
+export function buildService(fields: Partial<Service> & { ips?: readonly string[] } = {}): Service {
+  const { ips = ['10.0.0.1'], ...rest } = fields
+  return {
+    key: 'default/web',
+    namespace: 'default',
+    name: 'web',
+    labels: {},
+    annotations: {},
+    createdMs: 0,
+    version: '',
+    type: 'LoadBalancer',
+    loadBalancerClass: null,
+    ipFamilyPolicy: 'SingleStack',
+    ipFamilies: ['ipv4'],
+    clusterFamilies: ['ipv4'],
+    headless: false,
+    externalTrafficPolicy: 'Cluster',
+    podSelector: {},
+    ports: [{ protocol: 'TCP', port: 80 }],
+    loadBalancerIp: '',
+    externalIps: [],
+    healthCheckNodePort: null,
+    ingress: ips.map((ip) => ({ ip })),
+    ...rest,
+  }
+}
+
+/** Builds a serving endpoint on the given node. */
+export function buildReadyEndpoint(nodeName: string | null): Endpoint {
+  return { nodeName, canServe: true, addresses: 1 }
+}
+
+export function buildLabelSelector(key: string, value: string): Selector {
+  return { requirements: [{ key, operator: 'In', values: [value] }] }
+}
+
+export function buildNode(name: string, fields: Partial<Node> = {}): Node {
+  const labels: Labels = {}
+  return {
+    name,
+    labels,
+    addresses: [],
+    networkUnavailable: false,
+    isUnreachable: false,
+    outOfService: false,
+    excluded: false,
+    leaving: null,
+    drain: null,
+    failbackRequest: null,
+    cordoned: false,
+    ...fields,
+  }
+}
+
+export function buildPool(name: string, ...prefixes: string[]): Pool {
+  const blocks = prefixes.map((text) => {
+    const cidr = parseCidr(text)
+    if (!cidr) throw new TypeError(`"${text}" is not a prefix`)
+    return { text: formatCidr(cidr), range: cidrToRange(cidr) }
+  })
+  return {
+    name,
+    labels: {},
+    blocks,
+    autoAssign: true,
+    avoidBuggyIps: false,
+    allowExternalIps: false,
+    announceClasses: [],
+    allocation: null,
+  }
+}
+
+export function buildL2Advertisement(nodes: Iterable<string>, fields: Partial<L2Advertisement> = {}): L2Advertisement {
+  return { name: 'l2', nodes: new Set(nodes), interfaces: [], serviceSelectors: [], scores: new Map(), ...fields }
+}
+
+export function buildBgpAdvertisement(
+  nodes: Iterable<string>,
+  fields: Partial<BgpAdvertisement> = {},
+): BgpAdvertisement {
+  return {
+    name: 'bgp',
+    nodes: new Set(nodes),
+    peers: new Set(),
+    serviceSelectors: [],
+    aggregationLength: 32,
+    aggregationLengthV6: 128,
+    localPref: null,
+    communities: [],
+    asPrepend: null,
+    med: null,
+    ...fields,
+  }
+}
+
+/** Builds a BGP community from `65000:1` or `large:65000:1:2`. */
+export function buildCommunity(text: string): BgpCommunity {
+  const numbers = text.replace('large:', '').split(':').map(Number)
+  const [a = 0, b = 0, c = 0] = numbers
+  return numbers.length === 2
+    ? { type: 'standard', value: a * 65_536 + b, text }
+    : { type: 'large', global: a, local1: b, local2: c, text: numbers.join(':') }
+}
+
+/** Builds an eBGP peer with an IPv4 address, which applies to the given nodes. */
+export function buildPeer(name: string, nodes: Iterable<string>, fields: Partial<Peer> = {}): Peer {
+  return {
+    name,
+    myAsn: 64_500,
+    remoteAs: 64_501,
+    localAsn: null,
+    address: parseIp('192.168.1.1') ?? null,
+    interface: null,
+    sourceAddress: null,
+    port: 179,
+    holdMs: null,
+    keepaliveMs: null,
+    connectMs: null,
+    routerId: null,
+    nodes: new Set(nodes),
+    password: null,
+    bfdProfile: null,
+    bfd: null,
+    gracefulRestart: null,
+    ebgpMultiHop: false,
+    vrf: null,
+    dualStackAddressFamily: false,
+    passive: false,
+    ttlSecurityHops: null,
+    ...fields,
+  }
+}
+
+export type ClusterStateSpec = Readonly<{
+  nodes?: readonly Node[]
+  pools?: readonly Pool[]
+  /** Advertisements, which apply to every pool. */
+  l2?: readonly L2Advertisement[]
+  bgp?: readonly BgpAdvertisement[]
+  peers?: readonly Peer[]
+}>
+
+/**
+ * Builds a cluster state in which every node has a live speaker. The default pool is `a`, with 10.0.0.0/8 and
+ * 2001:db8::/64.
+ */
+export function buildClusterState(spec: ClusterStateSpec, fields: Partial<ClusterState> = {}): ClusterState {
+  const { nodes = [], pools = [buildPool('a', '10.0.0.0/8', '2001:db8::/64')], l2 = [], bgp = [], peers = [] } = spec
+  const model: ConfigModel = {
+    pools,
+    poolIndex: new PoolIndex(pools),
+    heldPools: [],
+    l2ByPool: new Map(pools.map(({ name }) => [name, l2])),
+    bgpByPool: new Map(pools.map(({ name }) => [name, bgp])),
+    peers,
+    nodes: new Map(nodes.map((each) => [each.name, each])),
+  }
+  const speakers = new Set(model.nodes.keys())
+  return { model, speakers, interfaces: new Map(), ignoreExcludeLabel: false, ...fields }
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fixture for a speaker with connection forwarding on in-memory objects. Node `node-N` has the address 192.168.1.N. */
+import { L2Responder } from '../../../../src/l2/responder.ts'
+import { type Clock, systemClock } from '../../../../src/lib/clock.ts'
+import type { KubeObject } from '../../../../src/lib/kube-object.ts'
+import { createLog } from '../../../../src/lib/log.ts'
+import { createForwardingHooks } from '../../../../src/speaker/conn-forwarding/forwarding-hooks.ts'
+import {
+  ForwardingRuleSync,
+  type ForwardingRuleSyncOptions,
+} from '../../../../src/speaker/conn-forwarding/rule-sync.ts'
+import { Speaker } from '../../../../src/speaker/reconciler.ts'
+import { buildLink } from '../../fake/link-builder.ts'
+import { MemoryApiServer } from '../../fake/memory-api-server.ts'
+import { SimNeighborFastPath } from '../../fake/neighbor-fast-path.ts'
+import { SimLinks } from '../../fake/network-links.ts'
+import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../model/kube-objects.ts'
+
+export const UPLINK = buildLink({ addresses: [{ address: '192.168.1.1', prefixBits: 24 }] })
+
+/**
+ * Builds the Service `default/web-N` with externalTrafficPolicy Local, and an EndpointSlice with one Pod on each given
+ * node.
+ */
+export function buildLocalService(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {
+  const name = `web-${number}`
+  const metadata = { name, namespace: 'default', labels: { 'kubernetes.io/service-name': name }, annotations: {} }
+  const ports = [{ port: 80 }, { port: 443, protocol: 'UDP' }]
+  const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports }
+  const status = { loadBalancer: { ingress: [{ ip: `10.0.${number >> 8}.${number & 255}` }] } }
+  const endpoints = nodes.map((at) => ({ addresses: ['10.244.0.1'], nodeName: `node-${at}` }))
+  return [
+    { apiVersion: 'v1', kind: 'Service', metadata, spec, status },
+    { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints },
+  ]
+}
+
+/** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
+export function createForwardingFixture(
+  nodes: number,
+  rules: ForwardingRuleSyncOptions['rules'],
+  clock: Clock = systemClock,
+) {
+  const objects = new MemoryApiServer()
+  objects.apply(buildPoolObject('a', ['10.0.0.0/16']), buildL2Advertisement('a'))
+  for (let at = 1; at <= nodes; at++) {
+    objects.apply(
+      buildNodeObject(`node-${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.168.1.${at}` }] }),
+    )
+  }
+  const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
+  const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
+  const strictLinks = new Set<string>()
+  const kernel = { isStrict: (link: string) => strictLinks.has(link), defaultLink: () => UPLINK.name }
+  const finder = new ForwardingRuleSync({
+    node: 'node-1',
+    isForwardingEnabled: true,
+    rules,
+    links,
+    excludeInterfaces: [],
+    kernel,
+    reachability: null,
+    clock,
+  })
+  const settings = {
+    namespace: NAMESPACE,
+    node: 'node-1',
+    classes: [],
+    ignoreExcludeLabel: false,
+    drainOnCordon: false,
+  }
+  const speaker = new Speaker({
+    ...settings,
+    source: objects.createClient(),
+    responder,
+    log,
+    ...createForwardingHooks(finder),
+  })
+  return { objects, links, strictLinks, finder, speaker }
+}

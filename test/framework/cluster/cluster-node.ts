@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs a Kubernetes node (containerd, kubelet and kube-proxy) in the network namespace of a test host. It uses nsenter,
+ * because `ip netns exec` remounts /sys and hides the cgroups.
+ */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ManagedChildProcess } from '../apiserver/child-process.ts'
+import type { NetnsHost } from '../netns/netns-host.ts'
+import { createExpectationError, pollUntil } from '../netns/poll.ts'
+import { readFileIfExists } from '../netns/read-file-if-exists.ts'
+import { run } from '../netns/run-command.ts'
+import { listCgroupPids } from './host-isolation.ts'
+import { type ClusterNodeConfig, renderCniConfig, renderContainerdConfig, renderKubeletConfig } from './node-config.ts'
+
+/** Directory of the Kubernetes binaries, and the kubeconfig paths for kubelet and kube-proxy. */
+export type ClusterNodeTools = Readonly<{ components: string; kubeletConfig: string; proxyConfig: string }>
+
+export type KubeProxyMode = 'nftables' | 'iptables'
+
+const START_TIMEOUT_MS = 30_000
+const KILL_TIMEOUT_MS = 10_000
+/** Conntrack settings that kube-proxy must leave unchanged, because they would affect the whole machine. */
+const CONNTRACK_SETTINGS = ['max-per-core', 'min', 'tcp-timeout-established', 'tcp-timeout-close-wait']
+
+export class ClusterNode {
+  readonly host: NetnsHost
+  readonly config: ClusterNodeConfig
+  readonly #tools: ClusterNodeTools
+  #running: ManagedChildProcess[] = []
+  #proxy: ManagedChildProcess | undefined
+  #proxyMode: KubeProxyMode = 'nftables'
+
+  constructor(host: NetnsHost, config: ClusterNodeConfig, tools: ClusterNodeTools) {
+    this.host = host
+    this.config = config
+    this.#tools = tools
+    mkdirSync(join(config.directory, 'cni'), { recursive: true })
+  }
+
+  get name(): string {
+    return this.config.name
+  }
+
+  /** Starts containerd and loads the given image archives. */
+  async startContainers(archives: readonly string[]): Promise<void> {
+    writeFileSync(this.#resolveFile('containerd.toml'), renderContainerdConfig(this.config))
+    writeFileSync(this.#resolveFile('cni/10-pods.conflist'), renderCniConfig(this.config))
+    const containerd = this.#start('containerd', ['containerd', '--config', this.#resolveFile('containerd.toml')])
+    const isResponding = () =>
+      this.runCtr('version').then(
+        () => true,
+        () => undefined,
+      )
+    await pollUntil(isResponding, () => `containerd does not answer. ${containerd.formatLogTail()}`, START_TIMEOUT_MS)
+    for (const archive of archives) await this.loadImage(archive)
+  }
+
+  /** Imports an image archive into containerd. */
+  async loadImage(archive: string): Promise<void> {
+    await this.runCtr('images', 'import', '--snapshotter', this.config.snapshotter, archive)
+  }
+
+  /** Runs `ctr` against this node's containerd, in the `k8s.io` namespace. */
+  async runCtr(...args: readonly string[]): Promise<string> {
+    return await run(['ctr', '--address', this.#resolveFile('containerd.sock'), '--namespace', 'k8s.io', ...args])
+  }
+
+  /** Starts kubelet and kube-proxy. The kubelet then registers the Node. */
+  startKubelet(): void {
+    const { name, host, config } = this
+    const { components, kubeletConfig: kubeletAccess } = this.#tools
+    writeFileSync(this.#resolveFile('kubelet.json'), renderKubeletConfig(config))
+    this.#start('kubelet', [
+      join(components, 'kubelet'),
+      `--config=${this.#resolveFile('kubelet.json')}`,
+      `--kubeconfig=${kubeletAccess}`,
+      `--root-dir=${this.#resolveFile('kubelet')}`,
+      `--cert-dir=${this.#resolveFile('kubelet-pki')}`,
+      `--hostname-override=${name}`,
+      `--node-ip=${host.config.address}`,
+    ])
+    this.#startProxy()
+  }
+
+  /** Restarts kube-proxy in another mode. It removes the rules of the previous mode. */
+  async switchProxyMode(mode: KubeProxyMode): Promise<void> {
+    this.#proxyMode = mode
+    await this.#proxy?.terminate('SIGTERM')
+    this.#startProxy()
+  }
+
+  #startProxy(): void {
+    const { components, proxyConfig } = this.#tools
+    this.#proxy = this.#start('kube-proxy', [
+      join(components, 'kube-proxy'),
+      `--kubeconfig=${proxyConfig}`,
+      `--hostname-override=${this.name}`,
+      `--proxy-mode=${this.#proxyMode}`,
+      '--nodeport-addresses=primary',
+      `--cluster-cidr=10.244.0.0/16`,
+      ...CONNTRACK_SETTINGS.map((setting) => `--conntrack-${setting}=0`),
+    ])
+  }
+
+  /** Simulates a power failure: takes the link down and kills all processes, including those of Pods. */
+  async powerOff(): Promise<void> {
+    await run(['ip', 'link', 'set', this.name, 'down'])
+    const podPids = listCgroupPids(this.config.cgroup)
+    if (podPids.length === 0) throw createExpectationError(`no Pod runs in the control group of ${this.name}`)
+    await Promise.all(this.#running.map((child) => child.terminate('SIGKILL')))
+    for (const pid of podPids) killQuietly(pid)
+    await pollUntil(
+      async () => listCgroupPids(this.config.cgroup).length === 0 || undefined,
+      () => `processes of ${this.name} outlive its power: ${listCgroupPids(this.config.cgroup).join(', ')}`,
+      KILL_TIMEOUT_MS,
+    )
+  }
+
+  /** Simulates a boot after `powerOff`. Images are kept, while nftables rules and conntrack entries are flushed. */
+  async powerOn(): Promise<void> {
+    this.#running = []
+    await this.host.run(['nft', 'flush', 'ruleset'])
+    await this.host.run(['conntrack', '--flush'])
+    await run(['ip', 'link', 'set', this.name, 'up'])
+    const log = this.#resolveFile('containerd.log')
+    rmSync(log)
+    await this.startContainers([])
+    // containerd responds before it has recovered the old containers, and a kubelet that starts in that window exits.
+    await pollUntil(
+      () => readFileIfExists(log)?.includes('Start streaming server') || undefined,
+      () => this.describe(),
+      START_TIMEOUT_MS,
+    )
+    this.startKubelet()
+  }
+
+  /** Returns the log tails of the node's processes, for error messages. */
+  describe(): string {
+    return this.#running.map((child) => child.formatLogTail()).join('\n')
+  }
+
+  #start(name: string, command: readonly string[]): ManagedChildProcess {
+    const nsenterCommand = ['nsenter', `--net=/run/netns/${this.host.name}`, ...command]
+    const child = new ManagedChildProcess(`${name} of ${this.name}`, nsenterCommand, this.#resolveFile(`${name}.log`))
+    this.#running.push(child)
+    return child
+  }
+
+  #resolveFile(name: string): string {
+    return join(this.config.directory, name)
+  }
+}
+
+function killQuietly(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL')
+  } catch {
+    // The process has already exited.
+  }
+}

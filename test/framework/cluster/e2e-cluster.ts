@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds a complete Kubernetes cluster for e2e tests: a control plane, three nodes with kubelets and containers, and an
+ * external client, all on one switch. It consists of namespaces in a sandbox and is destroyed with it.
+ */
+import { mkdirSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import type { ApiServer } from '../apiserver/api-server.ts'
+import { getNestedField } from '../apiserver/nested-field.ts'
+import { type ObjectsByName, waitForObjects } from '../apiserver/wait-for-objects.ts'
+import { buildNetwork } from '../netns/bridge-network.ts'
+import { NeighborMonitor } from '../netns/neighbor-monitor.ts'
+import type { HostConfig, NetnsHost } from '../netns/netns-host.ts'
+import { run } from '../netns/run-command.ts'
+import { ClusterNode } from './cluster-node.ts'
+import { formatNodeUserName, KUBE_PROXY_USER, startControlPlane } from './control-plane.ts'
+import { createCgroup, isolateHostFiles } from './host-isolation.ts'
+import { type ImageVariant, prepareImageArchives } from './images.ts'
+
+export type E2eCluster = Readonly<{
+  directory: string
+  server: ApiServer
+  nodes: readonly ClusterNode[]
+  client: NetnsHost
+  /** Monitor of the client's neighbor table. */
+  neighbors: NeighborMonitor
+}>
+
+export type E2eImageOptions = Readonly<{
+  kind?: ImageVariant
+  /** Archives of additional images to load. */
+  archives?: readonly string[]
+}>
+
+const CONTROL_PLANE = '192.168.1.10'
+const NODE_NUMBERS = [1, 2, 3]
+const READY_TIMEOUT_MS = 90_000
+
+/**
+ * Builds the cluster and resolves once all nodes are Ready. Must run inside a sandbox, with `directory` as its run
+ * directory.
+ */
+export async function buildE2eCluster(
+  directory: string,
+  log: (line: string) => void,
+  { kind = '', archives: extraArchives = [] }: E2eImageOptions = {},
+): Promise<E2eCluster> {
+  await isolateHostFiles(directory)
+  const names = NODE_NUMBERS.map(formatNodeName)
+  const [client, ...hosts] = await buildNetwork([CLIENT, ...NODE_NUMBERS.map(buildNodeHostConfig)])
+  if (!client) throw new Error('the network has a client')
+  await connectControlPlane()
+  const archives = [...(await prepareImageArchives(directory, kind)), ...extraArchives]
+  const [controlPlane, snapshotter] = [
+    await startControlPlane(directory, CONTROL_PLANE, names),
+    await detectSnapshotter(directory),
+  ]
+  const { server, components, createKubeconfig } = controlPlane
+  log('the API server is ready')
+  const proxyConfig = createKubeconfig(KUBE_PROXY_USER)
+  const nodes = hosts.map((host, index) => {
+    const nodeDirectory = join(directory, host.name)
+    mkdirSync(nodeDirectory)
+    const config = {
+      name: host.name,
+      directory: nodeDirectory,
+      cgroup: createCgroup(basename(directory), host.name),
+      podSubnet: formatPodSubnet(NODE_NUMBERS[index] ?? 0),
+      snapshotter,
+    }
+    return new ClusterNode(host, config, {
+      components,
+      proxyConfig,
+      kubeletConfig: createKubeconfig(formatNodeUserName(host.name)),
+    })
+  })
+  await Promise.all(nodes.map((node) => node.startContainers(archives)))
+  log(`the images are on all nodes (${snapshotter})`)
+  const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
+    await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
+      (error: unknown) => {
+        throw new Error(nodes.map((node) => node.describe()).join('\n'), { cause: error })
+      },
+    )
+  }
+  for (const node of nodes) {
+    node.startKubelet()
+    // Start kubelets one at a time: each clears the machine's shared device plugin directory and listens there, so
+    // concurrent starts conflict.
+    await waitForNodes(`${node.name} is there`, (found) => found.has(node.name))
+  }
+  const neighbors = new NeighborMonitor(client)
+  await neighbors.start()
+  await waitForNodes('all nodes are Ready', (found) => [...found.values()].every(isNodeReady))
+  return { directory, server, nodes, client, neighbors }
+}
+
+export function isNodeReady(node: unknown): boolean {
+  const conditions = getNestedField(node, 'status', 'conditions')
+  return (
+    Array.isArray(conditions) &&
+    conditions.some(
+      (condition) => getNestedField(condition, 'type') === 'Ready' && getNestedField(condition, 'status') === 'True',
+    )
+  )
+}
+
+/** Adds the control plane's address and Pod routes to the switch, in whose network namespace the control plane runs. */
+async function connectControlPlane(): Promise<void> {
+  const routes = NODE_NUMBERS.map((number) => `route add ${formatPodSubnet(number)} via ${formatNodeAddress(number)}`)
+  await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes].join('\n'))
+}
+
+/**
+ * Returns overlayfs if it can be mounted, and native otherwise. overlayfs cannot be stacked on another overlay, as in a
+ * container.
+ */
+async function detectSnapshotter(directory: string): Promise<'overlayfs' | 'native'> {
+  const folder = join(directory, 'overlay')
+  for (const part of ['lower', 'upper', 'work', 'merged']) mkdirSync(join(folder, part), { recursive: true })
+  const layers = `lowerdir=${folder}/lower,upperdir=${folder}/upper,workdir=${folder}/work`
+  return await run(['mount', '-t', 'overlay', 'overlay', '-o', layers, `${folder}/merged`]).then(
+    () => 'overlayfs',
+    () => 'native',
+  )
+}
+
+const formatNodeName = (number: number) => `node-${number}`
+const formatNodeAddress = (number: number) => `192.168.1.${10 + number}`
+const formatPodSubnet = (number: number) => `10.244.${number}.0/24`
+
+function buildNodeHostConfig(number: number): HostConfig {
+  const others = NODE_NUMBERS.filter((other) => other !== number)
+  return {
+    name: formatNodeName(number),
+    address: formatNodeAddress(number),
+    mac: `02:00:00:00:00:${10 + number}`,
+    loopbackAddresses: [],
+    routes: [
+      // Packets to a cluster IP need a route before kube-proxy's rules can process them.
+      { to: 'default', via: CONTROL_PLANE },
+      ...others.map((other) => ({ to: formatPodSubnet(other), via: formatNodeAddress(other) })),
+    ],
+    sysctls: { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 },
+  }
+}
+
+const CLIENT: HostConfig = {
+  name: 'client',
+  address: '192.168.1.100',
+  mac: '02:00:00:00:01:00',
+  loopbackAddresses: [],
+  routes: [],
+  sysctls: {
+    'conf/eth0/arp_accept': 1, // Accept gratuitous ARP.
+    'neigh/eth0/locktime': 0, // Accept the latest reply even immediately after another one.
+    'neigh/eth0/retrans_time_ms': 100, // Three ARP requests take 300 ms instead of 3 s.
+  },
+}

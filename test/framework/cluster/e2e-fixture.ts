@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Fixture for e2e tests and the cluster demo: runs kubectl and waits for cluster and ARP state, with timeouts that suit
+ * a busy machine.
+ */
+import { join } from 'node:path'
+import { OperationalError } from '../../../src/lib/errors.ts'
+import type { Manifest } from '../apiserver/api-client.ts'
+import { getNestedField } from '../apiserver/nested-field.ts'
+import { type ObjectLocation, waitForObjects } from '../apiserver/wait-for-objects.ts'
+import { createExpectationError, pollUntil } from '../netns/poll.ts'
+import { run } from '../netns/run-command.ts'
+import type { E2eCluster } from './e2e-cluster.ts'
+import type { PollingHttpClient } from './polling-client.ts'
+
+export type E2eFixture = E2eCluster & Readonly<{ traffic: PollingHttpClient }>
+
+export const E2E_TIMEOUT_MS = 60_000
+const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
+const MANIFESTS = join(import.meta.dirname, '../../../demo/cluster/manifests')
+const NAMESPACE = 'metallb-system'
+
+/** Runs kubectl as the administrator and returns its stdout. Throws a `CommandError` with its stderr on failure. */
+export async function runKubectl({ server }: E2eCluster, ...args: readonly string[]): Promise<string> {
+  return await run([server.kubectl, '--kubeconfig', server.kubeconfig, ...args])
+}
+
+/** Runs `kubectl apply -k deploy/manifests`. */
+export async function installMetallb(fixture: E2eFixture): Promise<void> {
+  await runKubectl(fixture, 'apply', '-k', DEPLOY)
+}
+
+/** Runs `kubectl apply -f` on a file in the demo's manifests directory. */
+export async function applyDemoManifest(fixture: E2eFixture, file: string): Promise<void> {
+  await runKubectl(fixture, 'apply', '-f', join(MANIFESTS, file))
+}
+
+/** Retries an operation that the API server rejects because a webhook is not reachable yet. */
+export async function retryUntilAccepted(work: () => Promise<void>): Promise<void> {
+  let last = ''
+  await pollUntil(
+    () =>
+      work().then(
+        () => true,
+        (error: unknown) => {
+          if (!(error instanceof OperationalError)) throw error
+          last = error.message
+          return undefined
+        },
+      ),
+    () => `the API server does not accept it: ${last}`,
+    E2E_TIMEOUT_MS,
+  )
+}
+
+/**
+ * Waits until `holds` is true for an API object and returns it. On timeout, throws an error with `what` and the last
+ * observed state.
+ */
+export async function waitForClusterObject(
+  { server }: E2eCluster,
+  { path, name }: ObjectLocation,
+  holds: (object: Manifest | undefined) => boolean,
+  what: string,
+): Promise<Manifest | undefined> {
+  const selectorPath = `${path}?fieldSelector=metadata.name=${name}`
+  const expectation = {
+    holds: (all: ReadonlyMap<string, Manifest>) => holds(all.get(name)),
+    what,
+    deadlineMs: E2E_TIMEOUT_MS,
+  }
+  return (await waitForObjects(server.client, selectorPath, expectation)).get(name)
+}
+
+/** Waits until a Deployment or DaemonSet has exactly `count` ready Pods. */
+export async function waitForReadyPods(
+  fixture: E2eFixture,
+  kind: 'deployments' | 'daemonsets',
+  name: string,
+  count: number,
+): Promise<void> {
+  const path = `/apis/apps/v1/namespaces/${name === 'web' ? 'default' : NAMESPACE}/${kind}`
+  const field = kind === 'deployments' ? 'readyReplicas' : 'numberReady'
+  const isReady = (workload: unknown) => getNestedField(workload, 'status', field) === count
+  await waitForClusterObject(fixture, { path, name }, isReady, `${count} Pods of ${name} are ready`)
+}
+
+const getIngressIp = (service: unknown) => getNestedField(service, 'status', 'loadBalancer', 'ingress', 0, 'ip')
+
+/** Waits until a Service in the default namespace has a load balancer IP, and returns it. */
+export async function waitForLoadBalancerIp(fixture: E2eFixture, name: string): Promise<string> {
+  const ref = { path: '/api/v1/namespaces/default/services', name }
+  const service = await waitForClusterObject(
+    fixture,
+    ref,
+    (found) => getIngressIp(found) !== undefined,
+    `${name} has an address`,
+  )
+  return String(getIngressIp(service))
+}
+
+/** Waits until a controller accepted by `isNew` holds the leader election Lease, and returns its Pod name. */
+export async function waitForLeader(
+  fixture: E2eFixture,
+  isNew: (holder: string) => boolean = () => true,
+): Promise<string> {
+  return await pollUntil(
+    async () => {
+      const { items } = await fixture.server.client.list(`/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`)
+      const identity = getNestedField(items[0], 'spec', 'holderIdentity')
+      const [holder = ''] = typeof identity === 'string' ? identity.split('_') : []
+      return holder !== '' && isNew(holder) ? holder : undefined
+    },
+    () => 'no controller has taken the Lease',
+    E2E_TIMEOUT_MS,
+  )
+}
+
+/**
+ * Waits until the client receives a gratuitous ARP for the address after `mark`, and returns the sending node's name.
+ */
+export async function waitForAnnouncingNode(
+  { neighbors, nodes }: E2eFixture,
+  ip: string,
+  mark: number,
+): Promise<string> {
+  const { mac } = await pollUntil(
+    () => neighbors.findAnnouncement(ip, mark),
+    () => `nobody announced ${ip} to the client`,
+    E2E_TIMEOUT_MS,
+  )
+  return getNodeNameByMac({ nodes }, mac)
+}
+
+/** Waits until a node replies to the client's ARP request for the address, and returns the node's name. */
+export async function waitForRespondingNode(
+  { neighbors, nodes }: E2eFixture,
+  ip: string,
+  timeoutMs = E2E_TIMEOUT_MS,
+): Promise<string> {
+  const reply = await pollUntil(
+    async () => (await neighbors.resolve(ip)) ?? undefined,
+    () => `the client asked who has ${ip}, and no node answered`,
+    timeoutMs,
+  )
+  return getNodeNameByMac({ nodes }, reply.mac)
+}
+
+/** Returns the name of the node with a MAC address. Throws if there is none. */
+function getNodeNameByMac({ nodes }: Pick<E2eFixture, 'nodes'>, mac: string): string {
+  const node = nodes.find(({ host }) => host.config.mac === mac)
+  if (!node) throw createExpectationError(`${mac} answers, which is no node of the cluster`)
+  return node.name
+}
+
+/** Waits for a speaker Pod on the node that satisfies `accepts`, and returns its name. */
+export async function waitForSpeakerPod(
+  fixture: E2eFixture,
+  node: string,
+  accepts: (pod: unknown) => boolean,
+): Promise<string> {
+  const query = `labelSelector=component=speaker&fieldSelector=spec.nodeName=${node}`
+  return await pollUntil(
+    async () => {
+      const { items } = await fixture.server.client.list(`/api/v1/namespaces/${NAMESPACE}/pods?${query}`)
+      return items.find((pod) => accepts(pod))?.metadata.name
+    },
+    () => `there is no such speaker on ${node}`,
+    E2E_TIMEOUT_MS,
+  )
+}
+
+export function isPodReady(pod: unknown): boolean {
+  const conditions = getNestedField(pod, 'status', 'conditions')
+  return (
+    Array.isArray(conditions) &&
+    conditions.some(
+      (condition) => getNestedField(condition, 'type') === 'Ready' && getNestedField(condition, 'status') === 'True',
+    )
+  )
+}

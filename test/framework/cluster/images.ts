@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Provides the container images for the e2e cluster: the project's images from `make image`, and test images that each
+ * contain one static binary.
+ */
+import { existsSync, mkdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { OperationalError } from '../../../src/lib/errors.ts'
+import { getHostPlatform, IMAGE_CONFIGS } from '../../../tools/build-images.ts'
+import { OciLayout } from '../../../tools/oci-layout.ts'
+import { run } from '../netns/run-command.ts'
+
+export type ImageNotBuiltError = OperationalError<{ code: 'notBuilt' }>
+
+export const PAUSE_IMAGE = 'localhost/metallb-lab/pause:1'
+export const WEB_IMAGE = 'localhost/metallb-lab/web:1'
+
+const IMAGE_DIRECTORY = join(import.meta.dirname, '../../../build/image')
+
+/** Suffix of the project's images: empty for the release images, or `-debug` for those with troubleshooting tools. */
+export type ImageVariant = '' | '-debug'
+
+/**
+ * Builds the pause and web images and returns the archives of all images that a node needs. Throws if the project's
+ * images are not built.
+ */
+export async function prepareImageArchives(directory: string, kind: ImageVariant): Promise<string[]> {
+  const projectArchives = Object.keys(IMAGE_CONFIGS).map((name) => join(IMAGE_DIRECTORY, `${name}${kind}.tar`))
+  const missing = projectArchives.find((file) => !existsSync(file))
+  if (missing) throw new OperationalError({ code: 'notBuilt' }, `there is no ${missing}; make image${kind} builds it`)
+  return [await buildImage(directory, PAUSE_IMAGE), await buildImage(directory, WEB_IMAGE), ...projectArchives]
+}
+
+/** Builds the demo web server under the given tag as a substitute for nginx, which cannot be pulled in the sandbox. */
+export async function buildFakeNginxImage(directory: string, tag: string): Promise<string> {
+  return await buildImage(directory, tag, ['-DPORT=80', join(import.meta.dirname, 'web.c')])
+}
+
+/** Builds the image of the echo server that is used to test long-lived connections. */
+export async function buildEchoImage(directory: string): Promise<string> {
+  return await buildImage(directory, 'localhost/metallb-lab/echo:1')
+}
+
+/** Builds a scratch image from a C program. `source` defaults to the C file named after the image in this directory. */
+async function buildImage(directory: string, tag: string, source?: readonly string[]): Promise<string> {
+  const name = parseImageName(tag)
+  const files = join(directory, `image-${name}`)
+  mkdirSync(files)
+  const input = source ?? [join(import.meta.dirname, `${name}.c`)]
+  await run(['gcc', '-O2', '-Wall', '-static', '-s', '-o', join(files, name), ...input])
+  return packImage(files, tag, `/${name}`)
+}
+
+function parseImageName(tag: string): string {
+  return tag.split('/').at(-1)?.split(':')[0] ?? ''
+}
+
+/** Packs a directory into an OCI image and returns the path of the archive, which is created next to the directory. */
+export function packImage(files: string, tag: string, entrypoint: string): string {
+  const [directory, name] = [dirname(files), parseImageName(tag)]
+  const archive = join(directory, `${name}.tar`)
+  const layout = new OciLayout(join(directory, `layout-${name}`))
+  const layers = [layout.addLayer(files, false)]
+  layout.writeArchive(layout.addImage(getHostPlatform().architecture, layers, { entrypoint }), tag, archive)
+  return archive
+}

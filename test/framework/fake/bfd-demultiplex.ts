@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Matches received packets to sessions in the simulated BFD fast path, as the native implementation does. */
+import type { BfdFastPathPeer, BfdReceivedPacket, FastPathId } from '../../../src/net/bfd-fast-path.ts'
+
+type SessionKey = Readonly<{ socket: FastPathId; peer: BfdFastPathPeer }>
+
+export function matchesBfdSession({ socket, peer }: SessionKey, arrival: Omit<BfdReceivedPacket, 'session'>): boolean {
+  const { from, bytes } = arrival
+  if (arrival.socket !== socket || from.address !== peer.to.address || bytes.length < 12) return false
+  if (peer.remotePort !== null && from.port !== peer.remotePort) return false
+  const discriminator = readYourDiscriminator(bytes)
+  return discriminator === 0 || discriminator === peer.discriminator
+}
+
+/** Returns the Your Discriminator field of a BFD control packet, or 0 if the sender does not know it yet. */
+export function readYourDiscriminator(bytes: Uint8Array): number {
+  return bytes.length < 12 ? 0 : new DataView(bytes.buffer, bytes.byteOffset).getUint32(8)
+}

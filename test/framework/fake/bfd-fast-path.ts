@@ -1,0 +1,422 @@
+// SPDX-License-Identifier: Apache-2.0
+/** In-memory BFD fast path: a model of the native BFD thread on a simulated clock and network. */
+
+import type { Clock, Timer } from '../../../src/lib/clock.ts'
+import { OperationalError } from '../../../src/lib/errors.ts'
+import type { BfdFastPathCounters, BfdSessionCounters } from '../../../src/net/bfd-counters.ts'
+import type {
+  BfdEchoConfig,
+  BfdFastPath,
+  BfdFastPathListener,
+  BfdFastPathPeer,
+  BfdFastPathSession,
+  BfdReceivedPacket,
+  FastPathId,
+} from '../../../src/net/bfd-fast-path.ts'
+import { parseIp } from '../../../src/net/ip.ts'
+import type { DatagramSocket, NetworkErrorDetails, SocketAddress, SocketFactory } from '../../../src/net/sockets.ts'
+import { SimBfdAuth } from './bfd-auth.ts'
+import { matchesBfdSession, readYourDiscriminator } from './bfd-demultiplex.ts'
+import {
+  type BfdEchoState,
+  configureEcho,
+  createIdleEchoState,
+  type DetectionTimer,
+  extendDetectionTimer,
+  resetDetectionTimer,
+  SimBfdEchoFunction,
+} from './bfd-echo.ts'
+import {
+  createRateLimitWindow,
+  createSessionRateLimit,
+  type SessionRateLimit,
+  tryAdmitPacket,
+  type UnknownSourceRateLimit,
+} from './bfd-rate-limits.ts'
+import { SimWatchdog } from './watchdog.ts'
+
+const NEVER = Number.POSITIVE_INFINITY
+const MAX_BYTES = 256
+/** Maximum number of datagrams queued in a socket that is not being read. */
+const MAX_RECEIVE_QUEUE = 256
+/** Start of the source port range for BFD sessions (RFC 5881 §4). */
+const MIN_SOURCE_PORT = 49_152
+const SOURCE_PORT_COUNT = 16_384
+/** The simulated network has no TTL, so it is carried in a byte that precedes the packet. */
+const TTL_BYTES = 1
+
+type Socket = { local: SocketAddress; ttl: number; bound: Promise<DatagramSocket>; datagrams: DatagramSocket | null }
+type Counts = { -readonly [Name in keyof BfdSessionCounters]: number }
+type Session = {
+  /** Rate limits for packets without and with the local discriminator. */
+  rateLimits: readonly [SessionRateLimit, SessionRateLimit]
+  socket: FastPathId
+  peer: BfdFastPathPeer
+  state: BfdFastPathSession
+  generation: number
+  sendAtMs: number
+  timer: DetectionTimer
+  /** Dedicated socket to send from, or null to use the socket on which the session was opened. */
+  sourceSocket: Socket | null
+  auth: SimBfdAuth | null
+  echo: BfdEchoState
+  counts: Counts
+}
+
+export type SimBfdOptions = Readonly<{
+  clock: Clock
+  network: Pick<SocketFactory, 'bindDatagrams'>
+  random: () => number
+  lateMs?: number
+  /** Clock of the process's JavaScript timers. Defaults to `clock`. */
+  processClock?: Pick<Clock, 'monotonicMs'>
+  /** Returns the interface on which packets from an address arrive. Defaults to the expected interface. */
+  getIngressDevice?: (from: string) => string
+}>
+
+export class SimBfdFastPath implements BfdFastPath {
+  readonly #options: SimBfdOptions
+  readonly #sockets = new Map<FastPathId, Socket>()
+  readonly #sessions = new Map<FastPathId, Session>()
+  readonly #unknownSourceLimit: UnknownSourceRateLimit = {
+    all: createRateLimitWindow(),
+    bySource: new Map(),
+    queued: 0,
+  }
+  readonly #counts = {
+    sent: 0,
+    unsent: 0,
+    accepted: 0,
+    told: 0,
+    unproven: 0,
+    ttl: 0,
+    flood: 0,
+    oversized: 0,
+    interface: 0,
+  }
+  readonly #echoes: SimBfdEchoFunction
+  #listener: BfdFastPathListener | undefined
+  #lastId = 0
+  #wakeupTimer: Timer | undefined
+  #wakeupMs = NEVER
+  /** Sequence number of the last authenticated packet. */
+  #lastSequence = 0
+  readonly #heartbeat: SimWatchdog
+  /** Packets that arrived while the watchdog had suspended the fast path. */
+  readonly #unread: (() => void)[] = []
+  /** Events that have not been delivered to JavaScript yet. */
+  #events: (() => void)[] = []
+  #busy = false
+  #closed = false
+
+  constructor(options: SimBfdOptions) {
+    this.#options = options
+    this.#heartbeat = new SimWatchdog(options.processClock ?? options.clock)
+    this.#echoes = new SimBfdEchoFunction({
+      ...options,
+      sessions: () => this.#sessions.values(),
+      nowMs: () => options.clock.monotonicMs(),
+      onDropped: (reason) => this.#counts[reason]++,
+    })
+  }
+
+  listen(listener: BfdFastPathListener): void {
+    this.#listener = listener
+  }
+
+  openSocket(local: SocketAddress, { ttl }: Readonly<{ ttl: number }>): FastPathId {
+    for (const other of this.#sockets.values()) {
+      if (other.local.address === local.address && other.local.port === local.port)
+        throw new OperationalError<NetworkErrorDetails>(
+          { code: 'addressInUse' },
+          `UDP ${local.address} port ${local.port} is in use`,
+        )
+    }
+    const id = ++this.#lastId
+    this.#sockets.set(
+      id,
+      this.#bind(local, ttl, (bytes, from) => this.#receive(id, from, bytes)),
+    )
+    return id
+  }
+
+  closeSocket(id: FastPathId): void {
+    for (const [session, { socket }] of this.#sessions) if (socket === id) this.closeSession(session)
+    const socket = this.#sockets.get(id)
+    this.#sockets.delete(id)
+    if (socket) closeWhenBound(socket)
+  }
+
+  openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId {
+    const opened = this.#sockets.get(socket)
+    const families = [opened?.local.address, peer.to.address, peer.source?.address ?? peer.to.address]
+    if (new Set(families.map((address) => parseIp(address ?? '')?.family)).size > 1)
+      throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'the socket is of the other IP family')
+    if (peer.to.address.startsWith('fe80:') && peer.device === undefined)
+      throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'a link-local address needs a device')
+    const id = ++this.#lastId
+    const empty = new Uint8Array(0)
+    const state = { packet: empty, intervalUs: 0, detectMult: 1, detectUs: 0, expected: empty }
+    const sourceSocket =
+      peer.source && opened ? this.#bind(this.#allocateSourcePort(peer.source), opened.ttl, () => undefined) : null
+    const counts = { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
+    const timer = { detectMs: 0, lastReceivedMs: 0, expiresAtMs: NEVER }
+    const rateLimits = [createSessionRateLimit(), createSessionRateLimit()] as const
+    const idle = { sendAtMs: NEVER, timer, generation: 0, rateLimits, echo: createIdleEchoState() }
+    const seal = peer.auth ? new SimBfdAuth(peer.auth) : null
+    this.#sessions.set(id, { socket, peer, state, sourceSocket, auth: seal, counts, ...idle })
+    this.#echoes.prepare(peer)
+    return id
+  }
+
+  setSession(id: FastPathId, state: BfdFastPathSession, now: boolean): void {
+    const session = this.#sessions.get(id)
+    if (!session) return
+    this.#detectSuspension()
+    const nowMs = this.#options.clock.monotonicMs()
+    session.generation++
+    session.state = state
+    session.timer.detectMs = state.detectUs / 1000
+    resetDetectionTimer(session.timer, nowMs)
+    const next = nowMs + this.#jitterIntervalMs(state)
+    if (state.packet.length === 0 || state.intervalUs === 0) session.sendAtMs = NEVER
+    else if (now || next < session.sendAtMs) session.sendAtMs = next
+    if (now && state.packet.length > 0) this.#send(session, state.packet)
+    this.#scheduleWakeup()
+  }
+
+  send(id: FastPathId, packet: Uint8Array): void {
+    const session = this.#sessions.get(id)
+    if (session) this.#send(session, packet)
+  }
+
+  setEcho(id: FastPathId, echo: BfdEchoConfig | null): void {
+    const session = this.#sessions.get(id)
+    if (!session) return
+    this.#detectSuspension()
+    configureEcho(session, echo, this.#options.clock.monotonicMs())
+    this.#scheduleWakeup()
+  }
+
+  sessionCounters(id: FastPathId): BfdSessionCounters {
+    const counts = this.#sessions.get(id)?.counts
+    return counts ? { ...counts } : { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
+  }
+
+  /** Always returns false, because simulated interfaces never disappear. */
+  isDeviceDeleted(): boolean {
+    return false
+  }
+
+  closeSession(id: FastPathId): void {
+    const sourceSocket = this.#sessions.get(id)?.sourceSocket
+    if (sourceSocket) closeWhenBound(sourceSocket)
+    this.#sessions.delete(id)
+  }
+
+  heartbeat(withinMs: number): void {
+    if (this.#heartbeat.heartbeat(withinMs) === 0) return
+    this.#detectSuspension()
+    for (const read of this.#unread.splice(0)) read()
+    this.#tick()
+  }
+
+  counters(): BfdFastPathCounters {
+    const { sent, unsent, accepted, told, unproven, ...dropped } = this.#counts
+    return { sent, sendErrors: unsent, accepted, reported: told, unproven, dropped }
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const id of this.#sockets.keys()) this.closeSocket(id)
+    this.#echoes.close()
+    this.#sessions.clear()
+    this.#wakeupTimer?.cancel()
+  }
+
+  /** Simulates a blocked JavaScript thread: events are queued while the fast path keeps running. */
+  setBusy(busy: boolean): void {
+    this.#busy = busy
+    if (!busy) for (const event of this.#events.splice(0)) event()
+  }
+
+  #receive(socket: FastPathId, from: SocketAddress, datagram: Uint8Array): void {
+    if (this.#heartbeat.overdueMs > 0) {
+      if (this.#unread.length < MAX_RECEIVE_QUEUE) this.#unread.push(() => this.#receive(socket, from, datagram))
+      return
+    }
+    this.#detectSuspension()
+    const [ttl, bytes] = [datagram[0] ?? null, Uint8Array.from(datagram.subarray(TTL_BYTES))]
+    if (bytes.length > MAX_BYTES) {
+      this.#counts.oversized++
+      return
+    }
+    const arrival = { socket, from, ttl, bytes }
+    const all = [...this.#sessions].filter(([, session]) => matchesBfdSession(session, arrival))
+    const onDevice = all.filter(([, { peer }]) => this.#arrivedOnDevice(peer, from.address))
+    if (onDevice.length > 0) this.#authenticateAndHandle(onDevice, arrival)
+    else if (all.length > 0) this.#counts.interface++
+    else if (this.#requiresAuth(socket)) this.#counts.unproven++
+    else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
+    this.#scheduleWakeup()
+  }
+
+  #authenticateAndHandle(
+    sessions: readonly (readonly [FastPathId, Session])[],
+    arrival: Omit<BfdReceivedPacket, 'session'>,
+  ): void {
+    for (const session of sessions) {
+      const { auth } = session[1]
+      const bytes = auth ? auth.verify(arrival.bytes) : arrival.bytes
+      if (bytes) return this.#handlePacket(session, { ...arrival, bytes })
+    }
+    this.#counts.unproven++
+  }
+
+  #requiresAuth(id: FastPathId): boolean {
+    return this.#sessions.values().some(({ socket, auth }) => socket === id && auth !== null)
+  }
+
+  #arrivedOnDevice({ device }: BfdFastPathPeer, from: string): boolean {
+    return device === undefined || (this.#options.getIngressDevice?.(from) ?? device) === device
+  }
+
+  #handlePacket([id, session]: readonly [FastPathId, Session], arrival: Omit<BfdReceivedPacket, 'session'>): void {
+    if ((arrival.ttl ?? -1) < session.peer.minTtl) {
+      this.#counts.ttl++
+      return
+    }
+    const hasDiscriminator = readYourDiscriminator(arrival.bytes) !== 0
+    if (hasDiscriminator) session.counts.controlIn++
+    if (arrival.bytes.length > 0 && Buffer.compare(arrival.bytes, session.state.expected) === 0) {
+      this.#counts.accepted++
+      resetDetectionTimer(session.timer, this.#options.clock.monotonicMs())
+    } else this.#deliverToListener({ ...arrival, session: id }, session.rateLimits[hasDiscriminator ? 1 : 0])
+  }
+
+  #deliverToListener(arrival: BfdReceivedPacket, rateLimit: SessionRateLimit | UnknownSourceRateLimit): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (!tryAdmitPacket(arrival.from.address, rateLimit, nowMs)) {
+      this.#counts.flood++
+      return
+    }
+    rateLimit.queued++
+    this.#counts.told++
+    this.#post(() => {
+      rateLimit.queued--
+      if (arrival.session === null || this.#sessions.has(arrival.session)) this.#listener?.onPacket(arrival)
+    })
+  }
+
+  #post(event: () => void): void {
+    const deliver = () => {
+      if (!this.#closed) event()
+    }
+    if (this.#busy) this.#events.push(deliver)
+    else queueMicrotask(deliver)
+  }
+
+  #send({ socket: id, peer, sourceSocket, auth, counts }: Session, packet: Uint8Array): void {
+    const socket = sourceSocket ?? this.#sockets.get(id)
+    if (!socket) return
+    this.#counts.sent++
+    counts.controlOut++
+    this.#lastSequence = Math.max(this.#lastSequence + 1, Math.floor(this.#options.clock.monotonicMs() * 1000))
+    const datagram = Uint8Array.of(socket.ttl, ...(auth ? auth.sign(packet, this.#lastSequence) : packet))
+    if (socket.datagrams) socket.datagrams.send(peer.to, datagram)
+    else
+      socket.bound.then(
+        (datagrams) => datagrams.send(peer.to, datagram),
+        () => {},
+      )
+  }
+
+  #tick(): void {
+    if (this.#heartbeat.overdueMs > 0) return
+    this.#detectSuspension()
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const [id, session] of this.#sessions) {
+      const { generation, echo } = session
+      this.#checkDetectionTimer(session.timer, () => {
+        if (this.#sessions.get(id)?.generation === generation) this.#listener?.onDetectionTimeout(id)
+      })
+      const { generation: echoGeneration } = echo
+      this.#checkDetectionTimer(echo.timer, () => {
+        if (this.#sessions.get(id)?.echo.generation === echoGeneration) this.#listener?.onEchoTimeout?.(id)
+      })
+      if (echo.sendAtMs <= nowMs) this.#sendEcho(session)
+      if (session.sendAtMs > nowMs) continue
+      this.#send(session, session.state.packet)
+      session.sendAtMs = nowMs + this.#jitterIntervalMs(session.state)
+    }
+    this.#scheduleWakeup()
+  }
+
+  #sendEcho(session: Session): void {
+    this.#counts.sent++
+    this.#echoes.send(session)
+    const { intervalUs } = session.echo
+    session.echo.sendAtMs = this.#options.clock.monotonicMs() + this.#jitterIntervalMs({ ...session.state, intervalUs })
+  }
+
+  #checkDetectionTimer(timer: DetectionTimer, event: () => void): void {
+    if (timer.expiresAtMs > this.#options.clock.monotonicMs()) return
+    timer.expiresAtMs = NEVER
+    this.#post(event)
+  }
+
+  #detectSuspension(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    const late = nowMs - this.#wakeupMs
+    const lateMs = this.#options.lateMs ?? 50
+    if (lateMs === 0 || late <= lateMs) return
+    for (const session of this.#sessions.values()) {
+      session.sendAtMs = Math.max(session.sendAtMs, nowMs)
+      session.echo.sendAtMs = Math.max(session.echo.sendAtMs, nowMs)
+      for (const timer of [session.timer, session.echo.timer]) extendDetectionTimer(timer, late, nowMs)
+    }
+    this.#wakeupMs = NEVER
+    this.#wakeupTimer?.cancel()
+    this.#post(() => this.#listener?.onPaused(Math.floor(late)))
+  }
+
+  #scheduleWakeup(): void {
+    let firstMs = NEVER
+    for (const { sendAtMs, timer, echo } of this.#sessions.values())
+      firstMs = Math.min(firstMs, sendAtMs, timer.expiresAtMs, echo.sendAtMs, echo.timer.expiresAtMs)
+    if (firstMs === this.#wakeupMs || this.#closed) return
+    this.#wakeupTimer?.cancel()
+    this.#wakeupMs = firstMs
+    const { clock } = this.#options
+    this.#wakeupTimer = firstMs === NEVER ? undefined : clock.after(firstMs - clock.monotonicMs(), () => this.#tick())
+  }
+
+  #bind(local: SocketAddress, ttl: number, onReceived: (bytes: Uint8Array, from: SocketAddress) => void): Socket {
+    const bound = this.#options.network.bindDatagrams({ local, onReceived, onError: () => {} })
+    const socket: Socket = { local, ttl, bound, datagrams: null }
+    bound.then(
+      (datagrams) => (socket.datagrams = datagrams),
+      () => {},
+    )
+    return socket
+  }
+
+  #allocateSourcePort({ address }: Readonly<{ address: string }>): SocketAddress {
+    const usedPorts = new Set([...this.#sessions.values()].map(({ sourceSocket }) => sourceSocket?.local.port))
+    let port = MIN_SOURCE_PORT + Math.floor(this.#options.random() * SOURCE_PORT_COUNT)
+    while (usedPorts.has(port)) port = MIN_SOURCE_PORT + ((port + 1 - MIN_SOURCE_PORT) % SOURCE_PORT_COUNT)
+    return { address, port }
+  }
+
+  #jitterIntervalMs({ intervalUs, detectMult }: BfdFastPathSession): number {
+    const [minFactor, maxFactor] = [0.75, detectMult === 1 ? 0.9 : 1]
+    return Math.max(1, (intervalUs / 1000) * (minFactor + (maxFactor - minFactor) * this.#options.random()))
+  }
+}
+
+function closeWhenBound({ bound }: Socket): void {
+  bound.then(
+    (datagrams) => datagrams.close(),
+    () => {},
+  )
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Property test with random histories of fleet failures: after each history, clients must reach a healthy cluster. */
+import assert from 'node:assert/strict'
+import * as fc from 'fast-check'
+import type { RouteRankInput } from '../../../src/fleet/route-rank.ts'
+import { FleetModel } from './fleet-model.ts'
+
+const SERVICES: readonly RouteRankInput['service'][] = [
+  { policy: 'all', failbackMs: 0 },
+  { policy: 'failover', failbackMs: 0 },
+  { policy: 'failover', failbackMs: 60_000 },
+  { policy: 'failover', failbackMs: 'manual' },
+]
+const HOUR_MS = 3_600_000
+/** Time after which the address, DNS and balancer must all point to a healthy cluster. */
+const CONVERGENCE_SECONDS = 20
+
+/**
+ * Applies one event to the fleet model. The notation for a member `a` is:
+ *
+ * - `-a` / `+a`: it fails / passes its health checks.
+ * - `0a` / `1a`: it has no endpoints / has endpoints.
+ * - `~a` / `=a`: it is drained / undrained.
+ * - `xa` / `oa`: the whole cluster fails / recovers.
+ * - `fa` / `ta`: its API server becomes unavailable / available.
+ * - `ra`: its fleet controller restarts.
+ * - `ca`: its clock jumps ahead.
+ * - `a/b` / `a|b`: it is partitioned from / reconnected to `b`. The witness is `*`.
+ * - `60`: 60 seconds pass.
+ */
+export function applyFleetEvent(fleet: FleetModel, event: string): void {
+  const [operator = '', ...rest] = event
+  const name = rest.join('')
+  const member = fleet.members.get(name)
+  if (/^\d\d/.test(event)) return void (fleet.nowMs += Number(event) * 1000)
+  if (rest[0] === '/') return void fleet.partitions.add(event.replace('/', ''))
+  if (rest[0] === '|') return void fleet.partitions.delete(event.replace('|', ''))
+  assert.ok(member, `unknown event: ${event}`)
+  if (operator === '-' || operator === '+') member.isUp = operator === '+'
+  else if (operator === '0' || operator === '1') member.endpoints = Number(operator)
+  else if (operator === '~' || operator === '=') member.isDrained = operator === '~'
+  else if (operator === 'f') member.isApiServerDown = true
+  else if (operator === 't') fleet.recoverApiServer(name)
+  else if (operator === 'c') member.clockSkewMs += HOUR_MS
+  else if (operator === 'x') member.isLost = true
+  else if (member.isLost === (operator === 'o')) fleet.restore(name)
+}
+
+type History = Readonly<{
+  service: RouteRankInput['service']
+  hasWitness: boolean
+  names: readonly string[]
+  /** Events, each with the number of rounds to run after it. */
+  events: readonly (readonly [word: string, rounds: number])[]
+  /** Ages of the reports that clusters read, in rounds. */
+  delays: readonly number[]
+}>
+
+const history = fc
+  .tuple(fc.integer({ min: 2, max: 5 }), fc.constantFrom(...SERVICES), fc.boolean())
+  .chain(([count, service, hasWitness]): fc.Arbitrary<History> => {
+    const names = 'abcde'.slice(0, count).split('')
+    const name = fc.constantFrom(...names)
+    const pairs = names.flatMap((one, at) => [...names.slice(at + 1), '*'].map((other) => [one, other] as const))
+    const event = fc.oneof(
+      {
+        weight: 6,
+        arbitrary: fc.tuple(fc.constantFrom(...'-+01~=xoftrc'.split('')), name).map((parts) => parts.join('')),
+      },
+      {
+        weight: 2,
+        arbitrary: fc
+          .tuple(fc.constantFrom(...pairs), fc.constantFrom('/', '|'))
+          .map(([pair, link]) => pair.join(link)),
+      },
+      { weight: 1, arbitrary: fc.constantFrom('11', '61') },
+    )
+    return fc.record({
+      service: fc.constant(service),
+      hasWitness: fc.constant(hasWitness),
+      names: fc.constant(names),
+      events: fc.array(fc.tuple(event, fc.nat(10)), { maxLength: 10 }),
+      delays: fc.array(fc.nat(3), { minLength: 1, maxLength: 7 }),
+    })
+  })
+
+/**
+ * Checks `count` random failure histories. Throws with the shortest one after which traffic goes to an unhealthy
+ * cluster although a healthy one exists. The same `seed` gives the same histories.
+ */
+export function checkFleetFailoverHistories(count: number, seed?: number): void {
+  const property = fc.property(history, ({ events, delays, ...options }) => {
+    let delayIndex = 0
+    const fleet = new FleetModel({ ...options, delay: () => delays[delayIndex++ % delays.length] ?? 0 })
+    for (let round = 0; round < 10; round++) fleet.runRound()
+    for (const [event, rounds] of events) {
+      applyFleetEvent(fleet, event)
+      for (let round = 0; round < rounds; round++) fleet.runRound()
+    }
+    for (let second = 0; second < CONVERGENCE_SECONDS; second++) fleet.runRound(1000)
+    const { healthy, serving, targets } = fleet
+    if (healthy === '' || fleet.isUnrecoverable) return
+    // With the policy `all`, no cluster can have a better route than a failing cluster that is unable to change its
+    // route.
+    const isShared = options.service.policy === 'all' && serving.split('').some((name) => healthy.includes(name))
+    assert.ok(
+      serving !== '' && (isShared || isSubset(serving, healthy)),
+      `the address is routed to '${serving}', expected only healthy clusters (${healthy})`,
+    )
+    for (const [name, { to, isKnown }] of targets) {
+      // A failing cluster that cannot reach any other cluster sends clients to all of them.
+      if (!isKnown && to.split('').some((each) => healthy.includes(each))) continue
+      assert.ok(
+        to !== '' && isSubset(to, healthy),
+        `DNS and the balancer of ${name} point to '${to}', expected only healthy clusters (${healthy})`,
+      )
+    }
+  })
+  fc.assert(property, { numRuns: count, ...(seed !== undefined && { seed }) })
+}
+
+function isSubset(some: string, all: string): boolean {
+  return some.split('').every((name) => all.includes(name))
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Round-based model of a fleet. Each cluster probes, reports and decides in every round, and the model shows where
+ * clients arrive by address, DNS and balancer.
+ */
+
+import { createProbeHistory, observeMemberHealth } from '../../../src/fleet/member-health.ts'
+import type { ClusterReport } from '../../../src/fleet/member-status.ts'
+import { decideRouteRank, type RouteRankDecision, type RouteRankInput } from '../../../src/fleet/route-rank.ts'
+import { selectTrafficTargets } from '../../../src/fleet/traffic-targets.ts'
+import type { FleetRoute } from '../../../src/model/fleet-annotations.ts'
+import { parseIp } from '../../../src/net/ip.ts'
+
+export type FleetModelMember = {
+  isUp: boolean
+  endpoints: number
+  isDrained: boolean
+  isLost: boolean
+  /**
+   * Whether the cluster's API server is unavailable. Other clusters cannot read it and its routes stay unchanged, but
+   * its fleet controller still updates its DNS server.
+   */
+  isApiServerDown: boolean
+  /** How far the cluster's clock is ahead of the others, in milliseconds. */
+  clockSkewMs: number
+}
+
+export type FleetModelOptions = Pick<RouteRankInput, 'service'> &
+  Readonly<{
+    names: readonly string[]
+    hasWitness?: boolean
+    /** Returns the age, in rounds, of a report that a cluster reads. */
+    delay?: () => number
+  }>
+
+/** Time between two decisions of a cluster. */
+const ROUND_MS = 200
+/** Number of past rounds whose reports can still be read. */
+const MAX_RETAINED_ROUNDS = 15
+const IPS = [parseIp('192.0.2.1')].flatMap((ip) => ip ?? [])
+
+export class FleetModel {
+  readonly members: ReadonlyMap<string, FleetModelMember>
+  /** Pairs such as `ab` of clusters that cannot reach each other. `a*` means that a cannot reach the witness. */
+  readonly partitions = new Set<string>()
+  readonly decisions = new Map<string, RouteRankDecision>()
+  /** Route that each cluster's speakers announce. */
+  readonly #routes = new Map<string, FleetRoute>()
+  /** Reports written by all clusters, most recent round first. */
+  #reportHistory: ReadonlyMap<string, ClusterReport>[] = []
+  nowMs = 0
+  readonly #options: FleetModelOptions
+
+  constructor(options: FleetModelOptions) {
+    this.#options = options
+    const member = { isUp: true, endpoints: 1, isDrained: false, isLost: false, isApiServerDown: false, clockSkewMs: 0 }
+    this.members = new Map(options.names.map((name) => [name, { ...member }]))
+  }
+
+  /** Runs rounds until the routes stop changing. Throws if they do not converge. */
+  settle(): void {
+    let unchanged = 0
+    for (let round = 0; round < 40; round++) {
+      const before = this.#serializeRoutes()
+      this.runRound()
+      unchanged = before === this.#serializeRoutes() ? unchanged + 1 : 0
+      if (unchanged > 3) return
+    }
+    throw new Error(`the clusters did not converge: ${this.#serializeRoutes()}`)
+  }
+
+  /** Runs one round, in which all clusters decide simultaneously based on the others' recent reports. */
+  runRound(afterMs = ROUND_MS): void {
+    this.nowMs += afterMs
+    const alive = this.#listAlive()
+    const readable = alive.filter((name) => !this.members.get(name)?.isApiServerDown)
+    this.#reportHistory = [
+      new Map(readable.map((name) => [name, this.#buildReport(name)])),
+      ...this.#reportHistory,
+    ].slice(0, MAX_RETAINED_ROUNDS)
+    for (const name of alive) this.#decide(name, readable)
+  }
+
+  #decide(self: string, readable: readonly string[]): void {
+    const { names, hasWitness = false, service, delay = () => 0 } = this.#options
+    const received = readable.flatMap((name) => {
+      const report = this.#reportHistory[Math.min(delay(), this.#reportHistory.length - 1)]?.get(name)
+      return report && name !== self && this.#canReach(self, name) ? [[name, report] as const] : []
+    })
+    const reports = new Map([...received, [self, this.#buildReport(self)] as const])
+    const last = this.decisions.get(self)
+    const before = last ? { ...last, route: this.#routes.get(self) ?? last.route } : null
+    const nowMs = this.nowMs + (this.members.get(self)?.clockSkewMs ?? 0)
+    const decision = decideRouteRank({ self, members: names, reports, hasWitness, service, previous: before, nowMs })
+    this.decisions.set(self, decision)
+    if (!this.members.get(self)?.isApiServerDown) this.#routes.set(self, decision.route)
+  }
+
+  /**
+   * Makes a cluster's API server available again. Its fleet controller regains leadership and starts from the existing
+   * routes.
+   */
+  recoverApiServer(name: string): void {
+    const member = this.members.get(name)
+    if (!member?.isApiServerDown) return
+    member.isApiServerDown = false
+    if (!member.isLost) this.restore(name)
+  }
+
+  /** Restarts a cluster's fleet controller, or the whole cluster, with its previous routes. */
+  restore(name: string): void {
+    const member = this.members.get(name)
+    const route = this.#routes.get(name)
+    if (member) member.isLost = false
+    const before = this.decisions.get(name)
+    if (before && route) {
+      const { candidates } = before
+      this.decisions.set(name, { route, candidates, healthySinceMs: new Map(), isRestored: true })
+    }
+  }
+
+  /**
+   * Clusters that receive traffic for the anycast address: the announcing ones with the lowest rank. Empty if none
+   * announces.
+   */
+  get serving(): string {
+    const ranks = this.#listAlive().flatMap((name) => {
+      const route = this.#routes.get(name)
+      return route?.announces && this.members.get(name)?.endpoints !== 0 ? { name, rank: route.rank ?? 0 } : []
+    })
+    const best = Math.min(...ranks.map(({ rank }) => rank))
+    return ranks.flatMap(({ name, rank }) => (rank === best ? name : [])).join('')
+  }
+
+  /** For each cluster, where its DNS server and balancer send clients, and whether it knows of any serving cluster. */
+  get targets(): ReadonlyMap<string, Readonly<{ to: string; isKnown: boolean }>> {
+    const { names, service } = this.#options
+    const addresses = new Map(names.map((name) => [name, IPS]))
+    const alive = this.#listAlive().map((name) => {
+      const choices = this.decisions.get(name)?.candidates ?? []
+      const targets = selectTrafficTargets({
+        service: { ...service, weights: new Map() },
+        candidates: choices,
+        addresses,
+      })
+      const to = targets.flatMap(({ cluster, isServing }) => (isServing ? cluster : [])).join('')
+      return [
+        name,
+        { to, isKnown: choices.some(({ impairment }) => impairment === null || impairment === 'drained') },
+      ] as const
+    })
+    return new Map(alive)
+  }
+
+  /** Clusters that can serve clients successfully. */
+  get healthy(): string {
+    return this.#listAlive()
+      .filter((name) => this.#isHealthy(name))
+      .join('')
+  }
+
+  /**
+   * Whether a failing cluster keeps its routes and no other cluster can override them. This happens if the healthy
+   * clusters are partitioned from it or cannot change their routes either, or if it holds the first rank after taking
+   * over from another failing cluster.
+   */
+  get isUnrecoverable(): boolean {
+    const healthy = this.healthy.split('')
+    return this.#listAlive().some((name) => {
+      const isStuck = this.members.get(name)?.isApiServerDown === true && !this.#isHealthy(name)
+      const route = this.#routes.get(name)
+      const isFirst = route?.announces === true && route.rank === 0
+      return (
+        isStuck &&
+        (isFirst ||
+          healthy.every((other) => this.members.get(other)?.isApiServerDown === true || !this.#canReach(name, other)))
+      )
+    })
+  }
+
+  #listAlive(): string[] {
+    return [...this.members].flatMap(([name, { isLost }]) => (isLost ? [] : name))
+  }
+
+  #isHealthy(name: string): boolean {
+    const { isUp = false, endpoints = 0, isLost = true } = this.members.get(name) ?? {}
+    return isUp && endpoints > 0 && !isLost
+  }
+
+  #canReach(a: string, b: string): boolean {
+    return !this.partitions.has(a + b) && !this.partitions.has(b + a)
+  }
+
+  #buildReport(cluster: string): ClusterReport {
+    const { names, hasWitness = false } = this.#options
+    const { endpoints = 0, isDrained = false } = this.members.get(cluster) ?? {}
+    const route = this.#routes.get(cluster)
+    const observations = names.map((name) => {
+      const isReached = name === cluster || (this.#canReach(cluster, name) && this.members.get(name)?.isLost === false)
+      const health = this.#isHealthy(name) && isReached ? ('up' as const) : ('down' as const)
+      const probed = { ...createProbeHistory(0), health, isUnresponsive: !isReached }
+      return [
+        name,
+        observeMemberHealth({
+          isLocal: name === cluster,
+          probeHistory: probed,
+          report: undefined,
+          previous: undefined,
+          nowMs: 0,
+        }),
+      ] as const
+    })
+    const seesOthers = this.#listAlive().some((name) => name !== cluster && this.#canReach(cluster, name))
+    const isConnected = seesOthers || (hasWitness && !this.partitions.has(`${cluster}*`))
+    const rank = route && !route.announces ? null : (route?.rank ?? 0)
+    return { cluster, endpoints, isDrained, rank, isConnected, observedHealth: new Map(observations) }
+  }
+
+  #serializeRoutes(): string {
+    return [...this.decisions].map(([name, { route }]) => `${name}${JSON.stringify(route)}`).join(' ')
+  }
+}

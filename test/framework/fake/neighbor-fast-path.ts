@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+/** In-memory ARP/NDP fast path. It replies on simulated links as the native implementation does on Linux. */
+import {
+  type ArpFrame,
+  BROADCAST_MAC,
+  decodeArpFrame as decodeArp,
+  encodeArpFrame as encodeArp,
+} from '../../../src/l2/arp.ts'
+import {
+  decodeNdpFrame as decodeNdp,
+  encodeNdpFrame as encodeNdp,
+  getSolicitedNodeGroup,
+  type NdpFrame,
+} from '../../../src/l2/ndp.ts'
+import type { Clock } from '../../../src/lib/clock.ts'
+import { formatIp, parseIp } from '../../../src/net/ip.ts'
+import type { Link } from '../../../src/net/links.ts'
+import {
+  type AddressUpdate,
+  type ArpDropReason,
+  type FrameSendResult,
+  type LinkAttachment,
+  type LinkSelection,
+  type NdpDropReason,
+  type NeighborCounters,
+  type NeighborFastPath,
+  type NeighborFastPathListener,
+  type NeighborProtocol,
+} from '../../../src/net/neighbor-fast-path.ts'
+import { SimClock } from './clock.ts'
+import { SimWatchdog } from './watchdog.ts'
+
+type Address = { reach: LinkSelection; requests: number; replies: number }
+/** Result of processing a frame: the reply or the drop reason, and the address that the sender claims. */
+type FrameResult<Drop> = Readonly<{ drop?: Drop; reply?: Uint8Array; claimed?: Readonly<{ ip: string; mac: string }> }>
+
+const ARP_ZERO = { operation: 0, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
+const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
+
+export class SimNeighborFastPath implements NeighborFastPath {
+  /** Every frame sent, in order. */
+  readonly sent: { index: number; frame: Uint8Array }[] = []
+  readonly #attached: Readonly<Record<NeighborProtocol, Map<number, Link>>> = { arp: new Map(), ndp: new Map() }
+  readonly #addresses = new Map<string, Address>()
+  readonly #drops: { arp: Record<ArpDropReason, number>; ndp: Record<NdpDropReason, number> } = {
+    arp: { ...ARP_ZERO },
+    ndp: { ...ARP_ZERO, hopLimit: 0, checksum: 0, option: 0, source: 0 },
+  }
+  readonly #watchdog: SimWatchdog
+  #listener: NeighborFastPathListener | undefined
+  #suspended = false
+
+  /** `clock` is the clock of the process's JavaScript timers. By default, time does not advance. */
+  constructor(clock: Pick<Clock, 'monotonicMs'> = new SimClock()) {
+    this.#watchdog = new SimWatchdog(clock)
+  }
+
+  listen(listener: NeighborFastPathListener): void {
+    this.#listener = listener
+  }
+
+  attach(protocol: NeighborProtocol, link: Link): void {
+    this.#attached[protocol].set(link.index, link)
+  }
+
+  detach({ protocol, index }: LinkAttachment): void {
+    this.#attached[protocol].delete(index)
+  }
+
+  update(changes: readonly AddressUpdate[]): void {
+    for (const { ip, links } of changes) {
+      if (links === null) this.#addresses.delete(ip)
+      else this.#addresses.set(ip, { ...(this.#addresses.get(ip) ?? { requests: 0, replies: 0 }), reach: links })
+    }
+  }
+
+  send({ protocol, index }: LinkAttachment, frame: Uint8Array): FrameSendResult {
+    if (!this.#attached[protocol].has(index)) return 'lost'
+    if (this.#isSuspended) return 'suspended'
+    this.sent.push({ index, frame: frame.slice() })
+    return 'sent'
+  }
+
+  confirm(): void {
+    this.#suspended = false
+  }
+
+  heartbeat(withinMs: number): void {
+    const stalledMs = this.#watchdog.heartbeat(withinMs)
+    if (stalledMs > 0) this.wakeAfter(stalledMs)
+  }
+
+  counters(): NeighborCounters {
+    const addresses = [...this.#addresses].map(([ip, { requests, replies }]) => ({ ip, requests, replies }))
+    return {
+      addresses: addresses.toSorted((a, b) => (toSortKey(a.ip) < toSortKey(b.ip) ? -1 : 1)),
+      drops: { arp: { ...this.#drops.arp }, ndp: { ...this.#drops.ndp } },
+    }
+  }
+
+  close(): void {
+    this.#addresses.clear()
+    this.#attached.arp.clear()
+    this.#attached.ndp.clear()
+  }
+
+  /**
+   * Simulates the process resuming after a suspension. If the watchdog has already expired, the next heartbeat reports
+   * the suspension instead.
+   */
+  wakeAfter(pausedMs: number): void {
+    if (this.#watchdog.overdueMs > 0) return
+    this.#suspended = true
+    this.#listener?.onSuspended(pausedMs)
+  }
+
+  /**
+   * Processes a frame received on a link. The kernel's packet filter is applied first, and frames that it rejects are
+   * not counted.
+   */
+  receive(index: number, bytes: Uint8Array): void {
+    const arp = this.#attached.arp.get(index)
+    if (arp && this.#passesArpFilter(bytes)) {
+      const drop = this.#serve(arp, () => this.#evaluateArp(arp, bytes))
+      if (drop) this.#drops.arp[drop]++
+    }
+    const ndp = this.#attached.ndp.get(index)
+    if (ndp && this.#passesNdpFilter(bytes)) {
+      const drop = this.#serve(ndp, () => this.#evaluateNdp(ndp, bytes))
+      if (drop) this.#drops.ndp[drop]++
+    }
+  }
+
+  get #isSuspended(): boolean {
+    return this.#suspended || this.#watchdog.overdueMs > 0
+  }
+
+  #serve<Drop>(link: Link, evaluate: () => FrameResult<Drop>): Drop | 'suspended' | undefined {
+    if (this.#isSuspended) return 'suspended'
+    const { drop, reply, claimed } = evaluate()
+    if (reply) this.sent.push({ index: link.index, frame: reply })
+    if (claimed && this.#isAnnouncedOn(claimed.ip, link) && !this.#isLocalMac(claimed.mac)) {
+      this.#listener?.onConflict({ ...claimed, index: link.index })
+    }
+    return drop
+  }
+
+  #isLocalMac(mac: string): boolean {
+    return Object.values(this.#attached).some((links) => [...links.values()].some((link) => link.mac === mac))
+  }
+
+  #passesArpFilter(bytes: Uint8Array): boolean {
+    if (bytes.length < 42) return false
+    const view = new DataView(bytes.buffer, bytes.byteOffset)
+    const isClaimed = (at: number) => this.#addresses.has(formatIpv4(view.getUint32(at)))
+    return view.getUint16(12) === 0x0806 && (isClaimed(28) || isClaimed(38))
+  }
+
+  #evaluateArp(link: Link, bytes: Uint8Array): FrameResult<ArpDropReason> {
+    const frame = decodeArpCached(bytes)
+    if ('malformed' in frame) return { drop: frame.malformed === 'operation' ? 'operation' : 'malformed' }
+    const claimed = { ip: formatIpv4(frame.senderIp), mac: frame.senderMac }
+    if (frame.operation !== 'request') return { drop: 'operation', claimed }
+    if (frame.destination !== BROADCAST_MAC && frame.destination !== link.mac) return { drop: 'destination', claimed }
+    const drop = this.#countRequest(formatIpv4(frame.targetIp), link)
+    return drop ? { drop, claimed } : { reply: buildArpReplyCached(link, frame), claimed }
+  }
+
+  #passesNdpFilter(bytes: Uint8Array): boolean {
+    if (bytes.length < 78) return false
+    const view = new DataView(bytes.buffer, bytes.byteOffset)
+    const bits = (view.getBigUint64(62) << 64n) | view.getBigUint64(70)
+    const isNdp = view.getUint16(12) === 0x86dd && bytes[20] === 58 && (bytes[54] === 135 || bytes[54] === 136)
+    return isNdp && this.#addresses.has(formatIp({ family: 'ipv6', bits }))
+  }
+
+  #evaluateNdp(link: Link, bytes: Uint8Array): FrameResult<NdpDropReason> {
+    const frame = decodeNdp(bytes)
+    if ('malformed' in frame) {
+      const { malformed } = frame
+      const named = malformed === 'hopLimit' || malformed === 'checksum' || malformed === 'option'
+      return { drop: named ? malformed : 'malformed' }
+    }
+    const mac = frame.linkLayer ?? frame.source
+    if (frame.type === 'advertisement') {
+      const isInvalid = frame.solicited && frame.destinationIp.startsWith('ff')
+      return { drop: 'operation', ...(isInvalid ? {} : { claimed: { ip: frame.target, mac } }) }
+    }
+    const probe = frame.sourceIp === '::'
+    const claimed = { ip: probe ? frame.target : frame.sourceIp, mac }
+    if (frame.sourceIp.startsWith('ff') || isMulticastMac(frame.source) || (probe && frame.linkLayer)) {
+      return { drop: 'source' }
+    }
+    if (!isAddressedToLink(frame, link)) return { drop: 'destination', claimed }
+    const drop = this.#countRequest(frame.target, link)
+    return drop ? { drop, claimed } : { reply: buildNeighborAdvertisement(link, frame), claimed }
+  }
+
+  /** Counts a request and its reply, or returns the reason why it gets no reply. */
+  #countRequest(ip: string, link: Link): 'notAnnounced' | 'notOnInterface' | undefined {
+    const address = this.#addresses.get(ip)
+    if (!address) return 'notAnnounced'
+    if (!this.#isAnnouncedOn(ip, link)) return 'notOnInterface'
+    address.requests++
+    address.replies++
+    return undefined
+  }
+
+  #isAnnouncedOn(ip: string, { index }: Link): boolean {
+    const reach = this.#addresses.get(ip)?.reach
+    return reach === 'all' || (reach?.includes(index) ?? false)
+  }
+}
+
+/** Returns a key that sorts IPv4 before IPv6, each in ascending order. */
+function toSortKey(ip: string): bigint {
+  return (parseIp(ip)?.bits ?? 0n) + (ip.includes(':') ? 1n << 128n : 0n)
+}
+
+function formatIpv4(number: number): string {
+  return formatIp({ family: 'ipv4', bits: BigInt(number) })
+}
+
+/** Decoded frames and replies are cached, because simulated clients send the same few requests millions of times. */
+const decodeCache = new WeakMap<Uint8Array, ReturnType<typeof decodeArp>>()
+const replyCache = new WeakMap<ArpFrame, Map<string, Uint8Array>>()
+
+function decodeArpCached(bytes: Uint8Array): ReturnType<typeof decodeArp> {
+  const frame = decodeCache.get(bytes) ?? decodeArp(bytes)
+  decodeCache.set(bytes, frame)
+  return frame
+}
+
+function buildArpReplyCached({ mac }: Link, frame: ArpFrame): Uint8Array {
+  const localMac = mac ?? ''
+  const repliesByMac = replyCache.get(frame) ?? new Map<string, Uint8Array>()
+  const reply = repliesByMac.get(localMac) ?? encodeArpReply(localMac, frame)
+  replyCache.set(frame, repliesByMac.set(localMac, reply))
+  return reply
+}
+
+function encodeArpReply(localMac: string, frame: ArpFrame): Uint8Array {
+  const reply = { destination: frame.senderMac, source: localMac, operation: 'reply', senderMac: localMac } as const
+  return encodeArp({ ...reply, senderIp: frame.targetIp, targetMac: frame.senderMac, targetIp: frame.senderIp })
+}
+
+function isMulticastMac(mac: string): boolean {
+  return (Number.parseInt(mac, 16) & 1) === 1
+}
+
+function isAddressedToLink(frame: NdpFrame, { mac }: Link): boolean {
+  const group = getSolicitedNodeGroup(frame.target)
+  if (frame.destinationIp === group.destinationIp) {
+    return frame.destination === mac || frame.destination === group.destination
+  }
+  return frame.destinationIp === frame.target && frame.sourceIp !== '::' && frame.destination === mac
+}
+
+function buildNeighborAdvertisement({ mac }: Link, frame: NdpFrame): Uint8Array {
+  const probe = frame.sourceIp === '::'
+  const to = { destination: frame.linkLayer ?? frame.source, destinationIp: frame.sourceIp }
+  return encodeNdp({
+    type: 'advertisement',
+    ...(probe ? ALL_NODES : to),
+    source: mac ?? '',
+    sourceIp: frame.target,
+    target: frame.target,
+    linkLayer: mac,
+    router: false,
+    solicited: !probe,
+    override: true,
+  })
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/** In-memory network interfaces, which tests can replace at any time. */
+import { formatIp } from '../../../src/net/ip.ts'
+import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../../../src/net/links.ts'
+import { findOnLinkInterface } from '../../../src/net/on-link.ts'
+import { listPeerLinks } from '../../../src/speaker/bgp/local-addresses.ts'
+
+export class SimLinks implements LinkMonitor {
+  #links: readonly Link[]
+  readonly #listeners: (() => void)[] = []
+  #closed = false
+
+  constructor(links: readonly Link[]) {
+    this.#links = links
+  }
+
+  list(): readonly Link[] {
+    return this.#links
+  }
+
+  /** The simulated routing table has on-link routes only. */
+  lookUpRoute({ to, from, device }: RouteQuery): KernelRoute | null {
+    const found = findOnLinkInterface(to, listPeerLinks({ vrf: device }, this.#links))
+    return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.localIp) }
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  close(): void {
+    this.#closed = true
+  }
+
+  /** Replaces the interfaces and notifies listeners, as after a netlink update. */
+  replace(links: readonly Link[]): void {
+    if (this.#closed) return
+    this.#links = links
+    for (const listener of this.#listeners) listener()
+  }
+}

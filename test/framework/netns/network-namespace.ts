@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Network namespaces, veth pairs and taps for packet-level tests. A test file runs its cases in a new namespace through
+ * `unshare`, with a user namespace if it is not root. The namespace vanishes with the process, so nothing needs
+ * cleanup.
+ */
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
+import { fromHex, toHex } from '../../../src/net/bytes.ts'
+
+const ROOT = join(import.meta.dirname, '../../..')
+const execute = promisify(execFile)
+/** Just below Node's test timeout, so that the error can include the test's output. */
+const TIMEOUT_MS = 290_000
+
+/**
+ * Builds the native addon and compiles a test tool from a single C file, unless it is up to date. Returns the tool's
+ * path.
+ */
+export function buildNativeTestTool(source: string): string {
+  execFileSync(join(ROOT, 'tools/build-native'))
+  const from = join(ROOT, source)
+  const to = join(ROOT, 'build', source.replace(/\.c$/, ''))
+  if (existsSync(to) && statSync(to).mtimeMs > statSync(from).mtimeMs) return to
+  mkdirSync(dirname(to), { recursive: true })
+  execFileSync('gcc', ['-O2', '-Wall', '-Wextra', '-Werror', '-std=gnu11', from, '-o', `${to}.${process.pid}`])
+  renameSync(`${to}.${process.pid}`, to)
+  return to
+}
+
+/** Returns the executable and arguments that run `command` as root in a new network namespace. */
+export function buildUnshareCommand(command: readonly string[]): [string, string[]] {
+  const flags = process.getuid?.() === 0 ? '-n' : '-Urn'
+  return ['unshare', [flags, '--kill-child', '--fork', ...command]]
+}
+
+/**
+ * Runs a test file in a new network namespace, optionally under a wrapper command. Throws with its output if a test
+ * fails.
+ */
+export async function runTestsInNamespace(file: string, wrapper: readonly string[] = []): Promise<void> {
+  buildNativeTestTool('test/integration/netns/tap.c')
+  const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', file]
+  const [executable, args] = buildUnshareCommand([...wrapper, ...tests])
+  // Otherwise the inner test run would report to the outer one in Node's internal format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  try {
+    await execute(executable, args, { cwd: ROOT, env, timeout: TIMEOUT_MS, maxBuffer: 1 << 24 })
+  } catch (error) {
+    // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
+    throw new Error(
+      `${file} ${describeProcessFailure(error, TIMEOUT_MS)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
+    )
+  }
+}
+
+/** Describes an execFile error as a timeout if Node killed the process, and as a failure otherwise. */
+export function describeProcessFailure(error: unknown, timeoutMs: number): string {
+  return Reflect.get(Object(error), 'killed') === true ? `timed out after ${timeoutMs / 1000} s` : 'failed'
+}
+
+/** Runs iproute2's `ip` in this process's network namespace. */
+export function runIp(...args: string[]): void {
+  execFileSync('ip', args, { stdio: ['ignore', 'pipe', 'pipe'] })
+}
+
+/** Returns the MAC address of an interface in this process's network namespace. */
+export function readInterfaceMac(name: string): string {
+  const [link] = JSON.parse(execFileSync('ip', ['-json', 'link', 'show', name], { encoding: 'utf8' }))
+  return link.address
+}
+
+/** Creates a veth pair and brings it up with IPv6 disabled, so that the kernel sends no packets of its own. */
+export function createVethPairWithoutIpv6(near: string, far: string): void {
+  runIp('link', 'add', near, 'type', 'veth', 'peer', 'name', far)
+  for (const name of [near, far]) {
+    execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.disable_ipv6=1`])
+    runIp('link', 'set', name, 'up')
+  }
+}
+
+/**
+ * Enables IPv6 on an interface without duplicate address detection, so that its link-local address is usable
+ * immediately.
+ */
+export function enableIpv6(name: string): void {
+  for (const setting of ['accept_dad=0', 'router_solicitations=0', 'disable_ipv6=0']) {
+    execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.${setting}`])
+  }
+}
+
+/** Captures every Ethernet frame that arrives on an interface, and can inject arbitrary frames. */
+export class EthernetTap {
+  readonly #process: ChildProcess
+  readonly #frames: Uint8Array[] = []
+  #unsent = 0
+  readonly ready: Promise<void>
+
+  /**
+   * Opens a tap on the named interface. `wrapper` is a command prefix that enters another namespace; by default this
+   * process's namespace is used.
+   */
+  constructor(name: string, wrapper: readonly string[] = []) {
+    const command = [...wrapper, buildNativeTestTool('test/integration/netns/tap.c'), name]
+    const child = spawn(command[0] ?? '', command.slice(1), { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#process = child
+    const ready = Promise.withResolvers<void>()
+    this.ready = ready.promise
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      if (line === 'ready') ready.resolve()
+      else if (line === 'sent') this.#unsent -= 1
+      else this.#frames.push(fromHex(line))
+    })
+  }
+
+  send(frame: Uint8Array): void {
+    this.#unsent += 1
+    this.#process.stdin?.write(`${toHex(frame)}\n`)
+  }
+
+  /** Removes and returns the frames captured since the last call. */
+  drainFrames(): Uint8Array[] {
+    return this.#frames.splice(0)
+  }
+
+  /**
+   * Waits until all frames are sent and none has arrived for `quietMs`, then removes and returns the captured frames.
+   */
+  async drainWhenIdle(quietMs = 100): Promise<Uint8Array[]> {
+    await waitUntil(() => this.#unsent === 0, 'frames to be sent')
+    for (let seen = -1; seen < this.#frames.length; ) {
+      seen = this.#frames.length
+      await sleep(quietMs)
+    }
+    return this.drainFrames()
+  }
+
+  /** Waits up to `timeoutMs` until `count` frames have arrived, then removes and returns all captured frames. */
+  async waitForFrames(count: number, timeoutMs = 5000): Promise<Uint8Array[]> {
+    await waitUntil(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
+    return this.drainFrames()
+  }
+
+  async close(): Promise<void> {
+    const exited = once(this.#process, 'exit')
+    this.#process.stdin?.end()
+    await exited
+  }
+}
+
+/** Polls until the condition holds. Throws with `description` after `timeoutMs`. */
+export async function waitUntil(condition: () => boolean, description: string, timeoutMs = 5000): Promise<void> {
+  const deadline = performance.now() + timeoutMs
+  while (!condition()) {
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${description}`)
+    await sleep(5)
+  }
+}
+
+/**
+ * Sends SIGSTOP to a process and waits until all of its threads have stopped, because signal delivery is asynchronous.
+ */
+export async function suspendProcess(pid: number): Promise<void> {
+  process.kill(pid, 'SIGSTOP')
+  const threads = `/proc/${pid}/task`
+  const isStopped = (thread: string) => /\) [Tt] /.test(readFileSync(join(threads, thread, 'stat'), 'utf8'))
+  await waitUntil(() => readdirSync(threads).every(isStopped), `process ${pid} to stop`)
+}
+
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms)
+  })
+}

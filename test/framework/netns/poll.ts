@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Polls for a condition with a timeout. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { OperationalError } from '../../../src/lib/errors.ts'
+
+export type ExpectationError = OperationalError<{ code: 'notObserved' }>
+
+export const DEFAULT_TIMEOUT_MS = 5000
+const POLL_INTERVAL_MS = 5
+
+/** Builds the message for a timeout: what did not happen and which component to check. It may run diagnostics first. */
+export type FailureDescriber = () => string | Promise<string>
+
+/** Creates the error that reports an unmet expectation in a test or demo step. */
+export function createExpectationError(message: string): ExpectationError {
+  return new OperationalError({ code: 'notObserved' }, message)
+}
+
+/**
+ * Calls `probe` every few milliseconds and returns its first defined result. On timeout, throws an `ExpectationError`
+ * with the message from `describeFailure`.
+ */
+export async function pollUntil<T>(
+  probe: () => T | undefined | Promise<T | undefined>,
+  describeFailure: FailureDescriber,
+  timeoutMs: number = DEFAULT_TIMEOUT_MS,
+): Promise<T> {
+  const deadlineMs = performance.now() + timeoutMs
+  for (;;) {
+    const result = await probe()
+    if (result !== undefined) return result
+    if (performance.now() >= deadlineMs) throw createExpectationError(await describeFailure())
+    await sleep(POLL_INTERVAL_MS)
+  }
+}

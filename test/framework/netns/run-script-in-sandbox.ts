@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs a script in a network sandbox. Usage: `node run-script-in-sandbox.ts SCRIPT [ARGUMENT...]`. The launcher is a
+ * separate process, because a sandbox and its files are named after the process that owns them.
+ */
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { describeProcessFailure } from './network-namespace.ts'
+import { runInSandbox } from './sandbox.ts'
+
+/** Just below Node's test timeout, so that the error can include the script's output. */
+const DEFAULT_TIMEOUT_MS = 290_000
+
+/**
+ * Runs a Node script in a new sandbox and returns its stdout. Throws with the script's output if it fails or times out.
+ * The sandbox is destroyed when this process exits.
+ */
+export async function runScriptInSandbox(command: readonly string[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<string> {
+  // Otherwise the inner test run would report to the outer one in Node's internal format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  const options = { env, timeout: timeoutMs, maxBuffer: 1 << 26 }
+  try {
+    const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...command]
+    const { stdout } = await promisify(execFile)('setpriv', launcher, options)
+    return stdout
+  } catch (error) {
+    const output = ['stdout', 'stderr'].map((stream) => String(Reflect.get(Object(error), stream)))
+    // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
+    throw new Error(
+      `${command.join(' ')} ${describeProcessFailure(error, timeoutMs)} in its sandbox:\n${output.join('\n')}`,
+    )
+  }
+}
+
+if (import.meta.main) {
+  const [script = '', ...args] = process.argv.slice(2)
+  process.exitCode = await runInSandbox(script, args)
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs a script in new network, mount and PID namespaces, plus a user namespace when not running as root.
+ *
+ * The kernel does the cleanup. The script is PID 1 of its PID namespace: when it exits for any reason, the kernel kills
+ * all other processes there, which releases the network namespaces, links, rules and mounts. Parent-death signals send
+ * SIGKILL to the script when `unshare` dies, and to `unshare` when this launcher dies. A killed launcher therefore
+ * leaves only its run directory behind.
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { constants } from 'node:os'
+import { join } from 'node:path'
+import { OperationalError } from '../../../src/lib/errors.ts'
+import { run, SEARCH_PATH } from './run-command.ts'
+import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
+
+export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespaces' }>
+
+/** Maps each required command to its Debian package. */
+const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
+const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+
+/** Returns the run directory if this process is inside the sandbox, and undefined otherwise. */
+export function getSandboxDirectory(): string | undefined {
+  return process.env[DIRECTORY_ENV]
+}
+
+/** Initializes the sandbox from the inside. Mounts a private /run, where `ip netns` stores namespace names. */
+export async function initSandbox(): Promise<void> {
+  process.on('disconnect', () => process.exit(1)) // The launcher received a stop signal.
+  if (!process.connected) process.exit(1)
+  await run(['mount', '-t', 'tmpfs', 'lab', '/run'])
+  await run(['mkdir', '/run/netns'])
+  await run(['ip', 'link', 'set', 'lo', 'up'])
+}
+
+/** Sends the final exit code to the launcher, for a sandboxed script that keeps running until it is stopped. */
+export function reportExitCode(exitCode: number): void {
+  process.send?.(exitCode)
+}
+
+/**
+ * Runs a script in a new sandbox and resolves to the exit code to use. Throws a `SandboxError` if the sandbox cannot be
+ * created.
+ */
+export async function runInSandbox(script: string, args: readonly string[]): Promise<number> {
+  checkTools()
+  const namespaces = await detectUnshareFlags()
+  const directory = createRunDirectory()
+  process.on('exit', () => removeRunDirectory(directory))
+  const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, process.execPath, script, ...args]
+  const child = spawn('setpriv', command, {
+    env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY_ENV]: directory },
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    detached: true, // Only the launcher receives Ctrl-C, and it stops the whole sandbox.
+  })
+  return await superviseChild(child)
+}
+
+async function superviseChild(child: ChildProcess): Promise<number> {
+  const { promise, resolve, reject } = Promise.withResolvers<number>()
+  let reportedExitCode: number | undefined
+  let stoppedBy: (typeof STOP_SIGNALS)[number] | undefined
+  child.on('message', (message) => (reportedExitCode = Number(message)))
+  child.on('error', reject)
+  for (const signal of STOP_SIGNALS) {
+    process.on(signal, () => {
+      if (child.connected) child.disconnect()
+      else child.kill('SIGKILL') // This is a repeated stop signal.
+      stoppedBy = signal
+    })
+  }
+  // `unshare` exits after PID 1, which exits after all other processes, so nothing writes to the directory anymore.
+  child.on('exit', (code) => {
+    if (stoppedBy === undefined) return resolve(code ?? 1)
+    process.stdout.write('\nStopped: the namespaces, processes and files of this run are gone.\n')
+    return resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
+  })
+  return await promise
+}
+
+function checkTools(): void {
+  const missing = Object.entries(TOOLS).filter(([tool]) => !isInstalled(tool))
+  if (missing.length === 0) return
+  const packages = [...new Set(missing.map(([, name]) => name))].join(' ')
+  const message = `The lab needs programs that are missing here: apt-get install ${packages}`
+  throw new OperationalError({ code: 'toolMissing' }, message)
+}
+
+function isInstalled(tool: string): boolean {
+  return SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
+}
+
+/**
+ * Returns unshare flags that work on this machine: without a user namespace if possible, otherwise mapped to root in
+ * one.
+ */
+async function detectUnshareFlags(): Promise<readonly string[]> {
+  for (const users of [[], ['--user', '--map-root-user']]) {
+    const flags = [...users, '--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
+    const works = await run(['unshare', ...flags, 'true']).then(
+      () => true,
+      () => false,
+    )
+    if (works) return flags
+  }
+  throw new OperationalError({ code: 'noNamespaces' }, NO_NAMESPACES)
+}
+
+const NO_NAMESPACES =
+  'The lab needs namespaces of its own, and this machine lets us make none. Run it as root (in a container with ' +
+  'CAP_SYS_ADMIN: docker run --privileged), or let users make them: sysctl -w kernel.unprivileged_userns_clone=1 ' +
+  '(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu).'

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fuzzes the input parsers of the connection forwarding agent with libFuzzer and AddressSanitizer. */
+import {
+  encodeCommand,
+  encodeDelete,
+  encodeIcmpPut,
+  encodeLinkPut,
+  encodePut,
+  encodeSourcePut,
+} from '../../src/conn-forwarding/codec.ts'
+import { defineParserFuzzTests } from './libfuzzer-harness.ts'
+
+const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
+  encodePut({ ip: { family, bits: 80n }, port, targets: port === 0 ? [] : [{ family, bits: 2n }] })
+const buildSeed = (...records: readonly Buffer[]) => Buffer.concat([encodeCommand('whole'), ...records]).toString('hex')
+const COMMIT = encodeCommand('commit')
+
+defineParserFuzzTests(
+  'connections',
+  [
+    [
+      'an entry that is added and deleted',
+      buildSeed(encodePutRecord('ipv6', 80), COMMIT, encodeDelete(encodePutRecord('ipv6', 80)), COMMIT),
+    ],
+    [
+      'a list that is too long',
+      buildSeed(...[0, 1, 2, 3].map((port) => encodePutRecord('ipv4', port)), COMMIT, encodeCommand('remove')),
+    ],
+    ['ICMP errors', buildSeed(encodeIcmpPut({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT)],
+    [
+      'an interface',
+      buildSeed(encodeLinkPut({ family: 'ipv4', bits: 80n }, { name: 'eth0', role: 'transit' }), COMMIT),
+    ],
+    [
+      'a source range',
+      buildSeed(
+        encodeSourcePut({ family: 'ipv6', bits: 80n }, 80, { family: 'ipv6', first: 16n, prefixBits: 124 }),
+        COMMIT,
+      ),
+    ],
+    ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
+    ['nested attributes', '0c000180 08000100 c0000201'],
+  ],
+  {
+    sources: [
+      '-DMOST_ENTRIES=3',
+      ...['conntrack', 'list', 'nftables'].map((name) => `src/conn-forwarding/native/${name}.c`),
+    ],
+    maxBytes: 1024,
+    seconds: 5,
+  },
+)

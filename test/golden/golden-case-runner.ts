@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs `metallb simulate` in-process for a golden case and compares its JSON with the expected result. */
+import { isDeepStrictEqual } from 'node:util'
+import { runSimulate } from '../../src/cli/simulate/main.ts'
+import type { GoldenCase } from './golden-case-loader.ts'
+import { parseJsonLossless, parseSimulateArgs } from './run-simulate.ts'
+
+/** Returns the parsed JSON that `metallb simulate` prints for a golden case's arguments. */
+export async function runGoldenCase({ args }: Pick<GoldenCase, 'args'>): Promise<unknown> {
+  const { chunks } = await runSimulate(...parseSimulateArgs([...args, '-o', 'json']))
+  return parseJsonLossless([...chunks].join(''))
+}
+
+/**
+ * Returns `actual` reduced recursively to the keys that `expected` has, so that a golden case does not depend on
+ * message wording or unrelated fields. Arrays keep their length, so an extra item still fails the comparison.
+ */
+export function pickExpectedKeys(actual: unknown, expected: unknown): unknown {
+  if (Array.isArray(actual) && Array.isArray(expected))
+    return actual.map((item, at) => pickExpectedKeys(item, expected[at]))
+  if (!isRecord(actual) || !isRecord(expected)) return actual
+  const kept = Object.entries(actual).filter(([key]) => Object.hasOwn(expected, key))
+  return Object.fromEntries(kept.map(([key, value]) => [key, pickExpectedKeys(value, expected[key])]))
+}
+
+/**
+ * Reports whether a golden case produces its expected result. A thrown error, such as a failed assertion, is a failure.
+ */
+export async function passesGoldenCase(goldenCase: GoldenCase): Promise<boolean> {
+  try {
+    return isDeepStrictEqual(
+      pickExpectedKeys(await runGoldenCase(goldenCase), goldenCase.expected),
+      goldenCase.expected,
+    )
+  } catch {
+    return false
+  }
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+import { test } from 'node:test'
+import { runTestsWithHosts } from './run-with-netns-hosts.ts'
+
+test('doctor detects cluster problems and prints commands that fix them', () => runTestsWithHosts('doctor-cases.ts'))
+
+test('speakers detect node problems and report commands that fix them', () =>
+  runTestsWithHosts('doctor-nodes-cases.ts'))
+
+test('L2 probe results of the speakers are reported to users', () => runTestsWithHosts('l2-probe-cases.ts'))

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs `kubectl metallb drain` as a user would, with kubectl, a real API server and two speakers. The tests depend on
+ * each other and run in order. speaker-memberlist.test.ts runs this file in network namespaces.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { buildEndpointSlice, buildService } from '../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
+import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { runIp } from '../../framework/netns/network-namespace.ts'
+import { ArpProber } from '../netns/arp-prober.ts'
+import { MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
+
+const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
+const METALLB = join(import.meta.dirname, '../../../bin/metallb')
+/**
+ * Maximum outage in milliseconds. The client probes every 5 ms; after a crash, another node needs 400 ms to take over.
+ */
+const MAX_GAP_MS = 300
+const EXAMPLE = join(import.meta.dirname, '../../../examples/failover-test')
+const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
+const JOB_SERVICE_ACCOUNT = 'system:serviceaccount:metallb-system:failover-test'
+const MANUAL_FAILBACK_FLAGS = ['--l2-failback=manual']
+let fixture: MemberlistFixture
+let prober: ArpProber
+let drainedAtMs = 0
+const servers: ChildProcess[] = []
+
+before(async () => {
+  fixture = await MemberlistFixture.create()
+  const address = await fixture.createServiceOwnedBy('web', 'node-1')
+  prober = new ArpProber(fixture.client, [address])
+  await prober.waitUntilReady()
+  const { kubectl, kubeconfig } = fixture.server
+  execFileSync(kubectl, ['--kubeconfig', kubeconfig, 'apply', '-f', EXAMPLE], { stdio: 'pipe' })
+  await fixture.startSpeaker('node-1', MANUAL_FAILBACK_FLAGS)
+  await fixture.startSpeaker('node-2', MANUAL_FAILBACK_FLAGS)
+  await fixture.waitForBfdMesh()
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
+})
+after(async () => {
+  for (const server of servers) server.kill()
+  await prober.stop()
+  await fixture.close()
+})
+
+/** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
+async function startBackend(node: string, address: string): Promise<void> {
+  const within = ['netns', 'exec', node]
+  runIp(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
+  runIp(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
+  const server = `require('net').createServer((socket) => socket.on('error', () => {})).listen(80, '${address}', () => console.log('ready'))`
+  const child = spawn('ip', [...within, process.execPath, '-e', server], { stdio: ['ignore', 'pipe', 'inherit'] })
+  servers.push(child)
+  await once(child.stdout, 'data')
+}
+
+/**
+ * Writes a kubectl wrapper for a cluster without kubelets and returns its directory. `exec` runs on the client host,
+ * whichever Pod is named. Other commands use the permissions of the example's Job, unless `isAdministrator` is set.
+ */
+function createKubectlWrapper(isAdministrator: boolean): string {
+  const directory = createScratchDirectory('kubectl')
+  const script = `#!/bin/sh
+[ "$1" = exec ] || exec ${fixture.server.kubectl} ${isAdministrator ? '' : `--as=${JOB_SERVICE_ACCOUNT}`} "$@"
+case "$*" in *impostor*) echo 'the impostor is asked' >&2; exit 1 ;; esac
+while [ "$1" != -- ]; do shift; done
+shift 2
+exec ip netns exec client ${METALLB} "$@"
+`
+  writeFileSync(join(directory, 'kubectl'), script, { mode: 0o755 })
+  return directory
+}
+
+async function runPlugin(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
+  const path = `${createKubectlWrapper(args[0] === 'settle')}:${process.env['PATH']}`
+  const env = { ...process.env, PATH: path, KUBECONFIG: fixture.server.kubeconfig }
+  const child = spawn(PLUGIN_PATH, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const ended = once(child, 'close')
+  const [out, err] = await Promise.all([text(child.stdout), text(child.stderr)])
+  await ended
+  return { status: child.exitCode, out, err }
+}
+
+test('drain hands the address to the other node before the drained node stops announcing, and prints what moved where', async () => {
+  drainedAtMs = monotonicMs()
+  const { status, out, err } = await runPlugin('drain', 'node-1', '--reason', 'new kernel')
+  assert.match(out, /\nnode node-1 is drained \(new kernel, [\d:TZ-]+\) and announces nothing\n/, err)
+  assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n$/)
+  assert.equal(status, 0)
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
+})
+
+test('undrain moves the address back to the node without an outage', async () => {
+  const { status, out } = await runPlugin('undrain', 'node-1')
+  assert.deepEqual([status, out], [0, 'node-1 announces again\n'])
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  const [address = ''] = prober.ips
+  const gapMs = prober.record.measureMaxReplyGapMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
+  assert.ok(gapMs <= MAX_GAP_MS, `no node replied for ${gapMs} ms`)
+})
+
+const isFailbackPending = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
+
+test('with manual failback, a restarted node takes its address back only after the failback command', async () => {
+  await fixture.getSpeaker('node-1').kill()
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
+  await fixture.startSpeaker('node-1', MANUAL_FAILBACK_FLAGS)
+  await waitForObject(
+    fixture.server.client,
+    { path: STATES, name: 'speaker-node-1' },
+    isFailbackPending,
+    'node-1 reports a pending failback',
+  )
+  await prober.waitForSoleOwner(fixture.getMac('node-2'))
+  const { status, out, err } = await runPlugin('settle', 'node-1')
+  assert.deepEqual([status, out], [0, 'node-1 is settled, and answers for its own addresses\n'], err)
+  assert.equal((await runPlugin('settle', '--all')).out, 'nothing to do: no speaker says that it waits\n')
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
+})
+
+/**
+ * Creates a tenant Pod with the labels of a speaker. It sorts first in every list and must not be chosen as the client.
+ */
+async function addImpostor(): Promise<void> {
+  const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' } }
+  const spec = { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] }
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
+  await fixture.server.client.create(pod)
+  await fixture.server.client.patchStatus(pod, { phase: 'Running' })
+}
+
+/**
+ * Forges a nodeDrained event for each second of the next minute. The `edit` role lets a tenant write events about
+ * Nodes.
+ */
+async function forgeEvents(node: string): Promise<void> {
+  for (let second = 0; second < 60; second++) {
+    const lastTimestamp = `${new Date(Date.now() + second * 1000).toISOString().slice(0, 19)}Z`
+    await fixture.server.client.create({
+      apiVersion: 'v1',
+      kind: 'Event',
+      metadata: { name: `forged-${second}`, namespace: 'default' },
+      involvedObject: { kind: 'Node', name: node, apiVersion: 'v1' },
+      reason: 'nodeDrained',
+      message: `node ${node} is drained (${lastTimestamp}) and announces nothing`,
+      type: 'Normal',
+      lastTimestamp,
+    })
+  }
+}
+
+test('failover-test connects continuously from a third node while the address moves away and back', async () => {
+  const [address = ''] = prober.ips
+  for (const node of NODE_NAMES) await startBackend(node, address)
+  await addImpostor()
+  await fixture.addPod('node-3', '192.168.1.200')
+  const passed = await runPlugin('failover-test', 'service', 'default/web', '--limit', String(MAX_GAP_MS))
+  assert.match(passed.out, /^node-3: \d{3,} connections, \d+ failed, longest gap \d+ ms$/m, passed.err)
+  assert.equal(passed.status, 0, passed.err)
+  await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
+  assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
+})
+
+test('drain keeps announcing an address that no other node can announce, and exits with status 1', async () => {
+  const local = await fixture.createServiceOwnedBy('local', 'node-1')
+  await applyManifests(fixture.server.client, [
+    buildService('local', { externalTrafficPolicy: 'Local' }),
+    buildEndpointSlice('local', ['node-1']),
+  ])
+  await fixture.waitForL2Status('local', 'node-1')
+  await forgeEvents('node-1')
+  const { status, out } = await runPlugin('drain', 'node-1')
+  assert.match(out, /is drained .*, but goes on announcing what no other node can: default\/local\n/, local)
+  assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n/)
+  assert.match(out, /\nstays {2}default\/local \(layer2\): no other node can announce it\n/)
+  assert.equal(status, 1)
+})
+
+test('the plugin rejects an unknown node, a missing argument and an unknown command', async () => {
+  const { status, err } = await runPlugin('drain', 'node-9')
+  assert.equal(status, 2)
+  assert.match(err, /no speaker of a node node-9 reports to namespace metallb-system\. See kubectl get nodes/)
+  assert.match((await runPlugin('drain')).err, /which node\?/)
+  assert.match((await runPlugin('dwain', 'node-1')).err, /there is no command dwain/)
+})

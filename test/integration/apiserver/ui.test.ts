@@ -1,0 +1,264 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
+ * review them after every change to the UI.
+ */
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { request } from 'node:http'
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { buildWebUi } from '../../../tools/build-ui.ts'
+import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
+import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { buildService } from '../../framework/apiserver/object-builders.ts'
+import { NAMESPACE_FLAGS, startController, waitForAddress } from './controller-fixture.ts'
+import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
+
+const PORT = 17_480
+const UI_URL = `http://127.0.0.1:${PORT}/`
+const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../../build/test/page')
+const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
+const VIEWPORTS = [
+  { name: 'phone', width: 360, height: 780, colorScheme: 'light' },
+  { name: 'laptop', width: 1280, height: 900, colorScheme: 'light' },
+  { name: 'dark', width: 1280, height: 900, colorScheme: 'dark' },
+  { name: 'wall', width: 3840, height: 2160, colorScheme: 'light' },
+] as const
+let server: ApiServer
+let controller: MetallbProcess | undefined
+let browser: Browser
+
+before(async () => {
+  const path = await buildWebUi()
+  assert.ok(readFileSync(path).length < 60_000)
+  mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
+  server = await startApiServer()
+  await configureUiCluster(server)
+  controller = startController(server.createKubeconfig('controller'), [...NAMESPACE_FLAGS, `--page-port=${PORT}`])
+  await controller.waitForLog('leading')
+  await createAnnouncedServices(server)
+  // CI runs as root, where Chromium has no sandbox.
+  browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] })
+})
+after(async () => {
+  await browser?.close()
+  await controller?.stop()
+  await server?.stop()
+})
+
+type Viewport = Readonly<{ width: number; height: number; colorScheme: 'light' | 'dark' }>
+
+/** Opens the UI, and fails the test on a script error or a Content Security Policy violation. */
+async function openPage(url: string, { width, height, colorScheme }: Viewport = VIEWPORTS[1]): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width, height }, colorScheme })
+  page.on('pageerror', (error) => assert.fail(error))
+  page.on('console', (message) => assert.notEqual(message.type(), 'error', message.text()))
+  await page.goto(url)
+  return page
+}
+
+test('the UI lists unhealthy Services first, and a click shows the cause and a suggested fix', async () => {
+  const page = await openPage(UI_URL)
+  const first = page.locator('#service-list a').first()
+  await first.filter({ hasText: 'default/hostile' }).waitFor()
+  await page
+    .getByRole('link', { name: /default\/late/ })
+    .first()
+    .click()
+  await page.getByRole('heading', { name: 'What would help' }).waitFor()
+  assert.match(await page.locator('#answer').innerText(), /has no address.*edge[\s\S]*kubectl/)
+  await page.close()
+})
+
+test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
+  const page = await openPage(`${UI_URL}#service/default/api`)
+  // The controller may still be reading the speakers' status objects, and the UI updates as it does.
+  await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
+  await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
+  await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
+  assert.equal(await page.locator('path.on').count(), 2)
+  assert.equal(await page.locator('path.down').count(), 1)
+  await page.close()
+})
+
+test('the UI groups Services with the same cause into one finding, and shows the Pod state of a missing speaker', async () => {
+  const annotations = { 'metallb.io/address-pool': 'edge' }
+  for (const name of ['later', 'latest']) await server.client.create(buildService(name, {}, { annotations }))
+  const page = await openPage(UI_URL)
+  await page.locator('#answer li', { hasText: '3 Services: default/late, default/later, default/latest' }).waitFor()
+  await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
+  const mainText = await page.locator('main').innerText()
+  assert.equal(mainText.split('pool edge is full').length, 2)
+  assert.match(mainText, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
+  await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
+  await page.close()
+})
+
+test('the UI shows L2 probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
+  const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
+  const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
+  await writeSpeakerConditions(server.client, 'worker-2', {
+    said: { speakerRelayed: relayed },
+    fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
+  })
+  const page = await openPage(UI_URL)
+  await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
+  await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
+  await page.locator('#answer li', { hasText: 'kept on 1 of 3 nodes, 12 found on another node' }).waitFor()
+  await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
+  await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not checked yet/ }).waitFor()
+  await page.close()
+})
+
+test('the UI shows a new Service without a reload, in the list and in the grid of its pool', async () => {
+  const page = await openPage(UI_URL)
+  await page
+    .getByRole('link', { name: /default\/web/ })
+    .first()
+    .waitFor()
+  await server.client.create(buildService('young'))
+  await page.locator('.cell[title$="default/young"]').waitFor()
+  await page
+    .getByText(/^The next free addresses are /)
+    .first()
+    .waitFor()
+  await page.getByRole('searchbox').fill('young')
+  assert.equal(await page.locator('#service-list li').count(), 1)
+  await page.close()
+})
+
+test('the UI never renders text from the cluster as HTML', async () => {
+  const page = await openPage(`${UI_URL}#service/default/hostile`)
+  await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
+  assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
+  assert.equal(await page.locator('img').count(), 0)
+  assert.equal(await page.title(), 'MetalLB')
+  await page.close()
+})
+
+test('the UI lets the keyboard select a Service and keeps the focus when the data changes', async () => {
+  const page = await openPage(UI_URL)
+  await page.locator('#service-list a').first().waitFor()
+  await page.getByRole('searchbox').focus()
+  await page.keyboard.press('Tab')
+  await page.keyboard.press('Enter')
+  await page.getByRole('heading', { name: 'Service default/hostile' }).waitFor()
+  await server.client.create(buildService('younger'))
+  await page
+    .getByRole('link', { name: /default\/younger/ })
+    .first()
+    .waitFor()
+  assert.equal(await page.evaluate("document.activeElement?.getAttribute('href')"), '#service/default/hostile')
+  await page.close()
+})
+
+for (const viewport of VIEWPORTS) {
+  test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
+    const page = await openPage(`${UI_URL}#service/default/late`, viewport)
+    await page.getByRole('heading', { name: 'What would help' }).waitFor()
+    if (viewport.name === 'wall')
+      await page
+        .getByRole('link', { name: /default\/api/ })
+        .first()
+        .click()
+    await page.screenshot({
+      path: join(SCREENSHOT_DIRECTORY, `${viewport.name}.png`),
+      fullPage: viewport.name === 'phone',
+    })
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), viewport.width)
+    await page.evaluate(AXE) // This runs through the debugger, to which the Content Security Policy does not apply.
+    const found = await page.evaluate('axe.run().then(({ violations }) => violations)')
+    assert.deepEqual(found, [])
+    await page.close()
+  })
+}
+
+async function sendRequest(
+  path: string,
+  headers: Readonly<Record<string, string>>,
+): Promise<[number | undefined, string]> {
+  const { promise, resolve, reject } = Promise.withResolvers<[number | undefined, string]>()
+  const outgoing = request({ host: '127.0.0.1', port: PORT, path, headers }, (response) => {
+    text(response).then((body) => resolve([response.statusCode, body]), reject)
+  })
+  outgoing.on('error', reject).end()
+  return await promise
+}
+
+test('the UI server rejects DNS rebinding and cross-site requests', async () => {
+  const [status] = await sendRequest('/api/v1/status', {})
+  assert.equal(status, 200)
+  assert.equal((await sendRequest('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
+  assert.equal((await sendRequest('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
+  assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
+})
+
+test("the plugin's UI command forwards a port to the leader Pod and prints the URL", () => {
+  const home = dirname(server.kubeconfig) // kubectl keeps its cache there.
+  const kubectl = join(home, 'kubectl')
+  // There is no kubelet that could forward a port.
+  const forwards = `[ "$1" != port-forward ] || { echo "$@" >&2; echo "Forwarding from 127.0.0.1:${PORT} -> 7480"; exit; }`
+  writeFileSync(kubectl, `#!/bin/sh\n${forwards}\nexec ${server.kubectl} "$@"\n`, { mode: 0o755 })
+  const env = { HOME: home, PATH: `${home}:${process.env['PATH']}`, KUBECONFIG: server.kubeconfig }
+  const { stdout, stderr } = spawnSync(PLUGIN_PATH, ['page'], { env, encoding: 'utf8' })
+  assert.match(stderr, /^port-forward --namespace metallb-system pod\/[\w.-]+ :7480\n$/)
+  assert.equal(stdout, `${UI_URL} shows the cluster until you press ctrl-C\n`)
+})
+
+test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
+  const listening = await controller?.waitForLog('listening')
+  const path = join(dirname(server.kubeconfig), 'page.html')
+  execFileSync(LAUNCHER, ['page', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
+  const html = readFileSync(path, 'utf8')
+  const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
+  await page.getByRole('heading', { name: 'What would help' }).waitFor()
+  assert.match(await page.locator('#freshness').innerText(), /^Written /)
+  await page.close()
+
+  const [, json = ''] = /id="data">(.*?)<\/script>/.exec(html) ?? []
+  const data: { status: { services: { service: string; addresses: string[] }[] } } = JSON.parse(json)
+  const { services } = data.status
+  const [model] = services.slice(-1)
+  assert.ok(model)
+  const more = Array.from({ length: 2000 }, (_, index) => {
+    return { ...model, service: `many/service-${index}`, addresses: [`10.9.${index >> 8}.${index & 255}`] }
+  })
+  services.push(...more)
+  writeFileSync(
+    path,
+    html.replace(json, () => JSON.stringify(data).replaceAll('<', '\\u003c')),
+  )
+  // Use the best of a few attempts, because other load on the machine slows down rendering.
+  let seconds = Number.POSITIVE_INFINITY
+  for (let tries = 0; tries < 5 && seconds >= 1; tries++) seconds = Math.min(seconds, await measureRenderSeconds(path))
+  assert.ok(seconds < 1, `${seconds} s`)
+})
+
+/** Returns the CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
+async function measureRenderSeconds(path: string): Promise<number> {
+  const page = await browser.newPage()
+  const session = await page.context().newCDPSession(page)
+  await session.send('Performance.enable', { timeDomain: 'threadTicks' })
+  await page.goto(pathToFileURL(path).href)
+  await page.locator('#service-list li').nth(2000).waitFor({ state: 'attached' })
+  const { metrics } = await session.send('Performance.getMetrics')
+  await page.close()
+  return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN
+}
+
+test('the UI reports that the controller is unreachable and how to reconnect', async () => {
+  const page = await browser.newPage()
+  await page.goto(UI_URL)
+  await page.locator('#service-list a').first().waitFor()
+  await controller?.stop()
+  await page.locator('#freshness', { hasText: 'run kubectl metallb page again' }).waitFor()
+  assert.ok((await page.locator('#service-list a').count()) > 0)
+  await page.close()
+})

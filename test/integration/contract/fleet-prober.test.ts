@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the health checks of fleet members against real servers on loopback. health-probe.test.ts covers the range of
+ * possible responses.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { HealthCheckConfig } from '../../../src/fleet/global-service.ts'
+import type { ProbeHistory } from '../../../src/fleet/member-health.ts'
+import { MemberHealthProber, type ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
+import { WitnessProbe } from '../../../src/fleet-controller/probing/witness-probe.ts'
+import { systemClock } from '../../../src/lib/clock.ts'
+import { SimClock } from '../../framework/fake/clock.ts'
+
+const HTTP: HealthCheckConfig = {
+  probe: { type: 'http', path: '/health', host: null, port: null },
+  intervalMs: 200,
+  timeoutMs: 1000,
+  successThreshold: 2,
+  failureThreshold: 3,
+}
+const TCP: HealthCheckConfig = { ...HTTP, probe: { type: 'tcp', port: null } }
+/** Generous upper bound for every wait in this file. */
+const TIMEOUT_MS = 20_000
+
+async function serve(context: TestContext, onConnection: (socket: Socket) => void): Promise<string> {
+  const sockets = new Set<Socket>()
+  const server: Server = createServer((socket) => {
+    sockets.add(socket.on('error', () => undefined))
+    onConnection(socket)
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  context.after(() => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  const address = server.address()
+  assert.ok(address !== null && typeof address === 'object')
+  return `127.0.0.1:${address.port}`
+}
+
+const respondWith = (status: string) => (socket: Socket) =>
+  void socket.once('data', () => socket.end(`HTTP/1.1 ${status}\r\nContent-Length: 0\r\n\r\n`))
+const neverRespond = (socket: Socket) => void socket.resume()
+
+/** Returns the address and port of a loopback endpoint on which nothing listens. */
+async function findClosedEndpoint(): Promise<string> {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const address = server.address()
+  server.close()
+  assert.ok(address !== null && typeof address === 'object')
+  return `127.0.0.1:${address.port}`
+}
+
+function createProber(context: TestContext, members: Readonly<Record<string, ProbedMember>>): MemberHealthProber {
+  const prober = new MemberHealthProber({ clock: systemClock, random: Math.random, onChange: () => {} })
+  context.after(() => prober.close())
+  prober.set(new Map(Object.entries(members)))
+  return prober
+}
+
+async function waitUntil(condition: () => boolean): Promise<void> {
+  for (const endMs = performance.now() + TIMEOUT_MS; !condition(); await sleep(10))
+    assert.ok(performance.now() < endMs, `timed out after ${TIMEOUT_MS} ms`)
+}
+
+async function waitForResult(
+  prober: MemberHealthProber,
+  key: string,
+): Promise<Pick<ProbeHistory, 'health' | 'reason'>> {
+  await waitUntil(() => prober.getHistory(key)?.health !== 'unknown')
+  const { health, reason } = prober.getHistory(key) ?? { health: 'unknown', reason: 'it is not probed' }
+  return { health, reason }
+}
+
+const CASES: readonly (readonly [string, HealthCheckConfig, ((socket: Socket) => void) | null, string])[] = [
+  ['an HTTP server that returns 200', HTTP, respondWith('200 OK'), ''],
+  ['an HTTP server that returns 500', HTTP, respondWith('500 Internal Server Error'), 'the answer has status 500'],
+  ['an HTTP server that redirects', HTTP, respondWith('302 Found\r\nLocation: /'), 'the answer has status 302'],
+  ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, neverRespond, 'no answer within 300 ms'],
+  ['a closed HTTP port', HTTP, null, 'nobody listens there'],
+  ['a TCP port that accepts connections', TCP, neverRespond, ''],
+  ['a closed TCP port', TCP, null, 'nobody listens there'],
+]
+
+for (const [name, check, onConnection, why] of CASES) {
+  test(`Prober reports ${name} as ${why === '' ? 'up' : `down (${why})`}`, async (context) => {
+    const endpoint = onConnection ? await serve(context, onConnection) : await findClosedEndpoint()
+    const prober = createProber(context, { member: { check, probeAddresses: [endpoint], tenant: '' } })
+    assert.deepEqual(await waitForResult(prober, 'member'), { health: why === '' ? 'up' : 'down', reason: why })
+  })
+}
+
+test('Prober tries the next endpoint after a failure, so one dead node does not mark a cluster down', async (context) => {
+  const places = [await findClosedEndpoint(), await findClosedEndpoint(), await serve(context, respondWith('200 OK'))]
+  const prober = createProber(context, { member: { check: HTTP, probeAddresses: places, tenant: '' } })
+  assert.deepEqual(await waitForResult(prober, 'member'), { health: 'up', reason: '' })
+})
+
+test('Prober starts a probe that became due during the previous one as soon as that one ends', async (context) => {
+  const sockets: Socket[] = []
+  const endpoint = await serve(context, (socket) => sockets.push(socket.resume()))
+  const clock = new SimClock()
+  const prober = new MemberHealthProber({ clock, random: () => 0.4, onChange: () => {} })
+  context.after(() => prober.close())
+  const check = { ...HTTP, intervalMs: 1000, timeoutMs: TIMEOUT_MS }
+  prober.set(new Map([['member', { check, probeAddresses: [endpoint], tenant: '' }]]))
+  // Probes are due after 18 ms, 1,018 ms and 2,018 ms. The first one is still running when the second one is due.
+  await clock.advance(1100)
+  await waitUntil(() => sockets.length === 1)
+  sockets[0]?.destroy()
+  await waitUntil(() => prober.getHistory('member')?.streak === -1)
+  await clock.advance(100)
+  await waitUntil(() => sockets.length === 2)
+})
+
+test('Prober caps concurrent probes of 600 unresponsive members at 500 without delaying a healthy member', async (context) => {
+  let [hanging, maxHanging, ended] = [0, 0, 0]
+  const unresponsive = await serve(context, (socket) => {
+    maxHanging = Math.max(maxHanging, ++hanging)
+    socket.resume().on('close', () => {
+      hanging--
+      ended++
+    })
+  })
+  let good = 0
+  const healthy = await serve(context, (socket) => {
+    good++
+    respondWith('200 OK')(socket)
+  })
+  const slow = { check: { ...HTTP, timeoutMs: 3000 }, probeAddresses: [unresponsive], tenant: '' }
+  const members = Object.fromEntries(Array.from({ length: 600 }, (_, at) => [`slow-${at}`, slow]))
+  const prober = createProber(context, { ...members, good: { check: HTTP, probeAddresses: [healthy], tenant: '' } })
+  const listReasons = () => Object.keys(members).map((key) => prober.getHistory(key)?.reason)
+  await waitUntil(() => listReasons().every((why) => why === 'no answer within 3000 ms'))
+  maxHanging = 0
+  let before = { good, ended }
+  // Wait for three probes of the healthy member while the slow members occupy all their slots and none is released.
+  await waitUntil(() => {
+    if (ended !== before.ended || hanging < 500) before = { good, ended }
+    return good >= before.good + 3
+  })
+  assert.equal(maxHanging, 500)
+})
+
+/**
+ * Starts a TCP server in a child process. While the process is suspended, the kernel drops connections beyond its
+ * accept queue of two.
+ */
+async function startStoppable(context: TestContext): Promise<{ child: ChildProcess; port: number }> {
+  const script = `const server = require('node:net').createServer((socket) => socket.on('error', () => {}).resume())
+    server.listen({ host: '127.0.0.1', port: 0, backlog: 1 }, () => console.log(server.address().port))`
+  const child = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
+  context.after(() => child.kill('SIGKILL'))
+  const [port] = await once(child.stdout, 'data')
+  return { child, port: Number(port) }
+}
+
+test('Witness becomes unreachable when the server stops accepting connections and recovers when it resumes', async (context) => {
+  const { child, port } = await startStoppable(context)
+  const changes: boolean[] = []
+  const onChange = () => void changes.push(witness.isReached)
+  const witness = new WitnessProbe({ address: '127.0.0.1', port, clock: systemClock, onChange })
+  context.after(() => witness.close())
+  assert.equal(witness.isReached, false)
+  await waitUntil(() => witness.isReached)
+  child.kill('SIGSTOP')
+  const waiting = Array.from({ length: 4 }, () => connect(port, '127.0.0.1').on('error', () => undefined))
+  context.after(() => waiting.forEach((socket) => socket.destroy()))
+  await waitUntil(() => !witness.isReached)
+  child.kill('SIGCONT')
+  await waitUntil(() => witness.isReached)
+  assert.deepEqual(changes, [true, false, true])
+})
+
+test('Witness treats a refused connection as reachable', async (context) => {
+  const port = Number((await findClosedEndpoint()).split(':')[1])
+  const witness = new WitnessProbe({ address: '127.0.0.1', port, clock: systemClock, onChange: () => {} })
+  context.after(() => witness.close())
+  await waitUntil(() => witness.isReached)
+})

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the TCP transport for BGP on Linux. tcp.test.ts runs this file in a dedicated network namespace. */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { test } from 'node:test'
+import { dialTcp } from '../../../src/os/bgp-tcp.ts'
+import { listenTcp } from '../../../src/os/bgp-tcp-listen.ts'
+import { createVethPairWithoutIpv6, enableIpv6, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { failOnError } from './sockets-fixture.ts'
+import {
+  assertConnects,
+  assertDropped,
+  assertRejectsWithCode,
+  assertReset,
+  closeTcpServer,
+  dialServer,
+  MD5_PASSWORD,
+  startTcpServer,
+  type TcpDialOptions,
+  TIMEOUT_MS,
+} from './tcp-fixture.ts'
+import { defineGtsmTests, defineMd5Tests } from './tcp-md5-gtsm-cases.ts'
+
+const LOCAL_IPV6_ADDRESSES = ['fd00::1', 'fd00::2', 'fd00:1::1', 'fd00:1::2']
+runIp('link', 'set', 'lo', 'up')
+for (const address of LOCAL_IPV6_ADDRESSES) runIp('address', 'add', `${address}/128`, 'dev', 'lo', 'nodad')
+createVethPairWithoutIpv6('near', 'far')
+for (const name of ['near', 'far']) enableIpv6(name)
+
+function readLinkLocal(name: string): string {
+  const [link] = JSON.parse(
+    execFileSync('ip', ['-json', '-6', 'address', 'show', 'dev', name, 'scope', 'link'], { encoding: 'utf8' }),
+  )
+  return link?.addr_info[0]?.local ?? ''
+}
+await waitUntil(() => readLinkLocal('near') !== '' && readLinkLocal('far') !== '', 'link-local addresses')
+
+defineMd5Tests()
+defineGtsmTests()
+
+test('BGP TCP sockets send with TTL 255 and DSCP CS6 by default', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
+  const rules = `table ip seen { chain in { type filter hook input priority 0
+    tcp dport ${server.listener.local.port} ip ttl 255 ip dscp cs6 counter
+    tcp sport ${server.listener.local.port} ip ttl 255 ip dscp cs6 tcp flags ack counter
+  }
+}`
+  execFileSync('nft', ['-f', '-'], { input: rules })
+  await assertConnects(server, { address: '127.0.0.1' })
+  const seen = execFileSync('nft', ['list', 'table', 'ip', 'seen'], { encoding: 'utf8' })
+  execFileSync('nft', ['delete', 'table', 'ip', 'seen'])
+  assert.deepEqual(
+    [...seen.matchAll(/packets (\d+)/g)].map(([, count]) => Number(count) > 0),
+    [true, true],
+  )
+  closeTcpServer(server)
+})
+
+test("BGP TCP sockets use the requested source address, or else the route's", async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '::')
+  const chosen = await dialServer(server, { address: '127.0.0.1', from: '127.3.2.1' })
+  assert.equal(chosen.local.address, '127.3.2.1')
+  const routed = await dialServer(server, { address: '::ffff:127.0.0.1' })
+  assert.equal(routed.local.address, '127.0.0.1')
+  await waitUntil(() => server.accepted.length === 2, 'both', TIMEOUT_MS)
+  const ends = server.accepted.map(({ local, remote }) => [local.address, remote.address])
+  assert.deepEqual(ends, [
+    ['127.0.0.1', '127.3.2.1'],
+    ['127.0.0.1', '127.0.0.1'],
+  ])
+  for (const stream of [chosen, routed]) stream.destroy()
+  closeTcpServer(server)
+})
+
+test('a BGP TCP stream reports unacknowledged data while it retransmits, and recovers after an ACK', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
+  const stream = await dialServer(server, { address: '127.0.0.1' })
+  assert.equal(stream.isRetransmitting(), false)
+  const rule = `tcp dport ${server.listener.local.port} drop`
+  execFileSync('nft', ['-f', '-'], {
+    input: `table ip cut { chain in { type filter hook input priority 0; ${rule}; }; }`,
+  })
+  stream.write(Buffer.from('ping'))
+  await waitUntil(() => stream.isRetransmitting(), 'a retransmission', TIMEOUT_MS)
+  execFileSync('nft', ['delete', 'table', 'ip', 'cut'])
+  await waitUntil(() => !stream.isRetransmitting(), 'the acknowledgement', TIMEOUT_MS)
+  stream.destroy()
+  closeTcpServer(server)
+})
+
+const CLOSED_IPV4 = { address: '127.0.0.1', port: 9 }
+const CLOSED_IPV6 = { address: 'fd00::1', port: 9 }
+const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], string, RegExp])[] = [
+  [
+    'a closed port',
+    { to: CLOSED_IPV4, timeoutMs: TIMEOUT_MS },
+    'refused',
+    /^cannot connect to 127\.0\.0\.1 port 9: nobody listens there$/,
+  ],
+  [
+    'a non-local IPv4 source address',
+    { to: CLOSED_IPV4, from: '192.0.2.77', timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /from 192\.0\.2\.77: this machine has no such address$/,
+  ],
+  [
+    'a non-local IPv6 source address',
+    { to: CLOSED_IPV6, from: 'fd00::77', timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /from fd00::77: this machine has no such address$/,
+  ],
+  [
+    'a source address of the other IP family',
+    { to: CLOSED_IPV4, from: 'fd00::1', timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /one is IPv4, the other IPv6$/,
+  ],
+  [
+    'a link-local source without an interface',
+    { to: CLOSED_IPV6, from: 'fe80::1', timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /fe80::1 needs its interface, as in fe80::1%eth0$/,
+  ],
+  [
+    'a link-local source on a missing interface',
+    { to: CLOSED_IPV6, from: 'fe80::1%absent', timeoutMs: TIMEOUT_MS },
+    'noLink',
+    /there is no such interface$/,
+  ],
+  [
+    'a missing device',
+    { to: CLOSED_IPV4, device: 'absent', timeoutMs: TIMEOUT_MS },
+    'noLink',
+    /for the interface absent: there is no such interface$/,
+  ],
+  [
+    'an overlong device name',
+    { to: CLOSED_IPV4, device: 'x'.repeat(99), timeoutMs: TIMEOUT_MS },
+    'noLink',
+    /no such interface$/,
+  ],
+  [
+    'a host name instead of an address',
+    { to: { address: 'router', port: 9 }, timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /^'router' is no IP address$/,
+  ],
+  [
+    'an overlong password',
+    { to: CLOSED_IPV4, md5: 'x'.repeat(81), timeoutMs: TIMEOUT_MS },
+    'badPassword',
+    /has 81 bytes, and TCP MD5 takes 80 at most$/,
+  ],
+  ['an empty password', { to: CLOSED_IPV4, md5: '', timeoutMs: TIMEOUT_MS }, 'badPassword', /it is empty$/],
+  [
+    'a link-local peer without an interface',
+    { to: { address: 'fe80::1', port: 9 }, timeoutMs: TIMEOUT_MS },
+    'noAddress',
+    /fe80::1 port 9: it needs its interface, as in fe80::1%eth0$/,
+  ],
+  [
+    'a destination without a route',
+    { to: { address: '192.0.2.1', port: 9 }, timeoutMs: TIMEOUT_MS },
+    'unreachable',
+    /there is no route to it$/,
+  ],
+  [
+    'a closed port with a password',
+    { to: CLOSED_IPV4, md5: 'x', timeoutMs: 100 },
+    'timeout',
+    /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
+  ],
+]
+for (const [name, dial, code, message] of DIAL_ERRORS) {
+  test(`openTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
+}
+
+test('openTcp times out when SYNs are dropped, and the connection does not complete later', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
+  execFileSync('nft', ['-f', '-'], {
+    input: 'table ip cut { chain in { type filter hook input priority 0\n tcp flags syn drop\n }\n }',
+  })
+  await assertDropped(server, { address: '127.0.0.1' })
+  execFileSync('nft', ['delete', 'table', 'ip', 'cut'])
+  await assertConnects(server, { address: '127.0.0.1' })
+  assert.equal(server.accepted.length, 1)
+  closeTcpServer(server)
+})
+
+test('link-local BGP peers are scoped by zone or device, and keys do not apply across interfaces', async () => {
+  const [near, far] = [readLinkLocal('near'), readLinkLocal('far')]
+  const peers = new Map([[`${near}%far`, { md5: MD5_PASSWORD }]])
+  const server = await startTcpServer({ peers }, '::')
+  const { far: accepted } = await assertConnects(server, {
+    address: `${far}%near`,
+    from: `${near}%near`,
+    md5: MD5_PASSWORD,
+  })
+  assert.equal(accepted.stream.remote.address, `${near}%far`)
+  await assertConnects(server, { address: far, device: 'near', md5: MD5_PASSWORD })
+  await assertDropped(server, { address: `${far}%near` })
+  server.listener.setPeers(new Map([[`${near}%near`, { md5: MD5_PASSWORD }]]))
+  await assertReset(server, { address: `${far}%near`, md5: MD5_PASSWORD })
+  closeTcpServer(server)
+})
+
+test('a BGP TCP socket that is bound to a device neither accepts nor connects through another one', async () => {
+  const [near, far] = [readLinkLocal('near'), readLinkLocal('far')]
+  const peers = new Map([
+    ['fe80::/10', { md5: MD5_PASSWORD }],
+    ['127.0.0.0/8', {}],
+  ])
+  const server = await startTcpServer({ peers, device: 'far' }, '::')
+  await assertConnects(server, { address: far, device: 'near', md5: MD5_PASSWORD })
+  assert.equal(server.accepted[0]?.remote.address, `${near}%far`)
+  await assertRejectsWithCode(dialServer(server, { address: '127.0.0.1' }), 'refused', /nobody listens there$/)
+  closeTcpServer(server)
+  const inside = await startTcpServer({ peers, device: 'lo' }, '127.0.0.1')
+  await assertConnects(inside, { address: '127.0.0.1', device: 'lo' })
+  await assert.rejects(dialServer(inside, { address: '127.0.0.1', device: 'near' }, 250), { name: 'Fault' })
+  assert.equal(inside.accepted.length, 1)
+  closeTcpServer(inside)
+})
+
+test('openTcp binds a link-local source address without a zone when a device is given', async () => {
+  const server = await startTcpServer({ peers: new Map([['fe80::/10', {}]]) }, '::')
+  const dialOptions: TcpDialOptions = { address: readLinkLocal('far'), device: 'near', from: readLinkLocal('near') }
+  await assertConnects(server, dialOptions)
+  closeTcpServer(server)
+})
+
+const startListener = (address: string, port: number, overrides: Partial<Parameters<typeof listenTcp>[0]> = {}) =>
+  listenTcp({
+    local: { address, port },
+    peers: new Map(),
+    onStream: () => undefined,
+    onError: failOnError,
+    ...overrides,
+  })
+
+test('listenTcp explains address, device and password errors', async () => {
+  const first = await startListener('127.0.0.1', 0)
+  const { port } = first.local
+  await assertRejectsWithCode(
+    startListener('127.0.0.1', port),
+    'addressInUse',
+    /^cannot listen on TCP 127\.0\.0\.1 port \d+: something else/,
+  )
+  first.close()
+  const second = await startListener('127.0.0.1', port)
+  second.close()
+  await assertRejectsWithCode(startListener('192.0.2.77', 0), 'noAddress', /this machine has no such address$/)
+  await assertRejectsWithCode(startListener('router', 0), 'noAddress', /is no IP address$/)
+  await assertRejectsWithCode(
+    startListener('127.0.0.1', 0, { device: 'absent' }),
+    'noLink',
+    /there is no such interface$/,
+  )
+  const peers = new Map([['127.0.0.1', { md5: 'x'.repeat(81) }]])
+  await assertRejectsWithCode(startListener('127.0.0.1', 0, { peers }), 'badPassword', /81 bytes/)
+})
+
+test('setPeers reports when TCP MD5 keys exhaust socket memory, and rejects peers whose key is not installed', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.9', { md5: 'first' }]]) }, '127.0.0.1')
+  const many = Array.from({ length: 4000 }, (_, i) => [`10.0.${i >> 8}.${i & 255}`, { md5: 'x' }] as const)
+  const last = ['127.0.0.8', { md5: 'last' }] as const
+  const setMany = () => server.listener.setPeers(new Map([['127.0.0.9', { md5: 'first' }], ...many, last]))
+  const message = /keys is full; raise the sysctl net\.core\.optmem_max$/
+  assert.throws(setMany, { name: 'Fault', message })
+  await assertReset(server, { address: '127.0.0.1', from: '127.0.0.8' })
+  await assertDropped(server, { address: '127.0.0.1', from: '127.0.0.8', md5: 'last' })
+  await assertConnects(server, { address: '127.0.0.1', from: '127.0.0.9', md5: 'first' })
+  server.listener.setPeers(new Map([last]))
+  await assertConnects(server, { address: '127.0.0.1', from: '127.0.0.8', md5: 'last' })
+  closeTcpServer(server)
+})
+
+test('a closed TCP listener does not touch its file descriptor after it has been reused', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.1', {}]]) }, '127.0.0.1')
+  server.listener.close()
+  server.listener.close()
+  const before = countDescriptors()
+  const other = await startTcpServer({ peers: new Map([['127.0.0.1', {}]]) }, '127.0.0.1')
+  server.listener.setPeers(new Map([['127.0.0.1', { md5: MD5_PASSWORD }]]))
+  await assertConnects(other, { address: '127.0.0.1' })
+  assert.ok(countDescriptors() > before)
+  closeTcpServer(other)
+})
+
+function countDescriptors(): number {
+  return readdirSync('/proc/self/fd').length
+}
+
+/** Waits until at most `count` file descriptors are open, because closing is asynchronous. */
+async function waitForDescriptorCount(count: number): Promise<void> {
+  await waitUntil(
+    () => countDescriptors() <= count,
+    `no more than ${count} descriptors; there are ${countDescriptors()}`,
+    TIMEOUT_MS,
+  )
+}
+
+test('200 failed connects and 60 failed listens leak no file descriptors', async () => {
+  const server = await startTcpServer({ peers: new Map([['127.0.0.9', { md5: MD5_PASSWORD }]]) }, '127.0.0.1')
+  const before = countDescriptors()
+  const { local } = server.listener
+  const failing = [
+    { to: CLOSED_IPV4 },
+    { to: CLOSED_IPV4, from: '192.0.2.77' },
+    { to: CLOSED_IPV4, device: 'absent' },
+    { to: CLOSED_IPV4, md5: 'x'.repeat(81) },
+    { to: { address: '192.0.2.1', port: 9 } },
+    { to: local, from: '127.0.0.9', timeoutMs: 20 },
+    { to: { address: 'fe80::1', port: 9 } },
+    { to: CLOSED_IPV4, from: 'fd00::1' },
+  ]
+  for (let round = 0; round < 25; round++) {
+    const dialled = await Promise.allSettled(failing.map((dial) => dialTcp({ timeoutMs: TIMEOUT_MS, ...dial })))
+    assert.ok(dialled.every(({ status }) => status === 'rejected'))
+  }
+  for (let round = 0; round < 20; round++) {
+    await assert.rejects(startListener('127.0.0.1', local.port))
+    await assert.rejects(startListener('192.0.2.77', 0))
+    await assert.rejects(startListener('127.0.0.1', 0, { device: 'absent' }))
+  }
+  await waitForDescriptorCount(before)
+  for (let round = 0; round < 20; round++) await assertReset(server, { address: '127.0.0.1', from: '127.0.0.7' })
+  await waitForDescriptorCount(before)
+  closeTcpServer(server)
+})

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests GlobalService health checks against nginx configured like an Ingress. ingress.test.ts runs this file in a
+ * sandbox.
+ */
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { after, test } from 'node:test'
+import { parseGlobalService } from '../../../src/fleet/parse-global-service.ts'
+import { MemberHealthProber } from '../../../src/fleet-controller/probing/health-prober.ts'
+import { systemClock } from '../../../src/lib/clock.ts'
+import { createSelfSignedCertificate } from '../../../src/lib/x509.ts'
+import { buildGlobalService } from '../../framework/builders/model/kube-objects.ts'
+import { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { initSandbox } from '../../framework/netns/sandbox.ts'
+
+const TEMP_PATH_DIRECTIVES = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((use) => `${use}_temp_path /run;`)
+/**
+ * Port 443 rejects TLS handshakes without a known SNI name. Port 8443 accepts any and routes by the `Host` header only.
+ */
+const NGINX_CONFIG = `
+daemon off; master_process off; user root; pid /run/nginx.pid; error_log stderr notice;
+events {}
+http {
+  access_log off; ${TEMP_PATH_DIRECTIVES.join(' ')}
+  ssl_certificate /run/tls.pem; ssl_certificate_key /run/tls.pem; ssl_protocols TLSv1.2 TLSv1.3;
+  server { listen 443 ssl default_server; ssl_reject_handshake on; }
+  server { listen 80 default_server; listen 8443 ssl default_server; return 404; }
+  server { listen 80; listen 443 ssl; listen 8443 ssl; listen [::1]:443 ssl; server_name shop.example.com;
+    location = /health { return 200; } location / { return 403; } }
+  server { listen 443 ssl; server_name ill.example.com; return 503; }
+  server { listen 80; server_name ill.example.com; return 308 https://$host$request_uri; }
+}`
+
+await initSandbox()
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
+// The certificate is self-signed, has the wrong name and has expired.
+const names = { commonName: 'other', dnsNames: ['other.example.com'] }
+const { cert, key } = await createSelfSignedCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
+writeFileSync('/run/tls.pem', cert + key)
+writeFileSync('/run/nginx.conf', NGINX_CONFIG)
+const nginx = new LoggedProcess({ name: 'nginx', command: ['nginx', '-e', 'stderr', '-c', '/run/nginx.conf'] }, '/run')
+after(() => nginx.signal('SIGKILL'))
+await nginx.waitForLog('getrlimit') // This is the last line that nginx logs at startup.
+
+const SHOP = { host: 'shop.example.com' }
+const HTTPS = { scheme: 'HTTPS' }
+const UNKNOWN_NAME = 'the server refuses TLS for this host name, or without one'
+
+/** `why` is the expected failure reason, or an empty string if the cluster is up. */
+const CASES: readonly (readonly [name: string, http: object, place: string, why: string])[] = [
+  ['an HTTP health check without a host fails on the default backend', {}, '127.0.0.1:80', 'the answer has status 404'],
+  ['an HTTP health check with a host passes', SHOP, '127.0.0.1:80', ''],
+  [
+    'an HTTP health check fails on a redirect',
+    { host: 'ill.example.com' },
+    '127.0.0.1:80',
+    'the answer has status 308',
+  ],
+  ['an HTTPS health check sends its host as SNI and passes', { ...HTTPS, ...SHOP }, '127.0.0.1:443', ''],
+  ['an HTTPS health check passes over IPv6', { ...HTTPS, ...SHOP }, '[::1]:443', ''],
+  [
+    'an HTTPS health check fails on a 503',
+    { ...HTTPS, host: 'ill.example.com' },
+    '127.0.0.1:443',
+    'the answer has status 503',
+  ],
+  [
+    'an HTTPS health check requests the configured path',
+    { ...HTTPS, ...SHOP, path: '/' },
+    '127.0.0.1:443',
+    'the answer has status 403',
+  ],
+  [
+    'an HTTPS health check fails for an unknown host',
+    { ...HTTPS, host: 'no.example.com' },
+    '127.0.0.1:443',
+    UNKNOWN_NAME,
+  ],
+  ['an HTTPS health check without a host fails if SNI is required', HTTPS, '127.0.0.1:443', UNKNOWN_NAME],
+  [
+    'an HTTPS health check without a host fails on the default backend',
+    HTTPS,
+    '127.0.0.1:8443',
+    'the answer has status 404',
+  ],
+  [
+    'an HTTPS health check with an IP address as host reaches the default backend',
+    { ...HTTPS, host: '192.0.2.1' },
+    '127.0.0.1:8443',
+    'the answer has status 404',
+  ],
+  ['an HTTPS health check fails on a plain HTTP port', { ...HTTPS, ...SHOP }, '127.0.0.1:80', 'the answer is not TLS'],
+  ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'the answer has status 400'],
+  ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
+]
+for (const [name, http, endpoint, why] of CASES) {
+  test(name, async (context) => {
+    const healthCheck = { http: { path: '/health', ...http }, timeout: '10s', passes: 1, fails: 1 }
+    const parsed = parseGlobalService(buildGlobalService('shop', { healthCheck }))
+    assert.ok(parsed.ok && parsed.service.healthCheck)
+    const prober = new MemberHealthProber({ clock: systemClock, random: () => 0, onChange: () => {} })
+    context.after(() => prober.close())
+    prober.set(
+      new Map([
+        ['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, probeAddresses: [endpoint], tenant: '' }],
+      ]),
+    )
+    const getResult = () => (prober.getHistory('a')?.health === 'unknown' ? undefined : prober.getHistory('a'))
+    const result = await pollUntil(getResult, () => `the probe did not finish. ${nginx.describe()}`)
+    assert.deepEqual([result.health, result.reason], [why === '' ? 'up' : 'down', why])
+  })
+}

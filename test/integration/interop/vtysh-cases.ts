@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs the same commands on FRR's vtysh and on the speaker's vtysh shim, at the two ends of one session and for a
+ * session that stays down. Fields that scripts read from one must be present in the other. vtysh.test.ts runs this
+ * file.
+ */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { FrrRouter } from '../../framework/routers/frr.ts'
+import { isBgpAndBfdUp, waitForSpeakerPeer } from './bfd-fixture.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from './bgp-manifest-builders.ts'
+
+/** The working session is iBGP, so its routes have a local preference. The eBGP peer's address is unreachable. */
+const [ASN, ANOTHER_ASN] = [64_500, 64_501]
+const UNREACHABLE_PEER = '192.168.1.99'
+const METALLB = join(import.meta.dirname, '../../../bin/metallb')
+
+const fixture = await BgpFixture.build(['router', 'node'])
+const [nodeAddress, routerAddress] = [fixture.ipv4('node'), fixture.ipv4('router')]
+const router = fixture.createRouter('frr', 'router', ['zebra', 'bfdd'])
+assert(router instanceof FrrRouter)
+
+async function startRouter(frr: FrrRouter): Promise<void> {
+  const families = ['ipv4' as const, 'ipv6' as const]
+  const common = { localAddress: routerAddress, families, bfd: { intervalMs: 1000, multiplier: 5 } }
+  await frr.start({
+    asn: ASN,
+    routerId: routerAddress,
+    neighbors: [
+      { ...common, address: nodeAddress, remoteAs: ASN },
+      { ...common, address: UNREACHABLE_PEER, remoteAs: ANOTHER_ASN },
+    ],
+    extra: [
+      ...[nodeAddress, UNREACHABLE_PEER].map((address) => ` neighbor ${address} description somebody`),
+      ' no bgp network import-check',
+      ' address-family ipv4 unicast',
+      '  network 203.0.113.9/32',
+      ' exit-address-family',
+      ' address-family ipv6 unicast',
+      '  network fd11::9/128',
+      ' exit-address-family',
+    ],
+  })
+}
+
+const session = { myASN: ASN, dualStackAddressFamily: true, bfdProfile: 'fast' }
+const timers = { transmitInterval: 1000, receiveInterval: 1000, detectMultiplier: 5 }
+fixture.write('all', [
+  buildNode('node', nodeAddress),
+  buildAddressPool(),
+  { ...buildBgpPeerManifest('fast', timers), apiVersion: 'metallb.io/v1beta1', kind: 'BFDProfile' },
+  buildBgpPeerManifest('router', { ...session, peerASN: ASN, peerAddress: routerAddress }),
+  buildBgpPeerManifest('nobody', { ...session, peerASN: ANOTHER_ASN, peerAddress: UNREACHABLE_PEER }),
+  buildBgpAdvertisement('all', { communities: ['64500:1', 'large:64500:1:2'], med: 5 }),
+  ...buildServiceWithEndpoint('web', ['198.51.100.7', 'fd11::7']),
+])
+await Promise.all([startRouter(router), fixture.startSpeaker('node')])
+const peerQuery = { host: 'node', name: 'router', describeState: () => router.describe() }
+await waitForSpeakerPeer(peerQuery, isBgpAndBfdUp)
+// FRR and the speaker only have the field `lastResetDueTo` after a reset.
+await router.runCommand('clear bgp *')
+await waitForSpeakerPeer(peerQuery, (peerStatus) => isBgpAndBfdUp(peerStatus) && peerStatus.flaps > 0)
+await pollUntilDefined(
+  async () => ((await router.listRoutes()).length === 4 ? true : undefined),
+  () => router.describe(),
+)
+
+/** Matches JSON keys that are data, such as addresses and prefixes. */
+const DATA_KEY_PATTERN = /[.:]/
+
+/**
+ * Returns the path and type of each JSON value, such as `peers.*.state string`. Data keys and list indexes are
+ * collapsed.
+ */
+function describeShape(value: unknown, path = ''): string[] {
+  if (typeof value !== 'object' || value === null) return [`${path} ${typeof value}`]
+  if (Array.isArray(value)) return [`${path} list`, ...value.flatMap((item) => describeShape(item, `${path}[]`))]
+  const fields = Object.entries(value).flatMap(([name, field]) =>
+    describeShape(field, `${path}.${DATA_KEY_PATTERN.test(name) ? '*' : name}`),
+  )
+  return [`${path} object`, ...fields]
+}
+
+const queryFrrShape = async (frr: FrrRouter, text: string) =>
+  describeShape(
+    JSON.parse(await (text.startsWith('show bfd') ? frr.runDaemonCommand('bfdd', text) : frr.runCommand(text))),
+  )
+
+function runVtyshShim(text: string): Promise<string> {
+  const flags = ['--run-dir', join(getSandboxDirectory() ?? '', 'run-node')]
+  return fixture.host('node').run([METALLB, 'vtysh', ...flags, '-c', text])
+}
+
+const queryShimShape = async (text: string) => describeShape(JSON.parse(await runVtyshShim(text)))
+
+/**
+ * Each entry is a command and the fields that MetalLB's tests and published scripts read from its output. `PEER` stands
+ * for the remote address. FRR shows some fields only for the optional detail command.
+ */
+const COMMANDS: readonly (readonly [text: string, read: readonly string[], details?: string])[] = [
+  ['show bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.pfxSnt number']],
+  ['show ip bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.peerUptime string']],
+  ['show bgp ipv4 unicast summary json', ['.peers.*.state string', '.totalPeers number']],
+  [
+    'show bgp neighbors json',
+    [
+      ...['remoteAs', 'localAs', 'bgpVersion', 'portForeign', 'messageStats.totalRecv', 'messageStats.updatesSent'].map(
+        (name) => `.*.${name} number`,
+      ),
+      ...['bgpState', 'remoteRouterId', 'peerBfdInfo.status', 'lastResetDueTo'].map((name) => `.*.${name} string`),
+      '.*.addressFamilyInfo.ipv4Unicast.sentPrefixCounter number',
+      '.*.addressFamilyInfo.ipv6Unicast.sentPrefixCounter number',
+    ],
+  ],
+  ['show bgp neighbors PEER json', ['.*.bgpState string']],
+  [
+    'show ip bgp json',
+    ['.routes.*[].valid boolean', '.routes.*[].locPrf number', '.routes.*[].nexthops[].ip string'],
+    'show ip bgp json detail',
+  ],
+  ['show bgp ipv6 unicast json', ['.routes.*[].nexthops[].scope string'], 'show bgp ipv6 unicast json detail'],
+  ['show ip bgp neighbors PEER advertised-routes json', ['.advertisedRoutes.*.network string']],
+  ['show bgp ipv6 neighbors PEER advertised-routes json', ['.advertisedRoutes.*.network string']],
+  [
+    'show bfd peers json',
+    [
+      ...['peer', 'local', 'vrf', 'interface', 'status', 'diagnostic', 'remote-diagnostic'].map(
+        (name) => `[].${name} string`,
+      ),
+      ...['id', 'remote-id', 'uptime', 'receive-interval', 'transmit-interval', 'echo-receive-interval'].map(
+        (name) => `[].${name} number`,
+      ),
+      ...['echo-transmit-interval', 'detect-multiplier', 'remote-receive-interval', 'remote-transmit-interval'].map(
+        (name) => `[].${name} number`,
+      ),
+      ...['multihop', 'passive-mode'].map((name) => `[].${name} boolean`),
+    ],
+  ],
+  ['show bfd peers counters json', ['[].peer string', '[].control-packet-input number', '[].session-down number']],
+]
+for (const [text, requiredFields, details] of COMMANDS) {
+  test(`the vtysh shim's "${text}" has only FRR's fields and all that scripts read`, async () => {
+    const frrFields = new Set(await queryFrrShape(router, text.replace('PEER', nodeAddress)))
+    for (const field of details === undefined ? [] : await queryFrrShape(router, details)) frrFields.add(field)
+    const shimFields = new Set(await queryShimShape(text.replace('PEER', routerAddress)))
+    assert.deepEqual([...shimFields.difference(frrFields)], [])
+    assert.deepEqual(
+      requiredFields.filter((field) => !shimFields.has(field) || !frrFields.has(field)),
+      [],
+    )
+  })
+}
+
+test("the vtysh shim's `debug bgp neighbor` toggles message logging in a running speaker", async () => {
+  assert.match(
+    await runVtyshShim(`debug bgp neighbor ${routerAddress}`),
+    /^messages of BGP peer router are in the log from now on/,
+  )
+  assert.match(
+    await runVtyshShim(`no debug bgp neighbor ${routerAddress}`),
+    /^messages of BGP peer router are no longer in the log/,
+  )
+})

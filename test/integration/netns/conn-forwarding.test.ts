@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+
+test('the connection forwarding agent keeps TCP connections alive when an address moves', async () => {
+  await runScriptInSandbox([join(import.meta.dirname, 'conn-forwarding-cases.ts')])
+})

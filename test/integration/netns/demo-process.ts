@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs a demo as a user would, captures its output, and checks that it leaves nothing behind. */
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { DemoStep } from '../../../demo/run-steps.ts'
+
+export type DemoLaunchOptions = Readonly<{ wrapper?: readonly string[]; env?: NodeJS.ProcessEnv }>
+
+const ROOT = join(import.meta.dirname, '../../..')
+
+export class DemoProcess {
+  readonly child: ChildProcess
+  output = ''
+
+  /** Starts a script given relative to the project root. `wrapper` is an optional command prefix to run it with. */
+  constructor(
+    script: string,
+    args: readonly string[] = [],
+    { wrapper = [], env = process.env }: DemoLaunchOptions = {},
+  ) {
+    const [executable = '', ...rest] = [...wrapper, process.execPath, join(ROOT, script), ...args]
+    this.child = spawn(executable, rest, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+    running.add(this.child)
+    for (const stream of [this.child.stdout, this.child.stderr])
+      stream?.setEncoding('utf8').on('data', (text: string) => (this.output += text))
+  }
+
+  get directory(): string {
+    return join(tmpdir(), `metallb-lab-${this.child.pid}`)
+  }
+
+  /** Waits for the demo to exit and returns its exit code, or null if a signal ended it. */
+  async waitForExit(): Promise<number | null> {
+    if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, 'close')
+    running.delete(this.child)
+    return this.child.exitCode
+  }
+
+  async waitForOutput(text: string): Promise<void> {
+    await waitForCondition(
+      `the demo prints "${text}"`,
+      () => this.output.includes(text),
+      () => this.output,
+    )
+  }
+
+  /** Returns the PIDs of the sandbox's live processes, which all inherit its directory name in their environment. */
+  listSandboxPids(): string[] {
+    const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
+    return pids.filter((pid) => readFileOrEmpty(`/proc/${pid}/environ`).includes(`${this.directory}\0`))
+  }
+
+  assertCleanedUp(): void {
+    assert.deepEqual(this.listSandboxPids(), [], 'processes are left')
+    assert.ok(!existsSync(this.directory), `${this.directory} is left`)
+    assert.deepEqual(listNetworkNamespaces(), NAMESPACES_BEFORE, 'named network namespaces are left')
+  }
+}
+
+const running = new Set<ChildProcess>()
+after(() => {
+  for (const child of running) child.kill('SIGKILL')
+})
+
+const NAMESPACES_BEFORE = listNetworkNamespaces()
+
+function listNetworkNamespaces(): string[] {
+  return existsSync('/run/netns') ? readdirSync('/run/netns') : []
+}
+
+/** Returns a file's content, or an empty string on error, because a process may exit while /proc is being read. */
+function readFileOrEmpty(file: string): string {
+  try {
+    return readFileSync(file, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+/** Resolves when the condition holds. Throws after 40 s, including `detail` in the message. */
+export async function waitForCondition(
+  description: string,
+  condition: () => boolean,
+  detail = (): string => '',
+): Promise<void> {
+  for (const deadline = performance.now() + 40_000; !condition(); await sleep(10))
+    assert.ok(performance.now() < deadline, `timed out after 40 s waiting until ${description}\n${detail()}`)
+}
+
+/** Returns each step's name and its result in the table that the demo prints. */
+export function parseStepResults<Fixture>(
+  scenario: readonly DemoStep<Fixture>[],
+  output: string,
+): [string, string | undefined][] {
+  const lines = output.split('\n')
+  return scenario.map(({ name }) => [
+    name,
+    /(ok|FAILED|not tried)$/.exec(lines.find((line) => line.startsWith(name)) ?? '')?.[1],
+  ])
+}
+
+/**
+ * Runs the demo with a component disabled. Asserts that it fails at the given step with the given message and leaves
+ * nothing behind.
+ */
+export async function assertDemoFailsAtStep<Fixture>(
+  scenario: readonly DemoStep<Fixture>[],
+  component: string,
+  step: string,
+  message: RegExp,
+): Promise<void> {
+  const demo = new DemoProcess('demo/demo.ts', ['--break', component])
+  assert.equal(await demo.waitForExit(), 1, demo.output)
+  assert.match(demo.output, message)
+  const at = scenario.findIndex(({ name }) => name === step)
+  const outcomes = scenario.map(({ name }, index) => [name, index < at ? 'ok' : index === at ? 'FAILED' : 'not tried'])
+  assert.deepEqual(parseStepResults(scenario, demo.output), outcomes)
+  demo.assertCleanedUp()
+}

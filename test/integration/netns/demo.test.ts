@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests `make demo` as a user runs it: it passes, and leaves nothing behind however it ends. These tests have the same
+ * prerequisites as the demo.
+ */
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
+
+const ROOT = join(import.meta.dirname, '../../..')
+/**
+ * Runs as root without the capability to create namespaces. That matches an ordinary user but can still read the
+ * checkout.
+ */
+const DROP_CAPABILITIES = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
+const DISABLE_USER_NAMESPACES = [
+  'unshare',
+  '--user',
+  '--map-root-user',
+  'sh',
+  '-c',
+  'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"',
+  'sh',
+]
+
+type Launch = [args: readonly string[], surroundings?: DemoLaunchOptions]
+const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
+const parseResults = (output: string) => parseStepResults(DEMO_STEPS, output)
+const ALL_OK = DEMO_STEPS.map(({ name }) => [name, 'ok'])
+
+test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
+  const startMs = performance.now()
+  const demo = startDemo(['--keep'])
+  await demo.waitForOutput('It keeps running until Ctrl-C')
+  assert.deepEqual(parseResults(demo.output), ALL_OK)
+  assert.ok(performance.now() - startMs < 30_000)
+  const enter = [join(ROOT, 'test/framework/netns/enter'), `metallb-lab-${demo.child.pid}`, 'client']
+  const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
+  assert.match(seen, /192\.168\.1\.100\/24/)
+  demo.child.kill('SIGINT')
+  assert.equal(await demo.waitForExit(), 0, demo.output)
+  demo.assertCleanedUp()
+})
+
+test('the demo passes without root privileges, in a user namespace with BIRD as the router', async () => {
+  const demo = startDemo([], { wrapper: DROP_CAPABILITIES })
+  assert.equal(await demo.waitForExit(), 0, demo.output)
+  assert.deepEqual(
+    parseStepResults(ROOTLESS_DEMO_STEPS, demo.output),
+    ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
+  )
+  assert.match(demo.output, /left out: two downloads/)
+  assert.match(demo.output, /router-1: BIRD /)
+  demo.assertCleanedUp()
+})
+
+test('SIGKILL of the demo also kills its processes, and the next run removes its files', async () => {
+  const killed = startDemo([])
+  await killed.waitForOutput('are ready')
+  killed.child.kill('SIGKILL')
+  assert.equal(await killed.waitForExit(), null)
+  await waitForCondition('its processes are gone', () => killed.listSandboxPids().length === 0)
+  assert.ok(existsSync(killed.directory), 'the killed demo could not remove its files')
+  const next = startDemo([])
+  await next.waitForOutput('a switch')
+  next.child.kill('SIGTERM')
+  assert.equal(await next.waitForExit(), 143)
+  killed.assertCleanedUp()
+  next.assertCleanedUp()
+})
+
+const STARTUP_ERRORS: [string, Launch, number, RegExp][] = [
+  [
+    'the demo explains what to do if it cannot create namespaces',
+    [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
+    1,
+    /lets us make none\. Run it as root/,
+  ],
+  [
+    'the demo names the packages of missing tools',
+    [[], { env: { ...process.env, PATH: '/nonexistent' } }],
+    1,
+    /apt-get install util-linux mount\n/,
+  ],
+  ['the demo prints its usage for an unknown option', [['--brake', 'controller']], 2, /^usage: demo \[--keep\]/],
+  [
+    'the demo lists the valid components for an unknown --break value',
+    [['--break', 'network']],
+    2,
+    /controller\|responder\|forwarding\|sessions/,
+  ],
+]
+for (const [name, launch, code, message] of STARTUP_ERRORS) {
+  test(name, async () => {
+    const demo = startDemo(...launch)
+    assert.equal(await demo.waitForExit(), code)
+    assert.match(demo.output, message)
+    assert.doesNotMatch(demo.output, /\n {4}at /, 'the output contains a stack trace')
+    demo.assertCleanedUp()
+  })
+}

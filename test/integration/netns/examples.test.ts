@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that every directory in examples/ has its documented result. Where published guides print a different form of
+ * an example, that form is derived by undoing the one named correction, and is checked too.
+ */
+import assert from 'node:assert/strict'
+import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { evaluateManifests, type ManifestEvaluation, summarizeProblems } from './evaluate-manifests.ts'
+
+const EXAMPLES = join(import.meta.dirname, '../../../examples')
+
+function readExampleFile(path: string): string {
+  return readFileSync(join(EXAMPLES, path), 'utf8')
+}
+
+const covered = new Set<string>()
+
+/** Returns all manifests of an example directory, ordered by file name. */
+function readExample(directory: string): string[] {
+  covered.add(directory)
+  const names = globSync('*.yaml', { cwd: join(EXAMPLES, directory) }).toSorted()
+  assert.notEqual(names.length, 0, directory)
+  return names.map((name) => readExampleFile(`${directory}/${name}`))
+}
+
+function replaceOrFail(text: string, search: string, replacement: string): string {
+  assert.ok(text.includes(search), `the example has no ${search}`)
+  return text.replace(search, replacement)
+}
+
+const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => readExampleFile(`basics/${name}.yaml`))
+const BASICS_WITHOUT_SERVICE = ['deployment', 'machines', 'pool'].map((name) => readExampleFile(`basics/${name}.yaml`))
+/** Variant that guides also print, with two things that the example corrects. It works but causes a warning. */
+const BGP_DEPRECATED = readExample('basics-bgp').map((text) => {
+  if (!text.includes('kind: BGPPeer')) return text
+  const old = replaceOrFail(text, 'metallb.io/v1beta2\nkind: BGPPeer', 'metallb.io/v1beta1\nkind: BGPPeer')
+  return replaceOrFail(old, '  communities:\n', '  localPref: 100\n  communities:\n')
+})
+const BGP_AS_PRINTED = BGP_DEPRECATED.map((text) =>
+  text.includes('- router1\n')
+    ? replaceOrFail(text, '    - router1\n', '    - router1.example.com\n    - router2.example.com\n')
+    : text,
+)
+/** The SHA-256 of "node-3#192.168.1.240" is the lowest of the three nodes. */
+const OWNER = 'node-3'
+
+type Expected = Readonly<{
+  problems: readonly string[]
+  addresses: ManifestEvaluation['addresses']
+  answers: ManifestEvaluation['announcements']
+  routes: readonly string[]
+}>
+const NGINX_AT_240: Expected = {
+  problems: [],
+  addresses: { 'default/nginx-service': '192.168.1.240' },
+  answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 all`] },
+  routes: [],
+}
+const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/bgp-advertisement spec.localPref'
+
+const CASES: [string, string[], Expected][] = [
+  [
+    "example basics assigns the pool's first address and announces it from one node",
+    readExample('basics'),
+    NGINX_AT_240,
+  ],
+  [
+    'example basics-interface announces the address on eth0 only',
+    [...readExample('basics-interface'), ...BASICS_WITHOUT_POOL],
+    { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
+  ],
+  [
+    'examples basics and basics-interface are rejected together because their pools overlap',
+    [...readExample('basics'), ...readExample('basics-interface')],
+    {
+      problems: ['error poolOverlap IPAddressPool/layer2-pool spec.addresses[0]'],
+      addresses: {},
+      answers: {},
+      routes: [],
+    },
+  ],
+  [
+    'example basics-health keeps the address and owner of basics',
+    [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
+    NGINX_AT_240,
+  ],
+  [
+    'example basics-ingress gets the next address after basics, and its Ingress is ignored',
+    [...readExample('basics'), ...readExample('basics-ingress')],
+    {
+      ...NGINX_AT_240,
+      addresses: { ...NGINX_AT_240.addresses, 'ingress-nginx/nginx-ingress': '192.168.1.241' },
+      answers: { ...NGINX_AT_240.answers, 'ingress-nginx/nginx-ingress': [] }, // It has no Pods here.
+    },
+  ],
+  [
+    'example basics-bgp assigns the .0 address and advertises it with its community',
+    readExample('basics-bgp'),
+    {
+      problems: [],
+      addresses: { 'default/nginx-service': '203.0.113.0' },
+      answers: { 'default/nginx-service': [] },
+      routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
+    },
+  ],
+  [
+    'example basics-bgp with an eBGP localPref and the deprecated BGPPeer version works with a warning',
+    BGP_DEPRECATED,
+    {
+      problems: [LOCAL_PREF],
+      addresses: { 'default/nginx-service': '203.0.113.0' },
+      answers: { 'default/nginx-service': [] },
+      routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
+    },
+  ],
+  [
+    'example basics-bgp with host names in peers advertises no route and warns about each name',
+    BGP_AS_PRINTED,
+    {
+      problems: [0, 1].map((index) => `warning unknownPeer BGPAdvertisement/bgp-advertisement spec.peers[${index}]`),
+      addresses: { 'default/nginx-service': '203.0.113.0' },
+      answers: { 'default/nginx-service': [] },
+      routes: [],
+    },
+  ],
+  [
+    'example bgp-multi-router advertises the first address from every node to every router',
+    readExample('bgp-multi-router'),
+    {
+      problems: [],
+      addresses: { 'default/critical-service': '198.51.100.240' },
+      answers: { 'default/critical-service': [] },
+      routes: ['node-1', 'node-2', 'node-3'].flatMap((node) =>
+        ['router-1', 'router-2', 'router-3'].map((router) => `${node} → ${router}: 198.51.100.240/32 64500:100`),
+      ),
+    },
+  ],
+  [
+    'example zones announces each address from a node in its zone',
+    readExample('zones'),
+    {
+      problems: [],
+      addresses: { 'default/shop': '192.168.1.240', 'default/blog': '192.168.1.245' },
+      answers: { 'default/shop': ['node-2 192.168.1.240 all'], 'default/blog': ['node-3 192.168.1.245 all'] },
+      routes: [],
+    },
+  ],
+  [
+    "example zones-bgp advertises from each zone's nodes to that zone's router",
+    readExample('zones-bgp'),
+    {
+      problems: [],
+      addresses: { 'default/shop': '198.51.100.0' },
+      answers: { 'default/shop': [] },
+      routes: ['node-1 → router-a', 'node-2 → router-a', 'node-3 → router-b', 'node-4 → router-b'].map(
+        (session) => `${session}: 198.51.100.0/32 `,
+      ),
+    },
+  ],
+  [
+    "example several-clusters assigns the GlobalService's address and advertises it by BGP only",
+    readExample('several-clusters'),
+    {
+      problems: [],
+      addresses: { 'default/shop': '203.0.113.10' },
+      answers: { 'default/shop': [] },
+      routes: ['node-1 → router: 203.0.113.10/32 '],
+    },
+  ],
+  [
+    'examples basics and basics-bgp can be combined because their pools do not overlap',
+    [...readExample('basics'), readExampleFile('basics-bgp/bgp.yaml')],
+    NGINX_AT_240,
+  ],
+]
+for (const [name, files, expected] of CASES) {
+  test(name, () => {
+    const outcome = evaluateManifests(...files)
+    const { addresses, announcements, routes } = outcome
+    assert.deepEqual({ problems: summarizeProblems(outcome), addresses, answers: announcements, routes }, expected)
+  })
+}
+
+test('example bgp-multi-router prepends the AS path for the second router and sets localPref for the iBGP router', () => {
+  const advertisements =
+    evaluateManifests(...readExample('bgp-multi-router')).model?.bgpByPool.get('production-pool') ?? []
+  const seen = advertisements.map(({ peers, asPrepend, med, localPref }) => [
+    [...peers].join(' '),
+    { longerBy: asPrepend?.count ?? 0, med, localPref },
+  ])
+  assert.deepEqual(Object.fromEntries(seen), {
+    'router-1': { longerBy: 0, med: null, localPref: null },
+    'router-2': { longerBy: 2, med: 50, localPref: null },
+    'router-3': { longerBy: 0, med: null, localPref: 150 },
+  })
+})
+
+test('every example directory is covered by a test', () => {
+  const directories = readdirSync(EXAMPLES, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  covered.add('helm') // test/packaging/chart.test.ts renders these values and installations.
+  covered.add('istio') // test/golden/guide-outputs.test.ts compares its weights.
+  covered.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
+  covered.add('failover-test') // test/integration/apiserver/drain-cases.ts runs it.
+  assert.deepEqual([...covered].toSorted(), directories.map(({ name }) => name).toSorted())
+})
+
+test("a pool overlap is reported with the other pool's name and the shared address", () => {
+  const [problem] = evaluateManifests(...readExample('basics'), ...readExample('basics-interface')).problems
+  assert.match(problem?.message ?? '', /first-pool/)
+  assert.match(problem?.message ?? '', /192\.168\.1\.240/)
+})
+
+test('an unknown peer is reported with the names of the existing peers', () => {
+  const [problem] = evaluateManifests(...BGP_AS_PRINTED).problems
+  assert.match(problem?.message ?? '', /router1\.example\.com/)
+  assert.match(problem?.message ?? '', /\brouter1\b(?!\.)/)
+})
+
+test('the deprecated BGPPeer version is parsed with its timers and router ID', () => {
+  const [peer] = evaluateManifests(...BGP_DEPRECATED).model?.peers ?? []
+  assert.deepEqual([peer?.myAsn, peer?.remoteAs, peer?.holdMs, peer?.keepaliveMs], [65001, 65000, 30_000, 10_000])
+  assert.deepEqual(peer?.routerId, { family: 'ipv4', bits: 0xc0a8010an })
+})

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests L2 probes when two nodes announce one address on a real link. l2-probe.long.test.ts runs this file. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { rankCandidates } from '../../../src/plan/election.ts'
+import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
+import { createSecretDirectory } from './failover-setup.ts'
+import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
+import { SERF_COMPATIBLE_LAUNCHER, SerfMemberProcess } from './serf-member.ts'
+
+const nodes = ['node-1', 'node-2']
+
+test('with different gossip keys, L2 probes report the other node instead of an external host', async () => {
+  const fixture = await createL2ProbeFixture({ nodes, addresses: ['198.18.0.1'] })
+  await Promise.all(
+    nodes.map((node) => fixture.start(node, { secret: createSecretDirectory(`the secret of ${node}`) })),
+  )
+  for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"otherNodeAnswers"', LOG_TIMEOUT_MS)
+  assert.deepEqual(listProbeWarnings(fixture, 'node-1'), [
+    'otherNodeAnswers 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in another ring, with another key; restart the speakers that have the former key',
+  ])
+})
+
+test('with the gossip port blocked between two speakers, L2 probes name the port to open', async () => {
+  const fixture = await createL2ProbeFixture({ nodes, addresses: ['198.18.0.1'] })
+  await fixture.startAll()
+  const rule = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
+  const firewall = `table inet cut { chain in { type filter hook input priority 0; ${rule}; }; }`
+  for (const node of nodes) await fixture.host(node).run(['nft', '-f', '-'], firewall)
+  await fixture
+    .speaker('node-2')
+    .waitForLog('node-1 answers, too: its speaker is in another ring; open port 7946', LOG_TIMEOUT_MS)
+})
+
+test('L2 probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
+  const all = ['node-1', 'node-2', 'node-3']
+  const findOwner = (ip: string) => rankCandidates({ candidates: all, ads: [], ip })[0]
+  const [agreed = '', unresponsive = ''] = generateServiceAddresses(60).filter((ip) => findOwner(ip) === 'node-3')
+  const duplicated = generateServiceAddresses(60).find((ip) => findOwner(ip) === 'node-1') ?? ''
+  const ipv6 =
+    generateServiceAddresses(10)
+      .map((_, at) => `2001:db8:1::1${at}`)
+      .find((ip) => findOwner(ip) === 'node-1') ?? ''
+  const fixture = await createL2ProbeFixture({
+    addresses: [agreed, unresponsive, duplicated, ipv6],
+    launcher: SERF_COMPATIBLE_LAUNCHER,
+  })
+  // serf stands in for the memberlist of MetalLB's speaker, and the kernel stands in for its responder.
+  await new SerfMemberProcess(fixture, 'node-3').program.waitForLog('Serf agent running')
+  await addHostAddresses(fixture, 'node-3', [agreed, duplicated])
+  await addHostAddresses(fixture, 'visitor', [ipv6])
+  await Promise.all(nodes.map((node) => fixture.start(node)))
+  const proberNode = rankCandidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
+  await fixture.speaker(proberNode).waitForLog(`${unresponsive}: node-3 should answer`, LOG_TIMEOUT_MS)
+  await fixture
+    .speaker('node-2')
+    .waitForLog(`${duplicated}: node-1 answers, and node-3 answers, too: MetalLB's speaker`, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(`${ipv6}: station ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
+  const others = nodes
+    .flatMap((node) => listProbeWarnings(fixture, node))
+    .filter((line) => line.includes(` ${agreed}:`))
+  assert.deepEqual(others, [])
+})

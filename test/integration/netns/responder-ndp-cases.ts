@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests NDP with the responder against the Linux kernel and its tools. responder-ndp.test.ts runs this file in a
+ * network namespace.
+ */
+import assert from 'node:assert/strict'
+import { execFile, execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { buildGratuitousArp, encodeArpFrame as encodeArp } from '../../../src/l2/arp.ts'
+import {
+  buildUnsolicitedAdvertisement,
+  decodeNdpFrame,
+  encodeNdpFrame,
+  getSolicitedNodeGroup,
+  type NeighborSolicitation,
+} from '../../../src/l2/ndp.ts'
+import {
+  type EthernetTap,
+  enableIpv6,
+  readInterfaceMac,
+  runIp,
+  sleep,
+  suspendProcess,
+  waitUntil,
+} from '../../framework/netns/network-namespace.ts'
+import { KernelClient } from './kernel-client.ts'
+import { cleanUps, createTemporaryVethPair, startResponder, startTap } from './responder-fixture.ts'
+
+const execute = promisify(execFile)
+const VIP = '2001:db8::1'
+const HOST_MAC = '02:00:00:00:00:ff'
+const CLIENT = '2001:db8::9/64'
+
+/** Creates a veth pair with IPv6 enabled on the near end. */
+function createIpv6Link(near: string, far: string): void {
+  createTemporaryVethPair(near, far)
+  enableIpv6(near)
+}
+
+const buildSolicitation = (fields: Partial<NeighborSolicitation> = {}): Uint8Array =>
+  encodeNdpFrame({
+    type: 'solicitation',
+    ...getSolicitedNodeGroup(VIP),
+    source: HOST_MAC,
+    sourceIp: '2001:db8::99',
+    target: VIP,
+    linkLayer: HOST_MAC,
+    ...fields,
+  })
+/** Returns the neighbor advertisements for the Service address among the frames. */
+const filterAdvertisements = (frames: readonly Uint8Array[]) =>
+  frames
+    .map((frame) => decodeNdpFrame(frame))
+    .filter((f) => 'type' in f && f.type === 'advertisement' && f.target === VIP)
+
+async function getsNdpReply(tap: EthernetTap): Promise<boolean> {
+  tap.drainFrames()
+  tap.send(buildSolicitation())
+  const received = filterAdvertisements(await tap.drainWhenIdle())
+  return received.some((frame) => 'destination' in frame && frame.destination === HOST_MAC)
+}
+
+test('the responder replies to every unreachability probe, so a Linux client loses no packet as its entry ages', async () => {
+  const client = await KernelClient.create()
+  createIpv6Link('near', 'far')
+  const mac = readInterfaceMac('near')
+  client.adoptInterface('far', CLIENT)
+  const short = ['base_reachable_time_ms=200', 'delay_first_probe_time=1', 'retrans_time_ms=200']
+  client.run('sysctl', '-qw', ...short.map((setting) => `net.ipv6.neigh.far.${setting}`))
+  await startResponder([VIP])
+  const tap = await startTap('near')
+  const states = new Set<string>()
+  const watching = setInterval(() => states.add(client.showNeighbor(VIP).trim().split(' ').at(-1) ?? ''), 50)
+  cleanUps.push(() => clearInterval(watching))
+  const senderScript = `const s = require('node:dgram').createSocket('udp6'); let n = 0
+    const t = setInterval(() => { s.send('x', 9, '${VIP}', () => { if (n === 300) s.close() }); if (++n === 300) clearInterval(t) }, 20)`
+  await execute('nsenter', client.buildNsenterArgs(process.execPath, '-e', senderScript))
+  clearInterval(watching)
+  const frames = await tap.drainWhenIdle()
+  assert.equal(frames.filter((frame) => frame[12] === 0x86 && frame[20] === 17).length, 300, 'datagrams that arrived')
+  const solicitations = frames
+    .map((frame) => decodeNdpFrame(frame))
+    .filter((f) => 'type' in f && f.type === 'solicitation')
+  const probes = solicitations.filter((f) => 'destinationIp' in f && f.destinationIp === VIP && f.destination === mac)
+  assert.ok(probes.length >= 3, `${probes.length} unicast probes`)
+  assert.ok(states.has('REACHABLE') && !states.has('FAILED') && !states.has('INCOMPLETE'), [...states].join())
+  assert.match(client.showNeighbor(VIP), new RegExp(`lladdr ${mac} `))
+})
+
+test("an unsolicited neighbor advertisement overrides a Linux client's existing neighbor entry", async () => {
+  const client = await KernelClient.create()
+  createIpv6Link('near', 'far')
+  const mac = readInterfaceMac('near')
+  client.adoptInterface('far', CLIENT)
+  client.run('ip', 'neigh', 'replace', VIP, 'lladdr', HOST_MAC, 'dev', 'far', 'nud', 'reachable')
+  await startResponder([VIP])
+  await waitUntil(() => client.showNeighbor(VIP).includes(`lladdr ${mac}`), 'the new neighbour entry')
+})
+
+test('a Linux host fails duplicate address detection for a claimed address, and the responder reports the conflict', async () => {
+  const client = await KernelClient.create()
+  createIpv6Link('near', 'far')
+  client.adoptInterface('far', CLIENT)
+  const clientMac = JSON.parse(client.run('ip', '-json', 'link', 'show', 'far'))[0].address
+  const responder = await startResponder([VIP])
+  client.run('ip', 'address', 'add', `${VIP}/64`, 'dev', 'far')
+  const showAddressState = () => client.run('ip', '-6', 'address', 'show', 'dev', 'far', 'to', VIP)
+  await waitUntil(
+    () => !/tentative(?! dadfailed)/.test(showAddressState().replace('dadfailed tentative', '')),
+    'duplicate address detection to finish',
+  )
+  assert.match(showAddressState(), /dadfailed/)
+  const { details: conflict } = JSON.parse(await responder.waitForLog('"conflict"'))
+  assert.deepEqual([conflict.ip, conflict.mac, conflict.link], [VIP, clientMac, 'near'])
+})
+
+test("ndisc6 and arping resolve the responder's addresses", async () => {
+  const client = await KernelClient.create()
+  createIpv6Link('near', 'far')
+  const mac = readInterfaceMac('near')
+  client.adoptInterface('far', CLIENT, '198.51.100.9/24')
+  await startResponder([VIP])
+  await startResponder(['198.51.100.1'])
+  assert.equal(client.run('ndisc6', '-q', '-1', '-n', VIP, 'far').trim().toLowerCase(), mac)
+  assert.match(client.run('arping', '-c', '1', '-i', 'far', '198.51.100.1'), new RegExp(`from ${mac} `))
+})
+
+const isResponderFrame = (frame: Uint8Array) => frame[12] === 0x08 || frame[54] === 136
+
+test('tshark finds no problem in any frame that the responder sends', async () => {
+  createIpv6Link('near', 'far')
+  const tap = await startTap('far')
+  await startResponder([VIP])
+  await startResponder(['198.51.100.1'])
+  tap.send(buildSolicitation())
+  tap.send(buildSolicitation({ sourceIp: '::', linkLayer: null }))
+  tap.send(buildSolicitation({ destination: readInterfaceMac('near'), destinationIp: VIP, linkLayer: null }))
+  const request = buildGratuitousArp('request', 0xc633_6401, HOST_MAC)
+  for (const senderIp of [0xc633_6409, 0]) tap.send(encodeArp({ ...request, senderIp }))
+  const frames = (await tap.drainWhenIdle(300)).filter(isResponderFrame)
+  assert.ok(frames.length >= 8, `${frames.length} frames`)
+  const directory = mkdtempSync(join(tmpdir(), 'wire-ndp-'))
+  cleanUps.push(() => rmSync(directory, { recursive: true }))
+  const file = join(directory, 'frames.pcap')
+  writeFileSync(file, encodePcap(frames))
+  const fields = ['_ws.malformed', '_ws.expert.message', 'icmpv6.checksum.status', '_ws.col.Info']
+  const args = ['-r', file, '-o', 'ip.check_checksum:TRUE', '-T', 'fields', ...fields.flatMap((field) => ['-e', field])]
+  const lines = execFileSync('tshark', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split('\n')
+  const rows = lines.filter((line) => line !== '').map((line) => line.split('\t'))
+  assert.equal(rows.length, frames.length)
+  for (const [malformed, expert, checksum, info = ''] of rows) {
+    assert.deepEqual([malformed, expert], ['', ''], info)
+    assert.ok(checksum === '' || checksum === '1', `${info}: checksum ${checksum}`)
+    assert.match(info, /^Neighbor Advertisement 2001:db8::1 \((?:sol, ovr|ovr)\)|198\.51\.100\.1/)
+  }
+})
+
+/** Returns the link-local address of an interface that has no other IPv6 address. */
+function readLinkLocal(name: string): string {
+  const [link] = JSON.parse(execFileSync('ip', ['-6', '-json', 'address', 'show', name], { encoding: 'utf8' }))
+  return link.addr_info[0].local
+}
+
+test('the responder sends five unsolicited neighbor advertisements, 1.1 s apart', async () => {
+  createIpv6Link('near', 'far')
+  const tap = await startTap('far')
+  const startedMs = performance.now()
+  await startResponder([VIP])
+  await sleep(5500)
+  const expected = buildUnsolicitedAdvertisement(VIP, readInterfaceMac('near'), readLinkLocal('near'))
+  assert.deepEqual(
+    filterAdvertisements(tap.drainFrames()),
+    Array.from({ length: 5 }, () => expected),
+  )
+  assert.ok(performance.now() - startedMs > 4400)
+  assert.deepEqual(filterAdvertisements(await tap.drainWhenIdle(1500)), [])
+})
+
+test('the NDP responder starts replying on a new interface once its link-local address is usable', async () => {
+  createTemporaryVethPair('near', 'far')
+  const responder = await startResponder([VIP])
+  await responder.waitForLog('nothing answers NDP for 2001:db8::1')
+  createTemporaryVethPair('late', 'later')
+  // Its link-local address goes through duplicate address detection first.
+  execFileSync('sysctl', ['-qw', 'net.ipv6.conf.late.disable_ipv6=0'])
+  const tap = await startTap('later')
+  await responder.waitForLog('created NDP responder')
+  await waitUntil(() => filterAdvertisements(tap.drainFrames()).length > 0, 'the announcement')
+  assert.equal(await getsNdpReply(tap), true)
+  execFileSync('sysctl', ['-qw', 'net.ipv6.conf.late.disable_ipv6=1'])
+  await sleep(300)
+  assert.equal(await getsNdpReply(tap), false)
+})
+
+test('after a long SIGSTOP, the NDP responder sends nothing until confirmed, and it stops on SIGTERM', async () => {
+  createIpv6Link('near', 'far')
+  const tap = await startTap('far')
+  const responder = await startResponder([VIP])
+  assert.equal(await getsNdpReply(tap), true)
+  await suspendProcess(responder.process.pid ?? 0)
+  tap.send(buildSolicitation())
+  await sleep(1000)
+  responder.process.kill('SIGCONT')
+  await responder.waitForLog('suspended')
+  assert.deepEqual(filterAdvertisements(await tap.drainWhenIdle(1500)), [])
+  assert.equal(await getsNdpReply(tap), false)
+  responder.process.kill('SIGUSR1')
+  await waitUntil(() => filterAdvertisements(tap.drainFrames()).length > 0, 'the announcement')
+  assert.equal(await getsNdpReply(tap), true)
+  await responder.terminate()
+  assert.equal(await getsNdpReply(tap), false)
+})
+
+test('the NDP responder needs only CAP_NET_RAW', async () => {
+  createIpv6Link('near', 'far')
+  const tap = await startTap('far')
+  const only = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
+  await startResponder([VIP], only)
+  assert.equal(await getsNdpReply(tap), true)
+})
+
+test('the NDP responder replies even if the kernel has no memory for filters and group memberships', async () => {
+  createIpv6Link('near', 'far')
+  execFileSync('sysctl', ['-qw', 'net.core.optmem_max=50'])
+  cleanUps.push(() => execFileSync('sysctl', ['-qw', 'net.core.optmem_max=131072']))
+  const tap = await startTap('far')
+  await startResponder([VIP])
+  assert.equal(await getsNdpReply(tap), true)
+  const [link] = JSON.parse(execFileSync('ip', ['-details', '-json', 'link', 'show', 'near'], { encoding: 'utf8' }))
+  assert.equal(link.allmulti, 1, 'the interface falls back to all-multicast mode')
+})
+
+test("the responder's group membership makes an MLD-snooping switch forward solicitations", async () => {
+  runIp('link', 'add', 'middle', 'type', 'bridge', 'mcast_snooping', '1', 'mcast_query_response_interval', '50')
+  cleanUps.push(() => runIp('link', 'del', 'middle'))
+  enableIpv6('middle') // An MLD querier needs an address.
+  // The querier takes effect after the response interval.
+  runIp('link', 'set', 'middle', 'up', 'type', 'bridge', 'mcast_querier', '1')
+  createTemporaryVethPair('near', 'port1')
+  createTemporaryVethPair('far', 'port2')
+  for (const port of ['port1', 'port2']) runIp('link', 'set', port, 'master', 'middle')
+  enableIpv6('near')
+  const tap = await startTap('far')
+  const nearTap = await startTap('near')
+  const other = buildSolicitation({ target: '2001:db8::2', ...getSolicitedNodeGroup('2001:db8::2') })
+  const isForwarded = async (frame: Uint8Array) => {
+    nearTap.drainFrames()
+    tap.send(frame)
+    await tap.drainWhenIdle(50)
+    return nearTap.drainFrames().some((received) => received[54] === 135)
+  }
+  let isSnooping = false
+  for (let i = 0; i < 100 && !isSnooping; i++) isSnooping = !(await isForwarded(other))
+  assert.ok(isSnooping, 'the bridge filters groups that no host has joined')
+  assert.equal(await isForwarded(buildSolicitation()), false)
+  await startResponder([VIP])
+  let isReplying = false
+  for (let i = 0; i < 20 && !isReplying; i++) isReplying = await getsNdpReply(tap)
+  assert.ok(isReplying, 'the bridge has learned the membership')
+  assert.equal(await isForwarded(other), false)
+})
+
+/** Encodes Ethernet frames as a capture file in libpcap 2.4 format. */
+function encodePcap(frames: readonly Uint8Array[]): Uint8Array {
+  const header = Buffer.alloc(24)
+  header.writeUInt32LE(0xa1b2_c3d4, 0)
+  header.writeUInt16LE(2, 4)
+  header.writeUInt16LE(4, 6)
+  header.writeUInt32LE(65_535, 16)
+  header.writeUInt32LE(1, 20)
+  const records = frames.flatMap((frame) => {
+    const record = Buffer.alloc(16)
+    record.writeUInt32LE(frame.length, 8)
+    record.writeUInt32LE(frame.length, 12)
+    return [record, frame]
+  })
+  return Buffer.concat([header, ...records])
+}

@@ -1,9 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from './failover-sandbox.ts'
-
-test('speakers coexist with keepalived and fail over when a secondary interface loses carrier', async (context) => {
-  const output = await runScriptInSandbox([join(import.meta.dirname, 'beside-cases.ts')])
-  for (const measurement of output.match(/taken over after .*/g) ?? []) context.diagnostic(measurement)
-})

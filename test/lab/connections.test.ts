@@ -1,8 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from './failover-sandbox.ts'
-
-test('the connection forwarding agent keeps TCP connections alive when an address moves', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'connections-cases.ts')])
-})

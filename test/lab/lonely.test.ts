@@ -1,8 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from './failover-sandbox.ts'
-
-test('a speaker that cannot reach its peers avoids a split brain', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'lonely-cases.ts')])
-})

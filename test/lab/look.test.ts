@@ -1,8 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from './failover-sandbox.ts'
-
-test('L2 probes on a real link identify which host replies for each address', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'look-cases.ts')])
-})

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the output of `make build`, run the way the container image runs it. */
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from './daemon-process.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const DIST = join(ROOT, 'dist')
+const PROBE = join(import.meta.dirname, 'probe.cjs')
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-build-'))
+after(() => rmSync(scratch, { recursive: true }))
+
+before(() => {
+  execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
+})
+
+test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI and the error docs', () => {
+  const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
+  assert.deepEqual(readdirSync(DIST).toSorted(), ['errors.md', ...bundle, 'page.html', 'start.cjs'])
+})
+
+test('the bundle prints the version from package.json', () => {
+  const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${version}\n`)
+})
+
+for (const command of ['check', 'speaker']) {
+  test(`V8 accepts the code cache for ${command} with the launcher's flags`, () => {
+    const probe = join(scratch, 'refused.cjs')
+    writeFileSync(
+      probe,
+      `const vm = require('node:vm')
+      vm.Script = class extends vm.Script {
+        constructor(...options) {
+          super(...options)
+          console.log('refused', this.cachedDataRejected)
+        }
+      }`,
+    )
+    const env = { ...process.env, NODE_OPTIONS: `--require=${probe}` }
+    assert.match(execFileSync(LAUNCHER_PATH, [command, '--help'], { env, encoding: 'utf8' }), /^refused false$/m)
+  })
+}
+
+test('the bundle lists the controller and speaker commands in --help', () => {
+  const help = execFileSync(LAUNCHER_PATH, ['--help'], { encoding: 'utf8' })
+  assert.match(help, /controller/)
+  assert.match(help, /speaker/)
+})
+
+test('the launcher runs the bundle from any directory without a checkout', () => {
+  const image = join(scratch, 'image')
+  cpSync(DIST, image, { recursive: true })
+  const env = { ...process.env, METALLB_NODE: process.execPath }
+  const { status, stderr, stdout } = spawnSync(join(image, 'metallb'), ['--version'], { env, encoding: 'utf8' })
+  assert.deepEqual({ status, stderr, version: /^\d+\.\d+\.\d+/.test(stdout) }, { status: 0, stderr: '', version: true })
+})
+
+test('the launcher prints a remediation if Node is missing', () => {
+  const env = { ...process.env, METALLB_NODE: '/no/such/node' }
+  const { status, stderr } = spawnSync(LAUNCHER_PATH, ['--version'], { env, encoding: 'utf8' })
+  assert.equal(status, 1)
+  assert.equal(stderr, "metallb: there is no Node at /no/such/node; run 'make setup', or name one in METALLB_NODE\n")
+})
+
+test('bin/metallb runs the sources instead of a possibly stale dist/', () => {
+  const trace = spawnSync('sh', ['-x', join(ROOT, 'bin/metallb'), '--version'], { encoding: 'utf8' })
+  assert.match(trace.stderr, /src\/main\.ts --version/)
+})
+
+test('the bundle is pure ASCII, so that V8 stores it with one byte per character', () => {
+  assert.doesNotMatch(readFileSync(join(DIST, 'metallb.cjs'), 'utf8'), /[^\0-\x7f]/)
+})
+
+test('the bundle contains no path of the checkout', () => {
+  assert.ok(!readFileSync(join(DIST, 'metallb.cjs'), 'utf8').includes(ROOT))
+})
+
+/** Returns the names of the modules that a running daemon has loaded. */
+async function listLoadedModules(daemon: DaemonProcess, file: string): Promise<readonly string[]> {
+  daemon.child.kill('SIGUSR2')
+  for (const end = performance.now() + 10_000; performance.now() < end; await sleep(20)) {
+    if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8'))
+  }
+  throw new Error(`the module probe did not respond; process output:\n${daemon.output}`)
+}
+
+const buildProbeEnv = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })
+const isUndici = (name: string) => name.includes('undici')
+
+const DAEMONS: [string, readonly string[]][] = [
+  ['controller', [LAUNCHER_PATH, 'controller']],
+  ['speaker', [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'speaker', '--node-name', 'node-1']],
+]
+for (const [name, command] of DAEMONS) {
+  test(`the running ${name} does not load undici and exits cleanly on SIGTERM`, async (t) => {
+    const manifests = join(scratch, name)
+    cpSync(join(ROOT, 'examples/basics'), manifests, { recursive: true })
+    const file = join(scratch, `${name}.json`)
+    const daemon = new DaemonProcess([...command, '--manifests', manifests], buildProbeEnv(file))
+    t.after(async () => await daemon.stop())
+    await daemon.ready
+    const modules = await listLoadedModules(daemon, file)
+    assert.ok(modules.length > 50, 'the probe must list the loaded modules')
+    assert.deepEqual(modules.filter(isUndici), [])
+    assert.equal(await daemon.stop(), 0, daemon.output)
+  })
+}
+
+test('the module probe detects undici in a process that calls fetch', async (t) => {
+  const script = 'void fetch("data:,x"); console.log(JSON.stringify({ msg: "ready" })); setInterval(() => {}, 1e6)'
+  const file = join(scratch, 'fetch.json')
+  const daemon = new DaemonProcess([process.execPath, '--eval', script], buildProbeEnv(file))
+  t.after(async () => await daemon.stop())
+  await daemon.ready
+  assert.notDeepEqual((await listLoadedModules(daemon, file)).filter(isUndici), [])
+})

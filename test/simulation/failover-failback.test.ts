@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/** --l2-failback with whole speakers, in simulated time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { rankCandidates } from '../../src/plan/election.ts'
+import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
+import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
+
+const MANUAL = { electionOptions: { failback: 'manual' } } as const
+
+const listOwners = (cluster: SimSpeakerCluster) => cluster.ips.map((ip) => cluster.listResponders(ip).join())
+
+function listHashWinners(cluster: SimSpeakerCluster, candidates = cluster.nodes.map(({ name }) => name)) {
+  return cluster.ips.map((ip) => rankCandidates({ candidates, ads: [], ip })[0])
+}
+
+/** Each function takes the node down and returns a function that brings it back. */
+const OUTAGES: Record<string, (cluster: SimSpeakerCluster, node: SimSpeakerNode) => Promise<() => unknown>> = {
+  async crashes(cluster, node) {
+    cluster.crash(node)
+    return () => cluster.restart(0, MANUAL)
+  },
+  async 'is restarted'(cluster, node) {
+    await cluster.terminate(node)
+    return () => cluster.restart(0, MANUAL)
+  },
+  async 'is frozen'(cluster, node) {
+    cluster.stop(node)
+    return () => cluster.resume(node)
+  },
+  async 'is cut off'(cluster, node) {
+    cluster.isolate(node)
+    return () => cluster.network.heal()
+  },
+}
+
+for (const [outage, startOutage] of Object.entries(OUTAGES)) {
+  test(`with manual failback, a node that ${outage} reclaims no addresses until failback is requested`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, MANUAL)
+    assert.deepEqual(
+      listOwners(cluster),
+      listHashWinners(cluster),
+      'a new cluster must elect the same owners as MetalLB',
+    )
+    const endOutage = await startOutage(cluster, cluster.getNode(0))
+    await cluster.advance(4_000)
+    const held = [1, 2].map((number) => cluster.listOwnedAddresses(cluster.getNode(number)))
+    const holdsAll = () =>
+      [1, 2].every((at) => cluster.listOwnedAddresses(cluster.getNode(at)).length === held[at - 1]?.length)
+    await endOutage()
+    assert.equal(await cluster.runUntil(() => !holdsAll(), 6_000), false, 'the other nodes must keep their addresses')
+    assert.deepEqual(listOwners(cluster), listHashWinners(cluster, ['node1', 'node2']))
+    assert.equal(cluster.getNode(1).speaker.view.members().size, 3)
+    const record = cluster.startRecording(cluster.ips, 1)
+    cluster.requestFailback(0)
+    await cluster.advance(300)
+    assert.deepEqual([listOwners(cluster), record.stop().maxUnansweredMs], [listHashWinners(cluster), 0])
+  })
+}
+
+test('with a failback delay, a restarted node reports the pending failback and reclaims its addresses after the delay', async () => {
+  const settings = { electionOptions: { failback: 20_000 } }
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 12 }, settings)
+  await cluster.terminate(cluster.getNode(0))
+  const node = await cluster.addSpeaker(0, settings)
+  const reported: string[][] = []
+  node.membership.failback?.onFindings((findings) => reported.push(findings.map(({ code }) => code)))
+  await cluster.runUntilSettled(node.speaker.start())
+  await cluster.advance(19_000)
+  assert.deepEqual([cluster.listOwnedAddresses(node), reported], [[], [['nodeWaits']]])
+  await cluster.advance(2_000)
+  assert.deepEqual([listOwners(cluster), reported], [listHashWinners(cluster), [['nodeWaits'], []]])
+})
+
+test('with manual failback, a rejoining node moves no address, but takes over when no other node can', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 4, services: 20 }, MANUAL)
+  for (const [number, node] of cluster.nodes.entries()) {
+    await cluster.terminate(node)
+    await cluster.advance(1_000)
+    const before = listOwners(cluster)
+    await cluster.restart(number, MANUAL)
+    await cluster.advance(2_000)
+    assert.deepEqual([listOwners(cluster), cluster.findOwnershipViolations()], [before, []])
+  }
+  cluster.setDrained(0)
+  await cluster.advance(4_000)
+  assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(1)), cluster.ips)
+  cluster.crash(cluster.getNode(1))
+  await cluster.advance(1_000)
+  assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(2)), cluster.ips)
+})
+
+test("--l2-failback has no effect while a MetalLB speaker is a member: all 150 owners match MetalLB's election", async () => {
+  const cluster = new SimSpeakerCluster({ nodes: 4, services: 150 })
+  await cluster.start(Array.from({ length: 3 }, () => MANUAL))
+  const legacy = await SimUpstreamSpeaker.join(cluster, 3)
+  await cluster.advance(3_000)
+  await cluster.terminate(cluster.getNode(0))
+  await cluster.restart(0, MANUAL)
+  await cluster.advance(3_000)
+  assert.deepEqual(
+    listOwners(cluster),
+    cluster.ips.map((ip) => legacy.electOwner(ip)),
+  )
+})

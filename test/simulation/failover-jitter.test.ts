@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the failure detector in simulated time against latency spikes between nodes, as on VPN and Wi-Fi links. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+
+/** Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. */
+async function runDelaySpikes(heartbeatIntervalMs: number) {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, { heartbeatIntervalMs })
+  await cluster.advance(5000)
+  for (let spike = 0; spike < 10; spike++) {
+    cluster.network.setDelayMs('*', '*', [600, 900])
+    await cluster.advance(1000)
+    cluster.network.setDelayMs('*', '*', [20, 60])
+    await cluster.advance(5000)
+  }
+  const lost = cluster.nodes.flatMap(({ log }) => log.filter(({ event }) => event === 'speakerLost'))
+  return { cluster, lostSpeakers: lost.length }
+}
+
+test('failure detector: with an interval of 1 s, delay spikes declare no speaker dead', async () => {
+  const { cluster, lostSpeakers } = await runDelaySpikes(1000)
+  assert.deepEqual([lostSpeakers, cluster.findOwnershipViolations()], [0, []])
+})
+
+// This is the control: it shows that the spikes are long enough to matter.
+test('failure detector: with an interval of 100 ms, the same delay spikes declare speakers dead', async () => {
+  assert.ok((await runDelaySpikes(100)).lostSpeakers > 0)
+})

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests a memberlist that includes a legacy MetalLB speaker, which publishes no metadata and runs no BFD, in simulated
+ * time.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { fromHex } from '../../src/net/bytes.ts'
+import { formatSimNodeAddress, MEMBERLIST_PORT, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
+
+/** Starts metallb-ts speakers on nodes 0 and 1, and a legacy speaker on node 2. */
+async function startMixedCluster(seed: number, meta?: Uint8Array): Promise<[SimSpeakerCluster, SimUpstreamSpeaker]> {
+  const cluster = new SimSpeakerCluster({ nodes: 3, services: 12, seed })
+  await cluster.start([{}, {}])
+  const legacy = await SimUpstreamSpeaker.join(cluster, 2, meta)
+  await cluster.advance(3_000)
+  return [cluster, legacy]
+}
+
+test('metallb-ts speakers and a legacy MetalLB speaker elect the same owner for every address', async () => {
+  const [cluster, legacy] = await startMixedCluster(1)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
+  for (const ip of cluster.ips) assert.deepEqual(cluster.listResponders(ip), [legacy.electOwner(ip)])
+  assert.ok(cluster.ips.some((ip) => legacy.repliesToArp(ip)))
+  assert.ok(cluster.ips.some((ip) => !legacy.repliesToArp(ip)))
+})
+
+test('the addresses of a crashed legacy speaker fail over within 9 s, the memberlist detection time', async (context) => {
+  const [cluster, legacy] = await startMixedCluster(2)
+  const record = cluster.startRecording(
+    cluster.ips.filter((ip) => legacy.repliesToArp(ip)),
+    20,
+  )
+  legacy.halt()
+  cluster.network.kill(legacy.address)
+  assert.ok(await cluster.waitForUniqueOwners(9_000))
+  await cluster.advance(1_000)
+  context.diagnostic(`addresses were unannounced for ${record.stop().maxUnansweredMs} ms`)
+  assert.ok(record.maxUnansweredMs >= 4_000, 'the legacy speaker must get the full suspicion timeout to refute')
+  assert.equal(record.maxDuplicateMs, 0)
+})
+
+test('a legacy speaker takes over within half a second when BFD detects the crash of a metallb-ts speaker', async () => {
+  const [cluster, legacy] = await startMixedCluster(3)
+  const victim = cluster.getNode(0)
+  const record = cluster.startRecording(cluster.listOwnedAddresses(victim))
+  cluster.crash(victim)
+  await cluster.advance(3_000)
+  assert.ok(cluster.hasUniqueOwners())
+  assert.ok(cluster.ips.every((ip) => legacy.electOwner(ip) !== victim.name))
+  assert.ok(record.stop().maxUnansweredMs <= 420, `${record.maxUnansweredMs} ms`)
+})
+
+test('the addresses of a legacy speaker that leaves gracefully are taken over within 10 ms', async () => {
+  const [cluster, legacy] = await startMixedCluster(4)
+  const record = cluster.startRecording(cluster.ips, 1)
+  await cluster.runUntilSettled(legacy.gossip.leave(1_000))
+  legacy.halt()
+  await cluster.advance(2_000)
+  assert.ok(record.stop().maxUnansweredMs <= 10, `${record.maxUnansweredMs} ms`)
+  assert.ok(cluster.hasUniqueOwners())
+})
+
+/**
+ * Starts a legacy speaker on node 2, which announces all addresses, and adds a metallb-ts speaker on node 0 that has
+ * bound its sockets but not started.
+ */
+async function prepareJoiningNode() {
+  const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
+  const legacy = await SimUpstreamSpeaker.join(cluster, 2)
+  const joining = await cluster.addSpeaker(0)
+  const isKnownToLegacy = () => legacy.gossip.members().some(({ name }) => name === joining.name)
+  return { cluster, legacy, joining, isKnownToLegacy }
+}
+
+test('a starting speaker announces exactly its elected addresses before a legacy speaker learns of it', async () => {
+  const { cluster, legacy, joining } = await prepareJoiningNode()
+  let answered: string[] | undefined
+  legacy.gossip.listen({
+    onChange: () => void (answered ??= cluster.listOwnedAddresses(joining)),
+    hasProofOfLife: () => false,
+  })
+  const record = cluster.startRecording(cluster.ips, 1)
+  await cluster.runUntilSettled(joining.speaker.start())
+  await cluster.advance(1_000)
+  const won = cluster.ips.filter((ip) => legacy.electOwner(ip) === joining.name)
+  assert.notDeepEqual(won, [])
+  assert.deepEqual(answered, won)
+  assert.equal(record.stop().maxUnansweredMs, 0)
+  assert.ok(record.maxDuplicateMs <= 10, `${record.maxDuplicateMs} ms`)
+})
+
+test('a speaker that is still syncing its informers stays hidden from a legacy speaker that joins it', async () => {
+  const { cluster, legacy, joining, isKnownToLegacy } = await prepareJoiningNode()
+  const record = cluster.startRecording(cluster.ips, 20)
+  await cluster.runUntilSettled(legacy.gossip.join([{ address: formatSimNodeAddress(0), port: MEMBERLIST_PORT }]))
+  await cluster.advance(40_000)
+  assert.equal(isKnownToLegacy(), false)
+  await cluster.runUntilSettled(joining.speaker.start())
+  await cluster.advance(1_000)
+  assert.equal(isKnownToLegacy(), true)
+  assert.equal(record.stop().maxUnansweredMs, 0)
+  assert.ok(cluster.hasUniqueOwners())
+})
+
+test('a legacy speaker keeps all addresses until the new speaker has a valid configuration', async () => {
+  const { cluster, joining, isKnownToLegacy } = await prepareJoiningNode()
+  const metadata = { name: 'b', namespace: 'metallb-system', labels: {}, annotations: {} }
+  const ad = { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata }
+  const nodeSelectors = [{ matchExpressions: [{ key: 'zone', operator: 'Near' }] }]
+  cluster.api.put({ ...ad, spec: { nodeSelectors } })
+  const record = cluster.startRecording(cluster.ips, 20)
+  await cluster.runUntilSettled(joining.speaker.start())
+  await cluster.advance(10_000)
+  assert.equal(isKnownToLegacy(), false)
+  cluster.api.put({ ...ad, spec: {} })
+  await cluster.advance(1_000)
+  assert.notDeepEqual(cluster.listOwnedAddresses(joining), [])
+  assert.equal(record.stop().maxUnansweredMs, 0)
+  assert.ok(cluster.hasUniqueOwners())
+})
+
+test('a speaker that restarts after a crash is not elected by a legacy speaker before it can announce', async () => {
+  const [cluster] = await startMixedCluster(5)
+  cluster.crash(cluster.getNode(0))
+  await cluster.advance(1_000)
+  const record = cluster.startRecording(cluster.ips, 1)
+  const joining = await cluster.addSpeaker(0)
+  await cluster.advance(5_000)
+  await cluster.runUntilSettled(joining.speaker.start())
+  await cluster.advance(1_000)
+  assert.notDeepEqual(cluster.listOwnedAddresses(joining), [])
+  assert.equal(record.stop().maxUnansweredMs, 0)
+  assert.ok(cluster.hasUniqueOwners())
+})
+
+for (const [predecessor, meta] of [
+  ['the last MetalLB speaker', ''],
+  ['a metallb-ts speaker without BFD', '4d6201 01 0001 01'],
+] as const) {
+  test(`no address moves when a speaker replaces ${predecessor} before its failure is detected`, async () => {
+    const [cluster, legacy] = await startMixedCluster(6, fromHex(meta))
+    const legacyIps = cluster.ips.filter((ip) => legacy.repliesToArp(ip))
+    legacy.halt()
+    cluster.network.kill(legacy.address)
+    await cluster.advance(1_000)
+    const joining = await cluster.addSpeaker(2)
+    const hasMoved = () => legacyIps.some((ip) => cluster.listResponders(ip).some((name) => name !== joining.name))
+    const starting = joining.speaker.start()
+    assert.equal(await cluster.runUntil(hasMoved, 3_000), false)
+    await cluster.runUntilSettled(starting)
+    assert.deepEqual(cluster.listOwnedAddresses(joining), legacyIps)
+  })
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests suspended processes and sleeping machines in simulated time. A resumed speaker announces nothing until it has
+ * resynchronized with its peers.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+
+const PAUSES: ['stop' | 'sleep', number][] = [
+  ['stop', 290],
+  ['stop', 310],
+  ['stop', 390],
+  ['stop', 450],
+  ['stop', 1_000],
+  ['stop', 60_000],
+  ['sleep', 290],
+  ['sleep', 450],
+  ['sleep', 600_000],
+]
+for (const [how, pausedMs] of PAUSES) {
+  const description =
+    how === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
+  test(`when ${description}, failover takes at most 410 ms and failback overlaps for at most 5 ms`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: pausedMs })
+    const owner = cluster.getOwner(cluster.ips[0] ?? '')
+    const owned = cluster.listOwnedAddresses(owner)
+    const before = cluster.startRecording(cluster.ips, 2)
+    cluster[how](owner)
+    await cluster.advance(Math.min(pausedMs, 1_000))
+    before.stop()
+    await cluster.advance(Math.max(0, pausedMs - 1_000))
+    assert.ok(before.maxUnansweredMs <= 410, `addresses were unannounced for ${before.maxUnansweredMs} ms`)
+    const after = cluster.startRecording(cluster.ips, 1)
+    cluster.resume(owner)
+    await cluster.advance(10)
+    assert.deepEqual(cluster.listOwnedAddresses(owner), owned)
+    await cluster.advance(2_000)
+    assert.ok(cluster.hasUniqueOwners())
+    assert.ok(after.stop().maxDuplicateMs <= 5, `addresses had several owners for ${after.maxDuplicateMs} ms`)
+    assert.ok(after.maxUnansweredMs <= 5, `addresses were unannounced for ${after.maxUnansweredMs} ms`)
+  })
+}
+
+test('speakers that are suspended and resumed together declare no peer dead', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const announcedBefore = cluster.countLogEvents('serviceAnnounced')
+  for (const node of cluster.nodes) cluster.stop(node)
+  await cluster.advance(10_000)
+  for (const node of cluster.nodes) cluster.resume(node)
+  await cluster.advance(10_000)
+  assert.ok(cluster.hasUniqueOwners())
+  assert.deepEqual(
+    [cluster.countLogEvents('speakerLost'), cluster.countLogEvents('serviceAnnounced') - announcedBefore],
+    [0, 0],
+  )
+})
+
+// The pause closed the node's BFD sessions without a failure, so only memberlist's slower failure detector declares the
+// peers dead. The last peer still replies to ARP, so the split-brain guard defers to it for another 10 s.
+test('a node that resumes while partitioned waits 2 s, announces its previous addresses, and all addresses 22 s later', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 4 }) // With the opposite probe order, this takes 27 s.
+  const owner = cluster.getOwner(cluster.ips[0] ?? '')
+  const owned = cluster.listOwnedAddresses(owner)
+  cluster.stop(owner)
+  await cluster.advance(1_000)
+  cluster.isolate(owner)
+  cluster.resume(owner)
+  await cluster.advance(1_900)
+  assert.deepEqual(cluster.listOwnedAddresses(owner), [])
+  assert.ok(cluster.hasUniqueOwners())
+  await cluster.advance(200)
+  assert.deepEqual(cluster.listOwnedAddresses(owner), owned)
+  await cluster.advance(12_000)
+  assert.ok(cluster.listOwnedAddresses(owner).length < cluster.ips.length)
+  await cluster.advance(10_000)
+  assert.deepEqual(cluster.listOwnedAddresses(owner), cluster.ips)
+  cluster.network.heal()
+  assert.ok(await cluster.waitForUniqueOwners(2_000))
+})
+
+test('a node that resumes under 30 % packet loss overlaps with another owner for at most 300 ms', async () => {
+  let longestMs = 0
+  for (let seed = 1; seed <= 10; seed++) {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed })
+    const owner = cluster.getOwner(cluster.ips[0] ?? '')
+    cluster.stop(owner)
+    await cluster.advance(2_000)
+    cluster.network.setLoss('*', '*', 0.3)
+    const record = cluster.startRecording(cluster.ips, 5)
+    cluster.resume(owner)
+    await cluster.advance(1_000)
+    longestMs = Math.max(longestMs, record.stop().maxDuplicateMs)
+  }
+  assert.ok(longestMs <= 300, `${longestMs} ms`)
+})
+
+test('wall clock steps of an hour in either direction move no address', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const record = cluster.startRecording(cluster.ips, 10)
+  for (const byMs of [3_600_000, -7_200_000, 3_600_000]) {
+    cluster.clock.stepWallClock(byMs)
+    await cluster.advance(5_000)
+  }
+  assert.equal(record.stop().changeCount, 0)
+  assert.deepEqual([cluster.countLogEvents('speakerLost'), cluster.findOwnershipViolations()], [0, []])
+})

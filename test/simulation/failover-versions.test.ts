@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests version skew in the memberlist, as during an upgrade or rollback. The bytes are the node metadata of another
+ * version: this version must keep parsing that of earlier versions and ignore fields that later versions add.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { fromHex } from '../../src/net/bytes.ts'
+import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
+
+const ANNOUNCING_META = '4d6201 01 0001 01'
+const STARTING_META = '4d6201 01 0001 00'
+const VERSIONS: [string, string, boolean][] = [
+  ['version 0.1.0', `${ANNOUNCING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`, true],
+  [
+    'version 0.1.0 that is still starting',
+    `${STARTING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
+    false,
+  ],
+  ['a later version with an unknown field and flag', '4d6201 01 0001 81 02 0005 302e322e30 63 0003 616263', true],
+  ['a later version without BFD, instance ID or health check fields', ANNOUNCING_META, true],
+]
+for (const [name, meta, announces] of VERSIONS) {
+  test(`a speaker of ${name} is ${announces ? 'also' : 'not yet'} a candidate in the Layer 2 election`, async () => {
+    const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
+    await cluster.start([{}, {}])
+    const other = await SimUpstreamSpeaker.join(cluster, 2, fromHex(meta))
+    await cluster.advance(3_000)
+    const answering = cluster.ips.map((ip) => cluster.nodes.filter((node) => node.repliesToArp(ip)).length)
+    const expected = cluster.ips.map((ip) => (announces && other.electOwner(ip) === other.name ? 0 : 1))
+    assert.deepEqual(answering, expected)
+    assert.ok(cluster.ips.some((ip) => other.electOwner(ip) === other.name))
+  })
+}

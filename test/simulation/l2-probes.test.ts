@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests L2 probes with complete speakers in simulated time: each speaker sends ARP requests to check which host replies
+ * for each address.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { L2ProbeReport } from '../../src/diagnostics/l2-probe-report.ts'
+import { decodeArpFrame } from '../../src/l2/arp.ts'
+import type { EventWrite } from '../../src/lib/kube-object.ts'
+import { createLog } from '../../src/lib/log.ts'
+import { formatIp } from '../../src/net/ip.ts'
+import { createMacResolver } from '../../src/speaker/l2-probe/mac-resolver-setup.ts'
+import type { L2Prober } from '../../src/speaker/l2-probe/prober.ts'
+import { createL2Prober } from '../../src/speaker/l2-probe/prober-setup.ts'
+import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
+import {
+  buildServiceObjects,
+  formatSimNodeAddress,
+  SimSpeakerCluster,
+  type SpeakerNodeSettings,
+} from '../framework/fake/speaker-cluster.ts'
+import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
+import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
+
+const EXTERNAL_MAC = '02:00:00:00:00:ff'
+
+function isFromExternalHost(frame: Uint8Array): boolean {
+  const reply = decodeArpFrame(frame)
+  return !('malformed' in reply) && reply.senderMac === EXTERNAL_MAC
+}
+
+/** A cluster of speakers that are in the subnet of the Service addresses and run the L2 prober. */
+class ProbeFixture {
+  readonly cluster: SimSpeakerCluster
+  readonly probers: L2Prober[] = []
+  readonly probes: Readonly<{ ip: string; atMs: number; senderIp: number }>[] = []
+  readonly events: EventWrite[] = []
+  readonly reports: L2ProbeReport[] = []
+  /** External hosts by MAC address, each with a predicate for the addresses that it replies for. */
+  readonly externalHosts = new Map<string, (ip: string) => boolean>()
+  /** Reply delay of the external host, in milliseconds. */
+  externalReplyDelayMs = 0
+  /** Selects the addresses for which replies from the cluster's nodes are dropped. */
+  isDropped: (ip: string) => boolean = () => false
+
+  constructor(cluster: SimSpeakerCluster) {
+    this.cluster = cluster
+  }
+
+  static async start(
+    settings: readonly SpeakerNodeSettings[],
+    { services = 8, nodes = settings.length } = {},
+  ): Promise<ProbeFixture> {
+    const fixture = new ProbeFixture(new SimSpeakerCluster({ nodes, services }))
+    const { cluster } = fixture
+    for (const [number, each] of settings.entries()) {
+      const links = [{ name: 'eth0', addresses: [{ address: formatSimNodeAddress(number), prefixBits: 8 }] }]
+      fixture.#addProber(await cluster.addSpeaker(number, { links, ...each }))
+    }
+    await cluster.start([])
+    for (const prober of fixture.probers) prober.start()
+    return fixture
+  }
+
+  /** Probe result counts summed over all speakers, omitting zeros. */
+  get progress(): Record<string, number> {
+    const sums: Record<string, number> = {}
+    for (const [name, count] of this.probers.flatMap((prober) => Object.entries(prober.report().progress))) {
+      if (count > 0) sums[name] = (sums[name] ?? 0) + count
+    }
+    return sums
+  }
+
+  get eventLines(): string[] {
+    return this.events.map(({ reason, message }) => `${reason} ${message}`)
+  }
+
+  #addProber({ name, speaker, membership, links, probeSources }: SimSpeakerNode): void {
+    const deps = { membership, probeSources, clock: this.cluster.clock, log: createLog('none') }
+    const openPort = () => {
+      const port: SimArpProbeSocket = new SimArpProbeSocket((frame) => {
+        const replies = this.#collectReplies(name, frame)
+        const late = replies.filter((reply) => this.externalReplyDelayMs > 0 && isFromExternalHost(reply))
+        for (const reply of late) this.cluster.clock.after(this.externalReplyDelayMs, () => port.deliver(reply))
+        return replies.filter((reply) => !late.includes(reply))
+      })
+      return port
+    }
+    const resolvers = createMacResolver({ ...deps, view: speaker.view, links, excludeInterfaces: [], openPort })
+    const prober = createL2Prober({ ...deps, ...resolvers, speaker, links })
+    prober.listen({ probeReport: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
+    this.probers.push(prober)
+  }
+
+  #collectReplies(proberNode: string, frame: Uint8Array): Uint8Array[] {
+    const { nodes, clock } = this.cluster
+    const [probe, link] = [decodeArpFrame(frame), nodes[0]?.links.list()[0]]
+    assert.ok(!('malformed' in probe) && link)
+    const ip = formatIp({ family: 'ipv4', bits: BigInt(probe.targetIp) })
+    this.probes.push({ ip, atMs: clock.monotonicMs(), senderIp: probe.senderIp })
+    const others = this.isDropped(ip) ? [] : nodes.filter(({ name }) => name !== proberNode)
+    const externalHosts = [...this.externalHosts].filter(([, has]) => has(ip))
+    return [
+      ...others.flatMap((node) => node.handleFrame(frame)),
+      ...externalHosts.flatMap(([mac]) => buildArpReply({ ...link, mac }, ip, frame) ?? []),
+    ]
+  }
+}
+
+test('in a healthy cluster, L2 probes verify every address at up to five per second and report only progress', async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 200 })
+  const { cluster, probes } = fixture
+  await cluster.advance(50_000)
+  assert.deepEqual([fixture.progress, fixture.reports], [{ seen: 200 }, []])
+  await cluster.advance(255_000)
+  assert.deepEqual([fixture.reports.length, fixture.events], [2, []])
+  assert.ok(probes.every(({ atMs }, at) => atMs - (probes[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
+  assert.deepEqual(new Set(probes.map(({ senderIp }) => senderIp)), new Set([0x0a00_0001, 0x0a00_0002]))
+
+  assert.ok(
+    probes.length > 800 && probes.length < 200 + 2 * 75 * 5,
+    'each speaker may repeat at most 75 probes a minute',
+  )
+
+  const sinceMs = cluster.clock.monotonicMs()
+  const [added = ''] = cluster.addServices(1)
+  assert.ok(await cluster.runUntil(() => probes.at(-1)?.ip === added, 60_000))
+  assert.ok(
+    cluster.clock.monotonicMs() - sinceMs < 6000,
+    'a new address must be probed without waiting for the next round',
+  )
+})
+
+test('three speakers probe at a rate of 2,000 addresses per 7 minutes, in the first round and in later ones', async () => {
+  const { cluster, probes } = await ProbeFixture.start([{}, {}, {}], { services: 200 })
+  for (const round of ['first', 'second']) {
+    await cluster.advance(3000)
+    probes.length = 0
+    await cluster.advance(42_000) // One tenth of 7 minutes, for one tenth of the addresses.
+    assert.ok(probes.length >= 200 && probes.length <= 211, `${round}: ${probes.length}`)
+  }
+})
+
+test('L2 probes report no failure for a drain, a graceful leave or a crash', async () => {
+  const fixture = await ProbeFixture.start([{}, {}, {}, {}], { services: 40 })
+  const { cluster, probers } = fixture
+  await cluster.advance(4000)
+  cluster.setDrained(0)
+  await cluster.advance(8000)
+  probers[3]?.stop()
+  await cluster.terminate(cluster.getNode(3))
+  await cluster.advance(3000)
+  probers[2]?.stop()
+  cluster.crash(cluster.getNode(2))
+  await cluster.advance(60_000)
+  probers.length = 2
+  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { seen: 40 }])
+})
+
+test('a speaker probes an address that it is not eligible to announce', async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 0 })
+  for (const each of buildServiceObjects('10.20.0.7', {}, { isLocal: true })) fixture.cluster.api.put(each)
+  await fixture.cluster.advance(5000)
+  assert.equal(fixture.probers[1]?.report().progress.seen, 1)
+})
+
+test('L2 probes report an address as unresponsive after three attempts, and clear it when it replies again', async () => {
+  const fixture = await ProbeFixture.start([{}, {}])
+  fixture.isDropped = (ip) => ip === '10.20.0.3'
+  assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
+  assert.match(
+    fixture.eventLines.join('\n'),
+    /^addressDark 10.20.0.3: node. should answer, but node. hears only [^\n]+$/,
+  )
+  const times = fixture.probes.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
+  assert.deepEqual(
+    times.slice(1).map((atMs, at) => atMs - (times[at] ?? 0) >= 1000),
+    [true, true],
+  )
+  await fixture.cluster.advance(60_000)
+  assert.deepEqual(
+    [fixture.events.length, fixture.reports.length],
+    [1, 1],
+    'a persistent failure must be reported only once',
+  )
+  fixture.isDropped = () => false
+  assert.ok(await fixture.cluster.runUntil(() => fixture.reports.at(-1)?.failures.size === 0, 15_000))
+})
+
+test('L2 probes report addresses as unverified if the switch drops all probes or there is only one speaker', async () => {
+  for (const settings of [[{}, {}], [{}]]) {
+    const fixture = await ProbeFixture.start(settings)
+    fixture.isDropped = () => true
+    await fixture.cluster.advance(90_000)
+    assert.deepEqual([fixture.eventLines, fixture.progress], [[], { inside: 8 }])
+  }
+})
+
+test('L2 probes report an address conflict with an external host, even with one speaker, and the owner keeps announcing', async () => {
+  for (const settings of [[{}, {}], [{}]]) {
+    const fixture = await ProbeFixture.start(settings)
+    fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip === '10.20.0.3')
+    await fixture.cluster.advance(15_000)
+    assert.match(fixture.eventLines.join('\n'), /^addressConflict 10.20.0.3: station 02:00:00:00:00:ff answers [^\n]+$/)
+    assert.ok(fixture.cluster.hasUniqueOwners())
+  }
+})
+
+test("a host that replies for all addresses, including the Nodes', causes one proxy ARP warning per prober and no conflict", async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 20, nodes: 3 })
+  fixture.externalHosts.set(EXTERNAL_MAC, () => true)
+  await fixture.cluster.advance(90_000)
+  const eventLines = fixture.events.map(({ reason, object }) => `${reason} ${object.name}`)
+  assert.deepEqual([eventLines.toSorted(), fixture.progress], [['proxyArp node0', 'proxyArp node1'], { seen: 20 }])
+})
+
+test("L2 probes name both nodes and suggest strictARP when a second node's kernel also replies", async () => {
+  const fixture = await ProbeFixture.start([{}, {}, {}], { services: 20 })
+  fixture.externalHosts.set(fixture.cluster.getNode(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
+  await fixture.cluster.advance(20_000)
+  assert.ok(fixture.eventLines.length > 0)
+  for (const line of fixture.eventLines) assert.match(line, /node[01] answers, and node2 answers, too: .*strictARP/)
+})
+
+test('L2 probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
+  const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte))
+  assert.ok(first && second)
+  const keyMismatch = await ProbeFixture.start([{ key: first }, { key: second }])
+  const port = await ProbeFixture.start([{}, {}])
+  port.cluster.isolate(port.cluster.getNode(0))
+  for (const [fixture, reason] of [
+    [keyMismatch, /with another key/],
+    [port, /open port 7946/],
+  ] as const) {
+    await fixture.cluster.advance(45_000)
+    assert.deepEqual(fixture.progress, { wrong: 16 })
+    for (const line of fixture.eventLines)
+      assert.match(line, /^otherNodeAnswers .*node. answers, too: its speaker is in another ring/)
+    for (const line of fixture.eventLines) assert.match(line, reason)
+  }
+})
+
+test('L2 probes verify the addresses of a legacy MetalLB speaker and report one that it does not reply for', async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 12, nodes: 3 })
+  const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
+  const lost = fixture.cluster.ips.find((ip) => legacy.repliesToArp(ip))
+  fixture.externalHosts.set(
+    EXTERNAL_MAC,
+    (ip) => ip === legacy.address || (ip.startsWith('10.20.') && ip !== lost && legacy.repliesToArp(ip)),
+  )
+  await fixture.cluster.advance(20_000)
+  assert.deepEqual(fixture.progress, { seen: 11, wrong: 1 })
+  assert.match(
+    fixture.eventLines.join('\n'),
+    /^addressDark \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/,
+  )
+})
+
+test('L2 probes do not mistake a legacy MetalLB speaker that replies from another interface for proxy ARP', async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 40, nodes: 3 })
+  const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
+  fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip.startsWith('10.20.') && legacy.repliesToArp(ip))
+  await fixture.cluster.advance(60_000)
+  const legacyCount = fixture.cluster.ips.filter((ip) => legacy.repliesToArp(ip)).length
+  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { seen: 40 - legacyCount, inside: legacyCount }])
+})
+
+for (const { name, repliesTo, expected } of [
+  { name: 'a proxy ARP host', repliesTo: () => true, expected: ['proxyArp', 'proxyArp'] },
+  { name: 'a conflicting host', repliesTo: (ip: string) => ip === '10.20.0.3', expected: ['addressConflict'] },
+]) {
+  test(`L2 probes detect ${name} whose replies take 800 ms`, async () => {
+    const fixture = await ProbeFixture.start([{}, {}], { services: 20 })
+    fixture.externalHosts.set(EXTERNAL_MAC, repliesTo)
+    fixture.externalReplyDelayMs = 800
+    await fixture.cluster.advance(20_000)
+    assert.deepEqual(
+      fixture.events.map(({ reason }) => reason),
+      expected,
+    )
+  })
+}
+
+const buildLinkSettings = (address: string, prefixBits: number) => ({
+  links: [{ name: 'eth0', addresses: [{ address, prefixBits }] }],
+})
+
+for (const { name, settings, reason } of [
+  { name: 'with --l2-probes=false', settings: { probes: false }, reason: /--l2-probes=false/ },
+  {
+    name: 'with only a /32 that is not the address of its Node',
+    settings: buildLinkSettings('10.9.9.9', 32),
+    reason: /no permanent address/,
+  },
+  {
+    name: 'with only the address of a Service',
+    settings: buildLinkSettings('10.20.0.3', 8),
+    reason: /no permanent address/,
+  },
+]) {
+  test(`a speaker ${name} sends no L2 probes and reports why they are skipped`, async () => {
+    const fixture = await ProbeFixture.start([settings])
+    await fixture.cluster.advance(5000)
+    assert.deepEqual([fixture.probes, fixture.progress], [[], { inside: 8 }])
+    assert.match(fixture.reports.at(-1)?.skipped ?? '', reason)
+  })
+}
+
+test('a speaker resumes probing when its interface gets a permanent address', async () => {
+  const fixture = await ProbeFixture.start([buildLinkSettings('10.9.9.9', 32)])
+  await fixture.cluster.advance(5000)
+  fixture.cluster.setLinks(fixture.cluster.getNode(0), buildLinkSettings(formatSimNodeAddress(0), 8).links)
+  await fixture.cluster.advance(40_000)
+  assert.deepEqual(
+    fixture.reports.map(({ skipped }) => skipped !== undefined),
+    [true, false],
+  )
+})
+
+test('L2 probes classify a host that also replies for a Node as proxy ARP, even with a single Service', async () => {
+  const fixture = await ProbeFixture.start([{}, {}], { services: 1 })
+  fixture.externalHosts.set(EXTERNAL_MAC, () => true)
+  await fixture.cluster.advance(20_000)
+  assert.deepEqual(
+    fixture.events.map(({ reason }) => reason),
+    ['proxyArp'],
+  )
+})

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the BGP capability fallback against routers that reject the OPEN: which capabilities the next OPEN has, when it
+ * is sent, and what is reported to the user.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  CAPABILITY_FALLBACK_TTL_MS,
+  LAST_FALLBACK_DELAY_MS,
+  omitsAllCapabilities,
+} from '../../src/bgp/capability-fallback.ts'
+import type { ByteStream } from '../../src/net/sockets.ts'
+import { buildSessionStates } from '../../src/speaker/status/session-state-diff.ts'
+import {
+  encodeFourOctetAsCapability,
+  IPV4,
+  IPV6,
+  REFRESH,
+  RESTART,
+  type RouterQuirks,
+  rejectCapability,
+  runQuirkyRouter,
+} from '../framework/builders/bgp/quirky-router.ts'
+import {
+  buildTorPeer,
+  NODE_IPV4,
+  PeeringNode,
+  type PeeringNodeOptions,
+  PeeringSimulation,
+  ROUTER_ASN,
+  TOR_ADDRESS,
+} from './peering-fixture.ts'
+
+/** Capability codes in the OPEN at each fallback step, for a dual-stack BGPPeer. */
+const [ALL_CODES, REDUCED_CODES, BASIC_CODES, NO_CODES] = ['1 1 2 6 64 65 73', '1 1 2 65', '1 1 65', '']
+const MODERN = [IPV4, IPV6, REFRESH, RESTART, encodeFourOctetAsCapability(ROUTER_ASN)]
+const RESTARTING = { gracefulRestart: { enabled: true } }
+const CONFIRMED_BY_PEER_SPEAKER = { acceptedOpenWithoutCapabilities: () => Promise.resolve(true) }
+const alwaysReject = (response: string) => () => response
+const rejectAllCapabilities = (response: string): Partial<RouterQuirks> => ({
+  capabilities: [],
+  rejectOpen: (capabilities) => (capabilities.length > 0 ? response : undefined),
+})
+
+const listOmitted = (node: PeeringNode) =>
+  [...buildSessionStates(node.peering.stats).values()][0]?.omittedCapabilities ?? []
+
+async function startFixture(initialQuirks: Partial<RouterQuirks>, spec: object = {}, fields: PeeringNodeOptions = {}) {
+  const sim = new PeeringSimulation(buildTorPeer({ dualStackAddressFamily: true, ...spec }))
+  const opens: string[] = []
+  const streams: ByteStream[] = []
+  const router = { quirks: initialQuirks, ups: 0, hangUp: () => streams.at(-1)?.destroy() }
+  const onStream = (stream: ByteStream): void => {
+    streams.push(stream)
+    runQuirkyRouter(stream, { asn: ROUTER_ASN, holdS: 0, capabilities: MODERN, ...router.quirks }, (event) => {
+      if (event.type === 'open') opens.push(event.codes.join(' '))
+      if (event.type === 'up') router.ups++
+    })
+  }
+  const peers = new Map([[NODE_IPV4, {}]])
+  await sim.bgp.peers
+    .addHost([TOR_ADDRESS])
+    .listen({ local: { address: TOR_ADDRESS, port: 179 }, peers, onStream, onError: assert.fail })
+  const node = await new PeeringNode(sim, fields).start()
+  /**
+   * Waits for the given number of established sessions and returns the elapsed milliseconds. It advances in steps of a
+   * second, which is faster than polling.
+   */
+  const waitForSession = async (times: number, limitMs: number): Promise<number> => {
+    let ms = 0
+    for (; node.countEstablished() < times || router.ups < times; ms += 1000) {
+      assert.ok(ms < limitMs, `no session within ${limitMs} ms, after ${opens.join(', ')}`)
+      await sim.clock.advance(1000)
+    }
+    return ms
+  }
+  const getStatusMessage = () => [...buildSessionStates(node.peering.stats).values()][0]?.message
+  const countWarnings = () => node.listLogEvents().filter((event) => event === 'sessionLimited').length
+  return { sim, node, router, opens, waitForSession, getStatusMessage, countWarnings }
+}
+
+const QUICK_FALLBACKS: readonly (readonly [string, Partial<RouterQuirks>, readonly string[]])[] = [
+  [
+    'rejects the hostname capability with NOTIFICATION 2/0',
+    { rejectOpen: rejectCapability(73, '0200') },
+    [ALL_CODES, REDUCED_CODES],
+  ],
+  [
+    'sends NOTIFICATION 2/0 after its own OPEN',
+    { rejectOpen: rejectCapability(73, '0200'), sendsOpenFirst: true },
+    [ALL_CODES, REDUCED_CODES],
+  ],
+  [
+    'rejects extended messages with NOTIFICATION 2/4',
+    { rejectOpen: rejectCapability(6, '0204') },
+    [ALL_CODES, REDUCED_CODES],
+  ],
+  ['sends NOTIFICATION 2/7 without data', { rejectOpen: rejectCapability(64, '0207') }, [ALL_CODES, REDUCED_CODES]],
+  [
+    'sends NOTIFICATION 2/7 for a capability that was not offered',
+    { rejectOpen: rejectCapability(73, '02074600') },
+    [ALL_CODES, REDUCED_CODES],
+  ],
+  [
+    'closes the connection on the hostname capability',
+    { rejectOpen: rejectCapability(73, 'close') },
+    [ALL_CODES, REDUCED_CODES],
+  ],
+  [
+    'rejects route refresh with NOTIFICATION 2/0',
+    { rejectOpen: rejectCapability(2, '0200') },
+    [ALL_CODES, REDUCED_CODES, BASIC_CODES],
+  ],
+  [
+    'closes the connection on route refresh',
+    { rejectOpen: rejectCapability(2, 'close') },
+    [ALL_CODES, REDUCED_CODES, BASIC_CODES],
+  ],
+  [
+    'names the hostname capability in NOTIFICATION 2/7',
+    { rejectOpen: rejectCapability(73, '020749020000') },
+    [ALL_CODES, '1 1 2 6 64 65'],
+  ],
+  [
+    'sends NOTIFICATION 2/7 with only a capability code',
+    { rejectOpen: rejectCapability(6, '020706') },
+    [ALL_CODES, '1 1 2 64 65 73'],
+  ],
+  [
+    'names two capabilities in NOTIFICATION 2/7',
+    { rejectOpen: rejectCapability(65, '020702004104') },
+    [ALL_CODES, '1 1 6 64 73'],
+  ],
+  [
+    'names IPv6 in NOTIFICATION 2/7',
+    { rejectOpen: (all) => (all.includes(IPV6) ? `0207${IPV6}` : undefined) },
+    [ALL_CODES, '1 2 6 64 65 73'],
+  ],
+]
+for (const [name, quirks, expected] of QUICK_FALLBACKS) {
+  test(`the BGP capability fallback connects within 5 s to a router that ${name}`, async () => {
+    const { node, opens, waitForSession } = await startFixture(quirks)
+    await waitForSession(1, 5000)
+    assert.deepEqual(opens, expected)
+    await node.stop()
+  })
+}
+
+for (const [name, quirks] of [
+  ['NOTIFICATION 2/2 (Bad Peer AS)', { rejectOpen: alwaysReject('0202') }],
+  ['NOTIFICATION 2/6 (Unacceptable Hold Time)', { rejectOpen: alwaysReject('0206') }],
+  ['Cease', { rejectOpen: alwaysReject('0605') }],
+  ["a connection closed after the router's OPEN", { rejectOpen: alwaysReject('close'), sendsOpenFirst: true }],
+] as const) {
+  test(`${name} does not trigger the BGP capability fallback`, async () => {
+    const { sim, node, opens } = await startFixture(quirks)
+    await sim.clock.advance(3 * LAST_FALLBACK_DELAY_MS)
+    assert.ok(opens.length > 5)
+    assert.deepEqual(new Set(opens), new Set([ALL_CODES]))
+    await node.stop()
+  })
+}
+
+for (const response of ['0204', 'close']) {
+  test(`a router that rejects all capabilities (${response}) gets an OPEN without any after a minute, and a warning is logged`, async () => {
+    const { node, opens, waitForSession, getStatusMessage, countWarnings } = await startFixture(
+      rejectAllCapabilities(response),
+    )
+    assert.ok((await waitForSession(1, LAST_FALLBACK_DELAY_MS + 20_000)) >= LAST_FALLBACK_DELAY_MS)
+    assert.deepEqual(
+      [opens.slice(0, 3), opens.indexOf(NO_CODES)],
+      [[ALL_CODES, REDUCED_CODES, BASIC_CODES], opens.length - 1],
+    )
+    assert.match(
+      getStatusMessage() ?? '',
+      /left out IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer asks/,
+    )
+    assert.equal(countWarnings(), 1)
+    assert.ok(omitsAllCapabilities(listOmitted(node)))
+    await node.stop()
+  })
+
+  test(`the one-minute delay before an OPEN without capabilities is skipped if a peer speaker confirmed it (${response})`, async () => {
+    const { node, opens, waitForSession } = await startFixture(
+      rejectAllCapabilities(response),
+      {},
+      CONFIRMED_BY_PEER_SPEAKER,
+    )
+    await waitForSession(1, 9000)
+    assert.deepEqual(opens, [ALL_CODES, REDUCED_CODES, BASIC_CODES, NO_CODES])
+    await node.stop()
+  })
+}
+
+test("a peer speaker's fallback to no capabilities is not used if the router now accepts some", async () => {
+  const { node, opens, waitForSession } = await startFixture(
+    { rejectOpen: rejectCapability(2, '0200') },
+    {},
+    CONFIRMED_BY_PEER_SPEAKER,
+  )
+  await waitForSession(1, 9000)
+  assert.deepEqual([opens, omitsAllCapabilities(listOmitted(node))], [[ALL_CODES, REDUCED_CODES, BASIC_CODES], false])
+  assert.ok(listOmitted(node).includes('routeRefresh'))
+  await node.stop()
+})
+
+test('a router that recovers exactly at the OPEN without capabilities still gets a session with IPv6', async () => {
+  const { node, router, waitForSession, countWarnings } = await startFixture({})
+  await waitForSession(1, 5000)
+  for (const times of [2, 3, 4]) {
+    const refuses = (capabilities: readonly string[]) => {
+      if (capabilities.length > 0) return 'close'
+      router.quirks = {}
+      return undefined
+    }
+    router.quirks = { rejectOpen: refuses }
+    router.hangUp()
+    await waitForSession(times, 3 * LAST_FALLBACK_DELAY_MS)
+    assert.equal(countWarnings(), 0, `session ${times}`)
+  }
+  await node.stop()
+})
+
+test('a working capability set is reused for new sessions for a day, and no session is closed to try more', async () => {
+  const { sim, node, router, opens, waitForSession, getStatusMessage, countWarnings } = await startFixture({
+    rejectOpen: rejectCapability(73, '0200'),
+  })
+  await waitForSession(1, 5000)
+  assert.equal(
+    getStatusMessage(),
+    'the router refused our OPEN, so we left out extended message, graceful restart, hostname',
+  )
+  router.quirks = {}
+  await sim.clock.advance(CAPABILITY_FALLBACK_TTL_MS - 60_000)
+  router.hangUp()
+  await waitForSession(2, 5000)
+  sim.api.apply(buildTorPeer({ dualStackAddressFamily: true, holdTime: '30s' }))
+  await waitForSession(3, 5000)
+  await sim.clock.advance(CAPABILITY_FALLBACK_TTL_MS)
+  assert.deepEqual([opens, node.isUp()], [[ALL_CODES, REDUCED_CODES, REDUCED_CODES, REDUCED_CODES], true])
+  router.hangUp()
+  await waitForSession(4, 5000)
+  assert.deepEqual([opens.at(-1), getStatusMessage(), countWarnings()], [ALL_CODES, '', 0])
+  await node.stop()
+})
+
+test('a restarting router that closes connections for 50 s does not trigger the capability fallback', async () => {
+  const { sim, node, router, opens, waitForSession } = await startFixture({})
+  await waitForSession(1, 5000)
+  router.quirks = { rejectOpen: alwaysReject('close') }
+  router.hangUp()
+  await sim.clock.advance(50_000)
+  router.quirks = {}
+  await waitForSession(2, 12_000)
+  assert.deepEqual(new Set(opens), new Set([ALL_CODES]))
+  await node.stop()
+})
+
+test('the session has all requested capabilities however many connections the router closed before', async () => {
+  for (const rejections of [1, 2, 3, 10, 11, 12, 13, 14, 15, 16, 17]) {
+    let left = rejections
+    const { node, router, waitForSession, countWarnings } = await startFixture(
+      { rejectOpen: () => (left-- > 0 ? 'close' : undefined) },
+      RESTARTING,
+    )
+    await waitForSession(1, 3 * LAST_FALLBACK_DELAY_MS)
+    const [view] = node.peering.stats.peers()
+    assert.deepEqual(
+      [view?.session.leftOut, countWarnings(), router.ups],
+      [[], 0, 1],
+      `after ${rejections} closed connections`,
+    )
+    await node.stop()
+  }
+})
+
+test('the capability fallback keeps graceful restart for a router that supports it but rejects the hostname', async () => {
+  const { node, opens, waitForSession, countWarnings } = await startFixture(
+    { rejectOpen: rejectCapability(73, '0200') },
+    RESTARTING,
+  )
+  await waitForSession(1, 10_000)
+  assert.deepEqual([opens.at(-1), countWarnings()], ['1 1 2 64 65', 0])
+  await node.stop()
+})
+
+test('time in which the router is unreachable does not count towards the capability fallback delay', async () => {
+  const { sim, node, opens } = await startFixture({ rejectOpen: alwaysReject('0200') })
+  await sim.clock.advance(10_000)
+  sim.bgp.network.partition([NODE_IPV4], [TOR_ADDRESS])
+  await sim.clock.advance(2 * LAST_FALLBACK_DELAY_MS)
+  sim.bgp.network.heal()
+  await sim.clock.advance(LAST_FALLBACK_DELAY_MS - 5000)
+  assert.ok(!opens.includes(NO_CODES))
+  await sim.clock.advance(2 * LAST_FALLBACK_DELAY_MS)
+  assert.equal(
+    opens[opens.indexOf(NO_CODES) + 1],
+    ALL_CODES,
+    'all capabilities must be offered again if no fallback works',
+  )
+  await node.stop()
+})
+
+test('a warning is also logged if the router does not support a capability that the BGPPeer requests', async () => {
+  const { node, waitForSession, getStatusMessage, countWarnings } = await startFixture(
+    { capabilities: [IPV4] },
+    RESTARTING,
+  )
+  await waitForSession(1, 5000)
+  assert.match(getStatusMessage() ?? '', /^the session lacks IPv6, graceful restart, which the BGPPeer asks for: /)
+  assert.equal(countWarnings(), 1)
+  await node.stop()
+})
