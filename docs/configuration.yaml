@@ -42,7 +42,7 @@ spec:
     - 192.168.3.0/28
   autoAssign: false
   allowExternalIPs: true
-  keepFor: 24h
+  retainFor: 24h
   announceClasses:
     - gateway.nginx.org/nginx-gateway-controller
 ---

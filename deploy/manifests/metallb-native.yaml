@@ -165,7 +165,7 @@ spec:
                 items:
                   type: string
                 type: array
-              keepSeconds:
+              retainSeconds:
                 description: How long the address is kept for a deleted Service.
                 format: int64
                 type: integer
@@ -1962,7 +1962,7 @@ spec:
                 description: 'Do not use IPv4 addresses that end in .0 or .255, because
                   some old devices cannot reach them. Default: false.'
                 type: boolean
-              keepFor:
+              retainFor:
                 description: 'How long the address of a deleted Service is kept for
                   the same namespace and name, such as 24h. Not in MetalLB. Default:
                   0.'

@@ -418,7 +418,7 @@ const CASES: readonly TestCase[] = [
     [],
     'CREATE',
     buildPeerObject('p', { dynamicASN: 'external' }),
-    ['spec.dynamicASN contradictingPeerAsn'],
+    ['spec.dynamicASN conflictingPeerAsn'],
   ],
   [
     'denies a hold time of 1 s',
@@ -439,7 +439,7 @@ const CASES: readonly TestCase[] = [
     [],
     'CREATE',
     buildPeerObject('p', { password: 'x', passwordSecret: { name: 's' } }),
-    ['spec.password contradictingPassword'],
+    ['spec.password conflictingPassword'],
   ],
   ['admits a v1beta1 peer', NODES, 'CREATE', { ...buildPeerObject('p'), apiVersion: PEER_V1BETA1 }, []],
   [

@@ -462,7 +462,7 @@ test('BFD mesh skips a peer of the other IP family and logs that once', async ()
   const a = new SimSpeaker({ clock, network }, A)
   for (let times = 0; times < 3; times++) a.setPeers('2001:db8::2', B)
   assert.equal(a.isUp('2001:db8::2'), false)
-  assert.equal(a.lines.filter((line) => line.includes('notWatched')).length, 1)
+  assert.equal(a.lines.filter((line) => line.includes('speakerBfdUnavailable')).length, 1)
   assert.deepEqual(
     [...a.mesh.listStatuses()].map(({ name }) => name),
     [B],

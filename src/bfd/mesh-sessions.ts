@@ -177,7 +177,7 @@ export class BfdMeshSessions {
       return runner
     } catch (error) {
       log.warn(`the speaker of node ${name} is not watched: ${getErrorMessage(error)}`, {
-        event: 'notWatched',
+        event: 'speakerBfdUnavailable',
         node: name,
       })
       return null

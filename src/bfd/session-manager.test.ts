@@ -283,7 +283,7 @@ test('BfdSessionManager reopens a session on a new socket once it is down after 
   assert.equal(fixture.fastPath.getSession(session ?? 0).closed, true)
   assert.equal(fixture.fastPath.open.length, 1)
   assert.notDeepEqual([...fixture.fastPath.sockets.keys()], [socket])
-  assert.equal(fixture.findLogLines('bfdOpenedAnew').length, 1)
+  assert.equal(fixture.findLogLines('bfdReopened').length, 1)
   const [, again] = [...fixture.fastPath.sessions.keys()]
   fixture.receive({ state: 'Init' }, again)
   assert.equal(fixture.sessions.isUp('p'), true)
@@ -411,7 +411,7 @@ test('BfdSessionManager logs the first stall and aggregates those of the next mi
   await clock.advance(60_000)
   fastPath.listener?.onPaused(60)
   assert.deepEqual(
-    [reports, findLogLines('bfdPaused').map((line) => /for \d+ ms/.exec(line)?.[0])],
+    [reports, findLogLines('bfdStalled').map((line) => /for \d+ ms/.exec(line)?.[0])],
     [[], ['for 60 ms', 'for 6000 ms']],
   )
 })

@@ -234,7 +234,7 @@ export class BfdSessionManager {
     for (const peer of peers) {
       const { config, names } = peer.shared
       const message = `BFD with ${describeBfdPeer(config)} is opened anew: the interface that it was opened on is gone`
-      this.#options.log.info(message, { event: 'bfdOpenedAnew', bgpPeers: names })
+      this.#options.log.info(message, { event: 'bfdReopened', bgpPeers: names })
       peer.close()
     }
     const open = [...this.#sessionsByKey.values()].filter(({ id }) => id !== null)
@@ -398,7 +398,7 @@ export class BfdSessionManager {
     this.#unreportedStallMs += pausedMs
     if (clock.monotonicMs() < this.#nextStallLogMs) return
     log.warn(`BFD did not come to run for ${this.#unreportedStallMs} ms; no peer is taken for down by that`, {
-      event: 'bfdPaused',
+      event: 'bfdStalled',
     })
     this.#unreportedStallMs = 0
     this.#nextStallLogMs = clock.monotonicMs() + STALL_LOG_INTERVAL_MS

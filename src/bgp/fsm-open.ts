@@ -102,7 +102,7 @@ function openCollidingConnection(
 ): BgpFsmStep {
   return [
     { ...session, colliding: connection },
-    [...actions, sendOpen(session, connection), armTimer('rivalHold', OPEN_TIMEOUT_MS)],
+    [...actions, sendOpen(session, connection), armTimer('collisionHold', OPEN_TIMEOUT_MS)],
   ]
 }
 

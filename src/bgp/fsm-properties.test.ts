@@ -173,7 +173,7 @@ function listExpectedTimers({
   negotiated,
 }: BgpFsmSession): BgpTimerName[] {
   const live: BgpTimerName[] = negotiated === null || negotiated.holdMs === 0 ? [] : ['hold', 'keepalive']
-  const other: BgpTimerName[] = colliding === null ? [] : ['rivalHold']
+  const other: BgpTimerName[] = colliding === null ? [] : ['collisionHold']
   switch (state) {
     case 'Idle':
       return enabled ? ['idleHold'] : []

@@ -172,7 +172,7 @@ function getRestartFamilies({ negotiated }: BgpFsmSession): BgpFsmSession['stale
 /** Handles a BGP connection that closed without a NOTIFICATION. */
 export function onClosed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
   const { primary: connection, colliding, state } = session
-  if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('rivalHold')]]
+  if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('collisionHold')]]
   if (id !== connection?.id) return [session, []]
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
@@ -206,7 +206,7 @@ export function onPrimaryConnectionLost(session: BgpFsmSession, why: string, has
   const { primary: connection, colliding, state } = session
   const teardown = [
     ...(connection === null ? [] : [closeConnection(connection.id)]),
-    disarmTimers('hold', 'keepalive', 'rivalHold'),
+    disarmTimers('hold', 'keepalive', 'collisionHold'),
   ]
   const failed = { type: 'failed', why } as const
   const disconnected: BgpFsmSession = { ...session, negotiated: null, primary: null, colliding: null }
@@ -238,7 +238,10 @@ export function closeCollidingConnection(session: BgpFsmSession, outgoing: Notif
   const { colliding } = session
   if (colliding === null) return [session, []]
   const sendActions = outgoing === null ? [] : [sendMessage(colliding, outgoing)]
-  return [{ ...session, colliding: null }, [...sendActions, closeConnection(colliding.id), disarmTimers('rivalHold')]]
+  return [
+    { ...session, colliding: null },
+    [...sendActions, closeConnection(colliding.id), disarmTimers('collisionHold')],
+  ]
 }
 
 /** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */

@@ -120,7 +120,7 @@ const EVENTS = {
   'keepalive expired': { type: 'expired', timer: 'keepalive' },
   'sendHold expired': { type: 'expired', timer: 'sendHold' },
   'idleHold expired': { type: 'expired', timer: 'idleHold' },
-  'rivalHold expired': { type: 'expired', timer: 'rivalHold' },
+  'collisionHold expired': { type: 'expired', timer: 'collisionHold' },
   'settled expired': { type: 'expired', timer: 'settled' },
   'stale expired': { type: 'expired', timer: 'stale' },
   sent: { type: 'sent' },
@@ -229,12 +229,12 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     idle: 'Idle, refuse NOTIFICATION 6/5',
     connect: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 60 s',
     active: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 60 s',
-    openSent: 'OpenSent, adopt #3, #3: OPEN, rivalHold 60 s',
-    openConfirm: 'OpenConfirm, adopt #3, #3: OPEN, rivalHold 60 s',
-    established: 'Established, adopt #3, #3: OPEN, rivalHold 60 s',
+    openSent: 'OpenSent, adopt #3, #3: OPEN, collisionHold 60 s',
+    openConfirm: 'OpenConfirm, adopt #3, #3: OPEN, collisionHold 60 s',
+    established: 'Established, adopt #3, #3: OPEN, collisionHold 60 s',
   },
   closed: {
-    openSent: 'Active, close #2, disarm hold keepalive rivalHold, failed: gone, connectRetry 1 s',
+    openSent: 'Active, close #2, disarm hold keepalive collisionHold, failed: gone, connectRetry 1 s',
     openConfirm: 'Idle, close #2, disarm all, failed: gone, idleHold 0 s',
     established: 'Idle, close #2, disarm all, down: gone, idleHold 0 s',
   },
@@ -280,7 +280,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   },
   'NOTIFICATION 6/5': {
     openSent:
-      'Active, close #2, disarm hold keepalive rivalHold, failed: the peer says: Cease: connection rejected, connectRetry 1 s',
+      'Active, close #2, disarm hold keepalive collisionHold, failed: the peer says: Cease: connection rejected, connectRetry 1 s',
     openConfirm: 'Idle, close #2, disarm all, failed: the peer says: Cease: connection rejected, idleHold 0 s',
     established: 'Idle, close #2, disarm all, down: the peer says: Cease: connection rejected, idleHold 0 s',
   },
@@ -321,7 +321,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   'idleHold expired': {
     idle: 'Connect, connect #3, connectRetry 10 s',
   },
-  'rivalHold expired': {},
+  'collisionHold expired': {},
   'settled expired': {},
   'stale expired': {},
   sent: {
@@ -454,14 +454,14 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     'outbound wins with the higher local router ID when the OPEN arrives on outbound first',
     {},
     [receiveOn(2, makePeerOpen())],
-    ['OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s'],
+    ['OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s'],
   ],
   [
     'outbound wins with the higher local router ID when the OPEN arrives on inbound first',
     {},
     [receiveOn(3, makePeerOpen()), receiveOn(2, makePeerOpen())],
     [
-      'OpenSent, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
+      'OpenSent, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
       'OpenConfirm, #2: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   ],
@@ -470,7 +470,7 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     {},
     [receiveOn(2, makePeerOpen({ routerId: HIGHER_ID })), receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     [
-      'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s',
+      'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   ],
@@ -479,7 +479,7 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     {},
     [receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     [
-      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
         '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   ],
@@ -487,26 +487,26 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     'router IDs are compared as unsigned integers',
     { routerId: 0x7f_ff_ff_ff },
     [receiveOn(2, makePeerOpen({ routerId: 0xff_00_00_00 }))],
-    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
+    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
   ],
   [
     "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
     {},
     [receiveOn(2, makePeerOpen({ routerId: LOCAL_ID }))],
-    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
+    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
   ],
   [
     'with equal router IDs, the higher local AS number wins (RFC 6286)',
     { localAsn: 64_502 },
     [receiveOn(3, makePeerOpen({ routerId: LOCAL_ID }))],
-    ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm rivalHold'],
+    ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm collisionHold'],
   ],
   [
     'inbound continues if the peer ceases outbound before sending an OPEN',
     {},
     [receiveOn(2, makeNotification(6, 7)), receiveOn(3, makePeerOpen())],
     [
-      'OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s',
+      'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   ],
@@ -514,43 +514,43 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     'inbound continues if outbound closes without a NOTIFICATION',
     {},
     [{ type: 'closed', id: 2, why: 'gone' }],
-    ['OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s'],
+    ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s'],
   ],
   [
     'outbound continues if inbound closes',
     {},
     [{ type: 'closed', id: 3, why: 'gone' }],
-    ['OpenSent, disarm rivalHold'],
+    ['OpenSent, disarm collisionHold'],
   ],
   [
     'outbound continues if the peer ceases inbound',
     {},
     [receiveOn(3, makeNotification(6, 7))],
-    ['OpenSent, close #3, disarm rivalHold'],
+    ['OpenSent, close #3, disarm collisionHold'],
   ],
   [
     'outbound continues if the OPEN on inbound has the wrong AS number',
     {},
     [receiveOn(3, makePeerOpen({ localAsn: 64_999 }))],
-    ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm rivalHold'],
+    ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm collisionHold'],
   ],
   [
     'inbound is closed if its hold timer expires',
     {},
-    [makeExpiredEvent('rivalHold')],
-    ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm rivalHold'],
+    [makeExpiredEvent('collisionHold')],
+    ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm collisionHold'],
   ],
   [
     'inbound is closed if its first message is an UPDATE',
     {},
     [receiveOn(3, update)],
-    ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm rivalHold'],
+    ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm collisionHold'],
   ],
   [
     'inbound is closed on a malformed message',
     {},
     [{ ...malformed, id: 3 }],
-    ['OpenSent, #3: NOTIFICATION 3/1, close #3, disarm rivalHold'],
+    ['OpenSent, #3: NOTIFICATION 3/1, close #3, disarm collisionHold'],
   ],
   ['a third connection is rejected', {}, [accepted], ['OpenSent, refuse NOTIFICATION 6/7']],
   [
@@ -576,26 +576,26 @@ const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
     'outbound wins with the higher local router ID',
     inLateCollision,
     receiveOn(3, makePeerOpen()),
-    'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
+    'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
   ],
   [
     'inbound wins with the higher peer router ID',
     inLateCollision,
     receiveOn(3, makePeerOpen({ routerId: HIGHER_ID })),
-    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
+    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   ],
   [
     'reaching Established closes the other connection',
     inLateCollision,
     receiveOn(2, keepalive),
-    'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, hold 90 s, sendHold 480 s, settled 600 s, established',
+    'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, hold 90 s, sendHold 480 s, settled 600 s, established',
   ],
   [
     'inbound continues if the peer ceases outbound to resolve the collision',
     inLateCollision,
     receiveOn(2, makeNotification(6, 7)),
-    'OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s',
+    'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
   ],
   [
     'both connections close if outbound is ceased for another reason',
@@ -607,7 +607,7 @@ const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
     'the newer of two inbound connections wins',
     { ...inLateCollision, primary: { id: 2, initiator: 'peer' } },
     receiveOn(3, makePeerOpen()),
-    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
+    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   ],
 ]
@@ -624,7 +624,7 @@ test('BGP FSM keeps a pending dial when the peer connects, and resolves the resu
     receiveOn(1, makePeerOpen()),
     receiveOn(3, makePeerOpen()),
   )
-  assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, rivalHold 60 s'])
+  assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, collisionHold 60 s'])
   assert.deepEqual(
     [session.state, session.primary, session.colliding],
     ['OpenConfirm', { id: 1, initiator: 'us' }, null],
@@ -644,13 +644,13 @@ test('BGP FSM cancels a pending dial when the inbound connection becomes Establi
 
 test('BGP FSM returns to Connect if the inbound connection is lost while a dial is pending', () => {
   const { outcomes } = run(S.connect, accepted, { type: 'closed', id: 3, why: 'gone' })
-  assert.equal(outcomes[1], 'Connect, close #3, disarm hold keepalive rivalHold, failed: gone, connectRetry 10 s')
+  assert.equal(outcomes[1], 'Connect, close #3, disarm hold keepalive collisionHold, failed: gone, connectRetry 10 s')
 })
 
 test('BGP FSM closes a second connection on its OPEN while Established', () => {
   const { outcomes } = run(S.established, accepted, receiveOn(3, makePeerOpen()), receiveOn(2, keepalive))
   assert.deepEqual(outcomes.slice(1), [
-    'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
+    'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
     'Established, hold 90 s',
   ])
 })

@@ -184,7 +184,7 @@ function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
       return onConnectRetry(session)
     case 'hold':
       return connection === null ? [session, []] : onHoldExpired(session)
-    case 'rivalHold':
+    case 'collisionHold':
       return closeCollidingConnection(session, buildNotification(HOLD_TIMER_EXPIRED_CODE, 0))
     case 'keepalive':
       return connection === null ? [session, []] : [session, sendKeepalive(session, connection)]

@@ -9,7 +9,7 @@ export const BGP_TIMER_NAMES = [
   'sendHold',
   'idleHold',
   /** Hold timer of the colliding connection while two connections are being opened. */
-  'rivalHold',
+  'collisionHold',
   /** Expires when the session has been up long enough to reset its flap count. */
   'settled',
   /** Limits how long the routes of a restarting peer are retained as stale (RFC 4724 §4.2). */

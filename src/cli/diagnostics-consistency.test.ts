@@ -105,11 +105,11 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
     'the speaker image is missing on a node',
     {
       pods: { 'node-3': 'ImagePullBackOff' },
-      conditions: { speakerUnreached: UNREACHABLE_MESSAGE },
+      conditions: { speakerUnreachable: UNREACHABLE_MESSAGE },
       objects: [
         buildService('c', {
           ip: '192.0.2.4',
-          silence: ['speakerSilent', 'no speaker runs on node-3, where shop/c should be announced'],
+          silence: ['noSpeakerOnEligibleNodes', 'no speaker runs on node-3, where shop/c should be announced'],
         }),
       ],
     },
@@ -117,8 +117,8 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
   ],
   [
     'a node is powered off but still Ready in Kubernetes',
-    { conditions: { speakerUnreached: UNREACHABLE_MESSAGE } },
-    ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
+    { conditions: { speakerUnreachable: UNREACHABLE_MESSAGE } },
+    ['speakerUnreachable: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
   ],
   [
     "a Service uses a node's address",
@@ -129,7 +129,7 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
         buildService('i', { ip: '10.0.0.1' }),
       ],
     },
-    ['poolOverlapsNode: ', 'addressTaken: shop/i'],
+    ['poolOverlapsNode: ', 'addressUsedByInfrastructure: shop/i'],
   ],
   ["an external host uses a Service's address", { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
   [
@@ -160,8 +160,8 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
   ],
   [
     'two speakers report the same problem',
-    { conditions: { speakerRelayed: 'node-1 and node-2 reach each other only through node-3' } },
-    ['speakerRelayed: node-1, node-2'],
+    { conditions: { speakerIndirectOnly: 'node-1 and node-2 reach each other only through node-3' } },
+    ['speakerIndirectOnly: node-1, node-2'],
   ],
   [
     'kube-proxy runs in IPVS mode without strictARP',
@@ -187,7 +187,7 @@ function createClusterReader(scenarios: readonly FailureScenario[]): ClusterRead
     .flatMap((one) => Object.entries(one.conditions ?? {}))
     .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))
   const findings = [
-    { code: 'speakerUnreached', message: UNREACHABLE_MESSAGE, peerNodes: ['node-3'], cause: 'NoResponse' },
+    { code: 'speakerUnreachable', message: UNREACHABLE_MESSAGE, peerNodes: ['node-3'], cause: 'NoResponse' },
   ]
   const kubeProxy = () => scenarios.map((one) => one.kubeProxy ?? '').join('')
   const running = NODES.filter((name) => !stalled.has(name))
@@ -259,14 +259,14 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
   for (const [at, explanation] of explanations.entries()) {
     const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
     assert.ok(
-      related.length === 0 || explanation.isTrouble,
+      related.length === 0 || explanation.isUnhealthy,
       `expected explain to report a problem for ${explanation.name}`,
     )
     const text = renderExplanation(explanation, ERRORS.get(explanation.code ?? '') ?? [], LAYOUT)
     const reported = new Set(explanation.findings.map((one) => JSON.stringify(one)))
     assert.ok(reported.isSupersetOf(new Set(related.map((one) => JSON.stringify(one)))), explanation.name)
     assert.ok(reported.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), explanation.name)
-    assert.equal(explanation.isTrouble, reported.size > 0)
+    assert.equal(explanation.isUnhealthy, reported.size > 0)
     for (const { code } of related) assert.ok(text.includes(code), `expected code ${code} in\n${text}`)
     printed.push({ text, status: 0 })
   }

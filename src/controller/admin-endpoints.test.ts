@@ -115,8 +115,8 @@ test('admin endpoint "plan" lists the pending status writes', async () => {
 test('controller serves the admin endpoints "peers", "members" and "history"', async () => {
   const { controller, read } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
   assert.deepEqual([read('peers'), read('members')], [{ planned: true, peers: [], routes: [] }, { members: [] }])
-  const { keptIn, entries } = read('history')
-  assert.equal(keptIn, 'memory')
+  const { storedIn, entries } = read('history')
+  assert.equal(storedIn, 'memory')
   assert.ok(Array.isArray(entries) && entries.length > 0)
   await controller.stop()
 })

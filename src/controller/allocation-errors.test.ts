@@ -39,7 +39,7 @@ function buildReservation(name: string, sections: object): KubeObject {
   return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, ...sections }
 }
 
-const retained = { addresses: ['192.0.2.1'], state: 'InUse', since: '2026-01-01T00:00:00Z', keepSeconds: 60 }
+const retained = { addresses: ['192.0.2.1'], state: 'InUse', since: '2026-01-01T00:00:00Z', retainSeconds: 60 }
 const binder = buildService('web')
 
 /** A pool that is applied after the others and is invalid because it overlaps them. */
@@ -57,7 +57,7 @@ const FIXTURES: Readonly<Record<AllocationErrorCode, readonly KubeObject[]>> = {
   objectTooLarge: [four, { ...binder, metadata: { ...binder.metadata, truncated: ['metadata.labels'] } }],
   familyMismatch: [four, buildRequester({ loadBalancerIPs: '2001:db8::1' })],
   unknownPool: [four, buildService('web', { 'address-pool': 'five' })],
-  poolHeldBack: [four, buildService('web', { 'address-pool': 'late' })],
+  poolConfigStale: [four, buildService('web', { 'address-pool': 'late' })],
   poolMismatch: [four, six, buildRequester({ 'address-pool': 'six' })],
   poolNotForService: [
     buildPool('far', ['192.0.2.0/31'], { serviceAllocation: { namespaces: ['far'] } }),
@@ -84,8 +84,8 @@ const FIXTURES: Readonly<Record<AllocationErrorCode, readonly KubeObject[]>> = {
     buildRequester(shared, { ports: [{ port: 81 }], externalTrafficPolicy: 'Local', selector: { app: 'x' } }),
   ],
   portInUse: [four, buildOtherService(shared), buildRequester(shared)],
-  addressKept: [
-    buildPool('a', ['192.0.2.0/31'], { keepFor: '1h' }),
+  addressRetained: [
+    buildPool('a', ['192.0.2.0/31'], { retainFor: '1h' }),
     buildReservation('service.far.web', { status: retained }),
     buildRequester({}),
   ],
@@ -110,7 +110,7 @@ for (const code of ALLOCATION_ERROR_CODES) {
     const common = { log, clock: systemClock, namespace: 'metallb-system', classes: [], fillDefaults: false }
     const controller = new Controller({ source: client, sink: client, ...common })
     await controller.start()
-    if (code === 'poolHeldBack') api.apply(overlapping)
+    if (code === 'poolConfigStale') api.apply(overlapping)
     await controller.idle()
     const web = api.objects.get('Service/default/web')
     const condition = web && parseServiceStatus(web).condition

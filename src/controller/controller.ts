@@ -269,7 +269,7 @@ export class Controller {
     if (model)
       this.#reconciler.configure(
         model,
-        model.heldPools.length === 0 ? '' : formatBlockingError('pools', this.#configuration.problems),
+        model.pendingPools.length === 0 ? '' : formatBlockingError('pools', this.#configuration.problems),
       )
     yield* model
       ? this.#reconciler.reconcile()

@@ -38,7 +38,7 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
   const daemon = await initializeDaemon('controller', flags, warnings)
   const { log, isInCluster, exposed } = daemon
   const markStarted = registerReadinessCheck(flags, daemon)
-  const port = flags['page-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
+  const port = flags['ui-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
   const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
   const environment = await waitForUsableFiles(() => createEnvironment(flags, log), daemon)
   if (environment) {

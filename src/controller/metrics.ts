@@ -36,7 +36,7 @@ const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
 ]
 
-const ADDRESS_UNRESPONSIVE = 'addressDark'
+const ADDRESS_UNRESPONSIVE = 'addressUnresponsive'
 /**
  * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
  * probe.
@@ -65,7 +65,7 @@ export function registerServiceMetrics(
     })
   metrics
     .gauge(
-      'metallb_service_trouble',
+      'metallb_service_unhealthy',
       'Always 1; the labels name a Service that has no address or that no node announces, its condition and the reason.',
       ['service', 'condition', 'reason'],
     )

@@ -30,7 +30,7 @@ function createObject(apiVersion: string, kind: string, name: string, spec: obje
 const createPool = (name: string, range: string, spec: object) =>
   createObject('metallb.io/v1beta1', 'IPAddressPool', name, { addresses: [range], ...spec })
 
-const OPEN_POOL = createPool('open', `${FIRST}-${SECOND}`, { keepFor: '1h', allowExternalIPs: true })
+const OPEN_POOL = createPool('open', `${FIRST}-${SECOND}`, { retainFor: '1h', allowExternalIPs: true })
 const CLOSED_POOLS = [
   createPool('private', `${PRIVATE}/32`, { serviceAllocation: { namespaces: [FOREIGN] } }),
   createPool('labeled', `${LABELED}/32`, {
@@ -150,14 +150,14 @@ const EXPECTED_REASONS = [
   'sharingKeyMismatch',
   'trafficPolicyMismatch',
   'portInUse',
-  'addressKept',
+  'addressRetained',
   'addressReserved',
   'invalidReservation',
   'poolExhausted',
   'poolNotForService',
   'noAvailablePool',
-  'addressUsedTwice',
-  'keptAddressGivenUp',
+  'duplicateAddress',
+  'retainedAddressReassigned',
   'ClearAssignment',
 ]
 

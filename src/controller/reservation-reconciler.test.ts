@@ -20,7 +20,7 @@ import { validateReservation } from './webhooks/validate-reservation.ts'
 
 const [namespace, log] = ['metallb-system', createLog('none')]
 const clock = new SimClock()
-const RETAINING_POOL = buildPoolObject('p', ['192.0.2.1-192.0.2.9'], { keepFor: '1h' })
+const RETAINING_POOL = buildPoolObject('p', ['192.0.2.1-192.0.2.9'], { retainFor: '1h' })
 const buildMetadata = (name: string, objectNamespace: string) => ({
   name,
   namespace: objectNamespace,
@@ -157,7 +157,7 @@ test('ReservationReconciler writes the user of a reservation to its status and r
   assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '', ...history })
   assert.ok(Date.parse(String(since)) <= clock.wallMs())
   await run(api.createClient(), () => api.delete('IPAddressPool', namespace, 'p'))
-  const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRefused').map(({ message }) => message)
+  const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRejected').map(({ message }) => message)
   assert.deepEqual(events, ['there is no pool "p"; create the pool, or change spec.pool'])
 })
 

@@ -155,7 +155,7 @@ export class ReservationReconciler {
     const services = this.#allocator.retention.load(stored)
     if (services.length > 0)
       this.#options.log.warn(
-        `keepFor starts again for ${services.length} kept addresses: it ended while no controller led, or the system clock jumped`,
+        `retainFor starts again for ${services.length} kept addresses: it ended while no controller led, or the system clock jumped`,
         { services: services.slice(0, 10) },
       )
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
@@ -191,10 +191,10 @@ export class ReservationReconciler {
     const [object, { uid }, { message }] = [{ kind: RESERVATION_KIND, namespace, name }, stored, state]
     this.#writer.enqueueEvent({
       object,
-      ...createWarningEvent('reservationRefused', message),
+      ...createWarningEvent('reservationRejected', message),
       ...(uid === undefined ? {} : { uid }),
     })
-    log.warn(message, { event: 'reservationRefused', object: `${RESERVATION_KIND}/${namespace}/${name}` })
+    log.warn(message, { event: 'reservationRejected', object: `${RESERVATION_KIND}/${namespace}/${name}` })
   }
 
   #send(name: string, status: UnstructuredObject): void {

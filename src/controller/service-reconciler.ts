@@ -183,7 +183,7 @@ export class ServiceReconciler {
    * Sets the configuration in use, and requeues all Services if its pools have changed. `error` is the configuration
    * error that blocks pool changes, or '' if there is none.
    */
-  configure(model: Pick<ConfigModel, 'pools' | 'heldPools'>, error: string): void {
+  configure(model: Pick<ConfigModel, 'pools' | 'pendingPools'>, error: string): void {
     if (!this.#allocator.configure(model, error)) return
     this.#missingPoolGrace?.onPoolsChanged()
     const { services, log } = this.#options

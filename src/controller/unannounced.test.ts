@@ -102,7 +102,7 @@ test('Controller records one notAnnounced event per transition, and the next lea
   )
   assert.equal(lines.filter((line) => line.includes('"event":"notAnnounced","service":"default/web"')).length, 1)
   assert.deepEqual(readSeries(), [
-    'metallb_service_trouble{service="default/web",condition="Announced",reason="noEndpoints"} 1',
+    'metallb_service_unhealthy{service="default/web",condition="Announced",reason="noEndpoints"} 1',
     'metallb_services_unannounced{reason="noEndpoints"} 1',
   ])
 
@@ -171,10 +171,10 @@ test("Controller copies the reason that a Node's speaker reports, but reports a 
   speakerState.why = null
   api.apply(
     buildState('a', {
-      l2Probe: { failures: [{ code: 'addressDark', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
+      l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
     }),
   )
-  await until(() => readSeries()?.includes('metallb_services_unannounced{reason="addressDark"} 1') === true)
+  await until(() => readSeries()?.includes('metallb_services_unannounced{reason="addressUnresponsive"} 1') === true)
   assert.equal(
     getAnnouncedCondition(api),
     null,

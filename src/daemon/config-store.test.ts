@@ -148,7 +148,7 @@ for (const [name, object, field] of SCHEMA_VIOLATIONS) {
       [['z', field]],
     )
     // The model also lists the pending pools, which are not compared.
-    const inUse = { ...configuration.model, heldPools: [] }
+    const inUse = { ...configuration.model, pendingPools: [] }
     assert.deepEqual(inUse, model, 'the last valid configuration stays in use')
     configuration.apply({ type: 'applied', object: structuredClone(object) })
     assert.equal(configuration.needsReload, false)

@@ -140,8 +140,8 @@ export class ConfigStore {
    * version, which may be its last valid one.
    */
   getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_PARTS): string | null {
-    const unavailable = this.#merged.staleParts.find(({ part, nodes, hasStandIn }) => {
-      return !hasStandIn && parts.includes(part) && (nodes === null || node === null || nodes.includes(node))
+    const unavailable = this.#merged.staleParts.find(({ part, nodes, hasFallback }) => {
+      return !hasFallback && parts.includes(part) && (nodes === null || node === null || nodes.includes(node))
     })
     return unavailable ? formatBlockingError(unavailable.part, this.#problems) : null
   }

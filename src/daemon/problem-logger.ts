@@ -4,7 +4,7 @@ import type { LogFields } from '../lib/log-fields.ts'
 import { formatFileLine, formatProblem, type Problem } from '../lib/problem.ts'
 
 /** Code of the warning that reports which part of the configuration is stale because of an error. */
-export const STALE_CONFIG_CODE = 'heldBack'
+export const STALE_CONFIG_CODE = 'staleConfig'
 
 /**
  * Logs each configuration problem once when it appears and once when it is resolved, however often the same list is

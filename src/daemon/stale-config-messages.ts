@@ -22,8 +22,8 @@ const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => 
  * Returns one warning for each part of the configuration that is stale. The warnings are shown wherever the errors are.
  */
 export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[]): readonly Problem[] {
-  return staleParts.map(({ part, nodes, hasStandIn }) => {
-    const effect = (hasStandIn ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
+  return staleParts.map(({ part, nodes, hasFallback }) => {
+    const effect = (hasFallback ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
       nodes === null ? '' : ` on ${formatList(nodes)}`,
     )
     return createGeneralProblem('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)

@@ -60,5 +60,8 @@ test('waitForUsableFiles returns null if the daemon is stopped while waiting', a
 })
 
 test('waitForUsableFiles rethrows an error that is caused by a flag instead of a file', async () => {
-  await assert.rejects(createFixture([new OperationalError({ code: 'badRingConfig' }, 'a flag')]).result, /a flag/)
+  await assert.rejects(
+    createFixture([new OperationalError({ code: 'badMemberlistConfig' }, 'a flag')]).result,
+    /a flag/,
+  )
 })

@@ -14,7 +14,7 @@ import type { Log } from '../lib/log.ts'
 const RETRY_INTERVAL_MS = 2000
 const READINESS_CONDITION = 'files'
 /** Codes of the errors that changing a file can fix. Any other error terminates the daemon. */
-const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badRingFile'])
+const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badMemberlistFile'])
 
 export type WaitForFilesOptions = Readonly<{
   clock: Clock

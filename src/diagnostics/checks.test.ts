@@ -51,7 +51,7 @@ function buildSnapshot(
     namespace: NAMESPACE,
     overview: {
       ...OVERVIEW_DEFAULTS,
-      heldBack: [],
+      staleConfig: [],
       warnings: draft.problems,
       nodes: [],
       pools: [],
@@ -146,14 +146,14 @@ const CASES: readonly Case[] = [
   [
     'reports that connection forwarding is disabled on a node',
     HEALTHY,
-    withSpeakerFinding('connectionsOff', 'IPVS'),
-    [['connectionsOff', 'Node n1', /^IPVS$/]],
+    withSpeakerFinding('forwardingDisabled', 'IPVS'),
+    [['forwardingDisabled', 'Node n1', /^IPVS$/]],
   ],
   [
     'reports a missing connection forwarding agent',
     HEALTHY,
-    withSpeakerFinding('connectionsProgramMissing', 'no answer'),
-    [['connectionsProgramMissing', 'Node n1', /^no answer$/]],
+    withSpeakerFinding('forwardingAgentMissing', 'no answer'),
+    [['forwardingAgentMissing', 'Node n1', /^no answer$/]],
   ],
   [
     "drops an injected shell command from a compromised speaker's finding",
@@ -217,7 +217,7 @@ const CASES: readonly Case[] = [
         { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
       ],
     },
-    [['oldKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
+    [['obsoleteKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
   ],
   [
     'reports that the API server cannot call the webhooks',
@@ -266,7 +266,7 @@ const CASES: readonly Case[] = [
     {},
     [
       [
-        'exclusionUndone',
+        'ineffectiveExclusion',
         'L2Advertisement lan',
         /{"nodeSelectors":\[{"matchLabels":{[^}]*},"matchExpressions":\[{"key":"rack",[^\]]*\]}\]}\]}}'$/,
       ],
@@ -313,7 +313,7 @@ test('runChecks merges 2,000 Services with the same cause into one finding with 
   const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
-    return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'speakerSilent', message }
+    return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'noSpeakerOnEligibleNodes', message }
   })
   assert.deepEqual(
     runChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [

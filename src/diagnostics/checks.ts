@@ -90,8 +90,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
       return [{ code, severity: 'error', message, fix: '', ...remedy }]
     },
   },
-  createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreached', ...GOSSIP_BLOCKED_CODES),
-  createSpeakerCheck('speakers', 'all speakers watch each other', 'speakerUnwatched'),
+  createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreachable', ...GOSSIP_BLOCKED_CODES),
+  createSpeakerCheck('speakers', 'all speakers watch each other', 'speakerBfdDown'),
   {
     group: 'cluster',
     title: 'only the node that owns an address answers ARP requests for it',
@@ -105,7 +105,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   {
     group: 'cluster',
     title: 'no kind of an earlier installation is left',
-    find: ({ obsoleteKinds }) => obsoleteKinds().map((remedy) => ({ ...remedy, code: 'oldKind', severity: 'warning' })),
+    find: ({ obsoleteKinds }) =>
+      obsoleteKinds().map((remedy) => ({ ...remedy, code: 'obsoleteKind', severity: 'warning' })),
   },
   { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
@@ -122,7 +123,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     },
   },
   createSpeakerCheck('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
-  createSpeakerCheck('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
+  createSpeakerCheck('nodes', 'nodes in one network have the same MTU', 'mtuMismatch'),
   createSpeakerCheck(
     'nodes',
     'no other program has a BGP session that a speaker needs',
@@ -133,18 +134,18 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
   createSpeakerCheck('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   createSpeakerCheck('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
-  createSpeakerCheck('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
+  createSpeakerCheck('nodes', 'no node waits to get its addresses back', 'failbackPending'),
   createSpeakerCheck(
     'nodes',
     'nothing hinders the search for open connections',
-    'connectionsOff',
-    'connectionsResetRisk',
+    'forwardingDisabled',
+    'forwardingResetRisk',
   ),
   {
     group: 'nodes',
     title: 'no node lacks the program that keeps connections',
     find: (snapshot) => [
-      ...createSpeakerCheck('nodes', '', 'connectionsProgramMissing').find(snapshot),
+      ...createSpeakerCheck('nodes', '', 'forwardingAgentMissing').find(snapshot),
       ...findSpeakersWithoutForwarding(snapshot.overview.connections),
     ],
   },
@@ -152,8 +153,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   {
     group: 'configuration',
     title: 'the objects of metallb.io are valid',
-    find: ({ overview: { heldBack, warnings }, lintContext }) =>
-      configProblemsToFindings([...heldBack.flatMap(({ errors }) => errors), ...warnings], lintContext),
+    find: ({ overview: { staleConfig, warnings }, lintContext }) =>
+      configProblemsToFindings([...staleConfig.flatMap(({ errors }) => errors), ...warnings], lintContext),
   },
   createLintCheck('pools have addresses that nobody else uses, and are advertised', lintPools),
   createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),

@@ -29,7 +29,7 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
       const addresses = pool ? excludeInfrastructureAddresses(pool, context.taken) : []
       return addresses.length === 0 ? '' : formatPatchCommand(problem, { addresses })
     }
-    case 'exclusionUndone': {
+    case 'ineffectiveExclusion': {
       const { kind, name } = problem.object
       const object = listMetallbObjects(context, kind).find(({ metadata }) => metadata.name === name)
       return object ? formatPatchCommand(problem, { nodeSelectors: mergeExclusions(getNodeSelectors(object)) }) : ''

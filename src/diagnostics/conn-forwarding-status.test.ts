@@ -32,7 +32,10 @@ const buildCounterState = (name: string, forwardedConnections: unknown) => ({
 
 test('summarizeConnectionForwarding adds up the counts of live speakers and flags a speaker that reports nothing', () => {
   const counts = ['a', 'b', 'e'].map((name) => buildCounterState(name, 6))
-  const summary = summarizeConnectionForwarding([...counts, buildConditionState('c', 'connectionsOff', 'IPVS')], ROWS)
+  const summary = summarizeConnectionForwarding(
+    [...counts, buildConditionState('c', 'forwardingDisabled', 'IPVS')],
+    ROWS,
+  )
   assert(summary)
   assert.equal(formatForwardingSummary(summary), 'kept on 2 of 4 nodes, 12 found on another node')
   assert.deepEqual(
@@ -42,7 +45,7 @@ test('summarizeConnectionForwarding adds up the counts of live speakers and flag
 })
 
 test('summarizeConnectionForwarding treats a node whose firewall drops forwarded packets as not forwarding', () => {
-  const [count, off] = [buildCounterState('a', 6), buildConditionState('a', 'connectionsOff', 'OUTPUT')]
+  const [count, off] = [buildCounterState('a', 6), buildConditionState('a', 'forwardingDisabled', 'OUTPUT')]
   const summary = summarizeConnectionForwarding(
     [{ ...count, status: { ...count.status, ...off.status } }],
     ROWS.slice(0, 1),

@@ -17,8 +17,8 @@ import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from './speaker-findin
 import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 
-const DISABLED_CODE = 'connectionsOff' satisfies SpeakerFindingCode
-const AGENT_MISSING_CODE = 'connectionsProgramMissing' satisfies SpeakerFindingCode
+const DISABLED_CODE = 'forwardingDisabled' satisfies SpeakerFindingCode
+const AGENT_MISSING_CODE = 'forwardingAgentMissing' satisfies SpeakerFindingCode
 
 /**
  * Aggregates the connection forwarding status from the ConfigurationStates of running speakers. Returns null if no

@@ -4,7 +4,7 @@ export const DOCTOR_FINDING_CODES = [
   'strictArpOff',
   'webhookUnreachable',
   'certificateExpires',
-  'oldKind',
+  'obsoleteKind',
   'crdOutdated',
   'nodeLost',
   'speakerMissing',

@@ -21,7 +21,7 @@ export type ExplainResponse = Readonly<{
   /** One-line summary of the explanation. */
   answer: string
   /** Whether any finding applies to the object. */
-  isTrouble: boolean
+  isUnhealthy: boolean
   /** The findings of the status response that apply to the object. */
   findings: readonly Finding[]
   /** Error code (see docs/errors.md), or null if the object is healthy. */

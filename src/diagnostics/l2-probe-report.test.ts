@@ -11,7 +11,7 @@ import {
 } from './l2-probe-report.ts'
 
 const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }
-const UNRESPONSIVE: L2ProbeFailure = { code: 'addressDark', message: 'a: b' }
+const UNRESPONSIVE: L2ProbeFailure = { code: 'addressUnresponsive', message: 'a: b' }
 
 function buildConfigurationState(report: L2ProbeReport): unknown {
   const findings = buildL2ProbeFindings(report)
@@ -31,7 +31,7 @@ test('parseL2ProbeReport round-trips the status that a speaker writes', () => {
   const failures = new Map<string, L2ProbeFailure>([
     ['192.0.2.1', UNRESPONSIVE],
     ['2001:db8::', UNRESPONSIVE],
-    ['192.0.2.2', { code: 'otherNodeAnswers', message: 'c' }],
+    ['192.0.2.2', { code: 'duplicateResponder', message: 'c' }],
   ])
   const report = {
     progress,

@@ -11,8 +11,8 @@ import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingC
 
 /** Codes of the ways in which the L2 probe of an address can fail, most severe first. */
 export const PROBE_FAILURE_CODES = [
-  'otherNodeAnswers',
-  'addressDark',
+  'duplicateResponder',
+  'addressUnresponsive',
   'addressConflict',
 ] as const satisfies readonly SpeakerFindingCode[]
 
@@ -118,7 +118,9 @@ export function parseL2ProbeReport(state: unknown): L2ProbeReport {
  */
 export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
   return new Map(
-    [...parseFailures(failures)].flatMap(([ip, { code, message }]) => (code === 'addressDark' ? [[ip, message]] : [])),
+    [...parseFailures(failures)].flatMap(([ip, { code, message }]) =>
+      code === 'addressUnresponsive' ? [[ip, message]] : [],
+    ),
   )
 }
 

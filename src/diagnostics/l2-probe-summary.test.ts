@@ -28,20 +28,20 @@ function buildReports(...codes: readonly L2ProbeFailure['code'][]): L2ProbeRepor
 const CASES: [name: string, L2ProbeReportsByNode, ServiceStatusRow, expected: string][] = [
   [
     'marks a Service as not announced if no node replies',
-    buildReports('addressDark'),
+    buildReports('addressUnresponsive'),
     buildServiceRow('::1'),
-    'silent addressDark',
+    'silent addressUnresponsive',
   ],
   [
     'uses the more severe of two probe failures',
-    buildReports('otherNodeAnswers', 'addressDark'),
+    buildReports('duplicateResponder', 'addressUnresponsive'),
     buildServiceRow('::1'),
-    'disputed otherNodeAnswers',
+    'disputed duplicateResponder',
   ],
   ['ignores a failure of another address', buildReports('addressConflict'), buildServiceRow('::2'), 'announced null'],
   [
     'keeps an existing reason why the Service is not announced',
-    buildReports('addressDark'),
+    buildReports('addressUnresponsive'),
     buildServiceRow('::1', 'silent'),
     'silent null',
   ],
@@ -55,7 +55,7 @@ for (const [name, reports, row, expected] of CASES) {
 }
 
 test('createProbeResultMerger marks an address as verified only if its current owner replied', () => {
-  const reports = buildReports('addressDark')
+  const reports = buildReports('addressUnresponsive')
   const rows = ['::1', '::2', '::3', '::4', '::5']
     .map((ip) => buildServiceRow(ip))
     .map(createProbeResultMerger(reports))

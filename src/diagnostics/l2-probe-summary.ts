@@ -63,7 +63,7 @@ export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: Se
     const failure = failures.get(ip ?? '')
     if (!failure) return { ...row, ...getProbeResult(row) }
     if (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused') return row
-    const state = failure.code === 'addressDark' ? 'silent' : 'disputed'
+    const state = failure.code === 'addressUnresponsive' ? 'silent' : 'disputed'
     return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
   }
 }

@@ -14,7 +14,7 @@ import { SKIP_REASONS } from '../plan/skip-reason.ts'
  * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
  * command makes a namespace privileged.
  */
-const SPEAKER_REASONS = [...SKIP_REASONS, 'speakerSilent'] as const
+const SPEAKER_REASONS = [...SKIP_REASONS, 'noSpeakerOnEligibleNodes'] as const
 /** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 

@@ -30,7 +30,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   noEndpoints: 'check whether its Pods are ready, and its spec.selector',
   noPeer: 'add a BGPPeer for the node, or correct spec.peers of the advertisement',
   noSession: 'check the BGPPeer, and the configuration of the router',
-  speakerSilent: '',
+  noSpeakerOnEligibleNodes: '',
   speakersForbidden: '',
 }
 

@@ -24,7 +24,7 @@ export type DoctorResponse = Readonly<{
  */
 const ROOT_CAUSE_CODES: ReadonlyMap<string, string> = new Map([
   ['speakersForbidden', 'speakersForbidden'],
-  ['speakerSilent', 'speakerMissing'],
+  ['noSpeakerOnEligibleNodes', 'speakerMissing'],
   ['noSession', 'noSession'],
   ['noMatchingAdvertisement', 'unadvertisedPool'],
   ['announceFailed', 'interfaceMissing'],

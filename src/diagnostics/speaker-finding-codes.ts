@@ -6,12 +6,12 @@ import type { Finding } from './finding.ts'
  * ConfigurationState, as a condition of type `metallb.io/<code>`.
  */
 export const SPEAKER_FINDING_SEVERITIES = {
-  speakerUnreached: 'error',
-  ringTorn: 'error',
-  speakerRelayed: 'warning',
-  speakerUnwatched: 'warning',
+  speakerUnreachable: 'error',
+  gossipPortBlocked: 'error',
+  speakerIndirectOnly: 'warning',
+  speakerBfdDown: 'warning',
   reversePathFilter: 'warning',
-  mtuDiffers: 'warning',
+  mtuMismatch: 'warning',
   bgpSessionConflict: 'warning',
   bgpSessionsNotChecked: 'warning',
   hostPortInUse: 'warning',
@@ -19,16 +19,16 @@ export const SPEAKER_FINDING_SEVERITIES = {
   interfaceMissing: 'warning',
   noCarrier: 'warning',
   healthCheckNeverPassed: 'warning',
-  nodeWaits: 'warning',
+  failbackPending: 'warning',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',
-  otherNodeAnswers: 'error',
-  addressDark: 'error',
+  duplicateResponder: 'error',
+  addressUnresponsive: 'error',
   addressConflict: 'error',
   proxyArp: 'warning',
-  connectionsOff: 'warning',
-  connectionsResetRisk: 'warning',
-  connectionsProgramMissing: 'warning',
+  forwardingDisabled: 'warning',
+  forwardingResetRisk: 'warning',
+  forwardingAgentMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 
 export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
@@ -37,7 +37,10 @@ export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
  * Finding codes that indicate a blocked memberlist port between live speakers. Speakers report them immediately, and
  * `metallb status` shows them.
  */
-export const GOSSIP_BLOCKED_CODES = ['ringTorn', 'speakerRelayed'] as const satisfies readonly SpeakerFindingCode[]
+export const GOSSIP_BLOCKED_CODES = [
+  'gossipPortBlocked',
+  'speakerIndirectOnly',
+] as const satisfies readonly SpeakerFindingCode[]
 
 /** Prefix of the condition type `metallb.io/<code>`. */
 export const CONDITION_TYPE_PREFIX = 'metallb.io/'

@@ -10,10 +10,10 @@ const buildStatus = (finding: Finding) =>
 const WARNING = { severity: 'warning', message: 'any wording', fix: '' } as const
 
 const CASES = [
-  { ...WARNING, code: 'mtuDiffers', fix: 'ip link set dev eth0 mtu 1500' },
+  { ...WARNING, code: 'mtuMismatch', fix: 'ip link set dev eth0 mtu 1500' },
   { ...WARNING, code: 'poolInsideNetwork', pools: ['a', 'b', 'c', 'd'] },
   { ...WARNING, code: 'healthCheckNeverPassed', concerns: ['Service shop/web'] },
-  { ...WARNING, code: 'speakerUnreached', severity: 'error', peerNodes: ['n2', 'fd00::1'], cause: 'KeyMismatch' },
+  { ...WARNING, code: 'speakerUnreachable', severity: 'error', peerNodes: ['n2', 'fd00::1'], cause: 'KeyMismatch' },
   { ...WARNING, code: 'noCarrier' },
 ] as const
 for (const finding of CASES) {
@@ -24,7 +24,7 @@ for (const finding of CASES) {
 
 test('parseSpeakerFinding still reports a finding whose details are pruned', () => {
   const status = { ...buildStatus(CASES[0]), findings: undefined }
-  const { message, fix } = parseSpeakerFinding({ status }, 'mtuDiffers') ?? {}
+  const { message, fix } = parseSpeakerFinding({ status }, 'mtuMismatch') ?? {}
   assert.deepEqual([message, fix], ['any wording: run ip link set dev eth0 mtu 1500', ''])
 })
 

@@ -20,8 +20,8 @@ const MAX_AFFECTED_SERVICES = 3
  * be compromised and administrators run these commands. The patterns keep names from being parsed as flags.
  */
 const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = {
-  mtuDiffers: /^ip link set dev [\w.@-]+ mtu \d+$/,
-  nodeWaits: /^kubectl metallb settle \w[\w.-]*$/,
+  mtuMismatch: /^ip link set dev [\w.@-]+ mtu \d+$/,
+  failbackPending: /^kubectl metallb settle \w[\w.-]*$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
 }
 

@@ -30,7 +30,7 @@ export function markStaleSessions(
 ): readonly BgpSessionStatusRow[] {
   const dead = findNodesWithDeadSpeaker(nodes)
   const unreachable = states.flatMap((state) => {
-    const finding = parseSpeakerFinding(state, 'speakerUnreached')
+    const finding = parseSpeakerFinding(state, 'speakerUnreachable')
     const names = finding?.cause === 'NoResponse' ? (finding.peerNodes ?? []) : []
     return dead.has(getSpeakerNodeName(state)) ? [] : names.map((name) => ({ name, by: getSpeakerNodeName(state) }))
   })

@@ -38,7 +38,7 @@ export type ClusterOverview = Readonly<{
   /** Whether valid pools exist. Without them the controller makes no allocation decisions. */
   configured: boolean
   /** Configuration sections for which the last valid version stays in use because of an error. */
-  heldBack: readonly StaleConfigSection[]
+  staleConfig: readonly StaleConfigSection[]
   /** Configuration warnings, and errors that do not make a section stale. */
   warnings: readonly Problem[]
   nodes: readonly NodeStatusRow[]

@@ -94,7 +94,7 @@ const CONTROLLER_AND_SPEAKER_FLAGS = {
 
 export const CONTROLLER_FLAGS = {
   ...CONTROLLER_AND_SPEAKER_FLAGS,
-  'page-port': defineOptionalPortFlag({
+  'ui-port': defineOptionalPortFlag({
     help: 'where the page is served, on 127.0.0.1 only: 7480 in a cluster; 0, and with --manifests the default, is off',
   }),
   'ml-secret-name': defineStringFlag({
@@ -207,13 +207,13 @@ export const SPEAKER_FLAGS = {
     help: 'slower timers of the member list, for wide networks',
     defaultValue: false,
   }),
-  'l2-watch-interval': defineOptionalDurationFlag({
+  'l2-bfd-interval': defineOptionalDurationFlag({
     help: 'interval of the heartbeats between speakers; the failure detector marks a node dead after four missing ones; 0 turns it off; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
     example: '100ms',
     min: '10ms',
     max: '10s',
   }),
-  'l2-watch-port': defineOptionalListenPortFlag({
+  'l2-bfd-port': defineOptionalListenPortFlag({
     help: 'UDP port of the failure detector; default: 7947, or 7949 if that is --ml-bindport',
   }),
   'gratuitous-arp-interval': defineIntegerFlag({

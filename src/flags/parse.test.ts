@@ -249,7 +249,7 @@ const METALLB_ARGUMENTS: readonly [string, 'controller' | 'speaker', readonly st
     ['--ml-bindaddr=192.0.2.1', '--ml-bindport=7946', '--ml-labels=app=metallb', '--ml-secret-key-path=/etc/ml'],
   ],
   ['MetalLB manifests after 0.16', 'speaker', ['--gratuitous-arp-interval=60']],
-  ['BFD between speakers', 'speaker', ['--l2-watch-interval=50ms', '--l2-watch-port=7947']],
+  ['BFD between speakers', 'speaker', ['--l2-bfd-interval=50ms', '--l2-bfd-port=7947']],
   ['memberlist debugging', 'speaker', ['--memberlist-debug']],
   [
     'pprof and Pod identity',

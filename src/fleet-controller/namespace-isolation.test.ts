@@ -94,10 +94,10 @@ const steps = fc.oneof(
  * Strings that the histories must produce, as a coverage check. The first three involve objects of the other namespace.
  */
 const EXPECTED = [
-  'hostnameTaken',
-  'hostnameWrittenTwice',
+  'hostnameConflict',
+  'duplicateDnsRecord',
   'dnsEndpointNotWritten',
-  'specsDiffer',
+  'specMismatch',
   'notApplied',
   'fleet.metallb.io/rank',
 ]

@@ -78,7 +78,7 @@ export function filterAllowedAddresses(
   return {
     probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
     addresses: addresses.filter(isAllowedAddress),
-    violation: message === undefined ? null : { code: 'addressRefused', message },
+    violation: message === undefined ? null : { code: 'addressNotAllowed', message },
   }
 }
 

@@ -51,7 +51,7 @@ export function checkHostnameAnnotations(
   const duplicate = readHostnames(activeKey).find((hostname) => hostnames.includes(hostname))
   if (duplicate !== undefined) {
     const message = `the annotation ${activeKey} of Service ${namespace}/${name} has the name ${duplicate}, too, so that the ExternalDNS of each cluster writes other addresses to it; remove the annotation`
-    return { code: 'hostnameWrittenTwice', message }
+    return { code: 'duplicateDnsRecord', message }
   }
   for (const key of ANNOTATION_PREFIXES.map((each) => `${each}hostname`)) {
     const ignored = key === activeKey ? undefined : readHostnames(key).find((hostname) => !hostnames.includes(hostname))
@@ -84,7 +84,7 @@ export function checkDnsEndpointConflict(
   if (!foreign) return null
   const other = describeObjectForTenant(key, 'DNSEndpoint', `${foreign.namespace}/${foreign.name}`)
   const message = `${other} has the name ${duplicate}, too, so that it may get the addresses of both; remove the name from one of them`
-  return { code: 'hostnameWrittenTwice', message }
+  return { code: 'duplicateDnsRecord', message }
 }
 
 /** Parses a DNSEndpoint object as returned by the API server. */

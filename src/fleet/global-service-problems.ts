@@ -7,7 +7,7 @@ import type { GlobalService } from './global-service.ts'
 /** Problem codes of a GlobalService as a whole. docs/errors.md explains each code. */
 export const GLOBAL_SERVICE_PROBLEM_CODES = [
   'noClusterServes',
-  'hostnameTaken',
+  'hostnameConflict',
   'hostnameInNoZone',
   'noDnsServer',
   'dnsUnreachable',
@@ -15,7 +15,7 @@ export const GLOBAL_SERVICE_PROBLEM_CODES = [
   'balancerUnreachable',
   'dnsEndpointNotWritten',
   'dnsEndpointNotRead',
-  'hostnameWrittenTwice',
+  'duplicateDnsRecord',
   'hostnameIgnored',
   'failbackWithoutWitness',
 ] as const

@@ -32,19 +32,19 @@ const CASES: readonly (readonly [string, Readonly<Record<string, readonly [numbe
     'assignHostnames gives a conflicting hostname to the older GlobalService',
     { 'd/new': [2, 'shop.lb.example.com new.lb.example.com'], 'd/old': [1, 'shop.lb.example.com'] },
     'shop.lb.example.com: d/old, new.lb.example.com: d/new',
-    'd/new hostnameTaken',
+    'd/new hostnameConflict',
   ],
   [
     'assignHostnames breaks a tie in age by name',
     { 'd/y': [1, 'shop.lb.example.com'], 'd/x': [1, 'shop.lb.example.com'] },
     'shop.lb.example.com: d/x',
-    'd/y hostnameTaken',
+    'd/y hostnameConflict',
   ],
   [
     'assignHostnames rejects the hostname of a name server',
     { 'd/x': [1, 'ns-a.lb.example.com'] },
     '',
-    'd/x hostnameTaken',
+    'd/x hostnameConflict',
   ],
   [
     'assignHostnames reports hostnames outside all zones and still assigns the others',

@@ -63,7 +63,7 @@ export function checkHostnameConflict(
   { key, owner }: Readonly<{ key: string; owner: string | undefined }>,
   servers: ReadonlySet<string>,
 ): GlobalServiceProblem | null {
-  const code = 'hostnameTaken'
+  const code = 'hostnameConflict'
   if (servers.has(hostname)) {
     return { code, message: `${hostname} is the name of a DNS server; choose another one in spec.hostnames` }
   }

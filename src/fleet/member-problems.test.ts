@@ -149,7 +149,7 @@ const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, R
   [
     'the specs differ and the cluster reports slow withdrawal',
     { reportedProblem: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
-    'specsDiffer',
+    'specMismatch',
     /spec\.clusters/,
   ],
   ['the cluster is unreachable', { accessProblem: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
@@ -162,7 +162,7 @@ const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, R
   [
     'the specs differ',
     { differences: ['spec.ttl', 'spec.policy'] },
-    'specsDiffer',
+    'specMismatch',
     /b has another spec.ttl and spec.policy/,
   ],
   [
@@ -183,8 +183,8 @@ const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, R
     'memberWithoutAddress',
     /^cluster b reports: Service default/,
   ],
-  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
-  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
+  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clockSkew', /60 min ahead of ours/],
+  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clockSkew', /60 min behind ours/],
   ['the remote clock is one minute ahead', { clockSkewMs: 60_000 }, ''],
 ]
 for (const [name, other, code, pattern = /^$/] of REMOTE_CASES) {
@@ -196,7 +196,7 @@ for (const [name, other, code, pattern = /^$/] of REMOTE_CASES) {
 }
 
 test('findWorstClusterProblem returns the cluster with the most severe problem', () => {
-  const problems = (['clocksDiffer', 'clusterUnreachable', 'specsDiffer'] as const).map((code, index) => {
+  const problems = (['clockSkew', 'clusterUnreachable', 'specMismatch'] as const).map((code, index) => {
     return [`c${index}`, { code, message: '' }] as const
   })
   assert.equal(findWorstClusterProblem(new Map(problems))?.[0], 'c1')

@@ -16,16 +16,16 @@ export const MEMBER_PROBLEM_CODES = [
   'memberWithoutAddress',
   'memberNotAnnounced',
   'noQuorum',
-  'noSpeakerAsks',
+  'permitNotRequested',
   'quorumAtRisk',
-  'addressTwice',
-  'addressRefused',
+  'duplicateMemberAddress',
+  'addressNotAllowed',
   'notApplied',
-  'specsDiffer',
+  'specMismatch',
   'slowWithdrawal',
   'withdrawalUnknown',
   'noProbeTarget',
-  'clocksDiffer',
+  'clockSkew',
 ] as const
 export type MemberProblemCode = (typeof MEMBER_PROBLEM_CODES)[number]
 export type MemberProblem = Diagnostic<MemberProblemCode>
@@ -145,7 +145,7 @@ export function checkDuplicateMemberAddress(
     const ip = cluster === self ? undefined : ips.map(formatIp).find((text) => localIps.has(text))
     if (ip === undefined) continue
     const message = `cluster ${cluster} has the address ${ip}, too; set spec.address if they share it, or give this Service another one by the annotation metallb.io/address-pool`
-    return { code: 'addressTwice', message }
+    return { code: 'duplicateMemberAddress', message }
   }
   return null
 }
@@ -176,17 +176,17 @@ export function checkRemoteMember(
   // Strict GlobalServices base decisions on `specMismatch`, so a persistent but less severe problem must not hide it.
   const isReportedWorse =
     reportedProblem &&
-    (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specsDiffer', message: '' }) < 0)
+    (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0)
   if (isReportedWorse) return { ...reportedProblem, message: `cluster ${cluster} reports: ${reportedProblem.message}` }
   if (differences.length > 0) {
     const message = `cluster ${cluster} has another ${formatList(differences)} in this GlobalService; apply the same spec to all clusters`
-    return { code: 'specsDiffer', message }
+    return { code: 'specMismatch', message }
   }
   if (Math.abs(clockSkewMs) <= MAX_CLOCK_SKEW_MS) return null
   // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
   const minutes = Math.round(Math.abs(clockSkewMs) / MAX_CLOCK_SKEW_MS)
   const message = `the clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} ours; set both by NTP`
-  return { code: 'clocksDiffer', message }
+  return { code: 'clockSkew', message }
 }
 
 /** Returns the most severe of a member's problems, or undefined if there are none. */

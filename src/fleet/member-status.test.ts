@@ -28,7 +28,7 @@ const STATUS: MemberClusterStatus = {
     ['b', []],
     ['c', []],
   ]),
-  problems: new Map([['c', { code: 'clocksDiffer', message: 'the clock of cluster c is wrong' }]]),
+  problems: new Map([['c', { code: 'clockSkew', message: 'the clock of cluster c is wrong' }]]),
 }
 
 test('parseGlobalServiceStatus round-trips a serialized status', () => {
@@ -90,7 +90,7 @@ test('parseGlobalServiceStatus drops malformed probe addresses and keeps at most
 test('parseGlobalServiceStatus truncates an oversized status and removes line breaks', () => {
   const members = Array.from({ length: 1000 }, (_, index) => ({
     cluster: `c${index}`,
-    code: 'clocksDiffer',
+    code: 'clockSkew',
     message: 'x\n'.repeat(100_000),
   }))
   const status = parseGlobalServiceStatus({

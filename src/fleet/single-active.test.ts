@@ -87,7 +87,7 @@ for (const [name, overrides, intent] of INTENT_CASES) {
 }
 
 test('decideLeaseIntent yields to a cluster with a different spec only if that cluster serves', () => {
-  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const inputs = [{}, { a: { traffic: 'a' } }].map((overrides) => ({ ...buildInput(overrides), problems }))
   assert.deepEqual(
     inputs.map((input) => decideLeaseIntent(evaluateGlobalService(input), input)),
@@ -137,7 +137,7 @@ test('single-active: the standby announces nothing, and its DNS and balancer poi
 })
 
 test('single-active: a returning preferred cluster does not acquire the Leases while a cluster with strict removed serves', () => {
-  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const input = { ...buildInput({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
   assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'keep')
 })

@@ -13,7 +13,7 @@ import type { MemberProblem, MemberProblemCode } from './member-problems.ts'
 /** Problems with which a cluster could not serve even if it acquired the Leases. */
 const DISQUALIFYING_CODES: ReadonlySet<MemberProblemCode | undefined> = new Set<MemberProblemCode>([
   'noQuorum',
-  'noSpeakerAsks',
+  'permitNotRequested',
   'memberMissing',
   'addressInNoPool',
   'memberWithoutAddress',
@@ -46,7 +46,7 @@ export function decideLeaseIntent(
   // A cluster with a different spec may have a different order and be waiting for this cluster, so it has precedence
   // only if it serves, possibly without being strict.
   const hasPrecedence = (name: string, position: number) =>
-    problems.get(name)?.code === 'specsDiffer'
+    problems.get(name)?.code === 'specMismatch'
       ? remoteStatuses.get(name)?.serving.includes(name)
       : position < penalties.indexOf(local)
   const preferred = penalties.filter(

@@ -37,7 +37,7 @@ const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly F
   [0, 'ab', [FAILING, HEALTHY], 'b serves; a gets traffic, but fails the health check (status 500)'],
   ['manual', 'b', [HEALTHY, HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback; c stands by'],
   [60_000, 'b', [HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback'],
-  [0, 'a', [HEALTHY, { code: 'clocksDiffer' }], 'a serves; b stands by'],
+  [0, 'a', [HEALTHY, { code: 'clockSkew' }], 'a serves; b stands by'],
   [0, 'a', [HEALTHY, { code: 'memberMissing', impairment: 'withoutEndpoints' }], 'a serves; b has no such Service'],
 ]
 for (const [failbackMs, serving, members, expected] of CASES) {

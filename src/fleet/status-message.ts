@@ -22,7 +22,7 @@ const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
   memberWithoutAddress: ['does not have the address', 'do not have the address'],
   memberNotAnnounced: ['has no node that announces it', 'have no node that announces it'],
   noQuorum: ['cannot use two Leases', 'cannot use two Leases'],
-  noSpeakerAsks: ['has no node that announces it', 'have no node that announces it'],
+  permitNotRequested: ['has no node that announces it', 'have no node that announces it'],
   notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
 }
 

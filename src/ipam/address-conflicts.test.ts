@@ -38,7 +38,7 @@ function runSteps(steps: readonly (readonly Change[])[], isFrozen?: (service: Se
     if (typeof change === 'string') {
       entries.delete(`default/${change}`)
       allocator.onServiceDeleted(`default/${change}`)
-    } else if ('blocks' in change) allocator.configure({ pools: [change], heldPools: [] }, '')
+    } else if ('blocks' in change) allocator.configure({ pools: [change], pendingPools: [] }, '')
     else if (change.loadBalancerClass === null) {
       entries.set(change.key, { service: change, readable: true, lastEvents: null })
       allocator.onServiceChanged(change.key)
@@ -97,7 +97,7 @@ const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], re
       [buildLanPool(), buildService('web', SHARES)],
       [`web ${A}`, '1 used'],
     ],
-    [[buildForeignService('ngf', A)], ['ngf addressUsedTwice', 'web addressUsedTwice', '1 used']],
+    [[buildForeignService('ngf', A)], ['ngf duplicateAddress', 'web duplicateAddress', '1 used']],
     [
       [buildForeignService('ngf', A), buildService('dns', { ...SHARES, ...withPorts('UDP/53') })],
       [`dns ${B}`, '2 used'],
@@ -111,7 +111,7 @@ const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], re
     'Allocator keeps an address that a foreign-class Service duplicates after a restart',
     [
       [buildForeignService('ngf', A), buildLanPool(), buildService('web', withIngressIps(A))],
-      [`web ${A}`, 'ngf addressUsedTwice', 'web addressUsedTwice', '1 used'],
+      [`web ${A}`, 'ngf duplicateAddress', 'web duplicateAddress', '1 used'],
     ],
   ],
   [
@@ -125,7 +125,7 @@ const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], re
       [buildLanPool(), buildExternalIpService([B])],
       [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
     ],
-    [[buildService('web')], [`web ${B}`, 'web addressUsedTwice', '2 used']],
+    [[buildService('web')], [`web ${B}`, 'web duplicateAddress', '2 used']],
   ],
   [
     'Allocator warns the owner of an address that a later ClusterIP Service lists in externalIPs',
@@ -135,7 +135,7 @@ const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], re
     ],
     [
       [buildExternalIpService([A], { type: 'ClusterIP' })],
-      ['gw -', 'gw externalIPIgnored', 'web addressUsedTwice', '1 used'],
+      ['gw -', 'gw externalIPIgnored', 'web duplicateAddress', '1 used'],
     ],
   ],
   [
@@ -151,7 +151,7 @@ const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], re
     'Allocator leaves an externalIPs request pending while another Service has the address',
     [
       [ALLOWING, buildService('web', withIngressIps(C)), buildExternalIpService([C])],
-      [`web ${C}`, 'gw addressInUse', 'web addressUsedTwice', '1 used'],
+      [`web ${C}`, 'gw addressInUse', 'web duplicateAddress', '1 used'],
     ],
     [['web'], [`gw ${C}`, '1 used']],
   ],

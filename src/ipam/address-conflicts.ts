@@ -23,7 +23,7 @@ import { isStatusAddressIgnored } from './reservation-policy.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
 
 /** Event reasons of address conflict warnings. The `check` command uses the same strings as problem codes. */
-export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
+export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'duplicateAddress', 'addressNotOwned'] as const
 
 /**
  * A Service that is checked for address conflicts. `isForeign` marks a LoadBalancer of a class that this controller
@@ -81,7 +81,7 @@ export class AddressConflictChecker {
         ? [createWarningEvent('objectTooLarge', `${describeLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
         : []),
       ...(ignored === undefined ? [] : [createWarningEvent('externalIPIgnored', ignored)]),
-      ...(duplicate === undefined ? [] : [createWarningEvent('addressUsedTwice', duplicate)]),
+      ...(duplicate === undefined ? [] : [createWarningEvent('duplicateAddress', duplicate)]),
     ]
   }
 

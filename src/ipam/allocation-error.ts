@@ -37,13 +37,13 @@ export const ALLOCATION_ERROR_CODES = [
   'invalidRequest',
   'objectTooLarge',
   'familyMismatch',
-  'poolHeldBack',
+  'poolConfigStale',
   ...POOL_ERROR_CODES,
   'addressInUse',
   'sharingKeyMismatch',
   'trafficPolicyMismatch',
   'portInUse',
-  'addressKept',
+  'addressRetained',
   'addressReserved',
   'unknownReservation',
   'invalidReservation',
@@ -132,7 +132,7 @@ export function createUnknownPoolError(name: string, pools: readonly string[]): 
  */
 export function createPoolConfigStaleError(name: string, error: string): AllocationError {
   const message = `pool ${quote(name)} is not in use as it is now, because an error holds back all changes of pools: ${error}`
-  return { code: 'poolHeldBack', message }
+  return { code: 'poolConfigStale', message }
 }
 
 /** Returns the error for requested addresses that are not in the requested pool. */

@@ -15,7 +15,7 @@ const buildEntry = (item: Service, readable = true): ServiceEntry => ({ service:
 function createFixture(pools: Parameters<typeof buildPool>[1], ...all: readonly ServiceEntry[]) {
   const entries = new Map(all.map((item) => [item.service.key, item]))
   const allocator = new Allocator(entries)
-  allocator.configure({ pools: [buildPool('a', pools)], heldPools: [] }, '')
+  allocator.configure({ pools: [buildPool('a', pools)], pendingPools: [] }, '')
   const reconcile = () =>
     Array.from(allocator.reconcile()).flatMap((decision) => {
       if (!decision) return []
@@ -77,10 +77,10 @@ test('Allocator updates the error of a Service when the not yet applied pool tha
   const { entries, allocator, reconcile } = createFixture('192.0.2.0/30', buildEntry(requester))
   const pools = [buildPool('a', '192.0.2.0/30')]
   const formatLastEvents = () => [...(entries.get(requester.key)?.lastEvents ?? [])].join()
-  allocator.configure({ pools, heldPools: [buildPool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
+  allocator.configure({ pools, pendingPools: [buildPool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
   reconcile()
   assert.match(formatLastEvents(), /pool "b" is not in use as it is now, .*: IPAddressPool b spec: x$/)
-  allocator.configure({ pools, heldPools: [] }, '')
+  allocator.configure({ pools, pendingPools: [] }, '')
   reconcile()
   assert.match(formatLastEvents(), /unknown pool "b"/)
 })

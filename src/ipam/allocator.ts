@@ -88,7 +88,7 @@ export class Allocator<One extends ServiceEntry> {
   readonly #lastWarnings = new Map<string, readonly string[]>()
   /** The pools with which all Services were last converged. */
   #pools: readonly Pool[] | null = null
-  #staleConfig: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
+  #staleConfig: Readonly<{ pendingPools: readonly Pool[]; error: string }> | null = null
   /** The error that blocks the first valid configuration, as last reported to pending Services. */
   #blockingError: string | null = null
   /**
@@ -151,13 +151,13 @@ export class Allocator<One extends ServiceEntry> {
    * Sets the active configuration, and marks every Service dirty if it changed. `error` is the configuration error that
    * blocks pool changes, if there is one. Returns whether the active pools changed.
    */
-  configure({ pools, heldPools }: Pick<ConfigModel, 'pools' | 'heldPools'>, error: string): boolean {
+  configure({ pools, pendingPools }: Pick<ConfigModel, 'pools' | 'pendingPools'>, error: string): boolean {
     const poolsChanged = !isDeepStrictEqual(pools, this.#pools)
-    const staleConfig = heldPools.length === 0 ? null : { heldPools, error }
+    const staleConfig = pendingPools.length === 0 ? null : { pendingPools, error }
     if (!poolsChanged && isDeepStrictEqual(staleConfig, this.#staleConfig)) return false
     this.#staleConfig = staleConfig
     // Some allocation errors refer to the stale configuration.
-    this.table.staleConfig = staleConfig && { pending: new AllocationTable(heldPools), error }
+    this.table.staleConfig = staleConfig && { pending: new AllocationTable(pendingPools), error }
     this.#requeueAll()
     if (!poolsChanged) return false
     this.#pools = pools

@@ -208,7 +208,10 @@ function buildExcludedAddressWarnings(
     ? 'no other address was free, so add addresses to the pool'
     : 'ask for another address'
   return [
-    createWarningEvent('addressTaken', `${joinClauses(excluded.map(describeExcludedAddress), '; ')}; ${remediation}`),
+    createWarningEvent(
+      'addressUsedByInfrastructure',
+      `${joinClauses(excluded.map(describeExcludedAddress), '; ')}; ${remediation}`,
+    ),
   ]
 }
 

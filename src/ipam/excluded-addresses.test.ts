@@ -34,12 +34,12 @@ function createFixture(pools: readonly Pool[], services: readonly Service[]) {
   )
   const allocator = new Allocator(entries)
   allocator.setExcludedAddresses(EXCLUDED)
-  allocator.configure({ pools, heldPools: [] }, '')
+  allocator.configure({ pools, pendingPools: [] }, '')
   const reconcile = () =>
     Array.from(allocator.reconcile()).flatMap((decision) => {
       if (!decision) return []
       const { allocation, error, events } = decision.result
-      const isWarned = events.some(({ reason }) => reason === 'addressTaken')
+      const isWarned = events.some(({ reason }) => reason === 'addressUsedByInfrastructure')
       return `${allocation?.ips.join() ?? error?.message}${isWarned ? ' with a warning' : ''}`
     })
   return { allocator, reconcile }

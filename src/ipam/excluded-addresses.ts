@@ -67,7 +67,7 @@ export type NodeNetwork = ReportedNetwork & Readonly<{ isSubnet?: boolean }>
 export type ExcludedAddresses = ReadonlyMap<string, ExcludedAddress>
 
 /** Problem code for a Service whose address belongs to a node, gateway or other infrastructure host. */
-export const INFRASTRUCTURE_ADDRESS_CODE = 'addressTaken'
+export const INFRASTRUCTURE_ADDRESS_CODE = 'addressUsedByInfrastructure'
 
 const DNS_PORT = 53
 /**

@@ -24,7 +24,7 @@ const PUBLIC = buildPool('public', '203.0.113.0/28')
 function createAllocator(pools: readonly Pool[]) {
   const services = new Map<string, ServiceEntry>()
   const allocator = new Allocator(services)
-  allocator.configure({ pools, heldPools: [] }, '')
+  allocator.configure({ pools, pendingPools: [] }, '')
   /** Returns `name=addresses` for each decision. */
   const reconcile = () =>
     Array.from(allocator.reconcile()).flatMap((decision) =>
@@ -67,7 +67,7 @@ test('Allocator does not reassign a retained address because of probe replies', 
 test("Allocator assigns another address of the same pool when a Service's previous address replied to a probe", () => {
   const { allocator, apply, reportProbeReplies } = createAllocator([PUBLIC])
   apply(buildService('web', { type: 'ClusterIP', ...withIngressIps('203.0.113.0') }))
-  allocator.configure({ pools: [INTERNAL, PUBLIC], heldPools: [] }, '')
+  allocator.configure({ pools: [INTERNAL, PUBLIC], pendingPools: [] }, '')
   reportProbeReplies('203.0.113.0')
   assert.deepEqual(apply(buildService('web')), ['web=203.0.113.1'])
 })
@@ -142,7 +142,7 @@ test('Allocator.setProbingPools defers a pending Service when its exhausted pool
   const { allocator, reconcile, apply } = createAllocator([buildPool('lan', '192.0.2.1/32')])
   assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.1', 'b='])
   allocator.setProbingPools(new Set(['lan']))
-  allocator.configure({ pools: [buildPool('lan', THREE)], heldPools: [] }, '')
+  allocator.configure({ pools: [buildPool('lan', THREE)], pendingPools: [] }, '')
   assert.deepEqual(reconcile(), ['a=192.0.2.1'])
   allocator.setProbingPools(new Set())
   assert.deepEqual(reconcile(), ['b=192.0.2.2'])
@@ -179,10 +179,10 @@ test('Allocator.setProbingPools defers a reservation and its Service until probi
 test('Allocator.setProbingPools lets Services reuse their previous addresses from a renamed pool', () => {
   const { allocator, reconcile, apply } = createAllocator([buildPool('old', '192.0.2.5-192.0.2.9')])
   apply(buildService('a'), buildService('b'))
-  allocator.configure({ pools: [], heldPools: [] }, '')
+  allocator.configure({ pools: [], pendingPools: [] }, '')
   assert.deepEqual(reconcile(), ['a=', 'b='])
   allocator.setProbingPools(new Set(['new']))
-  allocator.configure({ pools: [buildPool('new', '192.0.2.1-192.0.2.9')], heldPools: [] }, '')
+  allocator.configure({ pools: [buildPool('new', '192.0.2.1-192.0.2.9')], pendingPools: [] }, '')
   assert.deepEqual(reconcile(), [])
   allocator.setProbingPools(new Set())
   assert.deepEqual(reconcile(), ['a=192.0.2.5', 'b=192.0.2.6'])

@@ -88,7 +88,7 @@ export function buildRetainedLostEvents(
   const reason = found.ok ? 'its pool has no address of the other family' : found.error.message
   return [
     createWarningEvent(
-      'keptAddressLost',
+      'retainedAddressLost',
       `${formatIp(lost)} was kept for this Service, and is not taken back: ${reason}`,
     ),
   ]
@@ -109,7 +109,7 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '')
-    return createAllocateFailure({ code: 'addressKept', message: `${formatIp(ip)} is ${reserved.description}` })
+    return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}` })
   const pool = table.findPool(ip)
   const isOffered = request.pool !== '' || (pool && listAutoAssignGroups([pool], service).flat().length > 0)
   if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))

@@ -338,7 +338,7 @@ function checkRetained(
   })
   if (!record) return null
   const message = `${address} is kept for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
-  return { code: 'addressKept', message }
+  return { code: 'addressRetained', message }
 }
 
 /**

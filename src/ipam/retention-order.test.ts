@@ -23,7 +23,7 @@ const createCompetitor = (more: Partial<Service> | null) => (more ? [buildServic
 function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocator<ServiceEntry> {
   const entries = new Map<string, ServiceEntry>()
   const allocator = new Allocator(entries)
-  allocator.configure({ pools: POOLS, heldPools: [] }, '')
+  allocator.configure({ pools: POOLS, pendingPools: [] }, '')
   for (const batch of batches) {
     for (const item of batch) {
       entries.set(item.key, { service: item, readable: true, lastEvents: null })

@@ -75,7 +75,7 @@ test("address retention: the error names the administrator's command and clears 
   const cluster = createClusterAfterDeletion()
   cluster.apply(buildService('bank/web', requestFirstAddress))
   assert.deepEqual(cluster.results.get('bank/web')?.error, {
-    code: 'addressKept',
+    code: 'addressRetained',
     message:
       '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and sees from where with: kubectl metallb explain service bank/web',
   })
@@ -89,7 +89,7 @@ test('address retention: an exhausted pool reassigns the address to a PreferDual
   const cluster = createClusterAfterDeletion([buildRetainingPool('192.0.2.1/32 2001:db8::1/128')])
   cluster.apply(buildService('bank/a', PREFER_DUAL_STACK), buildService('bank/b'))
   assert.equal(getAddresses(cluster, 'bank/a'), '192.0.2.1,2001:db8::1')
-  assert.match(listEventMessages(cluster, 'keptAddressGivenUp').join(), /no other address was free/)
+  assert.match(listEventMessages(cluster, 'retainedAddressReassigned').join(), /no other address was free/)
 })
 
 test('address retention: nothing is retained when retainFor is unset or removed', () => {
@@ -128,7 +128,7 @@ test('address retention: an exhausted pool reassigns the oldest address with an 
     ['198.51.100.1', '192.0.2.2', '192.0.2.3'],
   )
   assert.equal(
-    listEventMessages(cluster, 'keptAddressGivenUp')[0],
+    listEventMessages(cluster, 'retainedAddressReassigned')[0],
     '192.0.2.2 is no longer kept for default/b: no other address was free, so add addresses to the pool',
   )
   assert.equal(cluster.table.getUsage('p', 'ipv4').retained, 1)
@@ -168,7 +168,7 @@ test("address retention: warns and does not restore an address that is in anothe
   cluster.apply(buildService('shop/web'))
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
-    listEventMessages(cluster, 'keptAddressLost').join(),
+    listEventMessages(cluster, 'retainedAddressLost').join(),
     /^192.0.2.1 was kept for this Service, and is not taken back: .* another program has written/,
   )
 })
@@ -252,7 +252,7 @@ test('address retention: the event names the sharing conflict when a Service is 
   )
   for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
   cluster.apply(buildSharer('shop/tcp', 'TCP/53', 'other'))
-  assert.deepEqual(listEventMessages(cluster, 'keptAddressGivenUp'), [
+  assert.deepEqual(listEventMessages(cluster, 'retainedAddressReassigned'), [
     '192.0.2.1 is no longer kept for shop/udp: both Services had the address, and can no longer share it',
   ])
 })

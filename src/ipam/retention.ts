@@ -103,7 +103,7 @@ export class RetentionTracker {
     this.#nextExpiryMs = Number.POSITIVE_INFINITY
     for (const record of this.#listRetainedRecords()) {
       const expiryMs = this.#computeExpiryMs(record)
-      if (expiryMs <= monotonicMs) this.#endRetention(record.service, 'keepFor has passed')
+      if (expiryMs <= monotonicMs) this.#endRetention(record.service, 'retainFor has passed')
       else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiryMs)
     }
   }
@@ -232,7 +232,10 @@ export class RetentionTracker {
       const reason = isRequested ? 'this Service asks for it' : automaticReason
       return ended.slice(0, 1).map((record): ServiceEvent => {
         const owner = describeServiceForTenant(service.key, record.service)
-        const event = createWarningEvent('keptAddressGivenUp', `${address} is no longer kept for ${owner}: ${reason}`)
+        const event = createWarningEvent(
+          'retainedAddressReassigned',
+          `${address} is no longer kept for ${owner}: ${reason}`,
+        )
         return isRequested ? { ...event, type: 'Normal' } : event
       })
     })

@@ -163,7 +163,7 @@ class InformerSet implements KubeInformerSet {
     const { log, clock } = this.#options
     const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
     // The first connection at startup is not worth logging.
-    if (this.#isOutageLogged) log.info('the API server answers', { details: { awaySeconds: seconds } })
+    if (this.#isOutageLogged) log.info('the API server answers', { details: { outageSeconds: seconds } })
     this.#isOutageLogged = false
     this.#connection = { up: true }
     for (const reflector of this.#reflectors) reflector.resetBackoff()

@@ -121,7 +121,13 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
     '',
     7000,
   ],
-  ['a follower re-reads the Lease after a write conflict', acquiring, { type: 'outrun', atMs: 4005 }, 'read', NEVER],
+  [
+    'a follower re-reads the Lease after a write conflict',
+    acquiring,
+    { type: 'writeConflict', atMs: 4005 },
+    'read',
+    NEVER,
+  ],
   ['a follower retries after a failed write', acquiring, { type: 'failed', atMs: 5500 }, '', 6500],
   [
     'a follower renews a Lease that names it because of an unacknowledged write',
@@ -171,7 +177,7 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
   [
     'the leader re-reads the Lease when an unacknowledged renewal causes a conflict',
     renewing,
-    { type: 'outrun', atMs: 2700 },
+    { type: 'writeConflict', atMs: 2700 },
     'read',
     RENEW_DEADLINE_MS,
   ],

@@ -72,7 +72,7 @@ export type LeaseEvent =
   | Readonly<{ type: 'seen'; record: LeaseRecord | null; atMs: number }>
   | Readonly<{ type: 'written'; record: LeaseRecord; sentMs: number; atMs: number }>
   /** The write conflicted because another client changed the Lease after it was read. */
-  | Readonly<{ type: 'outrun'; atMs: number }>
+  | Readonly<{ type: 'writeConflict'; atMs: number }>
   /**
    * The write got no response or an error, and may still have been applied. `retryAfterMs` is the delay that the API
    * server requested.
@@ -140,7 +140,7 @@ function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
       return handleObserved(state, event.record, event.atMs)
     case 'written':
       return handleWritten({ ...state, writing: false, record: event.record }, event)
-    case 'outrun':
+    case 'writeConflict':
       return stopIfRequested({ ...state, writing: false, record: undefined }, [{ type: 'read' }])
     case 'failed': {
       const delayMs = Math.max(

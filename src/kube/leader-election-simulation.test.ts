@@ -158,7 +158,7 @@ class SimulatedReplica {
       this.#apply(() =>
         record
           ? { type: 'written', record, sentMs, atMs: simulation.nowMs }
-          : { type: 'outrun', atMs: simulation.nowMs },
+          : { type: 'writeConflict', atMs: simulation.nowMs },
       )
     })
   }

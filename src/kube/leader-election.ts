@@ -220,7 +220,7 @@ export class LeaderElection {
     } catch (thrown) {
       // Another client has updated, created or deleted the Lease in the meantime.
       if (hasKubeErrorCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
-        return this.#apply({ type: 'outrun', atMs: bootMs() })
+        return this.#apply({ type: 'writeConflict', atMs: bootMs() })
       }
       this.#handleError(thrown)
       const retryAfterMs = (thrown instanceof KubeError && thrown.kind.retryAfterMs) || 0

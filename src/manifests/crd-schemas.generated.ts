@@ -67,7 +67,7 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "type": "string"
            }
           },
-          "keepSeconds": {
+          "retainSeconds": {
            "type": "integer",
            "format": "int64"
           },
@@ -1016,7 +1016,7 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "boolean",
            "default": false
           },
-          "keepFor": {
+          "retainFor": {
            "type": "string"
           },
           "serviceAllocation": {

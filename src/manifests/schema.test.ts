@@ -148,7 +148,7 @@ const MESSAGE_CASES: [name: string, checked: () => SchemaValidationResult, expec
       [
         'error',
         'spec',
-        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, keepFor, serviceAllocation; add it',
+        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, retainFor, serviceAllocation; add it',
       ],
     ],
   ],

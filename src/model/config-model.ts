@@ -11,7 +11,7 @@ export type ConfigModel = Readonly<{
   pools: readonly Pool[]
   poolIndex: PoolIndex
   /** Latest specs of the pools whose changes are not applied because some pool has an error. */
-  heldPools: readonly Pool[]
+  pendingPools: readonly Pool[]
   l2ByPool: ReadonlyMap<string, readonly L2Advertisement[]>
   bgpByPool: ReadonlyMap<string, readonly BgpAdvertisement[]>
   /** BGP peers sorted by name. */

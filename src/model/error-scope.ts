@@ -21,7 +21,7 @@ export type StaleConfigPart = Readonly<{
   /** Nodes on which the part is stale, or null for all nodes. */
   nodes: readonly string[] | null
   /** Whether a last known good state is in use instead. */
-  hasStandIn: boolean
+  hasFallback: boolean
 }>
 
 const PART_BY_KIND: ReadonlyMap<string, ConfigPart> = new Map([

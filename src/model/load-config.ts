@@ -108,7 +108,7 @@ export function loadConfig(
 
   const [l2ByPool, bgpByPool] = [groupL2AdvertisementsByPool(l2), groupBgpAdvertisementsByPool(bgp)]
   const poolIndex = new PoolIndex(inUse)
-  const model = { pools: inUse, poolIndex, heldPools: [], l2ByPool, bgpByPool, peers, nodes }
+  const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
 }
 

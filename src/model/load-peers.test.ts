@@ -45,7 +45,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
   [
     'loadConfig rejects peerASN together with dynamicASN',
     buildPeerObjects({ dynamicASN: 'internal' }),
-    ['spec.dynamicASN contradictingPeerAsn'],
+    ['spec.dynamicASN conflictingPeerAsn'],
   ],
   [
     'loadConfig rejects ebgpMultiHop for an iBGP peer',
@@ -66,7 +66,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
   [
     'loadConfig rejects peerAddress together with interface',
     buildPeerObjects({ interface: 'eth0' }),
-    ['spec.interface contradictingPeerAddress'],
+    ['spec.interface conflictingPeerAddress'],
   ],
   [
     'loadConfig rejects a hostname as peerAddress',
@@ -162,7 +162,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
   [
     'loadConfig rejects enableGracefulRestart that conflicts with gracefulRestart.enabled',
     buildPeerObjects({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
-    ['spec.gracefulRestart.enabled contradictingGracefulRestart'],
+    ['spec.gracefulRestart.enabled conflictingGracefulRestart'],
   ],
   [
     'loadConfig accepts enableGracefulRestart that matches gracefulRestart.enabled',
@@ -187,7 +187,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
   [
     'loadConfig rejects password together with passwordSecret',
     [buildPeerObject('p', { password: 'x', passwordSecret: { name: 'bgp' } }), buildSecret({})],
-    ['spec.password contradictingPassword'],
+    ['spec.password conflictingPassword'],
   ],
   [
     'loadConfig reports a missing password Secret as transient',

@@ -84,9 +84,9 @@ export function mergeLastGoodBgp(
   }
 }
 
-function buildStaleParts(nodes: NodeNames, all: NodeNames, hasStandIn: boolean): StaleConfigPart[] {
+function buildStaleParts(nodes: NodeNames, all: NodeNames, hasFallback: boolean): StaleConfigPart[] {
   if (nodes.size === 0) return []
-  return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasStandIn }]
+  return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasFallback }]
 }
 
 /** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */

@@ -68,7 +68,7 @@ const summarizeLayer2 = ({ model }: MergedConfig) =>
   [...(model?.l2ByPool ?? [])].flatMap(([of, all]) => all.map(({ name }) => `${name}+${of}`)).join()
 const summarizeStaleParts = ({ staleParts }: MergedConfig) =>
   staleParts.map(
-    ({ part, nodes, hasStandIn }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasStandIn ? '' : ' (nothing)'}`,
+    ({ part, nodes, hasFallback }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasFallback ? '' : ' (nothing)'}`,
   )
 
 const N1 = 'n1 one@10.0.0.1 all+a'
@@ -237,7 +237,7 @@ test('mergeLastGood applies a fix immediately and drops the stale snapshots', ()
 test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
   const { model } = applySteps(START, [buildPoolObject('b', ['x']), buildPoolObject('c', ['10.1.0.0/24'])])
   assert.deepEqual(
-    model?.heldPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
+    model?.pendingPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
     [['b'], ['c', '10.1.0.0/24']],
   )
 })

@@ -57,7 +57,7 @@ export type MergedConfig = Readonly<{
 export const EMPTY_MERGED_CONFIG: MergedConfig = {
   model: null,
   problems: [],
-  staleParts: CONFIG_PARTS.map((part) => ({ part, nodes: null, hasStandIn: false })),
+  staleParts: CONFIG_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
   lastGood: { pools: null, layer2: null, bgp: { newer: [], sound: null } },
 }
 
@@ -98,15 +98,17 @@ export function mergeLastGood(
   const { model } = loadConfig([...around, ...(layer2 ?? [])], options)
   const bgp = mergeLastGoodBgp(snapshot, lastGood.bgp, { nodes: model.nodes, scope: options })
   const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
-    listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasStandIn: lastGood[part] !== null }],
+    listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
   )
   const inUse = new Map(model.pools.map((pool) => [pool.name, pool]))
   const unparsable = unusable
     .filter(({ kind }) => kind === 'IPAddressPool')
     .map(({ metadata }) => buildPlaceholderPool(metadata.name))
-  const heldPools = [...current.pools, ...unparsable].filter((pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)))
+  const pendingPools = [...current.pools, ...unparsable].filter(
+    (pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)),
+  )
   return {
-    model: pools && { ...model, ...bgp.config, heldPools },
+    model: pools && { ...model, ...bgp.config, pendingPools },
     problems,
     staleParts: [...staleParts, ...bgp.staleParts],
     lastGood: { pools, layer2, bgp: bgp.history },

@@ -47,7 +47,7 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Probl
   const { enableGracefulRestart: legacyFlag, gracefulRestart: section } = spec
   if (legacyFlag !== undefined && section !== undefined && legacyFlag !== section.enabled) {
     const message = `enableGracefulRestart is ${legacyFlag} but gracefulRestart.enabled is ${section.enabled}; keep one of the two`
-    reporter.error('contradictingGracefulRestart', 'spec.gracefulRestart.enabled', message)
+    reporter.error('conflictingGracefulRestart', 'spec.gracefulRestart.enabled', message)
   }
   const field = 'spec.gracefulRestart.restartTime'
   const restartMs = readDuration(section?.restartTime ?? DEFAULT_RESTART, field, reporter)

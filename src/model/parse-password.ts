@@ -36,7 +36,7 @@ export function parseBgpPassword(
   if (name === '') return trimPassword(spec.password ?? '') || null
   if (spec.password) {
     const message = `password and passwordSecret ${truncateName(name)} are both set; remove password`
-    reporter.error('contradictingPassword', 'spec.password', message)
+    reporter.error('conflictingPassword', 'spec.password', message)
   }
   const secret = findSecret(name)
   if (!secret) {
@@ -46,7 +46,7 @@ export function parseBgpPassword(
   }
   if (secret['awaited'] === true) {
     const message = `Secret ${truncateName(name)} has not reached this speaker: the leading controller copies passwords for speakers; see whether one runs`
-    reporter.transient('awaitedSecret', 'spec.passwordSecret.name', message)
+    reporter.transient('secretPending', 'spec.passwordSecret.name', message)
     return null
   }
   const { type } = secret

@@ -76,7 +76,7 @@ function parseRemoteAs(
     reporter.error('missingPeerAsn', 'spec.peerASN', 'neither peerASN nor dynamicASN is set; set one of them')
   } else if (peerASN && dynamicASN) {
     const message = `peerASN ${peerASN} and dynamicASN ${dynamicASN} are both set; remove one of them`
-    reporter.error('contradictingPeerAsn', 'spec.dynamicASN', message)
+    reporter.error('conflictingPeerAsn', 'spec.dynamicASN', message)
   } else if (peerASN && peerASN === myASN && ebgpMultiHop) {
     const message = `ebgpMultiHop is for peers of another AS, but peerASN and myASN are both ${peerASN}; remove ebgpMultiHop`
     reporter.error('multihopToInternalPeer', 'spec.ebgpMultiHop', message)
@@ -91,7 +91,7 @@ function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: Probl
     reporter.error('missingPeerAddress', 'spec.peerAddress', message)
   } else if (peerAddress && device) {
     const message = `peerAddress ${quote(peerAddress)} and interface ${quote(device)} are both set; remove one of them`
-    reporter.error('contradictingPeerAddress', 'spec.interface', message)
+    reporter.error('conflictingPeerAddress', 'spec.interface', message)
   }
   return Boolean(peerAddress) !== Boolean(device)
 }

@@ -59,7 +59,7 @@ export function parsePool(
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
-    ...parseRetainFor(spec.keepFor ?? '0', reporter),
+    ...parseRetainFor(spec.retainFor ?? '0', reporter),
     allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
   return { pool, positions }
@@ -70,7 +70,7 @@ function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 're
   if (ms < 0)
     reporter.error(
       'invalidDuration',
-      'spec.keepFor',
+      'spec.retainFor',
       `${quote(text)} is no time to keep; write 30m, 24h, or 168h for a week`,
     )
   return ms > 0 ? { retainMs: Math.ceil(ms / 1000) * 1000 } : {}

@@ -133,5 +133,5 @@ test('loadConfig reports a password that is not copied yet as a transient error'
     buildPeerWithSecret('bgp'),
     buildPendingSecret('bgp', 'metallb-system'),
   ).problems
-  assert.deepEqual([problem?.code, problem?.transient, others], ['awaitedSecret', true, []])
+  assert.deepEqual([problem?.code, problem?.transient, others], ['secretPending', true, []])
 })

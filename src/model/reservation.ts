@@ -177,7 +177,7 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
     pickOnePerFamily(getStrings(status, 'addresses')),
     Date.parse(getNestedString(status, 'since')),
   ]
-  const keepSeconds = getNestedField(status, 'keepSeconds')
+  const retainSeconds = getNestedField(status, 'retainSeconds')
   if (state !== 'InUse' && state !== 'Kept' && state !== 'Remembered') return null
   if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
   return {
@@ -185,7 +185,7 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
     addresses,
     state,
     sinceMs,
-    retainMs: typeof keepSeconds === 'number' && keepSeconds > 0 ? Math.min(keepSeconds * 1000, MAX_TIME_MS) : 0,
+    retainMs: typeof retainSeconds === 'number' && retainSeconds > 0 ? Math.min(retainSeconds * 1000, MAX_TIME_MS) : 0,
     sharingKey: getNestedString(status, 'sharingKey'),
     backendKey: getNestedString(status, 'backends'),
     ports: getStrings(status, 'ports'),
@@ -207,7 +207,7 @@ export function buildRetentionStatus(record: RetentionRecord): UnstructuredObjec
     state,
     since: new Date(sinceMs).toISOString(),
     message: state === 'Kept' ? `until ${formatRetentionExpiry(record)}` : '',
-    keepSeconds: retainMs / 1000,
+    retainSeconds: retainMs / 1000,
     sharingKey,
     backends: backendKey,
     ports,

@@ -30,7 +30,7 @@ export type AddressReservationStatus = Readonly<{
   /** The Services that got the address through this reservation. If one of them has another address later, it keeps that one. */
   boundServices?: readonly string[]
   /** How long the address is kept for a deleted Service. */
-  keepSeconds?: number
+  retainSeconds?: number
   /** What is wrong, or until when the address is kept. */
   message?: string
   /** The spec.takeFrom of the last completed move. A completed move never runs again. */
@@ -498,7 +498,7 @@ export type IPAddressPoolSpec = Readonly<{
   /** Do not use IPv4 addresses that end in .0 or .255, because some old devices cannot reach them. Default: false. */
   avoidBuggyIPs?: boolean
   /** How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in MetalLB. Default: 0. */
-  keepFor?: string
+  retainFor?: string
   /** Reserves the pool for certain Services, which use it before pools without this section. A Service must match both its namespace and its labels, as far as conditions for them are set. Default: the pool is for all Services. */
   serviceAllocation?: Readonly<{
     /** Labels of further namespaces whose Services may use this pool. Default: none. */

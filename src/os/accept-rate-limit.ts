@@ -45,7 +45,7 @@ const SKF_NET_OFF = 0xfff0_0000
 const SKF_RANDOM_OFF = 0xffff_f038
 const IP_VERSION_MASK = 0xf0
 const MAX_TTL = 255
-/** Return values of the filter, which select the listener that receives the connection (see `tcpChoose`). */
+/** Return values of the filter, which select the listener that receives the connection (see `tcpSetAcceptFilter`). */
 const SERVER = 0
 const SINK = 1
 
@@ -110,8 +110,8 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
     const native = loadNativeAddon()
     const fd = getSocketDescriptor(server)
     if (fd !== null && sources.length > 0) {
-      if (sink < 0) sink = native.tcpPit(fd)
-      if (sink < 0 || native.tcpChoose(fd, encodeBpfProgram(buildThrottleFilter(sources))) === 0) return
+      if (sink < 0) sink = native.tcpOpenSink(fd)
+      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildThrottleFilter(sources))) === 0) return
     }
     if (sink >= 0) native.tcpClose(sink)
     sink = -1

@@ -108,7 +108,7 @@ class LinuxBfdFastPath implements BfdFastPath {
     generations.number = (generations.number + 1) % 2 ** 32
     const { intervalUs, detectMult, detectUs, packet, expected } = state
     const numbers = Float64Array.of(generations.number, intervalUs, detectMult, detectUs, now ? 1 : 0)
-    const result = this.#native.bfdOrder(this.#handle, session, asByteView(numbers), packet, expected)
+    const result = this.#native.bfdConfigure(this.#handle, session, asByteView(numbers), packet, expected)
     if (result < 0) throw toNetworkError(result, 'change a BFD session')
   }
 
@@ -121,7 +121,7 @@ class LinuxBfdFastPath implements BfdFastPath {
     if (!generations) return
     generations.echo = (generations.echo + 1) % 2 ** 32
     const numbers = Float64Array.of(generations.echo, echo?.intervalUs ?? 0, echo?.detectUs ?? 0)
-    const result = this.#native.bfdOrderEcho(this.#handle, session, asByteView(numbers))
+    const result = this.#native.bfdConfigureEcho(this.#handle, session, asByteView(numbers))
     if (result < 0) throw toNetworkError(result, 'send BFD echoes')
     this.#closeUnusedDescriptors()
   }
@@ -134,7 +134,7 @@ class LinuxBfdFastPath implements BfdFastPath {
   }
 
   isDeviceDeleted(session: FastPathId): boolean {
-    return this.#generations.has(session) && this.#native.bfdIsCutOff(this.#handle, session) === 1
+    return this.#generations.has(session) && this.#native.bfdIsInterfaceDeleted(this.#handle, session) === 1
   }
 
   closeSession(session: FastPathId): void {
@@ -144,7 +144,7 @@ class LinuxBfdFastPath implements BfdFastPath {
   }
 
   heartbeat(withinMs: number): void {
-    this.#native.bfdBeat(this.#handle, withinMs)
+    this.#native.bfdHeartbeat(this.#handle, withinMs)
   }
 
   counters(): BfdFastPathCounters {
@@ -174,7 +174,7 @@ class LinuxBfdFastPath implements BfdFastPath {
    * takes milliseconds.
    */
   #closeUnusedDescriptors(): void {
-    for (let fd = this.#native.bfdUnused(this.#handle); fd >= 0; fd = this.#native.bfdUnused(this.#handle))
+    for (let fd = this.#native.bfdTakeUnusedFd(this.#handle); fd >= 0; fd = this.#native.bfdTakeUnusedFd(this.#handle))
       close(fd, () => undefined)
   }
 

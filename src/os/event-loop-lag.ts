@@ -23,10 +23,10 @@ export type EventLoopStats = Readonly<{
  */
 export function monitorEventLoop(boundsMs: readonly number[]): () => EventLoopStats {
   const native = loadNativeAddon()
-  const handle = native.turnsWatch(asByteView(Float64Array.from(boundsMs)))
+  const handle = native.eventLoopWatch(asByteView(Float64Array.from(boundsMs)))
   return () => {
     const values = new Float64Array(boundsMs.length + 3)
-    native.turnsRead(handle, asByteView(values))
+    native.eventLoopRead(handle, asByteView(values))
     const [longestMs = 0, totalMs = 0, ...counts] = values
     return { maxMs: longestMs, totalMs, counts }
   }

@@ -33,7 +33,7 @@ export type NativeAddon = Readonly<{
   neighborSend(fastPath: NativeHandle, protocol: number, index: number, frame: Uint8Array): number
   neighborConfirm(fastPath: NativeHandle): void
   neighborRead(fastPath: NativeHandle, protocol: number, counts: Uint8Array, drops: Uint8Array): number
-  neighborBeat(fastPath: NativeHandle, withinMs: number): void
+  neighborHeartbeat(fastPath: NativeHandle, withinMs: number): void
   neighborClose(fastPath: NativeHandle): void
   /**
    * Opens a non-blocking packet socket for one EtherType on one interface. Returns a descriptor that the caller reads,
@@ -71,26 +71,26 @@ export type NativeAddon = Readonly<{
     device: Uint8Array,
     keys: Uint8Array,
   ): number
-  bfdOrder(
+  bfdConfigure(
     fastPath: NativeHandle,
     session: number,
     numbers: Uint8Array,
     packet: Uint8Array,
     expected: Uint8Array,
   ): number
-  bfdOrderEcho(fastPath: NativeHandle, session: number, numbers: Uint8Array): number
+  bfdConfigureEcho(fastPath: NativeHandle, session: number, numbers: Uint8Array): number
   /**
    * Returns a descriptor that the BFD thread no longer uses and the caller must close, or a negative number if there is
    * none.
    */
-  bfdUnused(fastPath: NativeHandle): number
+  bfdTakeUnusedFd(fastPath: NativeHandle): number
   bfdSend(fastPath: NativeHandle, session: number, packet: Uint8Array): number
   bfdCloseSession(fastPath: NativeHandle, session: number): void
   /** Returns 1 if the interface to which the BFD session is bound was deleted. */
-  bfdIsCutOff(fastPath: NativeHandle, session: number): number
+  bfdIsInterfaceDeleted(fastPath: NativeHandle, session: number): number
   bfdRead(fastPath: NativeHandle, counts: Uint8Array): void
   bfdReadSession(fastPath: NativeHandle, session: number, counts: Uint8Array): void
-  bfdBeat(fastPath: NativeHandle, withinMs: number): void
+  bfdHeartbeat(fastPath: NativeHandle, withinMs: number): void
   bfdClose(fastPath: NativeHandle): void
   linksDump(): Uint8Array | number
   /** Sends one netlink request and returns the replies; see `netlink_request` in netlink.h. */
@@ -107,8 +107,8 @@ export type NativeAddon = Readonly<{
   routersRead(routers: NativeHandle, out: Uint8Array): number
   routersSend(routers: NativeHandle, from: Uint8Array, to: Uint8Array, message: Uint8Array): number
   routersClose(routers: NativeHandle): void
-  turnsWatch(boundsMs: Uint8Array): NativeHandle
-  turnsRead(monitor: NativeHandle, out: Uint8Array): void
+  eventLoopWatch(boundsMs: Uint8Array): NativeHandle
+  eventLoopRead(monitor: NativeHandle, out: Uint8Array): void
   peerUser(fd: number): number
   /** Opens a TCP socket. Returns a descriptor to close with `tcpClose`, unless Node has taken ownership of it. */
   tcpOpen(version: 4 | 6): number
@@ -122,12 +122,12 @@ export type NativeAddon = Readonly<{
   /** Copies the headers of the connection's saved SYN packet into `out` and returns their length. */
   tcpSyn(fd: number, out: Uint8Array): number
   /** Opens a sink: a second listener on the same port, whose connections are never accepted. */
-  tcpPit(fd: number): number
+  tcpOpenSink(fd: number): number
   /**
    * Sets the BPF filter that selects the socket for each new connection. It returns 0 for the listener and 1 for its
    * sink.
    */
-  tcpChoose(fd: number, filter: Uint8Array): number
+  tcpSetAcceptFilter(fd: number, filter: Uint8Array): number
   tcpClose(fd: number): void
 }>
 

@@ -105,7 +105,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   }
 
   heartbeat(withinMs: number): void {
-    this.#native.neighborBeat(this.#handle, withinMs)
+    this.#native.neighborHeartbeat(this.#handle, withinMs)
   }
 
   counters(): NeighborCounters {

@@ -153,14 +153,14 @@ const REPORT_CASES: [string, ClusterStateSpec, Partial<ClusterState>, Partial<Se
     { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
     ONLY_A,
     {},
-    /^speakerSilent: no speaker runs on b,/,
+    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
   ],
   [
     'reports a missing speaker on the only BGP node',
     { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
     ONLY_A,
     {},
-    /^speakerSilent: no speaker runs on b,/,
+    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
   ],
   [
     'reports that no node has the advertised interface',
@@ -175,7 +175,7 @@ const REPORT_CASES: [string, ClusterStateSpec, Partial<ClusterState>, Partial<Se
     { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
     {},
     {},
-    /^speakerSilent: no speaker runs on b,/,
+    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
   ],
   [
     'reports a single-active Service on standby as withdrawn',
@@ -196,7 +196,7 @@ const REPORT_CASES: [string, ClusterStateSpec, Partial<ClusterState>, Partial<Se
     BGP,
     WITH_MEMBERLIST,
     buildSingleActiveFields('0'),
-    /^speakerSilent: the speakers have no permit/,
+    /^noSpeakerOnEligibleNodes: the speakers have no permit/,
   ],
   [
     'reports nothing for a single-active Service with a permit',

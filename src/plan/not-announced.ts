@@ -21,7 +21,7 @@ import type { SkippedPlan, SkipReason } from './skip-reason.ts'
  * Reasons why a Service is not announced, in addition to the planner's skip reasons. They apply when a node should
  * announce but has no BGP session, its speaker is missing or has no permit, or speaker Pods are forbidden.
  */
-export const NOT_ANNOUNCED_REASONS = ['noSession', 'speakerSilent', 'speakersForbidden'] as const
+export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden'] as const
 
 /**
  * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude
@@ -282,7 +282,7 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
   const message =
     `no speaker runs on ${formatList(nodes.toSorted())}, where ${key} should be announced; ` +
     'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
-  return { reason: 'speakerSilent', message }
+  return { reason: 'noSpeakerOnEligibleNodes', message }
 }
 
 /**
@@ -292,5 +292,5 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
 function buildNoPermitStatus(service: AnnouncedService): NotAnnouncedStatus {
   if (!parseFleetRoute(service).announces) return toNotAnnouncedStatus(buildClusterWithdrawnResult(service))
   const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`
-  return { reason: 'speakerSilent', message }
+  return { reason: 'noSpeakerOnEligibleNodes', message }
 }

@@ -72,7 +72,7 @@ async function startServers(
     plan: () => ({ services: [] }),
     peers: () => ({ peers: [] }),
     members: () => ({ members: [] }),
-    history: () => ({ keptIn: 'memory', entries: [] }),
+    history: () => ({ storedIn: 'memory', entries: [] }),
   }
   const servers = await startDaemonServers({
     component: 'controller',

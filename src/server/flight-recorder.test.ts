@@ -30,7 +30,7 @@ after(() => rmSync(scratch, { recursive: true }))
 const createRecorder = (path: string) =>
   new FlightRecorder({ component: 'controller', directory: prepareRunDirectory(path), clock: systemClock })
 
-type HistoryResponse = Readonly<{ keptIn: string; why?: string; entries: readonly { msg: string; level: string }[] }>
+type HistoryResponse = Readonly<{ storedIn: string; why?: string; entries: readonly { msg: string; level: string }[] }>
 function read(recorder: FlightRecorder): HistoryResponse {
   const response: HistoryResponse = JSON.parse([...streamJsonObject(recorder.buildResponse())].join(''))
   return response
@@ -56,7 +56,7 @@ test('FlightRecorder entries survive a restart if the run directory is writable'
   await first.close()
   appendFileSync(join(path, 'controller-history.jsonl'), '{"msg":"cut sho')
   const second = createRecorder(path)
-  assert.equal(read(second).keptIn, join(path, 'controller-history.jsonl'))
+  assert.equal(read(second).storedIn, join(path, 'controller-history.jsonl'))
   assert.deepEqual(listMessages(second), ['before'])
   assert.equal(statSync(join(path, 'controller-history.jsonl')).mode & 0o777, 0o600)
   assert.equal(statSync(path).mode & 0o777, 0o700)
@@ -96,8 +96,8 @@ test('FlightRecorder keeps entries in memory and reports the reason if the run d
   const recorder = createRecorder('/proc/metallb')
   recorder.wrapLog(createLog('none')).info('given')
   await recorder.close()
-  const { keptIn, why, entries } = read(recorder)
-  assert.equal(keptIn, 'memory')
+  const { storedIn, why, entries } = read(recorder)
+  assert.equal(storedIn, 'memory')
   assert.match(why ?? '', /^\/proc\/metallb cannot be written \(ENOENT/)
   assert.equal(entries.length, 1)
 })
@@ -148,7 +148,7 @@ for (const [index, [name, plant, why]] of UNSAFE_FILE_CASES.entries()) {
     await recorder.close()
     assert.equal(readFileSync(target, 'utf8'), 'precious')
     const response = read(recorder)
-    assert.deepEqual([response.keptIn, response.entries.length], ['memory', 1])
+    assert.deepEqual([response.storedIn, response.entries.length], ['memory', 1])
     assert.match(response.why ?? '', why)
   })
 }

@@ -53,7 +53,7 @@ function countOpenDescriptors(): readonly MetricSample<never>[] {
 function registerLoopMetrics(metrics: MetricRegistry): void {
   const readStats = monitorEventLoop(ITERATION_BUCKETS_MS)
   metrics.histogram(
-    'metallb_event_loop_turn_seconds',
+    'metallb_event_loop_iteration_duration_seconds',
     'How long turns of the event loop took, without the time it slept: how late anything else can be.',
     () => {
       const { counts, totalMs } = readStats()
@@ -61,6 +61,6 @@ function registerLoopMetrics(metrics: MetricRegistry): void {
     },
   )
   metrics
-    .gauge('metallb_event_loop_longest_turn_seconds', 'The longest turn of the event loop since the start.')
+    .gauge('metallb_event_loop_iteration_max_seconds', 'The longest turn of the event loop since the start.')
     .setCollector(() => [[{}, readStats().maxMs / 1000]])
 }

@@ -19,7 +19,7 @@ import { buildTextResponse, createRequestListener, type HttpResponse, type Reque
 import { createHttpServer, type ListeningServer, listen } from './http-server.ts'
 import { readUiHtml, UI_MISSING_MESSAGE } from './ui-asset.ts'
 
-/** The port of the web UI in a cluster if --page-port is not set. */
+/** The port of the web UI in a cluster if --ui-port is not set. */
 export const DEFAULT_UI_PORT = 7480
 /** Time in milliseconds for which a response is cached. */
 const CACHE_TTL_MS = 1000
@@ -56,7 +56,7 @@ export async function startUiServer({
     return await listen(server, { port, host: '127.0.0.1' }, `port ${port} for the page`)
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error
-    log.warn(`the page is not served: ${error.message}; --page-port chooses another one`)
+    log.warn(`the page is not served: ${error.message}; --ui-port chooses another one`)
     return null
   }
 }

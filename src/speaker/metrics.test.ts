@@ -76,11 +76,11 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   const members = Object.entries(states).map(([name, state]) => ({ ...member, name, state }))
   const metrics = new MetricRegistry()
   registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
-  assert.match(metrics.render(), /^metallb_speaker_ring_members\{node="iris1"\} 2$/m)
-  assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 1$/m)
+  assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
+  assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
   Object.assign(members[1] ?? {}, { detour: { way: 'watch' } })
-  assert.match(metrics.render(), /^metallb_speaker_ring_members\{node="iris1"\} 1$/m)
-  assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 2$/m)
+  assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 1$/m)
+  assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 2$/m)
 })
 
 const NO_PEERS: BgpPeerStats = {
@@ -161,7 +161,7 @@ test("the speaker's admin API returns the version, addresses and conflicts for t
 
 test('the L2 probe metrics export the address counts by result and one series per failed address', () => {
   const metrics = new MetricRegistry()
-  const failures = new Map([['192.0.2.1', { code: 'addressDark', message: '' } as const]])
+  const failures = new Map([['192.0.2.1', { code: 'addressUnresponsive', message: '' } as const]])
   const progress = { seen: 3, wrong: 1, unchecked: 2, inside: 0 }
   registerL2ProbeMetrics(metrics, { report: () => ({ progress, failures, checked: new Map(), proxyArpMessage: '' }) })
   assert.deepEqual(
@@ -170,11 +170,11 @@ test('the L2 probe metrics export the address counts by result and one series pe
       .match(/^metallb_layer2.*/gm)
       ?.toSorted(),
     [
-      'metallb_layer2_address_trouble{ip="192.0.2.1",code="addressDark"} 1',
-      'metallb_layer2_checked_addresses{result="inside"} 0',
-      'metallb_layer2_checked_addresses{result="seen"} 3',
-      'metallb_layer2_checked_addresses{result="unchecked"} 2',
-      'metallb_layer2_checked_addresses{result="wrong"} 1',
+      'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"} 1',
+      'metallb_layer2_probed_addresses{result="inside"} 0',
+      'metallb_layer2_probed_addresses{result="seen"} 3',
+      'metallb_layer2_probed_addresses{result="unchecked"} 2',
+      'metallb_layer2_probed_addresses{result="wrong"} 1',
     ],
   )
 })
@@ -192,13 +192,13 @@ test('the connection forwarding metrics export the forwarded connections, packet
       .match(/^metallb_connections.*/gm)
       ?.toSorted(),
     [
-      'metallb_connections_found_total 12',
-      'metallb_connections_packets_total{result="blocked"} 1',
-      'metallb_connections_packets_total{result="limited"} 5',
-      'metallb_connections_packets_total{result="passed"} 90',
-      'metallb_connections_program_up 1',
+      'metallb_forwarded_connections_total 12',
+      'metallb_forwarding_packets_total{result="blocked"} 1',
+      'metallb_forwarding_packets_total{result="limited"} 5',
+      'metallb_forwarding_packets_total{result="passed"} 90',
+      'metallb_forwarding_agent_up 1',
     ],
   )
   error = 'it does not answer'
-  assert.match(metrics.render(), /^metallb_connections_program_up 0$/m)
+  assert.match(metrics.render(), /^metallb_forwarding_agent_up 0$/m)
 })

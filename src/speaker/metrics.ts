@@ -38,33 +38,39 @@ export function registerMemberlistMetrics(
   const listLiveMembers = () => speakerList.members().filter(isLiveMember)
   const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'watch').length
   metrics
-    .gauge('metallb_speaker_ring_members', 'Speakers that live in the member list here, this one included.', ['node'])
+    .gauge('metallb_speaker_memberlist_members', 'Speakers that live in the member list here, this one included.', [
+      'node',
+    ])
     .setCollector(() => [[{ node }, listLiveMembers().length - countBfdOnlyMembers()]])
   metrics
-    .gauge('metallb_speaker_ring_missing', 'Speakers that should be in the member list here and are not.', ['node'])
+    .gauge(
+      'metallb_speaker_memberlist_missing_members',
+      'Speakers that should be in the member list here and are not.',
+      ['node'],
+    )
     .setCollector(() => [[{ node }, speakerList.listMissing().length + countBfdOnlyMembers()]])
 }
 
 /** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
 export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
   metrics
-    .gauge('metallb_layer2_checked_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
+    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
     .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
   metrics
-    .gauge('metallb_layer2_address_trouble', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
+    .gauge('metallb_layer2_probe_failed', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
     .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
 }
 
 /** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */
 export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pick<ConnectionForwarding, 'read'>): void {
   metrics
-    .gauge('metallb_connections_program_up', 'Whether the program connections writes the rules of this node.', [])
+    .gauge('metallb_forwarding_agent_up', 'Whether the program connections writes the rules of this node.', [])
     .setCollector(() => [[{}, Number(read().agentError === null)]])
   metrics
-    .counter('metallb_connections_found_total', 'Connections of this node whose packets came by another node.', [])
+    .counter('metallb_forwarded_connections_total', 'Connections of this node whose packets came by another node.', [])
     .setCollector(() => [[{}, read().counters.found]])
   metrics
-    .counter('metallb_connections_packets_total', 'Packets of unknown connections, by result.', ['result'])
+    .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
     .setCollector(() =>
       (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
     )

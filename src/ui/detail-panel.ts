@@ -25,13 +25,13 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
  * history.
  */
 export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
-  const { answer, isTrouble, code, since, steps, remedy, history } = response
+  const { answer, isUnhealthy, code, since, steps, remedy, history } = response
   const facts = [code, since === null ? null : `since ${formatTimeOfDay(since)}`].filter((text) => text !== null)
   const historyFacts = history.map(
     ({ at, message }): ExplainFact => ({ holds: null, about: formatTimeOfDay(at), text: message }),
   )
   return [
-    createElement('p', { class: isTrouble ? 'verdict bad' : 'verdict' }, capitalize(answer), '.'),
+    createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(answer), '.'),
     ...(facts.length > 0 ? [createMutedParagraph(facts.join(', '))] : []),
     ...renderFindings(response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))),
     ...(remedy
@@ -65,7 +65,7 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
  * that is not applied.
  */
 export function renderClusterPanel(status: StatusResponse): readonly DomChild[] {
-  const { findings, unchecked, heldBack, look, connections, globalServices, configured, leader, version } = status
+  const { findings, unchecked, staleConfig, look, connections, globalServices, configured, leader, version } = status
   const globalServiceFacts = (globalServices ?? []).map(({ service, traffic, message }): ExplainFact => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return { holds: null, about: service, text: [servedBy, message].filter(Boolean).join(': ') }
@@ -74,7 +74,7 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
     ...(configured
       ? []
       : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
-    ...heldBack.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
+    ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
     ...(findings.length === 0
       ? [createElement('p', { class: 'verdict' }, 'Nothing has to be mended.')]
       : renderFindings(findings)),

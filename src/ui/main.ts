@@ -104,7 +104,7 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
 function pickClusterPanelData({
   findings,
   unchecked,
-  heldBack,
+  staleConfig,
   look: probeSummary,
   connections,
   leader,
@@ -115,7 +115,7 @@ function pickClusterPanelData({
     remarks: formatServiceRemarks(services),
     findings,
     unchecked,
-    heldBack,
+    staleConfig,
     heard: probeSummary,
     connections,
     leader,
@@ -127,7 +127,7 @@ function getSnapshotFallbackText(message: string | undefined): string {
   return message ? message : 'This file explains only Services with trouble. The live page explains everything.'
 }
 
-function formatSummary({ services, nodes, sessions, conflicts, heldBack, findings }: StatusResponse): string {
+function formatSummary({ services, nodes, sessions, conflicts, staleConfig, findings }: StatusResponse): string {
   const unhealthy = services.filter(isUnhealthy).length
   const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
   return [
@@ -136,7 +136,7 @@ function formatSummary({ services, nodes, sessions, conflicts, heldBack, finding
     formatCount(nodes.length, 'node'),
     ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
     ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
-    ...(heldBack.length > 0 ? ['configuration held back'] : []),
+    ...(staleConfig.length > 0 ? ['configuration held back'] : []),
     ...(findings.length > 0 ? [`${formatCount(findings.length, 'thing')} to mend`] : []),
   ].join(' · ')
 }

@@ -34,7 +34,7 @@ const STATUS: StatusResponse = {
   leads: true,
   leader: null,
   configured: true,
-  heldBack: [],
+  staleConfig: [],
   warnings: [],
   findings: [],
   unchecked: [],

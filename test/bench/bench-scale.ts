@@ -6,7 +6,7 @@
 export type BenchScale = 'test' | 'bench' | 'record'
 
 const SCALES: readonly BenchScale[] = ['test', 'bench', 'record']
-const SCALE_ENV_VAR = 'METALLB_BENCH_EXTENT'
+const SCALE_ENV_VAR = 'METALLB_BENCH_SCALE'
 
 /** Returns the environment for a benchmark process that runs at the given scale. */
 export function buildBenchEnv(scale: BenchScale): NodeJS.ProcessEnv {

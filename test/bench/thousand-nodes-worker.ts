@@ -102,7 +102,7 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
     'ml-bindport': port,
     'ml-labels': 'component=speaker',
     'ml-secret-key-path': home,
-    'l2-watch-port': bfdPort,
+    'l2-bfd-port': bfdPort,
   }).map(([flag, value]) => `--${flag}=${value}`)
   const speaker = new LoggedProcess(
     { name: host.name, getHost: host, command: [LAUNCHER, 'speaker', ...flags] },

@@ -110,7 +110,7 @@ for (const [guarantee, name, args, status] of CASES) {
   test(`simulate ${guarantee} (${name}.json)`, async () => {
     const found = await runSimulate(args)
     const file = `${name}.json`
-    if (process.env['WORLDS_WRITE'] !== undefined && !existsSync(file)) writeFileSync(file, found.text)
+    if (process.env['GOLDEN_WRITE'] !== undefined && !existsSync(file)) writeFileSync(file, found.text)
     assert.deepEqual(parseJsonLossless(found.text), parseJsonLossless(readFileSync(file, 'utf8')))
     assert.equal(found.status, status)
   })

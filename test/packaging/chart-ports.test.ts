@@ -53,12 +53,12 @@ const ACCEPTED = [
     name: 'a custom value for each speaker port',
     values:
       '{prometheus: {secondaryMetricsPort: 9200}, speaker: {livenessProbe: {port: 9201}, failureDetector: {port: 9202, interval: 1s}}}',
-    args: '--port=9120 --secure-port=9200 --health-probe-port=9201 --l2-watch-interval=1s --l2-watch-port=9202',
+    args: '--port=9120 --secure-port=9200 --health-probe-port=9201 --l2-bfd-interval=1s --l2-bfd-port=9202',
   },
   {
     name: 'a disabled failure detector',
     values: 'speaker: {failureDetector: {interval: 0}}',
-    args: '--port=9120 --secure-port=7472 --l2-watch-interval=0',
+    args: '--port=9120 --secure-port=7472 --l2-bfd-interval=0',
   },
   {
     name: 'a CPU limit of 25m',
@@ -69,13 +69,13 @@ const ACCEPTED = [
   {
     name: 'a CPU limit of 0.05 with a short failure detector interval',
     values: 'speaker: {resources: {limits: {cpu: 0.05}}, failureDetector: {interval: 100ms}}',
-    args: '--port=9120 --secure-port=7472 --l2-watch-interval=100ms',
+    args: '--port=9120 --secure-port=7472 --l2-bfd-interval=100ms',
     notice: /cpu is 0\.05, below the 100m .* loses its addresses/,
   },
   {
     name: 'a CPU limit of 25m without the failure detector',
     values: 'speaker: {resources: {limits: {cpu: 25m}}, failureDetector: {interval: 0}}',
-    args: '--port=9120 --secure-port=7472 --l2-watch-interval=0',
+    args: '--port=9120 --secure-port=7472 --l2-bfd-interval=0',
     notice: /cpu is 25m, below the 100m .* starts and reacts slowly/,
   },
   {
@@ -104,8 +104,8 @@ const REJECTED = [
     error: /speaker\.failureDetector\.port and speaker\.memberlist\.mlBindPort are both 7946/,
   },
   {
-    values: 'speaker: {extraArgs: [--l2-watch-port, "7946"]}',
-    error: /--l2-watch-port in speaker\.extraArgs and .* both 7946/,
+    values: 'speaker: {extraArgs: [--l2-bfd-port, "7946"]}',
+    error: /--l2-bfd-port in speaker\.extraArgs and .* both 7946/,
   },
   { values: 'prometheus: {metricsPort: 7946}', error: /prometheus\.metricsPort and .*mlBindPort are both 7946/ },
   { values: 'prometheus: {secondaryMetricsPort: 17472}', error: /secondaryMetricsPort and .*livenessProbe\.port/ },

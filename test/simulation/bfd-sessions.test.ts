@@ -469,7 +469,7 @@ test('a suspended and resumed BFD process does not report its peers as timed out
   b.clock.continue()
   await clock.advance(1100)
   assert.deepEqual([a.isUp, b.isUp], [true, true])
-  assert.ok(b.events.includes('bfdPaused'))
+  assert.ok(b.events.includes('bfdStalled'))
   assert.ok(
     b.reports.every((report) => report !== DETECTION_EXPIRED),
     b.reports.join('; '),

@@ -68,9 +68,9 @@ test('with a failback delay, a restarted node reports the pending failback and r
   node.membership.failback?.onFindings((findings) => reported.push(findings.map(({ code }) => code)))
   await cluster.runUntilSettled(node.speaker.start())
   await cluster.advance(19_000)
-  assert.deepEqual([cluster.listOwnedAddresses(node), reported], [[], [['nodeWaits']]])
+  assert.deepEqual([cluster.listOwnedAddresses(node), reported], [[], [['failbackPending']]])
   await cluster.advance(2_000)
-  assert.deepEqual([listOwners(cluster), reported], [listHashWinners(cluster), [['nodeWaits'], []]])
+  assert.deepEqual([listOwners(cluster), reported], [listHashWinners(cluster), [['failbackPending'], []]])
 })
 
 test('with manual failback, a rejoining node moves no address, but takes over when no other node can', async () => {

@@ -41,7 +41,7 @@ for (const seed of [1, 2]) {
     for (const end of ends) {
       assert.match(
         formatFindings(end),
-        /^speakerRelayed: node0 and node1 reach each other only through node2: open port 7946/,
+        /^speakerIndirectOnly: node0 and node1 reach each other only through node2: open port 7946/,
       )
     }
     assert.equal(formatFindings(cluster.getNode(2)), '')
@@ -51,7 +51,7 @@ for (const seed of [1, 2]) {
     for (const afterMs of [0, 60_000]) {
       await cluster.advance(afterMs)
       assert.deepEqual(cluster.findOwnershipViolations(), [])
-      for (const end of ends) assert.match(formatFindings(end), /^ringTorn: node0 and node1 .* open port 7946/)
+      for (const end of ends) assert.match(formatFindings(end), /^gossipPortBlocked: node0 and node1 .* open port 7946/)
     }
     cluster.network.heal()
     assert.ok(await cluster.runUntil(() => ends.every((end) => formatFindings(end) === ''), 20_000))
@@ -71,7 +71,7 @@ test('10 % packet loss for a minute is not reported as a blocked gossip port', a
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   cluster.network.setLoss('*', '*', 0.1)
   await cluster.advance(60_000)
-  assert.equal(cluster.countLogEvents('speakerRelayed') + cluster.countLogEvents('ringTorn'), 0)
+  assert.equal(cluster.countLogEvents('speakerIndirectOnly') + cluster.countLogEvents('gossipPortBlocked'), 0)
 })
 
 test('two nodes fall back to TCP pings without a relay when only the UDP gossip port is blocked', async () => {
@@ -81,7 +81,7 @@ test('two nodes fall back to TCP pings without a relay when only the UDP gossip 
     to.port === MEMBERLIST_PORT && from.address === one.address && to.address === other.address
   await cluster.advance(20_000)
   const member = one.membership.speakerList.members().find(({ name }) => name === other.name)
-  assert.deepEqual([member?.reachableVia, cluster.countLogEvents('speakerRelayed')], [{ way: 'tcp' }, 0])
+  assert.deepEqual([member?.reachableVia, cluster.countLogEvents('speakerIndirectOnly')], [{ way: 'tcp' }, 0])
 })
 
 test('with the gossip port blocked, a crash still fails over within 450 ms', async () => {

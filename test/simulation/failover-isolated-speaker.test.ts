@@ -25,7 +25,7 @@ async function restartIsolated(): Promise<
 
 test('an isolated speaker defers for 10 s to peers that reply to ARP probes, then claims all addresses', async () => {
   const { cluster, listIsolatedNodeIps } = await restartIsolated()
-  assert.deepEqual([listIsolatedNodeIps(), cluster.countLogEvents('othersAnswer')], [[], 1])
+  assert.deepEqual([listIsolatedNodeIps(), cluster.countLogEvents('unreachablePeerReplies')], [[], 1])
   await cluster.advance(9000)
   assert.deepEqual(listIsolatedNodeIps(), [])
   await cluster.advance(1000)
@@ -66,7 +66,7 @@ test('no address moves while two nodes cannot reach each other for 9 s but still
   await cluster.advance(9000)
   cluster.network.heal()
   await cluster.advance(5000)
-  assert.deepEqual([record.stop().changeCount, cluster.countLogEvents('othersAnswer')], [0, 2])
+  assert.deepEqual([record.stop().changeCount, cluster.countLogEvents('unreachablePeerReplies')], [0, 2])
 })
 
 test('a router that replies for a dead node by proxy ARP does not delay the failover', async () => {

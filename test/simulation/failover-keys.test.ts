@@ -21,7 +21,9 @@ for (const [description, settings] of MISMATCHED_KEYS) {
     assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(2)), cluster.ips)
     const majority = cluster.nodes.slice(0, 2)
     assert.ok(cluster.ips.every((ip) => majority.filter((node) => node.repliesToArp(ip)).length === 1))
-    const warningCounts = cluster.nodes.map(({ log }) => log.filter(({ event }) => event === 'otherRing').length)
+    const warningCounts = cluster.nodes.map(
+      ({ log }) => log.filter(({ event }) => event === 'memberlistKeyMismatch').length,
+    )
     assert.deepEqual(warningCounts, [1, 1, 1])
   })
 }
@@ -32,7 +34,7 @@ test('a speaker that restarts with a different memberlist key logs the split bra
   await cluster.advance(1_000)
   const { log } = await cluster.restart(2, { key: new Uint8Array(32).fill(8) })
   await cluster.advance(5_000)
-  assert.equal(log.filter(({ event }) => event === 'otherRing').length, 1)
+  assert.equal(log.filter(({ event }) => event === 'memberlistKeyMismatch').length, 1)
 })
 
 test('speakers with the same key form one memberlist and detect a crash within 410 ms', async () => {
@@ -41,5 +43,5 @@ test('speakers with the same key form one memberlist and detect a crash within 4
   cluster.crash(cluster.getOwner(cluster.ips[0] ?? ''))
   await cluster.advance(1_000)
   assert.ok(record.stop().maxUnansweredMs <= 410)
-  assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('otherRing')], [[], 0])
+  assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
 })

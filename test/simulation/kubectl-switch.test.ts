@@ -162,7 +162,7 @@ const PREVIEWS: readonly (readonly [string, string, GlobalServiceStub, string, s
     'move   d/shop',
   ],
   ['rejects a target without quorum', '--to b', withMemberState('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
-  ['accepts a target with clock skew', '--to b', withMemberState('Up=clocksDiffer'), 'move   d/shop'],
+  ['accepts a target with clock skew', '--to b', withMemberState('Up=clockSkew'), 'move   d/shop'],
   [
     'accepts a GlobalService that is not applied in a third cluster',
     '--to b',

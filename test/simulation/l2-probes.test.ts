@@ -171,7 +171,7 @@ test('L2 probes report an address as unresponsive after three attempts, and clea
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressDark 10.20.0.3: node. should answer, but node. hears only [^\n]+$/,
+    /^addressUnresponsive 10.20.0.3: node. should answer, but node. hears only [^\n]+$/,
   )
   const times = fixture.probes.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
   assert.deepEqual(
@@ -236,7 +236,7 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { wrong: 16 })
     for (const line of fixture.eventLines)
-      assert.match(line, /^otherNodeAnswers .*node. answers, too: its speaker is in another ring/)
+      assert.match(line, /^duplicateResponder .*node. answers, too: its speaker is in another ring/)
     for (const line of fixture.eventLines) assert.match(line, reason)
   }
 })
@@ -253,7 +253,7 @@ test('L2 probes verify the addresses of a legacy MetalLB speaker and report one 
   assert.deepEqual(fixture.progress, { seen: 11, wrong: 1 })
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressDark \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/,
+    /^addressUnresponsive \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/,
   )
 })
 

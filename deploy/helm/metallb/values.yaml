@@ -102,7 +102,7 @@ prometheus:
     # One of several does not answer.
     controllerReplicaDown: {enabled: true, labels: {severity: warning}}
     speakerDown: {enabled: true, labels: {severity: warning}}
-    speakerNotInRing: {enabled: true, labels: {severity: warning}}
+    speakerNotInMemberlist: {enabled: true, labels: {severity: warning}}
     certificateExpiring: {enabled: true, labels: {severity: warning}}
     # These exist only with fleet.enabled.
     globalServiceNotServed: {enabled: true, labels: {severity: critical}}

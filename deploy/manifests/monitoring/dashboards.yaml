@@ -72,7 +72,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "count(metallb_service_trouble{cluster=~\"$cluster\",condition=\"AddressAssigned\"}) or 0 * sum(metallb_services_unannounced{cluster=~\"$cluster\"})",
+              "expr": "count(metallb_service_unhealthy{cluster=~\"$cluster\",condition=\"AddressAssigned\"}) or 0 * sum(metallb_services_unannounced{cluster=~\"$cluster\"})",
               "legendFormat": "Services without IP",
               "instant": true
             }
@@ -308,7 +308,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "topk(100, max by (cluster, service, condition, reason) (\n  1000 * (\n    max_over_time((timestamp(metallb_service_trouble{cluster=~\"$cluster\"}) unless on (cluster, service, condition, reason) metallb_service_trouble{cluster=~\"$cluster\"} offset $__interval)[$__range:$__interval]) and metallb_service_trouble{cluster=~\"$cluster\"}\n    or 0 * metallb_service_trouble{cluster=~\"$cluster\"}\n  )\n))",
+              "expr": "topk(100, max by (cluster, service, condition, reason) (\n  1000 * (\n    max_over_time((timestamp(metallb_service_unhealthy{cluster=~\"$cluster\"}) unless on (cluster, service, condition, reason) metallb_service_unhealthy{cluster=~\"$cluster\"} offset $__interval)[$__range:$__interval]) and metallb_service_unhealthy{cluster=~\"$cluster\"}\n    or 0 * metallb_service_unhealthy{cluster=~\"$cluster\"}\n  )\n))",
               "format": "table",
               "instant": true
             }
@@ -381,7 +381,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "count by (reason) (metallb_service_trouble{cluster=~\"$cluster\",condition=\"AddressAssigned\"})",
+              "expr": "count by (reason) (metallb_service_unhealthy{cluster=~\"$cluster\",condition=\"AddressAssigned\"})",
               "legendFormat": "no address: {{reason}}"
             },
             {
@@ -630,7 +630,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "max by (program) (\n  histogram_quantile(0.99, rate(metallb_event_loop_turn_seconds_bucket{cluster=~\"$cluster\"}[$__rate_interval]))\n  * on (cluster, instance) group_left (program) max by (cluster, instance, program) (metallb_build_info{cluster=~\"$cluster\"})\n)",
+              "expr": "max by (program) (\n  histogram_quantile(0.99, rate(metallb_event_loop_iteration_duration_seconds_bucket{cluster=~\"$cluster\"}[$__rate_interval]))\n  * on (cluster, instance) group_left (program) max by (cluster, instance, program) (metallb_build_info{cluster=~\"$cluster\"})\n)",
               "legendFormat": "{{program}}"
             }
           ],

@@ -157,16 +157,16 @@ spec:
           for: 5m
           labels:
             severity: warning
-        - alert: MetalLBSpeakerNotInRing
+        - alert: MetalLBSpeakerNotInMemberlist
           annotations:
             description: 'Two nodes may answer for the same address, so that connections of
               clients break. Run: kubectl metallb doctor -n metallb-system'
             runbook_url: docs/runbooks/MetalLBSpeakerNotInMemberlist.md
             summary: A speaker runs, but others do not reach it
           expr: |
-            max by (cluster, namespace) (metallb_speaker_ring_missing) > 0
+            max by (cluster, namespace) (metallb_speaker_memberlist_missing_members) > 0
             and
-            min by (cluster, namespace) (metallb_speaker_ring_members)
+            min by (cluster, namespace) (metallb_speaker_memberlist_members)
               < count by (cluster, namespace) (metallb_build_info{program="speaker"})
           for: 5m
           labels:

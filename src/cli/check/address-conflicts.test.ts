@@ -26,7 +26,7 @@ const EXTERNAL = { externalIPs: [IP] }
 const buildLanPool = (spec: object = {}) => buildPoolObject('lan', ['192.0.2.0/28'], spec)
 const ANNOUNCES_CLASS = { announceClasses: [FOREIGN_CLASS.loadBalancerClass] }
 const ALLOWS_EXTERNAL_IPS = { allowExternalIPs: true }
-const CODES = ['otherClass', 'addressInUse', 'addressAskedTwice', ...ADDRESS_CONFLICT_CODES]
+const CODES = ['otherClass', 'addressInUse', 'duplicateAddressRequest', ...ADDRESS_CONFLICT_CODES]
 const requestingService = buildService('gw', { requestedIp: IP, spec: FOREIGN_CLASS })
 const assignedService = buildService('gw', { assignedIp: IP, spec: FOREIGN_CLASS })
 const externalIpService = buildService('gw', { spec: EXTERNAL })
@@ -80,7 +80,7 @@ const CASES: readonly WarningCase[] = [
   [
     'check reports an address that appears in the status of two Services',
     [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { assignedIp: IP })],
-    ['Service/web  addressUsedTwice'],
+    ['Service/web  duplicateAddress'],
   ],
   ['check warns about externalIPs in a pool without allowExternalIPs', [buildLanPool(), externalIpService], [IGNORED]],
   [
@@ -106,12 +106,12 @@ const CASES: readonly WarningCase[] = [
   [
     'check reports a duplicate address when another Service requests an ignored external IP',
     [buildLanPool(), externalIpService, buildService('web', { requestedIp: IP })],
-    [IGNORED, 'Service/web  addressUsedTwice'],
+    [IGNORED, 'Service/web  duplicateAddress'],
   ],
   [
     'check reports a duplicate request when another Service requests an allowed external IP',
     [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService, buildService('web', { requestedIp: IP })],
-    [`Service/web ${IPS} addressAskedTwice`],
+    [`Service/web ${IPS} duplicateAddressRequest`],
   ],
 ]
 runWarningCases(collectProblems, CODES, { cases: CASES })
@@ -123,8 +123,8 @@ function buildSharingService(port: number, healthCheckPort?: string) {
   const annotations = { ...one.metadata.annotations, 'metallb.io/allow-shared-ip': 'key', ...check }
   return { ...one, metadata: { ...one.metadata, annotations } }
 }
-const formatMismatchWarning = (port: number) => `Service/s${port} metadata.annotations healthChecksDiffer`
-runWarningCases(collectProblems, ['healthChecksDiffer'], {
+const formatMismatchWarning = (port: number) => `Service/s${port} metadata.annotations healthCheckMismatch`
+runWarningCases(collectProblems, ['healthCheckMismatch'], {
   cases: [
     [
       'check accepts Services that share an address and have the same health check',

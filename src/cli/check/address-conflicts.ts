@@ -21,7 +21,7 @@ import { buildAllocationTable } from './address-requests.ts'
 
 /**
  * Yields the address conflict warnings that the controller would record as Events, as well as `otherClass` and
- * `healthChecksDiffer` warnings.
+ * `healthCheckMismatch` warnings.
  */
 export function* checkAddressConflicts(subject: LintContext): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
@@ -49,7 +49,7 @@ export function* checkAddressConflicts(subject: LintContext): Generator<Problem>
     const [ip = ''] = getStatusAddresses(candidate.service)
     if (parseServiceHealthCheck(candidate.service) && mixedHealthChecks.has(ip)) {
       const message = `the health check is ignored on Layer 2; give all Services that share ${ip} the same annotation healthCheckNodePort`
-      yield buildWarning(object, { field: 'metadata.annotations', code: 'healthChecksDiffer', message })
+      yield buildWarning(object, { field: 'metadata.annotations', code: 'healthCheckMismatch', message })
     }
     for (const { reason, message } of conflicts.getWarnings(candidate)) {
       const code = ADDRESS_CONFLICT_CODES.find((one) => one === reason)

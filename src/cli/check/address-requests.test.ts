@@ -148,12 +148,12 @@ const DUPLICATE_REQUEST_CASES: readonly WarningCase[] = [
   [
     'check warns about two Services that request the same address',
     [buildService('s', requestIps('192.0.2.1')), buildService('t', requestIps('192.0.2.1'))],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check detects the same IPv6 address in two notations',
     [buildService('s', requestIps('2001:db8::1')), buildService('t', requestIps('2001:DB8:0::1'))],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check accepts a shared address with the same sharing key and different ports',
@@ -163,17 +163,17 @@ const DUPLICATE_REQUEST_CASES: readonly WarningCase[] = [
   [
     'check warns about a shared address with the same sharing key and the same port',
     [buildService('s', shareIp('192.0.2.1', 'k')), buildService('t', shareIp('192.0.2.1', 'k'))],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check warns about a shared address with different sharing keys',
     [buildService('s', shareIp('192.0.2.1', 'k')), buildService('t', shareIp('192.0.2.1', 'l'), udp)],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check warns about a shared address when only one Service has a sharing key',
     [buildService('s', requestIps('192.0.2.1')), buildService('t', shareIp('192.0.2.1', 'l'), udp)],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check warns about a shared address with different external traffic policies',
@@ -181,12 +181,12 @@ const DUPLICATE_REQUEST_CASES: readonly WarningCase[] = [
       buildService('s', shareIp('192.0.2.1', 'k')),
       buildService('t', shareIp('192.0.2.1', 'k'), { ...udp, externalTrafficPolicy: 'Local', selector: { app: 'x' } }),
     ],
-    [`Service/t ${IPS} addressAskedTwice`],
+    [`Service/t ${IPS} duplicateAddressRequest`],
   ],
   [
     'check detects the same address in the annotation and in spec.loadBalancerIP',
     [buildService('s', requestIps('192.0.2.1')), buildService('t', {}, { loadBalancerIP: '192.0.2.1' })],
-    ['Service/t spec.loadBalancerIP addressAskedTwice'],
+    ['Service/t spec.loadBalancerIP duplicateAddressRequest'],
   ],
 ]
-runWarningCases(collectProblems, ['addressAskedTwice'], { cases: DUPLICATE_REQUEST_CASES })
+runWarningCases(collectProblems, ['duplicateAddressRequest'], { cases: DUPLICATE_REQUEST_CASES })

@@ -184,7 +184,7 @@ function* checkDuplicateRequests(
     if (!conflict) usage.add(service.key, sharing)
     else {
       const message = `${address} ${describeSharingConflict(conflict, sharing.sharingKey)}`
-      yield buildWarning(object, { field: findAddressField(service) ?? '', code: 'addressAskedTwice', message })
+      yield buildWarning(object, { field: findAddressField(service) ?? '', code: 'duplicateAddressRequest', message })
     }
   }
 }

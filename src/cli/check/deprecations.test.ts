@@ -16,7 +16,7 @@ const buildAnnotatedService = (annotations: Record<string, string>, type = 'Load
 const formatDeprecationWarning = (name: string) =>
   `Service/s metadata.annotations["metallb.universe.tf/${name}"] deprecatedAnnotation`
 const buildConfigMap = (config: string) => buildCoreObject('ConfigMap', 'config', { data: { config } })
-const CONFIG_MAP = 'ConfigMap/config data.config oldConfiguration'
+const CONFIG_MAP = 'ConfigMap/config data.config legacyConfigMap'
 
 const CASES: readonly WarningCase[] = [
   ['check accepts a metallb.io annotation', buildAnnotatedService({ 'metallb.io/address-pool': 'a' }), []],
@@ -77,7 +77,7 @@ const CASES: readonly WarningCase[] = [
     [],
   ],
 ]
-runWarningCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'oldConfiguration'], { cases: CASES })
+runWarningCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'legacyConfigMap'], { cases: CASES })
 
 const getFirstMessage = (annotations: Record<string, string>) =>
   collectProblems(toLoadedManifests(buildAnnotatedService(annotations)), DEFAULT_CHECK_OPTIONS).map(

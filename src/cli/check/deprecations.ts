@@ -31,7 +31,7 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   }
   for (const object of subject.objects) {
     if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(getNestedString(object['data'], 'config'))) {
-      yield buildWarning(object, { field: 'data.config', code: 'oldConfiguration', message: LEGACY_CONFIG_MESSAGE })
+      yield buildWarning(object, { field: 'data.config', code: 'legacyConfigMap', message: LEGACY_CONFIG_MESSAGE })
     }
     if (object.kind !== 'Service' || getNestedString(object.spec, 'type') !== 'LoadBalancer') continue
     const { annotations } = object.metadata

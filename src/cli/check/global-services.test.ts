@@ -82,7 +82,7 @@ const CASES: readonly WarningCase[] = [
   [
     'check warns about a shared pool with autoAssign enabled',
     [buildAnnotatedPool('true', true)],
-    ['IPAddressPool/anycast spec.autoAssign sharedPoolAssigns'],
+    ['IPAddressPool/anycast spec.autoAssign sharedPoolAutoAssign'],
   ],
   ['check skips the GlobalService validates when the manifests contain no pools', [globalWeb], []],
   [
@@ -106,7 +106,7 @@ const CODES = [
   'memberWithoutAddress',
   'addressInNoPool',
   'poolNotShared',
-  'sharedPoolAssigns',
+  'sharedPoolAutoAssign',
   'needsBgp',
   'familyMismatch',
   'schema',

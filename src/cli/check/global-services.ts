@@ -78,7 +78,7 @@ function checkGlobalAddress(
 
 const AUTO_ASSIGN_WARNING: WarningDetails = {
   field: 'spec.autoAssign',
-  code: 'sharedPoolAssigns',
+  code: 'sharedPoolAutoAssign',
   message:
     'other clusters give out these addresses, too, so different Services could get the same one; set autoAssign: false',
 }

@@ -52,7 +52,7 @@ export async function main(
   if (!response.found) throw createUsageError(response.answer)
   const section = response.code === null ? [] : (loadErrorReference().get(response.code) ?? [])
   const text = output === 'json' ? formatJsonOutput(response) : renderExplanation(response, section, layout)
-  printStyledOutput({ text, status: response.isTrouble ? EXIT_CODE.problemsFound : EXIT_CODE.ok })
+  printStyledOutput({ text, status: response.isUnhealthy ? EXIT_CODE.problemsFound : EXIT_CODE.ok })
 }
 
 /** Maps kubectl resource names and short names to the kinds that `explain` accepts. */

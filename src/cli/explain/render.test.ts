@@ -12,7 +12,7 @@ const POOL_FULL_RESPONSE: ExplainResponse = {
   name: 'default/web',
   found: true,
   answer: 'it has no address: no available IPs: pool lan is full: 2 of 2 in use',
-  isTrouble: true,
+  isUnhealthy: true,
   findings: [],
   code: 'poolExhausted',
   since: '2026-12-21T11:50:00Z',

@@ -20,14 +20,14 @@ export function renderExplanation(
   section: readonly string[],
   layout: TerminalLayout,
 ): string {
-  const { kind, name, answer, isTrouble, code, since, at, steps, history, remedy } = response
+  const { kind, name, answer, isUnhealthy, code, since, at, steps, history, remedy } = response
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
   const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(answer)}${duration}`, { width, indent: 0 })
   // The headline already contains the message of the finding with this code, but not its command.
   const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
   const parts = [
-    headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
+    headline.map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(others.length === 0
       ? []
       : [[paint('title', 'TO BE MENDED'), ...renderProblemItems(others.map(toProblemItem), layout)]]),

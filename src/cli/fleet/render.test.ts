@@ -203,9 +203,9 @@ test('renderFleetStatus shows an unreachable cluster as not serving a strict Glo
 
 for (const [code, impact] of [
   ['noQuorum', 'nobody can serve default/shop'],
-  ['noSpeakerAsks', 'nobody can serve default/shop'],
+  ['permitNotRequested', 'nobody can serve default/shop'],
   ['quorumAtRisk', 'nobody can serve default/shop'],
-  ['clocksDiffer', 'the others have as many endpoints'],
+  ['clockSkew', 'the others have as many endpoints'],
 ] as const) {
   test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {
     const text = renderStrictService(buildMember('a'), buildMember('b', { announces: false, code, problem: 'why' }))

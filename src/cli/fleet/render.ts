@@ -18,7 +18,7 @@ const MAX_HEALTHY_ROWS = 20
  */
 const FAILOVER_BLOCKING_CODES: ReadonlySet<FleetMemberSummary['code']> = new Set([
   'noQuorum',
-  'noSpeakerAsks',
+  'permitNotRequested',
   'quorumAtRisk',
 ])
 

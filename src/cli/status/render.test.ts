@@ -47,7 +47,7 @@ const HEALTHY_STATUS: StatusResponse = {
   leads: true,
   leader: 'controller-a',
   configured: true,
-  heldBack: [],
+  staleConfig: [],
   warnings: [],
   nodes: [NODE],
   pools: [
@@ -86,7 +86,7 @@ POOLS
     'renderClusterStatus lists sections with problems first',
     {
       services: [DB, WEB],
-      heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
+      staleConfig: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
       sessions: [{ ...TOR, state: 'Active' }],
       findings: [
         { ...buildServiceFinding(DB), group: 'services' },
@@ -99,7 +99,7 @@ POOLS
           concerns: ['Node node-1', 'BGPPeer tor', 'Service a/b', 'Service a/c'],
         },
         {
-          code: 'oldKind',
+          code: 'obsoleteKind',
           severity: 'warning',
           message: 'a kind is left',
           fix: 'kubectl delete crd x',
@@ -110,7 +110,7 @@ POOLS
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
 CLUSTER        1 thing to mend
-      a kind is left (oldKind)
+      a kind is left (obsoleteKind)
       run:
         kubectl delete crd x
 SERVICES       1 pending, 1 announced

@@ -80,10 +80,10 @@ function toItemWithState(finding: Finding, { services: rows, at }: StatusRespons
   return { ...toProblemItem(finding), headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
 }
 
-function summarizeConfiguration({ heldBack, findings }: StatusResponse): SectionSummary | null {
+function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {
   const title = 'CONFIGURATION'
-  if (heldBack.length > 0)
-    return { title, summary: 'held back by errors', rest: heldBack.map(({ message }) => message) }
+  if (staleConfig.length > 0)
+    return { title, summary: 'held back by errors', rest: staleConfig.map(({ message }) => message) }
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
   const errors = groupFindings.filter(({ severity }) => severity === 'error').length

@@ -64,14 +64,17 @@ export class DryRun {
    * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
    * one.
    */
-  async buildAllocationTable({ pools, heldPools }: Pick<ConfigModel, 'pools' | 'heldPools'>): Promise<AllocationTable> {
+  async buildAllocationTable({
+    pools,
+    pendingPools,
+  }: Pick<ConfigModel, 'pools' | 'pendingPools'>): Promise<AllocationTable> {
     if (this.#table && this.#pools === pools) return this.#table
     const { services } = this.#input.view
     const table = new AllocationTable(pools)
     table.setExcluded(this.#input.view.getExcludedAddresses())
     this.#input.view.reservationStore.copyTo(table)
     const error = formatBlockingError('pools', this.#input.view.configuration.problems)
-    table.staleConfig = heldPools.length === 0 ? null : { pending: new AllocationTable(heldPools), error }
+    table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
     for (const { service } of services.values()) {
       if (service.key !== this.#input.key) recordAllocation(table, service)
       if (slicer.isExhausted) await slicer.waitForNextSlice()

@@ -33,7 +33,7 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
     (finding) =>
       finding.concerns?.some((one) => concernedObjects.has(one)) || (network && concernsPoolNetwork(finding, network)),
   )
-  return { ...common, found: true, ...rest, isTrouble: findings.length > 0, findings }
+  return { ...common, found: true, ...rest, isUnhealthy: findings.length > 0, findings }
 }
 
 /**
@@ -46,7 +46,15 @@ function concernsPoolNetwork(finding: Finding, { pool, announcers }: PoolInUse):
   return announcers?.some(({ node }) => nodes.has(node)) ?? true
 }
 
-const EMPTY_RESPONSE = { isTrouble: true, findings: [], code: null, since: null, steps: [], history: [], remedy: null }
+const EMPTY_RESPONSE = {
+  isUnhealthy: true,
+  findings: [],
+  code: null,
+  since: null,
+  steps: [],
+  history: [],
+  remedy: null,
+}
 
 /** Returns the explanation of an object, or an error message if it does not exist. */
 async function buildExplanation(

@@ -21,9 +21,9 @@ function buildReservation(name: string, sections: object) {
 test('status, explain address and the UI show retained addresses, reserved addresses and an invalid reservation', async () => {
   const api = new MemoryApiServer({ versioned: true })
   api.apply(
-    buildPoolObject('p', ['192.0.2.1-192.0.2.3'], { keepFor: '1h' }),
+    buildPoolObject('p', ['192.0.2.1-192.0.2.3'], { retainFor: '1h' }),
     buildReservation('service.shop.web', {
-      status: { addresses: ['192.0.2.1'], state: 'Kept', since: '2126-01-01T00:00:00Z', keepSeconds: 3600 },
+      status: { addresses: ['192.0.2.1'], state: 'Kept', since: '2126-01-01T00:00:00Z', retainSeconds: 3600 },
     }),
     buildReservation('door', { spec: { pool: 'p', namespaces: ['edge'] } }),
     buildReservation('astray', { spec: { addresses: ['203.0.113.1'] } }),

@@ -81,8 +81,8 @@ const CASES: [string, readonly KubeObject[], (document: StatusResponse) => unkno
   [
     'status reports which part of the configuration is stale and the error that causes it',
     [BAD, buildL2Advertisement('lan')],
-    ({ heldBack, warnings }) => [
-      heldBack.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
+    ({ staleConfig, warnings }) => [
+      staleConfig.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
       warnings,
     ],
     [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],

@@ -170,7 +170,7 @@ async function buildOverview(
     leads: view.isLeader(),
     leader: getLeaderPodName(leader()),
     configured: configuration.model !== null,
-    heldBack: staleParts,
+    staleConfig: staleParts,
     warnings: configuration.problems.filter(
       (problem) => problem.code !== STALE_CONFIG_CODE && !blockingErrors.has(problem),
     ),

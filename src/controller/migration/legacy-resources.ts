@@ -53,7 +53,7 @@ export async function findLegacyConfigMap(
 export async function warnAboutObsoleteCrds(api: KubeApi, log: Log): Promise<void> {
   try {
     for (const remediation of await findObsoleteCrds(api))
-      log.warn(formatRemediation(remediation), { event: 'oldKind' })
+      log.warn(formatRemediation(remediation), { event: 'obsoleteKind' })
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
     log.debug?.('whether there are old kinds is not known', { error: error.message })

@@ -55,7 +55,7 @@ export class ConfigErrorEventRecorder {
     const uid = this.#options.getUid(object)
     if (uid === undefined) return []
     const fieldPrefix = field === '' ? '' : `${field}: `
-    return [{ object, uid, type: 'Warning', reason: 'heldBack', message: `${fieldPrefix}${message} (${code})` }]
+    return [{ object, uid, type: 'Warning', reason: 'staleConfig', message: `${fieldPrefix}${message} (${code})` }]
   }
 
   #flush(): void {

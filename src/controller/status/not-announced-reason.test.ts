@@ -52,7 +52,7 @@ const CASES: [name: string, Fixture, expected: RegExp, requests: number][] = [
   [
     'reports that no speaker is running',
     { sketch: L2, running: [] },
-    /^speakerSilent no speaker runs on a and b, where default\/web/,
+    /^noSpeakerOnEligibleNodes no speaker runs on a and b, where default\/web/,
     0,
   ],
   [
@@ -122,7 +122,7 @@ test('attributeToConfigError reports the blocking configuration error instead of
     message: 'no Secret',
     transient: true,
   } as const
-  const held = [{ part: 'bgp', nodes: null, hasStandIn: false }] as const
+  const held = [{ part: 'bgp', nodes: null, hasFallback: false }] as const
   const reported = attributeToConfigError(diagnosis, buildService(), { staleParts: held, problems: [error] })
   assert.match(
     reported?.message ?? '',

@@ -67,7 +67,7 @@ export async function findNotAnnouncedReason(
   const unadvertised = checkAdvertised(service, clusterState)
   // A single-active Service on standby can only take over with a BGP session, so check the sessions first.
   const isWaiting =
-    needsPermit(service) && (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'speakerSilent')
+    needsPermit(service) && (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'noSpeakerOnEligibleNodes')
   if (reported && !unadvertised && !(isWaiting && sessions.all.length > 0)) return reported
   const creationFailure = await podSecurityCheck.getCreationFailure()
   if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }

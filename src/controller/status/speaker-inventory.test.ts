@@ -99,7 +99,7 @@ test('SpeakerInventory detects speakers that treat terminating endpoints as read
 })
 
 test("SpeakerInventory returns a speaker's interface findings, truncated to 500 characters", async () => {
-  const conditions = ['noCarrier', 'mtuDiffers'].map((code) => ({
+  const conditions = ['noCarrier', 'mtuMismatch'].map((code) => ({
     type: `metallb.io/${code}`,
     message: 'x'.repeat(600),
   }))

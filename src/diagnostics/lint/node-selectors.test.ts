@@ -110,7 +110,7 @@ const CASES: readonly WarningCase[] = [
       n2,
       buildL2Advertisement('l', { nodeSelectors: [buildNotInSelector('rack', 'r1'), { matchLabels: { zone: 'a' } }] }),
     ],
-    ['L2Advertisement/l spec.nodeSelectors[0] exclusionUndone'],
+    ['L2Advertisement/l spec.nodeSelectors[0] ineffectiveExclusion'],
   ],
   [
     'warns about two exclusion selectors that cancel each other out',
@@ -119,7 +119,7 @@ const CASES: readonly WarningCase[] = [
       n2,
       buildPeerObject('p', { nodeSelectors: [buildNotInSelector('rack', 'r1'), buildNotInSelector('rack', 'r2')] }),
     ],
-    ['BGPPeer/p spec.nodeSelectors[0] exclusionUndone', 'BGPPeer/p spec.nodeSelectors[1] exclusionUndone'],
+    ['BGPPeer/p spec.nodeSelectors[0] ineffectiveExclusion', 'BGPPeer/p spec.nodeSelectors[1] ineffectiveExclusion'],
   ],
   [
     'accepts a match and an exclusion in the same selector',
@@ -144,7 +144,7 @@ const CASES: readonly WarningCase[] = [
     [],
   ],
 ]
-runWarningCases(collectProblems, ['unknownLabel', 'selectsNoNode', 'exclusionUndone'], { cases: CASES })
+runWarningCases(collectProblems, ['unknownLabel', 'selectsNoNode', 'ineffectiveExclusion'], { cases: CASES })
 
 const getUnknownLabelMessage = (spec: object) =>
   collectProblems(toLoadedManifests([n1, buildL2Advertisement('l', spec)]), DEFAULT_CHECK_OPTIONS).find(
@@ -166,7 +166,7 @@ test('the ineffectiveExclusion warning explains why the Nodes are still selected
   const spec = { nodeSelectors: [buildNotInSelector('rack', 'r1'), { matchLabels: { zone: 'a' } }] }
   const found = collectProblems(toLoadedManifests([n1, n2, buildL2Advertisement('l', spec)]), DEFAULT_CHECK_OPTIONS)
   assert.equal(
-    found.find(({ code }) => code === 'exclusionUndone')?.message,
+    found.find(({ code }) => code === 'ineffectiveExclusion')?.message,
     'this excludes n1, but a node needs to match only one selector, so n1 is still selected; ' +
       'write all conditions into one selector',
   )

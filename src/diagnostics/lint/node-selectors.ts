@@ -123,7 +123,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
     const still = `${formatList(reselected)} ${reselected.length === 1 ? 'is' : 'are'} still selected`
     const message = `this excludes ${formatList(reselected)}, but a node needs to match only one selector, so ${still}; write all conditions into one selector`
     const field = `spec.nodeSelectors[${index}]`
-    yield buildWarning(object, { field, code: 'exclusionUndone', message })
+    yield buildWarning(object, { field, code: 'ineffectiveExclusion', message })
   }
 }
 

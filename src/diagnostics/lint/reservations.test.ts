@@ -104,12 +104,12 @@ const CASES: readonly WarningCase[] = [
   [
     'warns about two Services that bind one reservation',
     [lan, buildDoorReservation(), buildService('shop/a'), buildService('shop/b')],
-    [`Service/b ${BINDING} addressAskedTwice`],
+    [`Service/b ${BINDING} duplicateAddressRequest`],
   ],
   [
     'warns about two Services that bind one reservation whose address is not chosen yet',
     [lan, buildDoorReservation({ addresses: [], pool: 'lan' }), buildService('shop/a'), buildService('shop/b')],
-    [`Service/b ${BINDING} addressAskedTwice`],
+    [`Service/b ${BINDING} duplicateAddressRequest`],
   ],
   [
     'accepts a reservation that moves an address from the Service that has it',
@@ -126,8 +126,8 @@ const CODES = [
   'invalidReservation',
   'unknownReservation',
   'addressReserved',
-  'addressAskedTwice',
+  'duplicateAddressRequest',
   'addressInUse',
-  'addressUsedTwice',
+  'duplicateAddress',
 ]
 runWarningCases(collectProblems, CODES, { cases: CASES })

@@ -165,6 +165,6 @@ test('ExternalDnsPublisher reports a conflicting DNSEndpoint in another namespac
   const { endpoints } = createFixture(undefined, [{ metadata, spec: { endpoints: [{ dnsName: 'shop.example.com' }] } }])
   endpoints.publish(KEY, buildEvaluation('a'))
   await flushEventLoop()
-  assert.equal(endpoints.getProblem(KEY)?.code, 'hostnameWrittenTwice')
+  assert.equal(endpoints.getProblem(KEY)?.code, 'duplicateDnsRecord')
   endpoints.close()
 })

@@ -39,14 +39,14 @@ test('SingleActiveCoordinator waits 45 s for permit requests after a leader chan
   assert.equal(await getProblemAfter(6000), undefined)
   state.writes = true
   assert.equal(await getProblemAfter(35_000), undefined)
-  assert.equal(await getProblemAfter(10_000), 'noSpeakerAsks')
+  assert.equal(await getProblemAfter(10_000), 'permitNotRequested')
 })
 
 test('SingleActiveCoordinator reports missing permit requests 10 s after a leader change in a standby cluster', async () => {
   const { state, getProblemAfter } = createFixture('b')
   assert.equal(await getProblemAfter(20_000), undefined)
   state.writes = true
-  assert.equal(await getProblemAfter(10_000), 'noSpeakerAsks')
+  assert.equal(await getProblemAfter(10_000), 'permitNotRequested')
 })
 
 test('SingleActiveCoordinator reports noQuorum if the Lease holder uses different API servers, so that the holder keeps the Leases', async () => {

@@ -161,7 +161,7 @@ export class SingleActiveCoordinator {
       : this.#socketError ||
         `upgrade the speakers, and let the nodes reach UDP port ${ANNOUNCE_PERMIT_PORT} of ${formatIp(podIp)}`
     return {
-      code: 'noSpeakerAsks',
+      code: 'permitNotRequested',
       message: `no speaker asks the fleet controller whether it may announce: ${remediation}`,
     }
   }

@@ -42,8 +42,8 @@ export class ClusterConnectivityTracker {
     if (previous?.code === state.code) return
     if (state.code !== '') this.#log.warn(state.problem, { code: state.code, details: { cluster } })
     else if (previous) {
-      const awaySeconds = Math.round((nowMs - previous.sinceMs) / 1000)
-      this.#log.info(`cluster ${cluster} can be read again`, { details: { cluster, awaySeconds } })
+      const outageSeconds = Math.round((nowMs - previous.sinceMs) / 1000)
+      this.#log.info(`cluster ${cluster} can be read again`, { details: { cluster, outageSeconds } })
     }
   }
 }

@@ -137,7 +137,7 @@ static napi_value open_session(napi_env env, napi_callback_info info) {
   return addon_number(env, bfd_open_session(reflex, &peer, &origin));
 }
 
-/* bfdOrder(handle, session, numbers, packet, expected): 0 | -errno; doubles: number, intervalUs, detectMult, detectUs,
+/* bfdConfigure(handle, session, numbers, packet, expected): 0 | -errno; doubles: number, intervalUs, detectMult, detectUs,
  * now */
 static napi_value order(napi_env env, napi_callback_info info) {
   napi_value arguments[5];
@@ -164,7 +164,7 @@ static napi_value order(napi_env env, napi_callback_info info) {
   return addon_number(env, bfd_order(reflex, addon_int32(env, arguments[1]), &orders));
 }
 
-/* bfdOrderEcho(handle, session, numbers): 0 | -errno; doubles: number, intervalUs (0: none), detectUs */
+/* bfdConfigureEcho(handle, session, numbers): 0 | -errno; doubles: number, intervalUs (0: none), detectUs */
 static napi_value order_echo(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
   uint8_t *packed = NULL;
@@ -180,7 +180,7 @@ static napi_value order_echo(napi_env env, napi_callback_info info) {
   return addon_number(env, bfd_order_echo(reflex, addon_int32(env, arguments[1]), &orders));
 }
 
-/* bfdUnused(handle): a descriptor to be closed | -1 */
+/* bfdTakeUnusedFd(handle): a descriptor to be closed | -1 */
 static napi_value unused(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   struct bfd_reflex *reflex = addon_reflex_arguments(env, info, 1, arguments);
@@ -205,7 +205,7 @@ static napi_value close_session(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
-/* bfdIsCutOff(handle, session): 1 | 0 */
+/* bfdIsInterfaceDeleted(handle, session): 1 | 0 */
 static napi_value is_cut_off(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   struct bfd_reflex *reflex = addon_reflex_arguments(env, info, 2, arguments);
@@ -242,14 +242,14 @@ void addon_init_bfd(napi_env env, napi_value exports) {
   addon_export(env, exports, "bfdOpenSocket", open_socket);
   addon_export(env, exports, "bfdCloseSocket", close_socket);
   addon_export(env, exports, "bfdOpenSession", open_session);
-  addon_export(env, exports, "bfdOrder", order);
-  addon_export(env, exports, "bfdOrderEcho", order_echo);
-  addon_export(env, exports, "bfdUnused", unused);
+  addon_export(env, exports, "bfdConfigure", order);
+  addon_export(env, exports, "bfdConfigureEcho", order_echo);
+  addon_export(env, exports, "bfdTakeUnusedFd", unused);
   addon_export(env, exports, "bfdSend", send_packet);
   addon_export(env, exports, "bfdCloseSession", close_session);
-  addon_export(env, exports, "bfdIsCutOff", is_cut_off);
+  addon_export(env, exports, "bfdIsInterfaceDeleted", is_cut_off);
   addon_export(env, exports, "bfdRead", read_counts);
   addon_export(env, exports, "bfdReadSession", read_session);
-  addon_export(env, exports, "bfdBeat", addon_reflex_beat);
+  addon_export(env, exports, "bfdHeartbeat", addon_reflex_beat);
   addon_export(env, exports, "bfdClose", addon_reflex_close);
 }

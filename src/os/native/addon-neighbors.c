@@ -181,7 +181,7 @@ void addon_init_neighbors(napi_env env, napi_value exports) {
   addon_export(env, exports, "neighborSwap", neighbor_swap);
   addon_export(env, exports, "neighborSend", neighbor_send);
   addon_export(env, exports, "neighborConfirm", neighbor_confirm);
-  addon_export(env, exports, "neighborBeat", addon_reflex_beat);
+  addon_export(env, exports, "neighborHeartbeat", addon_reflex_beat);
   addon_export(env, exports, "neighborRead", neighbor_read);
   addon_export(env, exports, "neighborClose", addon_reflex_close);
   addon_export(env, exports, "packetOpen", packet_open_for);

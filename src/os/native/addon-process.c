@@ -54,7 +54,7 @@ static void end_turns(napi_async_cleanup_hook_handle cleanup, void *data) {
   uv_close((uv_handle_t *)&((struct turns *)data)->check, on_closed);
 }
 
-/* turnsWatch(bounds: milliseconds as doubles): handle, which lives as long as the environment */
+/* eventLoopWatch(bounds: milliseconds as doubles): handle, which lives as long as the environment */
 static napi_value turns_watch(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   napi_value result = NULL;
@@ -83,7 +83,7 @@ static napi_value turns_watch(napi_env env, napi_callback_info info) {
   return result;
 }
 
-/* turnsRead(handle, out): fills doubles: the longest and the sum of all turns in ms, then the count of each bucket */
+/* eventLoopRead(handle, out): fills doubles: the longest and the sum of all turns in ms, then the count of each bucket */
 static napi_value turns_read(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint8_t *out = NULL;
@@ -111,7 +111,7 @@ static napi_value peer_user(napi_env env, napi_callback_info info) {
 }
 
 void addon_init_process(napi_env env, napi_value exports) {
-  addon_export(env, exports, "turnsWatch", turns_watch);
-  addon_export(env, exports, "turnsRead", turns_read);
+  addon_export(env, exports, "eventLoopWatch", turns_watch);
+  addon_export(env, exports, "eventLoopRead", turns_read);
   addon_export(env, exports, "peerUser", peer_user);
 }

@@ -201,14 +201,14 @@ static int open_pit(int listener) {
   return result;
 }
 
-/* tcpPit(fd): descriptor | -errno. For a listening socket. `tcpChoose` works as long as this descriptor is open. */
+/* tcpOpenSink(fd): descriptor | -errno. For a listening socket. `tcpSetAcceptFilter` works as long as this descriptor is open. */
 static napi_value pit_of(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
   return addon_number(env, open_pit(addon_int32(env, arguments[0])));
 }
 
-/* tcpChoose(fd, filter): 0 | -errno. The filter returns 0 for the listener, 1 for its pit. */
+/* tcpSetAcceptFilter(fd, filter): 0 | -errno. The filter returns 0 for the listener, 1 for its pit. */
 static napi_value choose(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   struct sock_fprog filter;
@@ -250,8 +250,8 @@ void addon_init_tcp(napi_env env, napi_value exports) {
   addon_export(env, exports, "tcpPrepare", prepare);
   addon_export(env, exports, "tcpBind", bind_socket);
   addon_export(env, exports, "tcpSyn", saved_syn);
-  addon_export(env, exports, "tcpPit", pit_of);
-  addon_export(env, exports, "tcpChoose", choose);
+  addon_export(env, exports, "tcpOpenSink", pit_of);
+  addon_export(env, exports, "tcpSetAcceptFilter", choose);
   addon_export(env, exports, "tcpKeepSource", keep_source);
   addon_export(env, exports, "tcpRetransmits", retransmits);
   addon_export(env, exports, "tcpClose", close_socket);

@@ -90,7 +90,7 @@ const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
   ['metallb_bgp_total_received', 'Messages received that could be read.', ({ received }) => sumMessageCounts(received)],
   ['metallb_bgp_malformed_total', 'Messages received that could not be read.', ({ malformed }) => malformed],
   [
-    'metallb_bgp_flawed_updates_total',
+    'metallb_bgp_update_errors_total',
     'UPDATEs received with a flaw that does not end a session.',
     ({ flaws: updateErrors }) => updateErrors,
   ],

@@ -35,7 +35,7 @@ export async function startBgpSessions(
         links,
         clock: systemClock,
         random: Math.random,
-        onError: (error) => log.warn(error.message, { event: 'routersNotHeard' }),
+        onError: (error) => log.warn(error.message, { event: 'routerDiscoveryFailed' }),
       }),
     openFastPath: () => startBfdFastPath(),
     clock: systemClock,

@@ -77,7 +77,7 @@ export class UnnumberedPeerDiscovery {
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
       if (this.#lastError !== thrown.message)
-        this.#log.warn(`routers on interfaces cannot be found: ${thrown.message}`, { event: 'routersNotHeard' })
+        this.#log.warn(`routers on interfaces cannot be found: ${thrown.message}`, { event: 'routerDiscoveryFailed' })
       this.#lastError = thrown.message
       return null
     }

@@ -37,18 +37,18 @@ const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
   const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
   if (disabledReason !== null)
-    return [createFinding('connectionsOff', `open connections are not kept: ${disabledReason}`)]
-  if (agentError !== null && before.agentError !== null) return [createFinding('connectionsProgramMissing', agentError)]
+    return [createFinding('forwardingDisabled', `open connections are not kept: ${disabledReason}`)]
+  if (agentError !== null && before.agentError !== null) return [createFinding('forwardingAgentMissing', agentError)]
   if (!isForwardingEnabled) return []
   const blocked =
     'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
   const cause = isBlocked ? blocked : before.limitation && limitation
-  const findings = cause ? [createFinding('connectionsOff', cause)] : []
+  const findings = cause ? [createFinding('forwardingDisabled', cause)] : []
   if (!before.resetRisk || !now.resetRisk) return findings
   const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
-  return [...findings, createFinding('connectionsResetRisk', message)]
+  return [...findings, createFinding('forwardingResetRisk', message)]
 }
 
 /**

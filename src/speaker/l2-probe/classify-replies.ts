@@ -51,11 +51,11 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
     const who = hasOwnerReplied
       ? `${owner} answers, and ${other} answers, too`
       : `${other} answers in place of ${owner}`
-    return { code: 'otherNodeAnswers', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
+    return { code: 'duplicateResponder', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
   }
   if (replies.hasLocalKernelReply && hasOwnerReplied) {
     return {
-      code: 'otherNodeAnswers',
+      code: 'duplicateResponder',
       message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,
     }
   }
@@ -73,7 +73,7 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
       ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
       : 'check the interfaces of the L2Advertisement, and what filters ARP and NDP on that node and on the switch'
   const message = `${owner} should answer, but ${node} hears only the node's own address on interface ${link}; ${cause}`
-  return { code: 'addressDark', message }
+  return { code: 'addressUnresponsive', message }
 }
 
 function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {

@@ -62,8 +62,8 @@ const NO_SOURCE_MESSAGE =
   'some Layer 2 addresses are not checked: this node has no permanent address on their interface to send probes from; give the interface one if you want them checked'
 
 const EVENTS = {
-  otherNodeAnswers: { type: 'Warning', reason: 'otherNodeAnswers' },
-  addressDark: { type: 'Warning', reason: 'addressDark' },
+  duplicateResponder: { type: 'Warning', reason: 'duplicateResponder' },
+  addressUnresponsive: { type: 'Warning', reason: 'addressUnresponsive' },
   addressConflict: { type: 'Warning', reason: 'addressConflict' },
 } as const
 
@@ -252,7 +252,7 @@ export class L2Prober {
       address.lastEventMs = nowMs
       this.#emitFailure(address, result)
     } else if (isFailure(before) && (result === 'seen' || result === 'inside')) {
-      log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'answersMended', ips: [ip] })
+      log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'l2ProbeRecovered', ips: [ip] })
     }
     const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
     const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined
@@ -312,5 +312,5 @@ function isFailure(result: L2ProbeOutcome): result is L2ProbeFailure {
 }
 
 function isUnresponsive(result: L2ProbeOutcome): boolean {
-  return isFailure(result) && result.code === 'addressDark'
+  return isFailure(result) && result.code === 'addressUnresponsive'
 }

@@ -72,7 +72,7 @@ export class FailbackController {
     options.publish(this.#state)
   }
 
-  /** Sets the listener that receives the `nodeWaits` finding when hold-down begins, and an empty list when it ends. */
+  /** Sets the listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it ends. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
   }
@@ -161,6 +161,6 @@ export class FailbackController {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until you settle it' : `for ${Math.round(failback / 1000)} s`
     const message = `node ${node} has come back, and leaves its Layer 2 addresses to other nodes ${until} (--l2-failback)`
-    return { code: 'nodeWaits', severity: 'warning', message, fix: `kubectl metallb settle ${node}` }
+    return { code: 'failbackPending', severity: 'warning', message, fix: `kubectl metallb settle ${node}` }
   }
 }

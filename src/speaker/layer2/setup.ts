@@ -51,7 +51,7 @@ function openFastPath(pauseMs: number, log: Log): NeighborFastPath {
   } catch (thrown) {
     if (!(thrown instanceof OperationalError) || thrown.kind.code !== 'noCapability') throw thrown
     log.warn(`this node announces by BGP alone, and answers for no address on Layer 2: ${thrown.message}`, {
-      event: 'layer2Mute',
+      event: 'layer2Disabled',
     })
     return NOOP_FAST_PATH
   }

@@ -167,7 +167,7 @@ export class SplitBrainGuard {
       } else if (macs.has(mac) && schedule.recordReply(ip, mac) && !session.hasPeerReplied) {
         session.hasPeerReplied = true
         const message = `the node with MAC address ${mac} answers for ${ip}, and its speaker cannot be reached: what it answers for is left to it, for ${MAX_DEFERRAL_MS / 1000} s at most; let TCP and UDP pass between the speakers`
-        this.#options.log.warn(message, { event: 'othersAnswer', ips: [ip], mac })
+        this.#options.log.warn(message, { event: 'unreachablePeerReplies', ips: [ip], mac })
       }
     }
   }

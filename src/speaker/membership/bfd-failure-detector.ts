@@ -77,7 +77,7 @@ export class BfdFailureDetector {
     this.sessions = options.createSessions({
       onUp: (name) => {
         this.#everUp.add(name)
-        options.log.debug?.('this speaker and another watch each other', { event: 'watchUp', node: name })
+        options.log.debug?.('this speaker and another watch each other', { event: 'speakerBfdUp', node: name })
         runInBackground('hearing a lost speaker', this.#rejoin(name))
       },
       onLost: (name) => this.#declareDead(name),

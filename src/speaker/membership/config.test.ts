@@ -213,8 +213,8 @@ const INVALID_CASES: readonly [string, ConfigInput, RegExp][] = [
   ['an IPv6 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /by which nobody/],
   [
     'the same port for gossip and BFD',
-    { argv: [...MEMBER, '--l2-watch-port=7946'] },
-    /^--l2-watch-port and --ml-bindport are both 7946/,
+    { argv: [...MEMBER, '--l2-bfd-port=7946'] },
+    /^--l2-bfd-port and --ml-bindport are both 7946/,
   ],
   ['an empty config file', withRawFile(''), /config\.json is no JSON: /],
   ['a truncated config file', withRawFile('{"TCPTimeout": '), /config\.json is no JSON: /],
@@ -290,7 +290,7 @@ for (const [name, input, message] of INVALID_CASES) {
     await assert.rejects(read(input), (thrown) => {
       assert.ok(thrown instanceof OperationalError)
       assert.match(thrown.message, message)
-      assert.equal(thrown.kind.code, thrown.message.startsWith('--') ? 'badRingConfig' : 'badRingFile')
+      assert.equal(thrown.kind.code, thrown.message.startsWith('--') ? 'badMemberlistConfig' : 'badMemberlistFile')
       return true
     })
   })
@@ -341,7 +341,7 @@ const INTERVALS = [
   { name: '--ml-wan-config', flags: ['--ml-wan-config'], cpuLimitMillicores: 1000, intervalMs: 1000, warns: false },
   {
     name: 'an explicit interval, regardless of the CPU limit and --ml-wan-config',
-    flags: ['--ml-wan-config', '--l2-watch-interval=200ms'],
+    flags: ['--ml-wan-config', '--l2-bfd-interval=200ms'],
     cpuLimitMillicores: 25,
     intervalMs: 200,
     warns: false,
@@ -371,18 +371,12 @@ const BIND_CASES: readonly [string, readonly string[], Pick<MemberlistConfig, 'b
   ],
   [
     'a manifest directory and no labels',
-    [
-      '--manifests=x',
-      '--ml-bindaddr=192.0.2.1',
-      '--ml-bindport=17946',
-      '--l2-watch-interval=50ms',
-      '--l2-watch-port=1',
-    ],
+    ['--manifests=x', '--ml-bindaddr=192.0.2.1', '--ml-bindport=17946', '--l2-bfd-interval=50ms', '--l2-bfd-port=1'],
     { bind: { address: '192.0.2.1', port: 17_946 }, bfd: { intervalMs: 50, detectMult: 4, port: 1 } },
   ],
   [
     'a non-canonical IPv6 address and BFD disabled',
-    ['--ml-bindaddr=2001:DB8:0::1', '--ml-labels=a=b', '--l2-watch-interval=0', '--l2-watch-port=7946'],
+    ['--ml-bindaddr=2001:DB8:0::1', '--ml-labels=a=b', '--l2-bfd-interval=0', '--l2-bfd-port=7946'],
     { bind: { address: '2001:db8::1', port: 7946 }, bfd: null },
   ],
 ]
@@ -398,12 +392,12 @@ test('formatMemberlistSettings lists the settings without the encryption key', a
   assert.ok(config)
   const timers = { tcpTimeout: '10s', pushPullInterval: '30s', gossipInterval: '200ms', suspicionMult: 4 }
   const probes = { probeInterval: '1s', probeTimeout: '500ms' }
-  const watch = { watchInterval: '100ms', watchPort: 7947 }
+  const watch = { bfdInterval: '100ms', bfdPort: 7947 }
   const expected = { bind: '192.0.2.1:7946', encryption: 'AES-GCM', ...timers, ...probes, ...watch }
   assert.deepEqual(formatMemberlistSettings(config), expected)
   const off = formatMemberlistSettings({ ...config, key: null, bfd: null, bind: { address: '2001:db8::1', port: 1 } })
-  const { bind, encryption, watchInterval, watchPort } = off
-  assert.deepEqual([bind, encryption, watchInterval, watchPort], ['[2001:db8::1]:1', 'none', 'off', 'off'])
+  const { bind, encryption, bfdInterval, bfdPort } = off
+  assert.deepEqual([bind, encryption, bfdInterval, bfdPort], ['[2001:db8::1]:1', 'none', 'off', 'off'])
 })
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-ring-'))

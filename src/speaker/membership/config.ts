@@ -26,10 +26,10 @@ export type MemberlistConfig = Readonly<{
 }>
 
 /**
- * Error codes for invalid memberlist settings. `badRingFile` means that a file is invalid and can be fixed without a
- * restart; `badRingConfig` means that a flag is invalid.
+ * Error codes for invalid memberlist settings. `badMemberlistFile` means that a file is invalid and can be fixed without a
+ * restart; `badMemberlistConfig` means that a flag is invalid.
  */
-export type MemberlistConfigError = Readonly<{ code: 'badRingConfig' | 'badRingFile' }>
+export type MemberlistConfigError = Readonly<{ code: 'badMemberlistConfig' | 'badMemberlistFile' }>
 
 /** Reads the memberlist config file and the secret key file. */
 export type MemberlistFileReader = Readonly<{
@@ -46,8 +46,8 @@ export type MemberlistFlags = Pick<
   | 'ml-labels'
   | 'ml-secret-key-path'
   | 'ml-wan-config'
-  | 'l2-watch-interval'
-  | 'l2-watch-port'
+  | 'l2-bfd-interval'
+  | 'l2-bfd-port'
 >
 
 const CONFIG_FILE = '/etc/metallb/memberlist/config.json'
@@ -118,7 +118,7 @@ export async function readMemberlistConfig(
   for (const warning of warnings) log.warn(`${CONFIG_FILE} ${warning}`)
   const gossip = applyEnvOverrides(baseSettings, env, log)
   if (!key) log.warn('the member list is not encrypted: there is no --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH)')
-  if (isThrottled && flags['l2-watch-interval'] === null) {
+  if (isThrottled && flags['l2-bfd-interval'] === null) {
     const detection = formatMemberlistDuration(SLOW_DETECTOR_INTERVAL_MS * DETECT_MULT)
     log.warn(
       `the CPU limit is ${cpuLimitMillicores}m, so a failure of this node is detected only after ${detection}; raise the limit to ${MIN_FAST_DETECTION_MILLICORES}m or more for a fast failover`,
@@ -209,13 +209,13 @@ async function readSecretKey(directory: string, files: MemberlistFileReader): Pr
 
 function buildBfdConfig(flags: MemberlistFlags, isThrottled: boolean): MemberlistConfig['bfd'] {
   const expectsDelays = isThrottled || flags['ml-wan-config']
-  const intervalMs = flags['l2-watch-interval'] ?? (expectsDelays ? SLOW_DETECTOR_INTERVAL_MS : DETECTOR_INTERVAL_MS)
+  const intervalMs = flags['l2-bfd-interval'] ?? (expectsDelays ? SLOW_DETECTOR_INTERVAL_MS : DETECTOR_INTERVAL_MS)
   const port =
-    flags['l2-watch-port'] ?? (flags['ml-bindport'] === DETECTOR_PORT ? ALTERNATE_DETECTOR_PORT : DETECTOR_PORT)
+    flags['l2-bfd-port'] ?? (flags['ml-bindport'] === DETECTOR_PORT ? ALTERNATE_DETECTOR_PORT : DETECTOR_PORT)
   if (intervalMs === 0) return null
   if (port === flags['ml-bindport'])
     throw createFlagError(
-      `--l2-watch-port and --ml-bindport are both ${port}: both are UDP; change or remove --l2-watch-port`,
+      `--l2-bfd-port and --ml-bindport are both ${port}: both are UDP; change or remove --l2-bfd-port`,
     )
   return { intervalMs, detectMult: DETECT_MULT, port }
 }
@@ -240,8 +240,8 @@ export function formatMemberlistSettings({
     suspicionMult: gossip.suspicionMult,
     probeInterval: formatMemberlistDuration(gossip.probeIntervalMs),
     probeTimeout: formatMemberlistDuration(gossip.probeTimeoutMs),
-    watchInterval: bfd ? formatMemberlistDuration(bfd.intervalMs) : 'off',
-    watchPort: bfd ? bfd.port : 'off',
+    bfdInterval: bfd ? formatMemberlistDuration(bfd.intervalMs) : 'off',
+    bfdPort: bfd ? bfd.port : 'off',
   }
 }
 
@@ -272,9 +272,9 @@ function ignoreNotFound(thrown: unknown): null {
 }
 
 function createFlagError(message: string): OperationalError<MemberlistConfigError> {
-  return new OperationalError({ code: 'badRingConfig' }, message)
+  return new OperationalError({ code: 'badMemberlistConfig' }, message)
 }
 
 function createFileError(message: string, cause?: unknown): OperationalError<MemberlistConfigError> {
-  return new OperationalError({ code: 'badRingFile' }, message, cause)
+  return new OperationalError({ code: 'badMemberlistFile' }, message, cause)
 }

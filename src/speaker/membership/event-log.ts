@@ -43,7 +43,7 @@ export class MembershipEventLog {
   /** Logs the completed join. From now on, speakers that join or leave are logged at the info level. */
   logJoined(nodes: readonly string[]): void {
     this.#hasJoined = true
-    this.#log.info('joined the ring of speakers', { event: 'joinedRing', nodes: nodes.toSorted() })
+    this.#log.info('joined the ring of speakers', { event: 'joinedMemberlist', nodes: nodes.toSorted() })
   }
 
   /** Logs that the local failure detector has declared a speaker dead. This node gossips that to the other members. */
@@ -60,7 +60,9 @@ export class MembershipEventLog {
   logIndirectReachability({ name: node, reachableVia }: MemberView): void {
     if (!reachableVia || reachableVia.way === 'tcp') return
     const [event, path] =
-      reachableVia.way === 'relay' ? ['speakerRelayed', `through ${reachableVia.by}`] : ['ringTorn', 'the watch']
+      reachableVia.way === 'relay'
+        ? ['speakerIndirectOnly', `through ${reachableVia.by}`]
+        : ['gossipPortBlocked', 'the watch']
     const message = `the speaker of node ${node} answers only ${path}; open the port of the member list (TCP and UDP) between the nodes`
     this.#log.warn(message, { event, node })
   }

@@ -153,7 +153,7 @@ export class MemberlistJoinLoop {
     this.#unreadableCount = notDecrypted + notEncrypted + wrongLabel
     if (this.#hasKeyMismatch || this.#unreadableCount === before) return
     this.#hasKeyMismatch = true
-    const fields = { event: 'otherRing', details: { notDecrypted, notEncrypted, wrongLabel } }
+    const fields = { event: 'memberlistKeyMismatch', details: { notDecrypted, notEncrypted, wrongLabel } }
     this.#options.log.warn(
       'some speakers do not answer, and what somebody says cannot be read: where keys differ, both announce',
       fields,

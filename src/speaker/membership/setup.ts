@@ -120,7 +120,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   // outage.
   const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
   speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
-  log.info('the ring of speakers is set up', { event: 'ringSettings', details: formatMemberlistSettings(config) })
+  log.info('the ring of speakers is set up', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
   const splitBrainGuard = createSplitBrainGuard(options, speakerList, deps)
   const watchdog = startWatchdog(speakerList, clock, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
@@ -395,7 +395,7 @@ function createBfdMesh(
     fastPath.close()
     if (!(thrown instanceof OperationalError)) throw thrown
     if (thrown.kind.code === 'addressInUse') {
-      const message = `port ${bfd.port}/UDP for the failure detector is in use by another program, so a failure of this node is detected seconds later; choose a free port with --l2-watch-port (Helm: speaker.failureDetector.port)`
+      const message = `port ${bfd.port}/UDP for the failure detector is in use by another program, so a failure of this node is detected seconds later; choose a free port with --l2-bfd-port (Helm: speaker.failureDetector.port)`
       onPortConflict(message)
       log.warn(message, { code: 'hostPortInUse' })
       return null

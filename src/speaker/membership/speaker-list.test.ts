@@ -417,7 +417,7 @@ test('SpeakerList.resync returns immediately before the first join or without li
 
 test('SpeakerList warns once about undecryptable messages while peers do not respond', async () => {
   const { speakerList, clock, state, lines } = await createFixture()
-  const matches = () => lines.filter((line) => line.includes('otherRing')).length
+  const matches = () => lines.filter((line) => line.includes('memberlistKeyMismatch')).length
   state.joining = Promise.resolve(0)
   await speakerList.join()
   await clock.advance(2_000)

@@ -90,7 +90,7 @@ const CASES: readonly Case[] = [
     withPeerSpeaker({}, ['192.168.1.12', '192.168.1.99']),
     [],
     {
-      speakerUnreached:
+      speakerUnreachable:
         /^no speaker answers on n2 and 192\.168\.1\.99; check .* Pod runs there, then open port 7946 \(TCP and UDP\)/,
     },
   ],
@@ -98,7 +98,7 @@ const CASES: readonly Case[] = [
     'a key mismatch for a missing speaker if undecryptable gossip arrives',
     { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     [],
-    { speakerUnreached: /^no speaker answers on n2; .*another key: restart the speakers/ },
+    { speakerUnreachable: /^no speaker answers on n2; .*another key: restart the speakers/ },
   ],
   [
     'nothing for a missing speaker whose Node has Ready=Unknown',
@@ -110,13 +110,13 @@ const CASES: readonly Case[] = [
     'speakerUnreachable for a speaker that responds only over TCP',
     withPeerSpeaker({ isUdpBlocked: true }),
     [],
-    { speakerUnreached: /n2 answer.* 7946\/UDP/ },
+    { speakerUnreachable: /n2 answer.* 7946\/UDP/ },
   ],
   [
     'speakerBfdDown for a speaker whose BFD session is down',
     withPeerSpeaker({ isBfdUp: false }),
     [],
-    { speakerUnwatched: /from n2, .*7947\/UDP/ },
+    { speakerBfdDown: /from n2, .*7947\/UDP/ },
   ],
   ['nothing for a speaker with which no BFD session is expected', withPeerSpeaker({ isBfdUp: null }), [], {}],
   [
@@ -140,7 +140,7 @@ const CASES: readonly Case[] = [
     "mtuMismatch if the local MTU is larger than another node's",
     { links: [makeLink('eth0', '192.168.1.11', 9000)] },
     [],
-    { mtuDiffers: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
+    { mtuMismatch: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
   ],
   ["nothing if the local MTU is smaller than another node's", withPeerSpeaker({ mtu: 9000 }), [], {}],
   ["nothing if another node's MTU is unknown", withPeerSpeaker({ mtu: 0 }), [], {}],

@@ -76,10 +76,10 @@ export type NodeCheckFailure = Readonly<{ message: string; fix?: string }> &
   Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
 const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
-  ['speakerUnreached', checkSpeakersReachable],
-  ['speakerUnwatched', checkSpeakerBfd],
+  ['speakerUnreachable', checkSpeakersReachable],
+  ['speakerBfdDown', checkSpeakerBfd],
   ['reversePathFilter', checkReversePathFilter],
-  ['mtuDiffers', checkMtu],
+  ['mtuMismatch', checkMtu],
   ['bgpSessionConflict', findBgpSessionConflict],
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
   ['interfaceMissing', (input) => checkUnusableInterfaces(input) ?? checkInterfacesExist(input)],

@@ -11,7 +11,7 @@ const relayedMember = (name: string): MemberReachability => ({
 })
 const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'watch' } })
 const PORT_BLOCKED =
-  'error ringTorn: n1 and n2 reach each other only by the watch, so a restart or a drain gives addresses two owners'
+  'error gossipPortBlocked: n1 and n2 reach each other only by the watch, so a restart or a drain gives addresses two owners'
 
 /** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
 const CASES: readonly (readonly [string, readonly MemberReachability[], readonly string[]])[] = [
@@ -24,12 +24,12 @@ const CASES: readonly (readonly [string, readonly MemberReachability[], readonly
   [
     'warns about a member that is reachable only through a relay',
     [relayedMember('n1'), directMember('n3')],
-    ['warning speakerRelayed: n1 and n2 reach each other only through n3'],
+    ['warning speakerIndirectOnly: n1 and n2 reach each other only through n3'],
   ],
   [
     'lists several blocked paths and relays in one warning',
     [relayedMember('n5'), relayedMember('n1'), directMember('n4'), directMember('n3')],
-    ['warning speakerRelayed: n2 reaches n1 and n5 only through n3 and n4'],
+    ['warning speakerIndirectOnly: n2 reaches n1 and n5 only through n3 and n4'],
   ],
   ['reports an error when the last relay dies', [relayedMember('n1'), { name: 'n3', state: 'dead' }], [PORT_BLOCKED]],
   [

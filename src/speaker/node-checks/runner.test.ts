@@ -48,14 +48,14 @@ test('NodeCheckRunner reports a finding after 10 s, even during continuous chang
 test('NodeCheckRunner ignores a rolling restart of speakers and keeps a finding when another speaker becomes unreachable', async () => {
   const { clock, state, check } = createFixture()
   const losePeers = async (nodes: string, forMs: number) => {
-    Object.assign(state, { found: ['speakerUnreached'], peerNodes: nodes.split(' and ') })
+    Object.assign(state, { found: ['speakerUnreachable'], peerNodes: nodes.split(' and ') })
     check.trigger()
     await clock.advance(forMs)
     return state.reported
   }
   for (const node of ['a', 'b', 'c', 'd']) assert.equal(await losePeers(node, 6000), '')
-  assert.equal(await losePeers('d', 6000), 'speakerUnreached')
-  assert.equal(await losePeers('d and e', 3000), 'speakerUnreached')
+  assert.equal(await losePeers('d', 6000), 'speakerUnreachable')
+  assert.equal(await losePeers('d and e', 3000), 'speakerUnreachable')
 })
 
 test('NodeCheckRunner polls a finding whose resolution causes no event until it clears', async () => {
@@ -64,7 +64,7 @@ test('NodeCheckRunner polls a finding whose resolution causes no event until it 
   check.trigger()
   await clock.advance(60_000)
   assert.equal(state.reported, 'reversePathFilter')
-  state.found = ['mtuDiffers']
+  state.found = ['mtuMismatch']
   await clock.advance(20_000)
-  assert.deepEqual([state.reported, clock.pendingTimerCount], ['mtuDiffers', 0])
+  assert.deepEqual([state.reported, clock.pendingTimerCount], ['mtuMismatch', 0])
 })

@@ -15,7 +15,7 @@ const MIN_FINDING_AGE_MS = 7500
 const POLLED_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
   'reversePathFilter',
   'hostPortInUse',
-  'speakerUnwatched',
+  'speakerBfdDown',
 ])
 
 export type NodeCheckRunnerOptions = Readonly<{

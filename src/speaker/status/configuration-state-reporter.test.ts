@@ -96,18 +96,18 @@ test('ConfigurationStateReporter reports a node finding as a condition until it 
   const { state, takeWrites, advanceClock } = createFixture()
   state.start()
   state.setProblems([])
-  const finding = { code: 'mtuDiffers', severity: 'warning', message: 'eth0 is larger', fix: 'ip link' } as const
+  const finding = { code: 'mtuMismatch', severity: 'warning', message: 'eth0 is larger', fix: 'ip link' } as const
   state.setFindings([finding])
   advanceClock(60_000)
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([])
-  const condition = { type: 'metallb.io/mtuDiffers', status: 'True', reason: 'mtuDiffers', lastTransitionTime: START }
+  const condition = { type: 'metallb.io/mtuMismatch', status: 'True', reason: 'mtuMismatch', lastTransitionTime: START }
   const healthy = status('', START)
   const makeUnhealthyStatus = (message: string) => ({
     ...healthy,
     conditions: [...healthy.conditions, { ...condition, message: `${message}: run ip link` }],
-    findings: [{ code: 'mtuDiffers', message, command: 'ip link' }],
+    findings: [{ code: 'mtuMismatch', message, command: 'ip link' }],
   })
   assert.deepEqual(takeWrites(), [
     healthy,

@@ -51,7 +51,7 @@ test('NotAnnouncedReporter does not report a missing permit that arrives shortly
   const { plan, collectWrites } = createFixture()
   plan('web', 'clusterWithdrawn')
   await collectWrites(10_000)
-  plan('web', 'speakerSilent')
+  plan('web', 'noSpeakerOnEligibleNodes')
   assert.deepEqual(await collectWrites(3000), [])
   plan('web', null)
   assert.deepEqual(await collectWrites(60_000), [''])

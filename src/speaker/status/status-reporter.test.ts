@@ -13,7 +13,7 @@ import { SpeakerStatusReporter } from './status-reporter.ts'
 
 /** With 300 speakers, each may write about every 4 s. */
 const MEMBERS = new Set(Array.from({ length: 300 }, (_, at) => `node-${at}`))
-const FINDING = { code: 'mtuDiffers', severity: 'warning', message: 'eth0 is larger', fix: '' } as const
+const FINDING = { code: 'mtuMismatch', severity: 'warning', message: 'eth0 is larger', fix: '' } as const
 const PROBED = {
   ...EMPTY_NODE_NETWORK_INFO,
   strangers: [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }],

@@ -91,7 +91,7 @@ type RecorderOptions = Readonly<{ program: MetallbProcess; socketPath: string; l
 async function readEventLoopStats(socketPath: string): Promise<EventLoopStats> {
   const text = await fetchMetrics(socketPath)
   const parseMetric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1])
-  const name = 'metallb_event_loop_turn_seconds'
+  const name = 'metallb_event_loop_iteration_duration_seconds'
   return { count: parseMetric(`${name}_count`), seconds: parseMetric(`${name}_sum`) }
 }
 

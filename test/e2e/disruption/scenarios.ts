@@ -127,7 +127,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   },
   {
     title: 'A firewall separates speakers',
-    help: formatRunbookLink('MetalLBSpeakerNotInRing'),
+    help: formatRunbookLink('MetalLBSpeakerNotInMemberlist'),
     limits: SPLIT,
     run: blockSpeakerTraffic,
   },

@@ -46,7 +46,7 @@ const running: MetallbProcess[] = []
 before(async () => {
   server = await startApiServer()
   await applyCrds(server.client)
-  const pool = buildMetallbObject('IPAddressPool', 'a', { addresses: ['10.7.0.1-10.7.7.254'], keepFor: '24h' })
+  const pool = buildMetallbObject('IPAddressPool', 'a', { addresses: ['10.7.0.1-10.7.7.254'], retainFor: '24h' })
   await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system'), pool])
 })
 afterEach(async () => {

@@ -104,9 +104,9 @@ function buildComponentFailures(fixture: AlertsFixture): Readonly<Record<string,
         const addresses = others.map((node) => routers.host(node).config.address)
         return await dropPackets(fixture, 'node-3', `ip saddr { ${addresses.join(', ')} }`)
       },
-      observedExpr: 'min(metallb_speaker_ring_members) == 1',
+      observedExpr: 'min(metallb_speaker_memberlist_members) == 1',
       minutes: 5,
-      fires: { chart: ['MetalLBSpeakerNotInRing'] },
+      fires: { chart: ['MetalLBSpeakerNotInMemberlist'] },
     },
     'alerts when no controller is running': {
       inject: async () => {

@@ -18,7 +18,7 @@ const HEALTHY_EXPR = [
   'sum(metallb_bfd_session_up) == 6',
   'sum(metallb_k8s_client_config_stale_bool) == 0',
   'sum(metallb_allocator_addresses_in_use_total) == 2',
-  'min(metallb_speaker_ring_members) == 3',
+  'min(metallb_speaker_memberlist_members) == 3',
 ].join(' and ')
 /** Healthy minutes before and after a failure. No rule looks back further than the healthy period after it. */
 const [HEALTHY_MINUTES_BEFORE, HEALTHY_MINUTES_AFTER] = [3, 60]

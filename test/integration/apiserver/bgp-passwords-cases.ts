@@ -136,7 +136,7 @@ test('the BGP session stays up without controllers and without the copied passwo
 test('a speaker that starts without the copied passwords reports the pending Secret and connects once a controller runs', async () => {
   await speaker.kill()
   speaker = await startComponent('speaker', 'speaker-b', SPEAKER_PORT)
-  const line = await speaker.waitForLog(({ code }) => code === 'awaitedSecret')
+  const line = await speaker.waitForLog(({ code }) => code === 'secretPending')
   assert.match(line.msg, /^Secret tor-password has not reached this speaker/)
   await speaker.waitForLog('ready') // The rest of the configuration is unaffected.
   const { totalSessions } = router

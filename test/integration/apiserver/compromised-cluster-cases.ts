@@ -122,7 +122,7 @@ export function testCompromisedCluster(victim: () => VictimCluster): void {
       const problem = [getNestedField(probed, 'status', 'members')]
         .flat()
         .find((each) => getNestedField(each, 'cluster') === 'evil')
-      assert.equal(getNestedField(problem, 'code'), 'addressRefused')
+      assert.equal(getNestedField(problem, 'code'), 'addressNotAllowed')
       assert.deepEqual(getNestedField(problem, 'addresses'), [])
       assert.match(
         String(getNestedField(problem, 'message')),

@@ -36,7 +36,7 @@ export function startController(
   const runDirectory = mkdtempSync(join(dirname(kubeconfig), 'run-'))
   const noListenerFlags = ['--port=0', '--health-probe-port=0', '--webhook-mode=disabled', '--run-dir', runDirectory]
   return new MetallbProcess(
-    ['controller', '--kubeconfig', kubeconfig, '--page-port=0', ...extraArgs, ...noListenerFlags],
+    ['controller', '--kubeconfig', kubeconfig, '--ui-port=0', ...extraArgs, ...noListenerFlags],
     options,
   )
 }

@@ -116,7 +116,7 @@ test('doctor detects and fixes a node selector that matches nodes that another s
   const notR1 = { matchExpressions: [{ key: 'rack', operator: 'NotIn', values: ['r1'] }] }
   const linux = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'Exists' }] }
   await client.apply(buildMetallbObject('L2Advertisement', 'lan', { nodeSelectors: [notR1, linux] }))
-  await assertSuggestedFixWorks('exclusionUndone')
+  await assertSuggestedFixWorks('ineffectiveExclusion')
 })
 
 test('doctor, status and the stale-config metric report an invalid BGPPeer that selects no node, although ConfigurationState is valid', async () => {
@@ -164,7 +164,7 @@ test('doctor detects and fixes obsolete CRDs from earlier installations', async 
   await client.create(buildObsoleteCrd('frrk8s.metallb.io', 'bgpsessionstates', 'BGPSessionState'))
   const metadata = { name: 'config', namespace: 'metallb-system' }
   await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { config: 'address-pools: []' } })
-  await assertSuggestedFixWorks('oldKind')
+  await assertSuggestedFixWorks('obsoleteKind')
 })
 
 test('doctor detects that the API server cannot reach the webhooks', async () => {

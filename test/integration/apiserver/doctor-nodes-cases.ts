@@ -96,7 +96,7 @@ test('the speaker reports a host port that is in use until the other process exi
 })
 
 test('the speaker reports a strict reverse-path filter on a second interface and an MTU mismatch, and its commands fix both', async () => {
-  await assertSuggestedFixesWork('node-1', ['reversePathFilter', 'mtuDiffers'])
+  await assertSuggestedFixesWork('node-1', ['reversePathFilter', 'mtuMismatch'])
 })
 
 test("the speaker reports another process's connection to a BGP peer, but not its listener on port 179", async (context) => {
@@ -140,13 +140,13 @@ test('the speaker reports a missing interface and pools that are in the wrong ne
 
 test('the speaker reports a blocked BFD mesh port, and then a blocked memberlist port', async () => {
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replaceAll('7946', '7947')}'`)
-  assert.match(await waitForNodeCondition('node-2', 'speakerUnwatched', true), /from node-1, .* open port 7947\/UDP/)
+  assert.match(await waitForNodeCondition('node-2', 'speakerBfdDown', true), /from node-1, .* open port 7947\/UDP/)
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replace('wall', 'second')}'`)
   assert.match(
-    await waitForNodeCondition('node-1', 'speakerUnreached', true),
+    await waitForNodeCondition('node-1', 'speakerUnreachable', true),
     /no speaker answers on node-2; .*, then open port 7946/,
   )
   runShellOnNode('node-2', 'nft flush ruleset')
-  await waitForNodeCondition('node-1', 'speakerUnreached', false)
-  await waitForNodeCondition('node-2', 'speakerUnwatched', false)
+  await waitForNodeCondition('node-1', 'speakerUnreachable', false)
+  await waitForNodeCondition('node-2', 'speakerBfdDown', false)
 })

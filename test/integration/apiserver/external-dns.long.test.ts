@@ -250,7 +250,7 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   }
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
   assert.match(
-    await waitForReadyReason(first, 'hostnameWrittenTwice'),
+    await waitForReadyReason(first, 'duplicateDnsRecord'),
     /^the annotation .+ of Service default\/shop has the name/,
   )
   await annotate({

@@ -233,7 +233,7 @@ test("each fleet controller reports the fleet's state and publishes the rank of 
 
 test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
   await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
-  assert.match(await waitForReadyReason('a', 'specsDiffer'), /^cluster b has another spec\.clusters in /)
+  assert.match(await waitForReadyReason('a', 'specMismatch'), /^cluster b has another spec\.clusters in /)
   const { spec, ...object } = buildFailoverService('b', 'a')
   // This is the default value.
   await getCluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })

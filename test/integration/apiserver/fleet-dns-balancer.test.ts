@@ -132,7 +132,7 @@ before(async () => {
   })
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
-  const controller = await startComponent('controller', '--webhook-mode=disabled', '--page-port=0')
+  const controller = await startComponent('controller', '--webhook-mode=disabled', '--ui-port=0')
   await controller.waitForLog('created the Secret of the control ports')
   await controller.stop()
   await mountControlKeys(keys, await readControlKeyFiles())
@@ -191,7 +191,7 @@ test('a duplicate hostname or one outside all zones is reported only on the offe
     buildGlobalService('out', 'shop.example.org'),
   ])
   assert.match(
-    await waitForReadyReason('too-late', 'hostnameTaken'),
+    await waitForReadyReason('too-late', 'hostnameConflict'),
     /^GlobalService default\/shop is older and has shop\.lb\.example\.com/,
   )
   assert.match(await waitForReadyReason('out', 'hostnameInNoZone'), /^shop\.example\.org is in no zone/)
@@ -247,7 +247,7 @@ test('no DNS query or HTTP request fails while the fleet controller is replaced 
   try {
     const old = fleetController
     fleetController = await startFleetController('fleet-2')
-    await fleetController.waitForLog(({ code }) => code === 'hostnameTaken') // It has evaluated the GlobalServices.
+    await fleetController.waitForLog(({ code }) => code === 'hostnameConflict') // It has evaluated the GlobalServices.
     await old.stop()
     await fleetController.waitForLog('leading')
     await fleetController.stop()

@@ -227,7 +227,7 @@ test('in strict mode the standby takes over only after the speakers and DNS serv
 
 test('in strict mode a recovered cluster waits for manual failback, and takes over when the active cluster is drained', async (t) => {
   await healPartitions()
-  await waitForNotAnnouncedInA('speakerSilent')
+  await waitForNotAnnouncedInA('noSpeakerOnEligibleNodes')
   await a.restartFleetController()
   await waitForNotAnnouncedInA('clusterWithdrawn') // With the previous reason, cluster a would be treated as unable to serve.
   for (const name of ['demo-app', 'site'])

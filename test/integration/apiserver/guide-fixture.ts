@@ -217,12 +217,12 @@ export class GuideClusterFixture {
         'status',
       ).catch(() => null)
       if (text === null) return undefined
-      const { configured, heldBack, warnings }: StatusResponse = JSON.parse(text)
+      const { configured, staleConfig, warnings }: StatusResponse = JSON.parse(text)
       const errors = [
-        ...heldBack.flatMap((part) => part.errors),
+        ...staleConfig.flatMap((part) => part.errors),
         ...warnings.filter(({ severity }) => severity === 'error'),
       ]
-      errorText = [...heldBack.map(({ message }) => message), ...errors.map(formatProblem)].join('\n')
+      errorText = [...staleConfig.map(({ message }) => message), ...errors.map(formatProblem)].join('\n')
       const matches =
         result === 'Valid'
           ? configured && errorText === ''

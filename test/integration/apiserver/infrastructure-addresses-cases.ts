@@ -156,7 +156,7 @@ test('duplicate address detection finds an idle external host, and the next Serv
 
 test("a Service keeps an address that is the gateway's, and the command that status prints gives it another one", async () => {
   await fixture.server.client.patchStatus(buildService('web'), { loadBalancer: { ingress: [{ ip: GATEWAY }] } })
-  await waitForOutput(buildCliCommand('status'), /addressTaken/)
+  await waitForOutput(buildCliCommand('status'), /addressUsedByInfrastructure/)
   const [row] = getNestedList(queryCli('status'), 'services')
   assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['taken', [GATEWAY]])
   const [, command = ''] = getNestedString(row, 'message').split(': run ')
@@ -164,7 +164,8 @@ test("a Service keeps an address that is the gateway's, and the command that sta
     /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status --run-dir ${RUN_DIRECTORY}`)) ?? []
   assert.ok(
     getNestedList(queryCli('doctor'), 'findings').some(
-      (one) => getNestedString(one, 'code') === 'addressTaken' && getNestedString(one, 'fix') === command,
+      (one) =>
+        getNestedString(one, 'code') === 'addressUsedByInfrastructure' && getNestedString(one, 'fix') === command,
     ),
   )
   assert.match(runShell(copied), /patched/)
@@ -175,7 +176,9 @@ test('the address of an external host is assigned, with a warning, only when no 
   await applyManifests(fixture.server.client, [buildPool('lan', '192.168.1.3-192.168.1.4')])
   await waitForOutput(buildCliCommand('status'), /192\.168\.1\.3-192\.168\.1\.4/)
   assert.equal(await createAndAwaitAddress('last', 'lan'), PRINTER.address)
-  await controller.waitForLog(({ event, service: key }) => event === 'addressTaken' && key === 'default/last')
+  await controller.waitForLog(
+    ({ event, service: key }) => event === 'addressUsedByInfrastructure' && key === 'default/last',
+  )
 })
 
 test('a pool in the Pod or Service network gets a warning, and explain does not suggest announcing it', async () => {

@@ -120,7 +120,7 @@ async function startAll(): Promise<void> {
 async function configure(): Promise<void> {
   const passwordSecret = { name: 'tor-password' }
   const peering = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9', enableGracefulRestart: true, passwordSecret }
-  const spec = { addresses: ['192.0.2.1-192.0.2.9'], keepFor: '1s', announceClasses: ['example.com/gateway'] }
+  const spec = { addresses: ['192.0.2.1-192.0.2.9'], retainFor: '1s', announceClasses: ['example.com/gateway'] }
   await applyManifests(client, [buildMetallbObject('IPAddressPool', 'a', spec)])
   await applyManifests(client, [
     buildMetallbObject('L2Advertisement', 'a', {}),

@@ -180,7 +180,7 @@ test('the fleet reports clock skew, a missing Service and a missing pool while t
     await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
     await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
     await waitForMemberHealth([c, a], ({ code, message }) => {
-      return code === 'clocksDiffer' && message === 'the clock of cluster a is 60 min ahead of ours; set both by NTP'
+      return code === 'clockSkew' && message === 'the clock of cluster a is 60 min ahead of ours; set both by NTP'
     })
   })
   await a.restartFleetController()

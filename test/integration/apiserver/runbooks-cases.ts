@@ -175,7 +175,7 @@ test("the address conflict runbook finds the external host that uses a Service's
 })
 
 test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
-  await assertRunbookFindsCause('MetalLBSpeakerNotInRing', /✗ all speakers reach each other .* open port 7946/)
+  await assertRunbookFindsCause('MetalLBSpeakerNotInMemberlist', /✗ all speakers reach each other .* open port 7946/)
   await fixture.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
   await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })

@@ -187,7 +187,7 @@ export class MemberlistFixture {
 
 /** Returns a predicate for the log line that reports the BFD mesh session with this node as up. */
 function isBfdMeshUpLine(name: string): (line: LogLine) => boolean {
-  return ({ event, node }) => event === 'watchUp' && node === name
+  return ({ event, node }) => event === 'speakerBfdUp' && node === name
 }
 
 function buildSpeakerPod(node: string): Manifest {

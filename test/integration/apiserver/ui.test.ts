@@ -41,7 +41,7 @@ before(async () => {
   mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
   server = await startApiServer()
   await configureUiCluster(server)
-  controller = startController(server.createKubeconfig('controller'), [...NAMESPACE_FLAGS, `--page-port=${PORT}`])
+  controller = startController(server.createKubeconfig('controller'), [...NAMESPACE_FLAGS, `--ui-port=${PORT}`])
   await controller.waitForLog('leading')
   await createAnnouncedServices(server)
   // CI runs as root, where Chromium has no sandbox.
@@ -105,11 +105,11 @@ test('the UI shows L2 probe results, indirectly reachable speakers and the numbe
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
   const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
   await writeSpeakerConditions(server.client, 'worker-2', {
-    said: { speakerRelayed: relayed },
+    said: { speakerIndirectOnly: relayed },
     fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
   })
   const page = await openPage(UI_URL)
-  await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
+  await page.locator('#answer li', { hasText: `${relayed} (speakerIndirectOnly)` }).waitFor()
   await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
   await page.locator('#answer li', { hasText: 'kept on 1 of 3 nodes, 12 found on another node' }).waitFor()
   await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()

@@ -15,7 +15,7 @@ import { createFailoverFixture, startArpProber } from './failover-setup.ts'
 /** The speaker tries to join for 2 s and then defers to the replying nodes for 10 s. */
 const JOIN_AND_DEFER_MS = 12_000
 /** Log event that the speaker emits when it defers to other nodes. */
-const DEFERRAL_LOG = '"event":"othersAnswer"'
+const DEFERRAL_LOG = '"event":"unreachablePeerReplies"'
 /** A process takes seconds to start on a loaded machine. */
 const START_TIMEOUT_MS = 20_000
 /** How long the speaker stays isolated while the other nodes reply. */
@@ -94,7 +94,7 @@ test('an isolated speaker claims an address immediately if only an external host
   await fixture.host('visitor').run(['ip', '-batch', '-'], commands)
   const prober = await startArpProber(fixture, ips)
   const speaker = fixture.launch('node-1')
-  await speaker.waitForLog('"event":"joinedRing"', START_TIMEOUT_MS)
+  await speaker.waitForLog('"event":"joinedMemberlist"', START_TIMEOUT_MS)
   const joinedMs = monotonicMs()
   const localMac = fixture.getMac('node-1')
   const isClaimed = (ip: string) => prober.record.listClaims(ip).some(({ mac }) => mac === localMac)

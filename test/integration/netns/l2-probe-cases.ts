@@ -28,7 +28,7 @@ test('L2 probes distinguish a conflicting host, a switch filter, kube-proxy with
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
   await fixture.startAll()
   await fixture.speaker('node-1').waitForLog('"event":"proxyArp"', LOG_TIMEOUT_MS)
-  for (const event of ['addressConflict', 'addressDark', 'otherNodeAnswers'])
+  for (const event of ['addressConflict', 'addressUnresponsive', 'duplicateResponder'])
     await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
   assert.match(
     listProbeWarnings(fixture, 'node-1').join('\n'),
@@ -38,8 +38,8 @@ test('L2 probes distinguish a conflicting host, a switch filter, kube-proxy with
     listProbeWarnings(fixture, 'node-2').map((line) => line.split(';')[0]),
     [
       `addressConflict ${conflicting}: station ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
-      `addressDark ${unresponsive}: node-1 should answer, but node-2 hears only the node's own address on interface eth0`,
-      `otherNodeAnswers ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
+      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 hears only the node's own address on interface eth0`,
+      `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
     ],
   )
   const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbour'])

@@ -26,6 +26,8 @@ export async function addHostAddresses(fixture: FailoverFixture, host: string, i
 
 /** Returns the L2 probe warnings that a node's speaker has logged so far, as sorted "event message" strings. */
 export function listProbeWarnings(fixture: FailoverFixture, node: string): string[] {
-  const lines = fixture.speaker(node).log.matchAll(/"msg":"(.*?)",.*"event":"(address\w+|otherNodeAnswers|proxyArp)"/g)
+  const lines = fixture
+    .speaker(node)
+    .log.matchAll(/"msg":"(.*?)",.*"event":"(address\w+|duplicateResponder|proxyArp)"/g)
   return [...lines].map(([, message, event]) => `${event} ${message}`).toSorted()
 }

@@ -15,9 +15,9 @@ test('with different gossip keys, L2 probes report the other node instead of an 
   await Promise.all(
     nodes.map((node) => fixture.start(node, { secret: createSecretDirectory(`the secret of ${node}`) })),
   )
-  for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"otherNodeAnswers"', LOG_TIMEOUT_MS)
+  for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"duplicateResponder"', LOG_TIMEOUT_MS)
   assert.deepEqual(listProbeWarnings(fixture, 'node-1'), [
-    'otherNodeAnswers 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in another ring, with another key; restart the speakers that have the former key',
+    'duplicateResponder 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in another ring, with another key; restart the speakers that have the former key',
   ])
 })
 

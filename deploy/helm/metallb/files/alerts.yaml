@@ -56,13 +56,13 @@
     Run: kubectl -n $NAMESPACE get pods -l component=speaker -o wide
 
 # A speaker that is not there is missing, too, but then no more speakers answer Prometheus than are in the ring.
-- alert: MetalLBSpeakerNotInRing
-  value: speakerNotInRing
+- alert: MetalLBSpeakerNotInMemberlist
+  value: speakerNotInMemberlist
   of: speaker
   expr: |
-    max by (cluster, namespace) (metallb_speaker_ring_missing) > 0
+    max by (cluster, namespace) (metallb_speaker_memberlist_missing_members) > 0
     and
-    min by (cluster, namespace) (metallb_speaker_ring_members)
+    min by (cluster, namespace) (metallb_speaker_memberlist_members)
       < count by (cluster, namespace) (metallb_build_info{program="speaker"})
   for: 5m
   summary: A speaker runs, but others do not reach it

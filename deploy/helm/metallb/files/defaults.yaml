@@ -94,8 +94,8 @@ prometheus.prometheusRule.controllerReplicaDown.labels:
 prometheus.prometheusRule.speakerDown.enabled: true
 prometheus.prometheusRule.speakerDown.labels:
   severity: warning
-prometheus.prometheusRule.speakerNotInRing.enabled: true
-prometheus.prometheusRule.speakerNotInRing.labels:
+prometheus.prometheusRule.speakerNotInMemberlist.enabled: true
+prometheus.prometheusRule.speakerNotInMemberlist.labels:
   severity: warning
 prometheus.prometheusRule.certificateExpiring.enabled: true
 prometheus.prometheusRule.certificateExpiring.labels:

@@ -116,7 +116,7 @@ prometheus:
     speakerDown:
       enabled:
       labels:
-    speakerNotInRing:
+    speakerNotInMemberlist:
       enabled:
       labels:
     certificateExpiring:

@@ -25,7 +25,7 @@ What the chart says about values that it accepts but does not use, or that have 
 {{- $limit := toString . }}
 {{- $millicores := hasSuffix "m" $limit | ternary (trimSuffix "m" $limit | float64) (mulf (float64 $limit) 1000) }}
 {{- if and $.Values.speaker.enabled (gt $millicores 0.0) (lt $millicores 100.0) }}
-{{- $interval := toString $.Values.speaker.failureDetector.interval | default (include "metallb.speakerFlag" (list $ "l2-watch-interval")) }}
+{{- $interval := toString $.Values.speaker.failureDetector.interval | default (include "metallb.speakerFlag" (list $ "l2-bfd-interval")) }}
 speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if has $interval (list "0" "0s") -}}
 A throttled speaker starts and reacts slowly
 {{- else if $interval -}}

@@ -87,7 +87,7 @@ that port here. Takes the context and the component.
   "speaker.memberlist.mlBindPort" (include "metallb.memberlistPort" .)
 }}
 {{- $udp := dict
-  "--l2-watch-port in speaker.extraArgs" (empty .Values.speaker.failureDetector.port | ternary (include "metallb.speakerFlag" (list . "l2-watch-port")) "")
+  "--l2-bfd-port in speaker.extraArgs" (empty .Values.speaker.failureDetector.port | ternary (include "metallb.speakerFlag" (list . "l2-bfd-port")) "")
   "speaker.failureDetector.port" .Values.speaker.failureDetector.port
   "speaker.memberlist.mlBindPort" (include "metallb.speakerFlag" (list . "ml-bindport") | default (include "metallb.memberlistPort" .))
 }}
@@ -110,7 +110,7 @@ that port here. Takes the context and the component.
 
 {{/* One line for each port that gave way to another one, because firewalls and monitors may have to follow. */}}
 {{- define "metallb.portNotices" -}}
-{{- $usesDefaultPort := not (or .Values.speaker.failureDetector.port (include "metallb.speakerFlag" (list . "l2-watch-port"))) }}
+{{- $usesDefaultPort := not (or .Values.speaker.failureDetector.port (include "metallb.speakerFlag" (list . "l2-bfd-port"))) }}
 {{- if and (eq (include "metallb.memberlistPort" .) "7947") $usesDefaultPort }}
 speaker.memberlist.mlBindPort is 7947, so the failure detector uses port 7949/UDP. Open it between the nodes, or set speaker.failureDetector.port.
 {{- end }}

@@ -59,10 +59,10 @@ spec:
             - --ml-wan-config
             {{- end }}
             {{- if ne (toString .failureDetector.interval) "" }}
-            - --l2-watch-interval={{ .failureDetector.interval }}
+            - --l2-bfd-interval={{ .failureDetector.interval }}
             {{- end }}
             {{- with .failureDetector.port }}
-            - --l2-watch-port={{ int . }}
+            - --l2-bfd-port={{ int . }}
             {{- end }}
             {{- if .ignoreExcludeLB }}
             - --ignore-exclude-lb

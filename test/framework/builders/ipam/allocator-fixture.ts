@@ -99,7 +99,7 @@ export class AllocatorFixture {
 
   /** Sets the pools and converges all Services, even if the pools are unchanged. */
   configure(pools: readonly Pool[]): void {
-    this.#allocator.configure({ pools, heldPools: [] }, '')
+    this.#allocator.configure({ pools, pendingPools: [] }, '')
     for (const key of this.#entries.keys()) this.#allocator.requeue(key)
     this.#reconcile()
   }

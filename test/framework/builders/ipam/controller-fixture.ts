@@ -30,7 +30,7 @@ export class ControllerFixture {
 
   constructor(size = 9) {
     const [range, announceClasses] = [`192.0.2.1-192.0.2.${size}`, [GATEWAY_CLASS_SPEC.loadBalancerClass]]
-    this.api.apply(buildPoolObject('p', [range], { keepFor: '24h', announceClasses }))
+    this.api.apply(buildPoolObject('p', [range], { retainFor: '24h', announceClasses }))
     this.#speakerCache.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
   }
 

@@ -308,7 +308,7 @@ class History {
     allocator.retention.load([...this.#records.values()])
     const last = this.#size
     const blocks = `192.0.2.1-192.0.2.${last} 2001:db8::1-2001:db8::${last.toString(16)}`
-    allocator.configure({ pools: [buildPool('p', blocks, { retainMs: RETAIN_MS })], heldPools: [] }, '')
+    allocator.configure({ pools: [buildPool('p', blocks, { retainMs: RETAIN_MS })], pendingPools: [] }, '')
     this.#leader = { allocator, entries, writes: new Map() }
   }
 

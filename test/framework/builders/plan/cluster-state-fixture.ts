@@ -168,7 +168,7 @@ export function buildClusterState(spec: ClusterStateSpec, fields: Partial<Cluste
   const model: ConfigModel = {
     pools,
     poolIndex: new PoolIndex(pools),
-    heldPools: [],
+    pendingPools: [],
     l2ByPool: new Map(pools.map(({ name }) => [name, l2])),
     bgpByPool: new Map(pools.map(({ name }) => [name, bgp])),
     peers,

@@ -84,7 +84,7 @@ spec:
                   type: array
                   items:
                     type: string
-                keepSeconds:
+                retainSeconds:
                   description: How long the address is kept for a deleted Service.
                   type: integer
                   format: int64

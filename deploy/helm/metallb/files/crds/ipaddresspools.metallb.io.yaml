@@ -75,7 +75,7 @@ spec:
                     false.'
                   type: boolean
                   default: false
-                keepFor:
+                retainFor:
                   description: 'How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in
                     MetalLB. Default: 0.'
                   type: string
